@@ -13,7 +13,7 @@ internal sealed partial class RequestJournal(ILogger logger)
     public async Task ServeAsync(HttpContext context, RequestDelegate serve)
     {
         // Anybody could fill the journal with requests that have no token.
-        if (ApiCaller.Of(context) is { IsAnonymous: true } || CopyEndpoints.IsRoutine(context.Request.Path))
+        if (ApiCaller.Of(context) is { IsAnonymous: true } || ReplicaEndpoints.IsRoutine(context.Request.Path))
         {
             await serve(context);
             return;

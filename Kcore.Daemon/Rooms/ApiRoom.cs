@@ -167,7 +167,7 @@ internal static class ApiRoom
         .AddSingleton<IApiEndpoints, AccountEndpoints>()
         .AddSingleton<INodeEndpoints, ArrivalEndpoints>()
         .AddSingleton<INodeEndpoints, OfferedImageEndpoints>()
-        .AddSingleton<INodeEndpoints, CopyEndpoints>();
+        .AddSingleton<INodeEndpoints, ReplicaEndpoints>();
 
     private static NodeProxy Proxy(IServiceProvider p)
     {

@@ -19,8 +19,8 @@ namespace Kcore.Daemon.Vms;
 /// of an automatic failover, so an owner that is alive removes it, and an owner whose replica counts is fenced.
 /// </summary>
 internal sealed class ReplicaFailover(
-    LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, CopyStore store, StoppingNodes stopping, VmOwnership ownership, VmReports reports,
-    Published<HostObservations> hosts, TimeProvider time) : IFindingSource
+    LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, ReplicaStore store, StoppingNodes stopping, VmOwnership ownership,
+    VmReports reports, Published<HostObservations> hosts, TimeProvider time) : IFindingSource
 {
     /// <summary>A daemon that has just started has not heard the other nodes yet.</summary>
     private static readonly TimeSpan Listening = TimeSpan.FromSeconds(15);
@@ -83,7 +83,7 @@ internal sealed class ReplicaFailover(
         {
             ReplicaAge age = store.AgeOf(vm) ?? throw VmFailover.NeverComplete(vm, self.Name);
             consent.Check(vm.Name, self.Name, age, owner, mayRunAlone: !row.IsComplete, AnsweringAddress(row.Owner));
-            store.Accept(vm.Id, vm.Protection!.Copy, CopySource.ReportOf(vm, CopyNews.Chosen, history: null, stamps: null));
+            store.Accept(vm.Id, vm.Protection!.Copy, ReplicaSource.ReportOf(vm, ReplicaNews.Chosen, history: null, stamps: null));
             warnings = [age.Text(vm.Name, self.Name), $"if node {owner} returns, it gives the VM up, and keeps its own disk (kctl get disks)"];
         }
 

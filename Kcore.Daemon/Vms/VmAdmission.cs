@@ -149,7 +149,7 @@ internal sealed class VmAdmission(
         }
 
         CatalogSnapshot now = catalog.Current.Current;
-        CopyPlacement.Check(vm.Name, [network], self.Id, now);
+        ReplicaPlacement.Check(vm.Name, [network], self.Id, now);
         if (now.View.Find(network, self.Id).Home is not null && protection.Peer is { } peer && now.View.LocalNetworks.All(n => n.Name != network || n.Home != peer))
         {
             throw new RefusedException(

@@ -19,7 +19,7 @@ namespace Kcore.Daemon.Vms;
 /// </summary>
 internal sealed class VmFailover(
     LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, VmOwnership ownership, VmReports reports,
-    VmDisks disks, ReplicaFailover replicas, ICopyHost copies, TimeProvider time)
+    VmDisks disks, ReplicaFailover replicas, IReplicaHost peers, TimeProvider time)
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
@@ -33,7 +33,9 @@ internal sealed class VmFailover(
 
         // The survivors may never have received the facts of the owner.
         (string name, NodeId node) = rows is [var only] && reports.PlaceOf(only.Name, only.Owner) is null ? (only.Name, only.Owner) : reports.Locate(text);
-        return !IsSilent(node) ? (name, node) : rows.FirstOrDefault(r => r.Owner == node) is { } row ? (name, row.Copy) : throw WithoutCopy(name, Restore());
+        return !IsSilent(node)
+            ? (name, node)
+            : rows.FirstOrDefault(r => r.Owner == node) is { } row ? (name, row.Copy) : throw WithoutReplica(name, Restore());
 
         Remedy? Restore() =>
             now.View.Vms.FirstOrDefault(v => v.Node == node && v.Fact.Name == name) is { } vm ? RestoreAdvice.CommandFor(vm.Fact, now.View) : null;
@@ -58,7 +60,7 @@ internal sealed class VmFailover(
         ["a backup can replace its disks"],
         Remedy.Run("kctl restore vm --help"));
 
-    private static RefusedException WithoutCopy(string vm, Remedy? next = null) =>
+    private static RefusedException WithoutReplica(string vm, Remedy? next = null) =>
         new(
             ErrorCode.FailedPrecondition, $"VM '{vm}' has no replica on another node", ["a backup can replace its disks"],
             next ?? Remedy.Run("kctl restore vm --help"));
@@ -74,7 +76,7 @@ internal sealed class VmFailover(
 
         if (vm.Protection?.Peer is not { } peer)
         {
-            throw Unusable(vm, WithoutCopy(vm.Name));
+            throw Unusable(vm, WithoutReplica(vm.Name));
         }
 
         using RunningJob job = jobs.Begin(vm.Name, Job.Failover, CancellationToken.None);
@@ -107,16 +109,16 @@ internal sealed class VmFailover(
         }
 
         ImmutableArray<string> warnings = [];
-        if (!(row.IsComplete && await TryReportAsync(vm, peer, CopyNews.Unchanged, token)))
+        if (!(row.IsComplete && await TryReportAsync(vm, peer, ReplicaNews.Unchanged, token)))
         {
-            VmHolding there = await copies.AskAsync(peer, vm.Id, token);
+            VmHolding there = await peers.AskAsync(peer, vm.Id, token);
             var age = new ReplicaAge(there.FlushedAt ?? throw Unusable(vm, NeverComplete(vm, now.NameOf(peer))), there.IsMixed);
             consent.Check(vm.Name, now.NameOf(peer), age, self.Name, mayRunAlone: false);
             warnings = [age.Text(vm.Name, now.NameOf(peer))];
 
             // If the takeover fails, this copy must not count.
             vms.Of(vm).Lose("its replica is out of date");
-            if (!await TryReportAsync(vm, peer, CopyNews.Chosen, token))
+            if (!await TryReportAsync(vm, peer, ReplicaNews.Chosen, token))
             {
                 throw Unusable(vm, NeverComplete(vm, now.NameOf(peer)));
             }
@@ -147,11 +149,11 @@ internal sealed class VmFailover(
             [$"the VM stays on node {self.Name}, which has its disks"],
             Remedy.ShowVm(vm.Name));
 
-    private async Task<bool> TryReportAsync(VmRecord vm, NodeId peer, CopyNews news, CancellationToken token)
+    private async Task<bool> TryReportAsync(VmRecord vm, NodeId peer, ReplicaNews news, CancellationToken token)
     {
         try
         {
-            await copies.ReportAsync(peer, vm, CopySource.ReportOf(vm, news, history: null, stamps: null), token);
+            await peers.ReportAsync(peer, vm, ReplicaSource.ReportOf(vm, news, history: null, stamps: null), token);
             return true;
         }
         catch (RefusedException e) when (e.Problem.Code == ErrorCode.NotFound)

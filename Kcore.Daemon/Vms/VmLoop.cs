@@ -101,7 +101,7 @@ internal sealed class VmLoop(
             {
                 // The new phase cancels a backup and a copy, which must remove their filters and mirrors from QEMU before the disks are mirrored.
                 await jobs.SettleAsync(record.Name, Job.Read, token);
-                await jobs.SettleAsync(record.Name, Job.Copy, token);
+                await jobs.SettleAsync(record.Name, Job.Replicate, token);
 
                 // ProtectionLoop ends the mirror to a replica, and has some steps left when QEMU no longer shows it.
                 if (record.Protection is not null && (await departure.MayHaveMirrorAsync(record, step, token) || protectedVms.Of(record).IsMirroring))

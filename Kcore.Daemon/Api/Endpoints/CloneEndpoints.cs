@@ -23,7 +23,7 @@ internal sealed class CloneEndpoints(
     [
         Post<CopyVmRequest, VmProgress>(Operator, "/v1/vms/{name}/copy", "copyVm",
             "Clones a VM in a task, by default on its node. `settings` has what differs from the original.")
-            .Writes(CopyAsync),
+            .Writes(CloneAsync),
     ];
 
     /// <exception cref="RefusedException">InvalidArgument or PermissionDenied.</exception>
@@ -44,7 +44,7 @@ internal sealed class CloneEndpoints(
         return GuestPassword.Hashed(settings) with { Name = name, DesiredState = request.Stopped == true ? "stopped" : settings.DesiredState };
     }
 
-    private async Task CopyAsync(ApiCall call, CopyVmRequest request)
+    private async Task CloneAsync(ApiCall call, CopyVmRequest request)
     {
         string original = call.Name, name = ObjectName.Check(request.Name, "VM");
         string source = string.IsNullOrWhiteSpace(request.Snapshot) ? original : $"{original}/{ObjectName.Check(request.Snapshot, "snapshot")}";

@@ -65,7 +65,7 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
             arrivals.ServeAsync(
                 id, ApiMessage.Value(context, "line"), () => ApiMessage.UpgradeAsync(context, PeerConnection.Protocol), context.RequestAborted));
         NodeRoutes.Map(routes.MapPost, Root, Copy, 0, async (context, id) =>
-            await ApiMessage.Reply(context, new CopyOffer(await arrivals.OfferCopyAsync(id)), CopyJson.Default.CopyOffer));
+            await ApiMessage.Reply(context, new CopyOffer(await arrivals.OfferCopyAsync(id)), ReplicaJson.Default.CopyOffer));
         NodeRoutes.Map(routes.MapPost, Root, TakeOver, 0, async (context, id) =>
             await ApiMessage.Reply(context, await moves.TakeOverAsync(await arrivals.TakeOverAsync(id, AttemptOf(context), context.RequestAborted), context.RequestAborted), ApiJson.Default.VmReceipt));
         NodeRoutes.Map(routes.MapDelete, Root, "", 0, async (context, id) =>
@@ -106,7 +106,7 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
     {
         try
         {
-            return context.Request.Query["copy"] is [{ } copy] ? JsonSerializer.Deserialize(copy, CopyJson.Default.CopyBases) : null;
+            return context.Request.Query["copy"] is [{ } copy] ? JsonSerializer.Deserialize(copy, ReplicaJson.Default.CopyBases) : null;
         }
         catch (JsonException)
         {

@@ -11,19 +11,19 @@ namespace Kcore.Daemon.Api.Peers;
 /// Serves streams of the kind <see cref="StreamKind.Replica"/>. They bypass the HTTP server, whose buffers would delay each write of a guest, and they take
 /// no connection from forwarded requests.
 /// </summary>
-internal sealed class ReplicaStreams(CopyStore store)
+internal sealed class ReplicaStreams(ReplicaStore store)
 {
     private const int MaxStreams = 4096;
 
     /// <summary>A disk has a second stream while it is compared, or while a broken one has not ended yet.</summary>
-    private readonly Places<NodeId> _places = new(2 * CopyIntake.DisksOfOneNode, MaxStreams);
+    private readonly Places<NodeId> _places = new(2 * ReplicaIntake.DisksOfOneNode, MaxStreams);
 
     /// <exception cref="InvalidDataException">The first frame is not a <see cref="ReplicaRequest"/>.</exception>
     public static ReplicaRequest Decode(ReadOnlySpan<byte> first)
     {
         try
         {
-            return JsonSerializer.Deserialize(first, CopyJson.Default.ReplicaRequest) ?? throw new JsonException("it is empty");
+            return JsonSerializer.Deserialize(first, ReplicaJson.Default.ReplicaRequest) ?? throw new JsonException("it is empty");
         }
         catch (JsonException e)
         {

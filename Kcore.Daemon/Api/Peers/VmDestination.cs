@@ -28,11 +28,12 @@ internal sealed class VmDestination(LocalNode self, NodeProxy proxy) : IVmDestin
 
     public async Task<CopyBases?> OfferCopyAsync(NodeId node, UInt128 vm, CancellationToken token) =>
         (await proxy.SendAsync(
-            node, HttpMethod.Post, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Copy, null, CopyJson.Default.CopyOffer, null, token)).Copy;
+            node, HttpMethod.Post, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Copy, null, ReplicaJson.Default.CopyOffer, null,
+            token)).Copy;
 
     public Task SendDiskAsync(NodeId node, UInt128 vm, CopyBases? copy, Func<Stream, CancellationToken, Task> write, CancellationToken token)
     {
-        string query = copy is null ? "" : "?copy=" + Uri.EscapeDataString(JsonSerializer.Serialize(copy, CopyJson.Default.CopyBases));
+        string query = copy is null ? "" : "?copy=" + Uri.EscapeDataString(JsonSerializer.Serialize(copy, ReplicaJson.Default.CopyBases));
         return SendAsync(node, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Disk + query, write, token);
     }
 

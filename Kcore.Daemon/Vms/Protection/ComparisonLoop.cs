@@ -22,7 +22,8 @@ internal sealed record ComparisonRules(TimeSpan Interval, long BytesPerSecond)
 
 /// <summary>Compares the replicas of this node's VMs with their disks, slowly and one VM at a time. It finds damage that no label shows.</summary>
 internal sealed class ComparisonLoop(
-    VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, ICopyHost copies, ComparisonRules rules, TimeProvider time, ILogger logger)
+    VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, IReplicaHost replicas, ComparisonRules rules,
+    TimeProvider time, ILogger logger)
     : Upkeep<VmRecord>("the comparison of replicas", time, logger)
 {
     private static readonly TimeSpan Look = TimeSpan.FromMinutes(1);
@@ -53,7 +54,7 @@ internal sealed class ComparisonLoop(
         (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
         VmStatus status = local.Status.Current;
         DiskMirror? mirror = known.MirrorOf(status.Process) == MirrorState.Whole ? known.Disk : null;
-        if (mirror is null && CopySource.PresenceOf(status) != GuestPresence.Off)
+        if (mirror is null && ReplicaSource.PresenceOf(status) != GuestPresence.Off)
         {
             return;
         }
@@ -68,14 +69,15 @@ internal sealed class ComparisonLoop(
         int? repaired = 0;
         foreach ((Disk disk, MirrorRelay? relay) in all.TakeWhile(_ => repaired is not null))
         {
-            await using PeerConnection connection = await copies.ConnectAsync(peer, vm, disk.Name, isComparison: true, token);
+            await using PeerConnection connection = await replicas.ConnectAsync(peer, vm, disk.Name, isComparison: true, token);
             (DiskGraph, MirrorRelay)? running = relay is null ? null : (mirror!.Guest.Graph, relay);
             var pace = new SendingPace(rules.BytesPerSecond, Time);
             repaired += await new ReplicaComparison(disk, await CopyClient.ConnectAsync(connection.Stream, token), running, pace, Time).RunAsync(token);
         }
 
         token.ThrowIfCancellationRequested();
-        await copies.ReportAsync(peer, vm, CopySource.ReportOf(vm, repaired is null ? CopyNews.Damaged : CopyNews.Compared, null, null), token);
+        await replicas.ReportAsync(
+            peer, vm, ReplicaSource.ReportOf(vm, repaired is null ? ReplicaNews.Damaged : ReplicaNews.Compared, null, null), token);
         known.NoteComparison(Time.GetUtcNow());
         if (repaired is null)
         {

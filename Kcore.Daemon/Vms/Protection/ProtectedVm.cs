@@ -14,7 +14,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <summary>The last answer of the other node that its replica is good.</summary>
 /// <param name="At">When the request was sent (<see cref="Host.Uptime"/>).</param>
 /// <param name="PeerEpoch">The <see cref="Member.Epoch"/> of that node at this time. After its next start, the answer says nothing any more.</param>
-/// <param name="Obstacle">As <see cref="CopyAnswer.Obstacle"/>.</param>
+/// <param name="Obstacle">As <see cref="ReplicaAnswer.Obstacle"/>.</param>
 internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstacle);
 
 /// <summary>
@@ -53,7 +53,7 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     public Confirmation Confirmation { get; private set; } = new(Host.Uptime - ProtectionVerdict.Recent, null, null);
 
-    /// <summary>As <see cref="CopyAnswer.ComparedAt"/>.</summary>
+    /// <summary>As <see cref="ReplicaAnswer.ComparedAt"/>.</summary>
     public DateTimeOffset? ComparedAt { get; private set; }
 
     public TimeSpan CheckedAt { get; private set; }
@@ -124,7 +124,7 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     public void NoteAnnounced(VmRecord vm)
     {
-        _announced = CopySource.Configuration(vm);
+        _announced = ReplicaSource.Configuration(vm);
         Synchronization.NoteReady();
     }
 
@@ -146,7 +146,7 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     public void NoteCheck(TimeSpan at, string? diskFault) => (CheckedAt, DiskFault) = (at, diskFault);
 
-    public void Confirm(Confirmation asked, CopyAnswer answer) =>
+    public void Confirm(Confirmation asked, ReplicaAnswer answer) =>
         (Confirmation, ComparedAt) = (asked with { Obstacle = answer.Obstacle }, answer.ComparedAt);
 
     public void NoteComparison(DateTimeOffset at) => ComparedAt = at;
@@ -160,7 +160,7 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
             return true;
         }
 
-        bool isEqual = CopySource.Configuration(vm).Equals(announced);
+        bool isEqual = ReplicaSource.Configuration(vm).Equals(announced);
         _equal = isEqual ? Tuple.Create(vm, announced!) : null;
         return isEqual;
     }

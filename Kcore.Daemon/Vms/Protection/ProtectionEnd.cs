@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class ProtectionEnd(
     LocalNode self, ICatalog catalog, IQuorum quorum, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ProtectionLoop loop,
-    ReplicaChecks checks, StoppingNodes stopping, ICopyHost copies, TimeProvider time)
+    ReplicaChecks checks, StoppingNodes stopping, IReplicaHost replicas, TimeProvider time)
 {
     /// <summary>The daemon has 10 s for its whole stop.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(7);
@@ -27,7 +27,7 @@ internal sealed class ProtectionEnd(
     public async Task StoppingAsync()
     {
         loop.BeginEnd();
-        Task[] cancelled = [.. Protected.Select(vm => jobs.CancelAsync(vm.Name, Job.Copy))];
+        Task[] cancelled = [.. Protected.Select(vm => jobs.CancelAsync(vm.Name, Job.Replicate))];
         await TimeLimit.TryAsync(
             token => Task.WhenAll(
             [
@@ -40,13 +40,14 @@ internal sealed class ProtectionEnd(
         loop.FreezeBound();
     }
 
-    /// <summary>Serves <see cref="ICopyHost.NoteStopAsync"/>.</summary>
+    /// <summary>Serves <see cref="IReplicaHost.NoteStopAsync"/>.</summary>
     public async Task NoteStopAsync(NodeId node, CancellationToken token)
     {
         stopping.Note(node);
 
         // A guest that is paused for the end of a synchronization would wait for that node.
-        Task cancelled = Task.WhenAll(Protected.Where(vm => vm.Protection!.Peer == node).Select(vm => jobs.CancelAsync(vm.Name, Job.Copy)));
+        Task cancelled =
+            Task.WhenAll(Protected.Where(vm => vm.Protection!.Peer == node).Select(vm => jobs.CancelAsync(vm.Name, Job.Replicate)));
         await TimeLimit.TryAsync(
             t => Task.WhenAll(cancelled.WaitAsync(t), ReleasedAsync(vm => !vm.Protection!.IsAlone && stopping.Endanger(vm.Protection.Peer), t)),
             Timeout,
@@ -73,7 +74,7 @@ internal sealed class ProtectionEnd(
     {
         try
         {
-            await copies.NoteStopAsync(node, token);
+            await replicas.NoteStopAsync(node, token);
         }
         catch (Exception e) when (e is RefusedException or IOException)
         {

@@ -16,8 +16,8 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class ProtectionLoop(
     LocalNode self, VmTable table, LocalVms locals, VmJobs jobs,
-    ProtectedVms vms, ICatalog catalog, VmOwnership ownership, CopySource source, ReplicaChecks checks, StoppingNodes stopping, VmGuard guard,
-    TimeProvider time, ILogger logger)
+    ProtectedVms vms, ICatalog catalog, VmOwnership ownership, ReplicaSource source, ReplicaChecks checks, StoppingNodes stopping,
+    VmGuard guard, TimeProvider time, ILogger logger)
     : Upkeep<ProtectionStep>("the copies of protected VMs", time, logger, longestPause: TimeSpan.FromSeconds(15))
 {
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
@@ -163,7 +163,7 @@ internal sealed class ProtectionLoop(
 
     private bool IsCheckDue(VmRecord vm) => vms.Of(vm) is var known && (Host.Uptime - known.CheckedAt >= ProtectionVerdict.Interval
         || (known is { WasOff: false, DiskFault: null } && !vm.Protection!.IsAlone && locals.Of(vm).Status.Current is { Process: null } status
-            && CopySource.PresenceOf(status) == GuestPresence.Off));
+            && ReplicaSource.PresenceOf(status) == GuestPresence.Off));
 
     private IEnumerable<ProtectionStep> DueOf(VmRecord vm, ProtectionFact? row, CatalogSnapshot now, Watch read)
     {
@@ -179,12 +179,13 @@ internal sealed class ProtectionLoop(
         OwnerStep step = OwnerStep.Rest;
         if (status is not { State: VmState.Running, Process: not null } || Next() != OwnerStep.Rest)
         {
-            (guest, isFrozen) = (CopySource.PresenceOf(status), status.Process is { IsStopped: true });
+            (guest, isFrozen) = (ReplicaSource.PresenceOf(status), status.Process is { IsStopped: true });
             step = Next();
         }
 
         // What an interrupted mirror has left must not wait for a synchronization, which needs the log.
-        bool isTended = CopySource.NeedsAnnouncement(vm, known) || (guest == GuestPresence.Present && !isFrozen && source.NeedsTending(vm, read));
+        bool isTended =
+            ReplicaSource.NeedsAnnouncement(vm, known) || (guest == GuestPresence.Present && !isFrozen && source.NeedsTending(vm, read));
         if (step != OwnerStep.Rest && !(isTended && step == OwnerStep.Synchronize))
         {
             yield return new ProtectionStep.Act(vm, step, row);
@@ -211,8 +212,9 @@ internal sealed class ProtectionLoop(
         TimeSpan unconfirmed = Host.Uptime - known.Confirmation.At;
         bool isPeerGone = protection.Peer is { } peer && (now.View.Removals.ContainsKey(peer) || unconfirmed > PeerTimeout);
         bool isEndangered = guest == GuestPresence.Present && stopping.Endanger(protection.Peer);
-        bool isCopyOver = (guest == GuestPresence.Off && isPeerGone) || (guest == GuestPresence.Present && (IsEnding || unconfirmed > IdleTimeout))
-            || isEndangered || CopyPlacement.IsLeaving(vm, self.Id, now);
+        bool isReplicaOver =
+            (guest == GuestPresence.Off && isPeerGone) || (guest == GuestPresence.Present && (IsEnding || unconfirmed > IdleTimeout))
+            || isEndangered || ReplicaPlacement.IsLeaving(vm, self.Id, now);
 
         // If a disk of this node is lost, the copy stays as it is in any case.
         bool isDiskLost = known.DiskFault is not null;
@@ -220,7 +222,7 @@ internal sealed class ProtectionLoop(
         {
             IsBusy = vm.Phase != VmPhase.Ready,
             IsReleasing = jobs.Has(vm.Name, Job.Change)
-                || (protection.IsAlone ? IsEnding || isEndangered : known.Loss is not null || (isCopyOver && !isDiskLost)),
+                || (protection.IsAlone ? IsEnding || isEndangered : known.Loss is not null || (isReplicaOver && !isDiskLost)),
             IsYielding = jobs.Has(vm.Name, Job.Failover),
             IsDiskLost = isDiskLost,
         };
@@ -283,7 +285,7 @@ internal sealed class ProtectionLoop(
                 await DeclareCompleteAsync(vm, act.Row!, stamps: null, token);
                 break;
             case OwnerStep.Synchronize:
-                await CopyAsync(vm, token);
+                await ReplicateAsync(vm, token);
                 break;
         }
     }
@@ -307,9 +309,9 @@ internal sealed class ProtectionLoop(
     }
 
     /// <summary>Makes the copy, unless a command changes the disks. It begins again after the command.</summary>
-    private async Task CopyAsync(VmRecord vm, CancellationToken token)
+    private async Task ReplicateAsync(VmRecord vm, CancellationToken token)
     {
-        using RunningJob? job = jobs.TryBegin(vm.Name, Job.Copy, token);
+        using RunningJob? job = jobs.TryBegin(vm.Name, Job.Replicate, token);
         try
         {
             await (job is null ? Task.CompletedTask : SynchronizeAsync(vm, job.Token));

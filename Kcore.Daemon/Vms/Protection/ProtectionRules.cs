@@ -62,10 +62,11 @@ internal enum OwnerStep
 /// <param name="IsOwnerHeard">The host of the owner answers.</param>
 /// <param name="Now">As in <see cref="OwnerSituation"/>.</param>
 /// <param name="ClaimedSince">When this process first saw the claim in the row. Begins again when <see cref="CommittedFact.ChangedIndex"/> changes.</param>
-internal sealed record CopySituation(NodeId Self, ProtectionFact? Row, bool IsSound, bool IsOwnerHeard, TimeSpan Now, TimeSpan? ClaimedSince);
+internal sealed record ReplicaSituation(
+    NodeId Self, ProtectionFact? Row, bool IsSound, bool IsOwnerHeard, TimeSpan Now, TimeSpan? ClaimedSince);
 
 /// <summary>The next step of the copy host.</summary>
-internal enum CopyStep
+internal enum ReplicaStep
 {
     Rest,
 
@@ -145,20 +146,20 @@ internal static class ProtectionRules
     public static LedgerCommand Command(OwnerStep step, ProtectionFact row) =>
         new LedgerCommand.PutProtection(row with { IsComplete = step == OwnerStep.DeclareComplete, IsClaimed = false }, row.ChangedIndex);
 
-    public static CopyStep Next(CopySituation s) => s.Row switch
+    public static ReplicaStep Next(ReplicaSituation s) => s.Row switch
     {
-        null or { IsDeleted: true } => CopyStep.Drop,
-        { } row when row.Owner == s.Self => CopyStep.Promote,
-        { Ending: not CopyEnding.None } => CopyStep.Drop,
-        { } row when row.Copy != s.Self => row.IsComplete ? CopyStep.Drop : CopyStep.Rest,
-        { IsComplete: true, IsClaimed: false } when s.IsSound && !s.IsOwnerHeard => CopyStep.Claim,
-        { IsComplete: true, IsClaimed: true } when s.IsSound && s.Now - s.ClaimedSince > TakeoverDelay => CopyStep.TakeOver,
-        _ => CopyStep.Rest,
+        null or { IsDeleted: true } => ReplicaStep.Drop,
+        { } row when row.Owner == s.Self => ReplicaStep.Promote,
+        { Ending: not CopyEnding.None } => ReplicaStep.Drop,
+        { } row when row.Copy != s.Self => row.IsComplete ? ReplicaStep.Drop : ReplicaStep.Rest,
+        { IsComplete: true, IsClaimed: false } when s.IsSound && !s.IsOwnerHeard => ReplicaStep.Claim,
+        { IsComplete: true, IsClaimed: true } when s.IsSound && s.Now - s.ClaimedSince > TakeoverDelay => ReplicaStep.TakeOver,
+        _ => ReplicaStep.Rest,
     };
 
-    /// <summary>The command of <see cref="CopyStep.Claim"/> or <see cref="CopyStep.TakeOver"/>.</summary>
+    /// <summary>The command of <see cref="ReplicaStep.Claim"/> or <see cref="ReplicaStep.TakeOver"/>.</summary>
     /// <param name="moves">The moves of the VM's NICs to this node, for a takeover.</param>
-    public static LedgerCommand Command(CopyStep step, ProtectionFact row, ImmutableArray<MoveId> moves) => step == CopyStep.TakeOver
+    public static LedgerCommand Command(ReplicaStep step, ProtectionFact row, ImmutableArray<MoveId> moves) => step == ReplicaStep.TakeOver
         ? new LedgerCommand.TakeOver(row.Vm, row.ChangedIndex, moves)
         : new LedgerCommand.PutProtection(row with { IsClaimed = true }, row.ChangedIndex);
 }

@@ -27,7 +27,7 @@ internal sealed class ProtectionService(
 
     public IEnumerable<Finding> Findings => table.Current.Current.Records.Values
         .Where(vm => vm is { IsHere: true, Protection: not null, Phase: not (VmPhase.Creating or VmPhase.Deleting) })
-        .SelectMany(vm => new[] { DiskFinding(vm), CopyFinding(vm), DelayFinding(vm) })
+        .SelectMany(vm => new[] { DiskFinding(vm), ReplicaFinding(vm), DelayFinding(vm) })
         .OfType<Finding>();
 
     /// <summary>Returns what the record of a new VM needs. Null if the VM is not to be protected.</summary>
@@ -40,7 +40,7 @@ internal sealed class ProtectionService(
         }
 
         CatalogSnapshot now = catalog.Current.Current;
-        CopyPlacement.Check(vm, networks, self.Id, now);
+        ReplicaPlacement.Check(vm, networks, self.Id, now);
 
         // The log has no row of this VM, or one whose copy does not count.
         return new VmProtection(copyOn is null ? null : NodeFor(vm, copyOn, now), Uid.NewRandom()) { IsAlone = true, IsChosen = copyOn is not null };
@@ -49,8 +49,9 @@ internal sealed class ProtectionService(
     /// <summary>Changes the disks of a VM. If it is protected, its copy does not count meanwhile.</summary>
     /// <param name="change">Receives the present record and returns the new one.</param>
     /// <param name="tell">Tells the guest about the change.</param>
-    /// <exception cref="RefusedException">As for <see cref="WithoutCopyAsync"/>.</exception>
-    public Task ChangeDisksAsync(VmRecord vm, Func<VmRecord, VmRecord> change, Func<Task> tell, CancellationToken token) => WithoutCopyAsync(
+    /// <exception cref="RefusedException">As for <see cref="WithoutReplicaAsync"/>.</exception>
+    public Task ChangeDisksAsync(
+        VmRecord vm, Func<VmRecord, VmRecord> change, Func<Task> tell, CancellationToken token) => WithoutReplicaAsync(
         vm,
         () =>
         {
@@ -84,7 +85,8 @@ internal sealed class ProtectionService(
             known.IsUnprotecting = wanted is null;
             try
             {
-                await WithoutCopyAsync(vm, () => Task.FromResult(locals.EditUnlessLeaving(vm, v => v with { Protection = wanted })), token);
+                await WithoutReplicaAsync(
+                    vm, () => Task.FromResult(locals.EditUnlessLeaving(vm, v => v with { Protection = wanted })), token);
             }
             finally
             {
@@ -97,7 +99,7 @@ internal sealed class ProtectionService(
 
     /// <summary>Changes the disk, or the protection itself, while the copy does not count. Afterwards, the copy is made equal again.</summary>
     /// <exception cref="RefusedException">Unavailable: the log does not answer, so the copy still counts.</exception>
-    private async Task WithoutCopyAsync(VmRecord vm, Func<Task> change, CancellationToken token)
+    private async Task WithoutReplicaAsync(VmRecord vm, Func<Task> change, CancellationToken token)
     {
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Change, token);
         if (!await TimeLimit.TryAsync(t => ReleasedAsync(vm, vms.Of(vm), t), Timeout, time, token))
@@ -115,7 +117,7 @@ internal sealed class ProtectionService(
     private async Task ReleasedAsync(VmRecord vm, ProtectedVm known, CancellationToken token)
     {
         await table.Current.WhenAsync(s => s.Find(vm.Name)?.Protection is null or { IsAlone: true }, token);
-        while (jobs.Has(vm.Name, Job.Copy) || known.IsMirroring)
+        while (jobs.Has(vm.Name, Job.Replicate) || known.IsMirroring)
         {
             await Task.Delay(Look, time, token);
         }
@@ -156,7 +158,7 @@ internal sealed class ProtectionService(
         return new VmCopyInfo(name, doubt is null, doubt);
     }
 
-    private Finding? CopyFinding(VmRecord vm) => Describe(vm) is not { IsComplete: false } copy ? null : new Finding(
+    private Finding? ReplicaFinding(VmRecord vm) => Describe(vm) is not { IsComplete: false } copy ? null : new Finding(
         FindingKey.OfVm("unprotected", vm.Name),
         Severity.Warning,
         $"VM {vm.Name} is not protected: {copy.Reason ?? "its replica is not complete yet"}",

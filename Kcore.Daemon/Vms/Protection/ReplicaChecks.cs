@@ -17,8 +17,8 @@ namespace Kcore.Daemon.Vms.Protection;
 /// share a request. <see cref="ReplicaConfirmations"/> answers it.
 /// </summary>
 internal sealed class ReplicaChecks(
-    VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, CopySource source, VmGuard guard, ICatalog catalog,
-    ICopyHost copies, TimeProvider time)
+    VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, ReplicaSource source, VmGuard guard,
+    ICatalog catalog, IReplicaHost replicas, TimeProvider time)
 {
     public const string Differs = "its replica differs from its disks";
 
@@ -32,7 +32,7 @@ internal sealed class ReplicaChecks(
     public async Task RunAsync(NodeId? peer, ImmutableArray<VmRecord> all, CancellationToken token)
     {
         var asked = new Confirmation(Host.Uptime, peer is null ? null : catalog.Current.Current.Gossip.Members.Find(peer.Value)?.Epoch, null);
-        List<(VmRecord Vm, CopyReport Report)> reports = [];
+        List<(VmRecord Vm, ReplicaReport Report)> reports = [];
         foreach (VmRecord vm in all)
         {
             if (await TryPrepareAsync(vm, asked.At) is { } report)
@@ -41,13 +41,13 @@ internal sealed class ReplicaChecks(
             }
         }
 
-        ReplicaAnswer[] answers = [];
+        ConfirmationResult[] answers = [];
         try
         {
-            ReplicaReport[] sent = [.. reports.Select(r => new ReplicaReport(r.Vm.Id, r.Vm.Protection!.Copy, r.Report))];
+            ConfirmationRequest[] sent = [.. reports.Select(r => new ConfirmationRequest(r.Vm.Id, r.Vm.Protection!.Copy, r.Report))];
             if (sent.Length > 0)
             {
-                await TimeLimit.TryAsync(async t => answers = await copies.ConfirmAsync(peer!.Value, sent, t), Timeout, time, token);
+                await TimeLimit.TryAsync(async t => answers = await replicas.ConfirmAsync(peer!.Value, sent, t), Timeout, time, token);
             }
         }
         catch (Exception e) when (e is RefusedException or IOException)
@@ -59,7 +59,7 @@ internal sealed class ReplicaChecks(
     }
 
     /// <returns>Null if there is nothing to ask.</returns>
-    private async Task<CopyReport?> TryPrepareAsync(VmRecord vm, TimeSpan now)
+    private async Task<ReplicaReport?> TryPrepareAsync(VmRecord vm, TimeSpan now)
     {
         ProtectedVm known = vms.Of(vm);
         string? earlier = known.DiskFault;
@@ -78,7 +78,8 @@ internal sealed class ReplicaChecks(
         try
         {
             VmStatus status = locals.Of(vm).Status.Current;
-            bool isOff = CopySource.PresenceOf(status) == GuestPresence.Off && known.DiskFault is null, hasStopped = isOff && !known.WasOff;
+            bool isOff = ReplicaSource.PresenceOf(status) == GuestPresence.Off && known.DiskFault is null;
+            bool hasStopped = isOff && !known.WasOff;
             known.WasOff = isOff;
             if (hasStopped)
             {
@@ -103,7 +104,7 @@ internal sealed class ReplicaChecks(
                 return null;
             }
 
-            return CopySource.ReportOf(vm, CopyNews.Unchanged, known.DiskFault is null ? disks.Claim(vm) : null, stamps) with
+            return ReplicaSource.ReportOf(vm, ReplicaNews.Unchanged, known.DiskFault is null ? disks.Claim(vm) : null, stamps) with
             {
                 IsEndUnseen = stamps is not null && status.StampsAtEnd is null,
             };
@@ -115,7 +116,7 @@ internal sealed class ReplicaChecks(
         }
     }
 
-    private async Task AcceptAsync(VmRecord vm, Confirmation asked, ReplicaAnswer answer, CancellationToken token)
+    private async Task AcceptAsync(VmRecord vm, Confirmation asked, ConfirmationResult answer, CancellationToken token)
     {
         ProtectedVm known = vms.Of(vm);
         try

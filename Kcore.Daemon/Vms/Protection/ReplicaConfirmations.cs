@@ -14,36 +14,38 @@ namespace Kcore.Daemon.Vms.Protection;
 /// compares the free memory with all VMs that would start here together.
 /// </summary>
 internal sealed class ReplicaConfirmations(
-    LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, CopyStore store, VmArrivals arrivals, HypervisorHost hypervisors)
+    LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, ReplicaStore store, VmArrivals arrivals,
+    HypervisorHost hypervisors)
 {
     /// <summary>Reading the hypervisors starts programs, so their list is used for this long unless it lacks something.</summary>
     private static readonly TimeSpan Freshness = TimeSpan.FromMinutes(10);
 
     private Probe? _probe;
 
-    /// <summary>Serves <see cref="ICopyHost.ConfirmAsync"/>.</summary>
-    public async Task<ReplicaAnswer[]> ConfirmAsync(ReplicaReport[] reports, CancellationToken token)
+    /// <summary>Serves <see cref="IReplicaHost.ConfirmAsync"/>.</summary>
+    public async Task<ConfirmationResult[]> ConfirmAsync(ConfirmationRequest[] reports, CancellationToken token)
     {
         long free = Host.Current.AvailableMemory;
-        List<ReplicaAnswer> answers = [];
-        foreach (ReplicaReport report in reports)
+        List<ConfirmationResult> answers = [];
+        foreach (ConfirmationRequest report in reports)
         {
             try
             {
-                answers.Add(new ReplicaAnswer(await AcceptAsync(report, free, token), null));
+                answers.Add(new ConfirmationResult(await AcceptAsync(report, free, token), null));
             }
             catch (RefusedException e)
             {
-                answers.Add(new ReplicaAnswer(null, new ReplicaRefusal(e.Problem.Code, e.Message)));
+                answers.Add(new ConfirmationResult(null, new ReplicaRefusal(e.Problem.Code, e.Message)));
             }
         }
 
         return [.. answers];
     }
 
-    /// <summary>Serves <see cref="ICopyHost.ReportAsync"/>.</summary>
-    /// <inheritdoc cref="CopyStore.Accept" path="/exception"/>
-    public Task<CopyAnswer> AcceptAsync(ReplicaReport report, CancellationToken token) => AcceptAsync(report, Host.Current.AvailableMemory, token);
+    /// <summary>Serves <see cref="IReplicaHost.ReportAsync"/>.</summary>
+    /// <inheritdoc cref="ReplicaStore.Accept" path="/exception"/>
+    public Task<ReplicaAnswer> AcceptAsync(ConfirmationRequest report, CancellationToken token) =>
+        AcceptAsync(report, Host.Current.AvailableMemory, token);
 
     /// <summary>Returns why the memory of this node is not enough for a VM and the others of its owner. Null if it is.</summary>
     /// <param name="together">The VMs that would start here if the owner failed.</param>
@@ -52,7 +54,7 @@ internal sealed class ReplicaConfirmations(
         : $"{(together.Count == 1 ? "it needs" : $"{together.Count} VMs of its node need")} {DiskSpace.Text(needed)} of memory, "
             + $"and node {node} with {(together.Count == 1 ? "its replica" : "their replicas")} has {DiskSpace.Text(free)} free";
 
-    private async Task<CopyAnswer> AcceptAsync(ReplicaReport report, long free, CancellationToken token)
+    private async Task<ReplicaAnswer> AcceptAsync(ConfirmationRequest report, long free, CancellationToken token)
     {
         (VmRecord vm, DateTimeOffset? comparedAt) = store.Accept(report.Vm, report.Copy, report.Report);
         CatalogSnapshot now = catalog.Current.Current;
@@ -71,7 +73,7 @@ internal sealed class ReplicaConfirmations(
             obstacle = $"it could not start on node {self.Name}: {e.Message}";
         }
 
-        return new CopyAnswer(obstacle ?? (vm.IsWanted ? LackOfMemory(Together(vm, now), self.Name, free) : null), comparedAt);
+        return new ReplicaAnswer(obstacle ?? (vm.IsWanted ? LackOfMemory(Together(vm, now), self.Name, free) : null), comparedAt);
     }
 
     private VmRecord[] Together(VmRecord vm, CatalogSnapshot now) =>

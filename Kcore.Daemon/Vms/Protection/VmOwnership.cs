@@ -20,7 +20,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class VmOwnership(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, IConfirmedCatalog log, IProposals proposals,
-    ICopyHost copies, TimeProvider time) : IOwnerRows
+    IReplicaHost replicas, TimeProvider time) : IOwnerRows
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
@@ -42,7 +42,7 @@ internal sealed class VmOwnership(
         }
     }
 
-    /// <summary>Serves <see cref="ICopyHost.AskAsync"/>.</summary>
+    /// <summary>Serves <see cref="IReplicaHost.AskAsync"/>.</summary>
     public VmHolding HoldingOf(UInt128 id)
     {
         if (table.Current.Current.Find(id) is not { } vm)
@@ -65,7 +65,7 @@ internal sealed class VmOwnership(
         {
             if (catalog.Current.Current.Has(node, Feature.DiskLabels))
             {
-                await TimeLimit.TryAsync(async t => answer = await copies.AskAsync(node, vm, t), Timeout, time, token);
+                await TimeLimit.TryAsync(async t => answer = await replicas.AskAsync(node, vm, t), Timeout, time, token);
             }
         }
         catch (Exception e) when (e is RefusedException or IOException)
@@ -79,7 +79,7 @@ internal sealed class VmOwnership(
     /// <summary>Names the node of the copy in the row. Adds the row if the VM never had one.</summary>
     /// <param name="choose">Receives the present catalog.</param>
     /// <exception cref="RefusedException">The log does not answer or names another owner, or no node can take the copy.</exception>
-    public async Task<NodeId> PlaceCopyAsync(VmRecord vm, Func<CatalogSnapshot, NodeId> choose, CancellationToken token)
+    public async Task<NodeId> PlaceReplicaAsync(VmRecord vm, Func<CatalogSnapshot, NodeId> choose, CancellationToken token)
     {
         ConfirmedView answer = await ConfirmAsync(token);
         ProtectionFact? row = answer.Snapshot.View.Protections.GetValueOrDefault(vm.Id);

@@ -24,7 +24,8 @@ namespace Kcore.Daemon.Vms.Protection;
 /// Starts a VM of another node with its copy if that node fails, and removes a copy that is of no use any more. <see cref="ProtectionRules"/> decides when.
 /// </summary>
 internal sealed class VmStandby(
-    LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, CopyStore store, HeldCopy held,
+    LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, ReplicaStore store,
+    HeldCopy held,
     VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, IConfirmedCatalog log, IProposals proposals, VmOwnership ownership,
     StoppingNodes stopping)
 {
@@ -61,26 +62,27 @@ internal sealed class VmStandby(
         CatalogSnapshot now = local.Watch.Read(catalog.Current, s => OwnerOf(vm, s));
         (ProtectionFact? row, bool isHeard, bool isListed) = OwnerOf(vm, now);
         bool isAwaited = isHeard || (row is not null && stopping.Awaits(row.Owner, vm));
-        CopyStep step = ProtectionRules.Next(new CopySituation(self.Id, row, store.IsSound(vm), isAwaited, Host.Uptime, ClaimedSince(row, isHeard)));
+        ReplicaStep step = ProtectionRules.Next(
+            new ReplicaSituation(self.Id, row, store.IsSound(vm), isAwaited, Host.Uptime, ClaimedSince(row, isHeard)));
         switch (step)
         {
-            case CopyStep.Promote:
+            case ReplicaStep.Promote:
                 return await PromoteAsync(vm, local, token);
-            case CopyStep.Drop:
-            case not CopyStep.Drop when now.View.Removals.ContainsKey(row!.Owner):
+            case ReplicaStep.Drop:
+            case not ReplicaStep.Drop when now.View.Removals.ContainsKey(row!.Owner):
 
             // The VM was renamed, and gets a new copy under its new name.
-            case CopyStep.Rest when row is { IsComplete: false } && row.Name != vm.Name:
+            case ReplicaStep.Rest when row is { IsComplete: false } && row.Name != vm.Name:
                 return await ReviewAsync(vm, row, isNeeded: false, token);
-            case CopyStep.Claim:
-                await ProposeAsync(ProtectionRules.Command(CopyStep.Claim, row!, []), token);
+            case ReplicaStep.Claim:
+                await ProposeAsync(ProtectionRules.Command(ReplicaStep.Claim, row!, []), token);
                 local.Event("VmClaimed", $" is about to start on node {self.Name}, because node {now.NameOf(row!.Owner)} is silent");
                 return Look;
-            case CopyStep.TakeOver:
+            case ReplicaStep.TakeOver:
                 await store.FenceAsync(vm, row!);
-                await ProposeAsync(ProtectionRules.Command(CopyStep.TakeOver, row!, await PrepareNicsAsync(vm, row!, token)), token);
+                await ProposeAsync(ProtectionRules.Command(ReplicaStep.TakeOver, row!, await PrepareNicsAsync(vm, row!, token)), token);
                 return TimeSpan.Zero;
-            case CopyStep.Rest when row is { IsClaimed: true } && row.Copy == self.Id:
+            case ReplicaStep.Rest when row is { IsClaimed: true } && row.Copy == self.Id:
                 // The devices exist by the time when the log gives the VM to this node.
                 await PrepareNicsAsync(vm, row, token);
                 return Look;

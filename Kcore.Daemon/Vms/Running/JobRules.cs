@@ -22,7 +22,7 @@ internal enum Job
     Change,
 
     /// <summary>Makes the copy of a protected VM equal to its disks.</summary>
-    Copy,
+    Replicate,
 
     /// <summary>Gives a protected VM to the node with its copy.</summary>
     Failover,
@@ -76,8 +76,8 @@ internal static class JobRules
         (Job.Snapshot, Job.Snapshot) or (Job.Restore, Job.Restore) => Overlap.Refuse,
 
         // A copy must not wait: a change needs another step of the loop that makes the copy.
-        (Job.Change or Job.Failover, Job.Change or Job.Copy or Job.Failover or Job.BeginPhase) => Overlap.Refuse,
-        (Job.Copy, Job.Change or Job.Failover) => Overlap.Cancel,
+        (Job.Change or Job.Failover, Job.Change or Job.Replicate or Job.Failover or Job.BeginPhase) => Overlap.Refuse,
+        (Job.Replicate, Job.Change or Job.Failover) => Overlap.Cancel,
 
         // The connection of the earlier transfer may be dead.
         (Job.Receive, Job.Receive) => Overlap.Replace,

@@ -6,6 +6,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Gossip;
 using Kcore.Transfers.Offsite;
 
 namespace Kcore.Daemon.Vms.Schedules;

@@ -37,7 +37,10 @@ public sealed class FloorTests
         { "QmpMonitor.ExecuteAsync QmpMonitor.TryAsync QmpMonitor.UntilAsync QmpMonitor.ExportAsync", "Monitors" },
 
         // Commands call LocalVms, which checks the phase.
-        { "VmTable.Change VmTable.Remove", "Records Running VmRollback Moves ProtectionLoop CopySource CopyStore CopyIntake VmOwnership VmStandby" },
+        {
+            "VmTable.Change VmTable.Remove",
+            "Records Running VmRollback Moves ProtectionLoop ReplicaSource ReplicaStore ReplicaIntake VmOwnership VmStandby"
+        },
     };
 
     [Theory]

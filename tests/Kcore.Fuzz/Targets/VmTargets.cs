@@ -209,7 +209,8 @@ internal static class VmTargets
     /// <summary>The first frame of a stream for a replica.</summary>
     private static FuzzTarget Replica()
     {
-        static byte[] Write(object request) => JsonSerializer.SerializeToUtf8Bytes((ReplicaRequest)request, CopyJson.Default.ReplicaRequest);
+        static byte[] Write(object request) =>
+            JsonSerializer.SerializeToUtf8Bytes((ReplicaRequest)request, ReplicaJson.Default.ReplicaRequest);
         return new FuzzTarget(
             "vm-replica-stream",
             new JsonMutator("\"Vm\"", "\"Copy\"", "\"Disk\"", "\"IsComparison\"", "\"../x\""),

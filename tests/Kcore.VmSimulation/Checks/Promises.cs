@@ -173,7 +173,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
                 }
 
                 if (_damaged.Contains((node, vm.Id)) && cluster.Log.Protections.GetValueOrDefault(vm.Id) is { IsComplete: true }
-                    && FaultOfFiles(node, vm) is null && node.Daemon!.Process.Run(() => node.Daemon.Get<CopyStore>().IsSound(vm)))
+                    && FaultOfFiles(node, vm) is null && node.Daemon!.Process.Run(() => node.Daemon.Get<ReplicaStore>().IsSound(vm)))
                 {
                     cluster.Coverage.Note(Situation.ShortReplicaIsRepaired, _damaged.Remove((node, vm.Id)));
                 }
@@ -245,7 +245,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
     private string? FaultAfterTakeover(SimulatedNode node, VmRecord vm) =>
         vm.Phase == VmPhase.Standby && cluster.Log.Protections.GetValueOrDefault(vm.Id) is { IsComplete: true } row && row.Copy == node.Id
         && FaultOfFiles(node, vm) is { } fault && !node.Machine.Volumes.Any(volume => volume.IsFailing)
-        && node.Daemon!.Process.Run(() => node.Daemon.Get<CopyStore>().IsSound(vm)) ? fault : null;
+        && node.Daemon!.Process.Run(() => node.Daemon.Get<ReplicaStore>().IsSound(vm)) ? fault : null;
 
     private string? FaultOfFiles(SimulatedNode node, VmRecord vm) => Store.Of(vm)
         .Select(disk => node.Machine.Find(disk.Path) is { } copy ? writes.FaultOf(vm.Name, disk.Node, copy) : $"{node.Name} lacks {disk.Path}")

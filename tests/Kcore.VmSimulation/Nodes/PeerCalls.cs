@@ -15,7 +15,7 @@ using Kcore.VmSimulation.Runtime;
 namespace Kcore.VmSimulation.Nodes;
 
 /// <summary>Calls the services of other nodes as their endpoints do, over connections that can be late or cut.</summary>
-internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, ClusterView view) : IVmDestination, ICopyHost
+internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, ClusterView view) : IVmDestination, IReplicaHost
 {
     public Task<ImmutableArray<string>> AnnounceAsync(NodeId node, VmRecord vm, ImmutableArray<long> dataBytes, CancellationToken token) => CallAsync(
         node,
@@ -43,17 +43,25 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
 
     public Task ForgetAsync(NodeId node, UInt128 vm, CancellationToken token) => SendAsync(node, call => call.Get<VmArrivals>().ForgetAsync(vm), null, token);
 
-    public Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, CopyAnnouncement announcement, CancellationToken token) =>
-        CallAsync(node, call => call.Get<CopyIntake>().ReceiveAsync(self.Id, VmJson.Read(announcement.Record)!, announcement, call.Aborted), token);
+    public Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, ReplicaAnnouncement announcement, CancellationToken token) =>
+        CallAsync(
+            node, call => call.Get<ReplicaIntake>().ReceiveAsync(self.Id, VmJson.Read(announcement.Record)!, announcement, call.Aborted),
+            token);
 
     public Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token) => OpenAsync(
-        node, call => call.Get<CopyStore>().ServeAsync(new ReplicaRequest(vm.Id, vm.Protection!.Copy, disk, isComparison), call.AcceptAsync, call.Aborted),
+        node,
+        call => call.Get<ReplicaStore>().ServeAsync(
+            new ReplicaRequest(vm.Id, vm.Protection!.Copy, disk, isComparison), call.AcceptAsync, call.Aborted),
         null, token);
 
-    public Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token) =>
-        CallAsync(node, call => call.Get<ReplicaConfirmations>().AcceptAsync(new ReplicaReport(vm.Id, vm.Protection!.Copy, report), call.Aborted), token);
+    public Task<ReplicaAnswer> ReportAsync(NodeId node, VmRecord vm, ReplicaReport report, CancellationToken token) =>
+        CallAsync(
+            node,
+            call =>
+                call.Get<ReplicaConfirmations>().AcceptAsync(new ConfirmationRequest(vm.Id, vm.Protection!.Copy, report), call.Aborted),
+            token);
 
-    public Task<ReplicaAnswer[]> ConfirmAsync(NodeId node, ReplicaReport[] reports, CancellationToken token) =>
+    public Task<ConfirmationResult[]> ConfirmAsync(NodeId node, ConfirmationRequest[] reports, CancellationToken token) =>
         CallAsync(node, call => call.Get<ReplicaConfirmations>().ConfirmAsync(reports, call.Aborted), token);
 
     public Task NoteStopAsync(NodeId node, CancellationToken token) =>
@@ -63,7 +71,7 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
         node,
         call =>
         {
-            call.Get<CopyStore>().StoreFirmware(self.Id, vm.Id, vm.Protection!.Copy, update);
+            call.Get<ReplicaStore>().StoreFirmware(self.Id, vm.Id, vm.Protection!.Copy, update);
             return Task.CompletedTask;
         },
         null,

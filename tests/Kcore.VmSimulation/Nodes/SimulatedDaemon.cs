@@ -52,7 +52,7 @@ internal sealed class SimulatedDaemon : ILogger
             .AddSingleton(new EventLog(database, Process, node.Name, this))
             .AddSingleton(Machine.Directories).AddSingleton(new VmUnits("/usr/sbin/kcored", Machine.Directories)).AddSingleton(HomeNamespace.OfProcess)
             .AddSingleton<ICatalog>(View).AddSingleton<IConfirmedCatalog>(View).AddSingleton<IProposals>(View).AddSingleton<IQuorum>(View)
-            .AddSingleton<IOwnFacts>(View).AddSingleton<IVmDestination>(peers).AddSingleton<ICopyHost>(peers)
+            .AddSingleton<IOwnFacts>(View).AddSingleton<IVmDestination>(peers).AddSingleton<IReplicaHost>(peers)
             .AddSingleton<IVmReferences, NoReferences>()
             .AddSingleton<IDiskPrograms>(programs).AddSingleton<ICapabilityProbe>(programs)
             .AddSingleton((IProgramSupervisor?)node.Machine.Systemd ?? new SimulatedChildren(Process))

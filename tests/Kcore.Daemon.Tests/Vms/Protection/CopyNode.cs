@@ -33,7 +33,7 @@ internal sealed class CopyNode : IAsyncDisposable
     private readonly LoneNode _node = new();
     private readonly TestDatabase _database = new();
     private readonly HypervisorHost _hypervisors;
-    private readonly CopyIntake _intake;
+    private readonly ReplicaIntake _intake;
 
     public CopyNode()
     {
@@ -47,14 +47,14 @@ internal sealed class CopyNode : IAsyncDisposable
         var runner = new VmRunner(
             new ChildSupervisor(new HomeNamespace(null), time), new VmUnits("/usr/sbin/kcored", Directories), time);
         Disposal = new DiskDisposal(_node.Self, Directories, Disks, _node.Events);
-        Store = new CopyStore(_node.Self, _node.Catalog, Table, Directories, time);
+        Store = new ReplicaStore(_node.Self, _node.Catalog, Table, Directories, time);
         Held = new HeldCopy(Directories, Disks, Disposal);
         Arrivals = new VmArrivals(
             _node.Self, _node.Identity, _node.Catalog, Table, new VmJobs(time), Directories, Disks, Disposal, Held, Store,
             new VmOwnership(_node.Self, _node.Catalog, Table, Directories, Disks, null!, null!, null!, time), runner, _hypervisors,
             new GuestReceiver(_node.Self, VmSample.OwnerOf(Table), Directories, runner, _hypervisors, null!, null!, time),
             new AttachmentTable(_database.Database), null!, _node.Events, time);
-        _intake = new CopyIntake(_node.Self, _node.Catalog, Table, Directories, Disks, Disposal, Store, Arrivals);
+        _intake = new ReplicaIntake(_node.Self, _node.Catalog, Table, Directories, Disks, Disposal, Store, Arrivals);
         Confirmations = new ReplicaConfirmations(_node.Self, _node.Catalog, Table, Directories, Store, Arrivals, _hypervisors);
         Know();
     }
@@ -73,7 +73,7 @@ internal sealed class CopyNode : IAsyncDisposable
 
     public DiskDisposal Disposal { get; }
 
-    public CopyStore Store { get; }
+    public ReplicaStore Store { get; }
 
     public HeldCopy Held { get; }
 
@@ -103,7 +103,8 @@ internal sealed class CopyNode : IAsyncDisposable
     /// <returns>The names of the disks that have a base.</returns>
     public async Task<string[]> AnnounceAsync(VmRecord vm)
     {
-        var announcement = new CopyAnnouncement([], [.. Enumerable.Repeat(1L, vm.Disks.Length + 1)], [], RuntimeInformation.OSArchitecture, History);
+        var announcement =
+            new ReplicaAnnouncement([], [.. Enumerable.Repeat(1L, vm.Disks.Length + 1)], [], RuntimeInformation.OSArchitecture, History);
         return [.. (await _intake.ReceiveAsync(TestFacts.B, vm, announcement, default)).Bases.Keys];
     }
 
@@ -117,7 +118,7 @@ internal sealed class CopyNode : IAsyncDisposable
             await SendAsync(name, text);
         }
 
-        Report(CopyNews.Complete, content);
+        Report(ReplicaNews.Complete, content);
     }
 
     /// <summary>Makes a complete copy of <see cref="Vm"/> while it runs, and then ends the connections.</summary>
@@ -133,7 +134,7 @@ internal sealed class CopyNode : IAsyncDisposable
             await client.CheckpointAsync(DiskChanges.AfterMove(1), default);
         }
 
-        Store.Accept(Vm.Id, 1, CopySource.ReportOf(Vm, CopyNews.Complete, History, null) with { HasFlushes = hasFlushes });
+        Store.Accept(Vm.Id, 1, ReplicaSource.ReportOf(Vm, ReplicaNews.Complete, History, null) with { HasFlushes = hasFlushes });
         foreach ((Stream stream, Task serving) in connections)
         {
             await stream.DisposeAsync();
@@ -191,11 +192,11 @@ internal sealed class CopyNode : IAsyncDisposable
     });
 
     /// <param name="content">That of all disks on node B. Empty if the VM runs.</param>
-    public void Report(CopyNews news, params string[] content)
+    public void Report(ReplicaNews news, params string[] content)
     {
         var stamps =
             new SortedDictionary<string, string>(NamesOf(Vm).Zip(content.Select(StampOf)).ToDictionary(StringComparer.Ordinal), StringComparer.Ordinal);
-        Store.Accept(Vm.Id, 1, CopySource.ReportOf(Vm, news, History, content.Length == 0 ? null : stamps));
+        Store.Accept(Vm.Id, 1, ReplicaSource.ReportOf(Vm, news, History, content.Length == 0 ? null : stamps));
     }
 
     public async ValueTask DisposeAsync()

@@ -37,7 +37,7 @@ public sealed class OwnerRulesTests
     [Fact]
     public void A_VM_is_given_up_although_its_status_still_has_the_killed_hypervisor()
     {
-        GuestPresence guest = CopySource.PresenceOf(new VmStatus(VmState.Failed) { Process = new RunningProcess(int.MaxValue, 1) });
+        GuestPresence guest = ReplicaSource.PresenceOf(new VmStatus(VmState.Failed) { Process = new RunningProcess(int.MaxValue, 1) });
         Assert.Equal(OwnerStep.GiveUp, OwnerRules.Next(Bound with { Row = Complete with { Owner = B, Copy = A } }, new OwnerWork(guest)));
     }
 

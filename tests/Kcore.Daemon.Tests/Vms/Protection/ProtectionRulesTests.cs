@@ -9,7 +9,7 @@ public sealed class ProtectionRulesTests
     private static readonly TimeSpan Now = TimeSpan.FromHours(1);
     private static readonly ProtectionFact Row = new(7, "db", new NodeId(1), new NodeId(2), IsComplete: true, IsClaimed: false);
     private static readonly OwnerSituation Owner = new(Row.Owner, Row, IsAlone: false, Now, Now + ProtectionRules.Lease, MirrorState.Whole, IsFrozen: false);
-    private static readonly CopySituation Copy = new(Row.Copy, Row, IsSound: true, IsOwnerHeard: false, Now, ClaimedSince: null);
+    private static readonly ReplicaSituation Copy = new(Row.Copy, Row, IsSound: true, IsOwnerHeard: false, Now, ClaimedSince: null);
 
     [Fact]
     public void A_guest_whose_copy_counts_needs_a_lease_and_a_mirror() => Assert.Equal(
@@ -26,7 +26,7 @@ public sealed class ProtectionRulesTests
 
     [Fact]
     public void Only_a_complete_and_sound_copy_is_claimed() => Assert.Equal(
-        [CopyStep.Claim, CopyStep.Rest, CopyStep.Rest],
+        [ReplicaStep.Claim, ReplicaStep.Rest, ReplicaStep.Rest],
         new[] { Copy, Copy with { IsSound = false }, Copy with { Row = Row with { IsComplete = false } } }.Select(ProtectionRules.Next));
 
     [Fact]
@@ -34,9 +34,9 @@ public sealed class ProtectionRulesTests
     {
         // The last read of the owner begins at the moment of the claim.
         TimeSpan killed = (ProtectionRules.LeaseAfter(TimeSpan.Zero, TimeSpan.Zero, Row, Row.Owner) + ProtectionRules.Kill) * 1.01 / 0.99;
-        CopySituation claimed = Copy with { Row = Row with { IsClaimed = true }, ClaimedSince = TimeSpan.Zero };
+        ReplicaSituation claimed = Copy with { Row = Row with { IsClaimed = true }, ClaimedSince = TimeSpan.Zero };
 
-        Assert.Equal(CopyStep.Rest, ProtectionRules.Next(claimed with { Now = killed }));
-        Assert.Equal(CopyStep.TakeOver, ProtectionRules.Next(claimed with { Now = killed + TimeSpan.FromSeconds(1) }));
+        Assert.Equal(ReplicaStep.Rest, ProtectionRules.Next(claimed with { Now = killed }));
+        Assert.Equal(ReplicaStep.TakeOver, ProtectionRules.Next(claimed with { Now = killed + TimeSpan.FromSeconds(1) }));
     }
 }

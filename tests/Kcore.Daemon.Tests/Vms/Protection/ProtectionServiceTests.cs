@@ -30,11 +30,11 @@ public sealed class ProtectionServiceTests : IDisposable
     public async Task The_disks_change_only_after_the_end_of_a_copy_that_was_being_made()
     {
         Task changing;
-        using (RunningJob copy = _jobs.Begin(Vm.Name, Job.Copy, default))
+        using (RunningJob copy = _jobs.Begin(Vm.Name, Job.Replicate, default))
         {
             changing = _service.ChangeDisksAsync(Vm, vm => vm, () => Task.CompletedTask, default);
             Assert.Equal((true, false), (copy.Token.IsCancellationRequested, changing.IsCompleted));
-            Assert.Null(_jobs.TryBegin(Vm.Name, Job.Copy, default));
+            Assert.Null(_jobs.TryBegin(Vm.Name, Job.Replicate, default));
         }
 
         await changing;
@@ -48,11 +48,11 @@ public sealed class ProtectionServiceTests : IDisposable
         first.SetResult();
         await commands[0];
         await _jobs.Current.WhenAsync(jobs => !jobs.IsEmpty, default);
-        Assert.Null(_jobs.TryBegin(Vm.Name, Job.Copy, default));
+        Assert.Null(_jobs.TryBegin(Vm.Name, Job.Replicate, default));
 
         second.SetResult();
         await commands[1];
-        Assert.NotNull(_jobs.TryBegin(Vm.Name, Job.Copy, default));
+        Assert.NotNull(_jobs.TryBegin(Vm.Name, Job.Replicate, default));
     }
 
     [Fact]

@@ -12,7 +12,8 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
 {
     private readonly CopyNode _node = new();
 
-    private ReplicaReport Report => new(CopyNode.Vm.Id, 1, CopySource.ReportOf(CopyNode.Vm, CopyNews.Unchanged, _node.History, null));
+    private ConfirmationRequest Report =>
+        new(CopyNode.Vm.Id, 1, ReplicaSource.ReportOf(CopyNode.Vm, ReplicaNews.Unchanged, _node.History, null));
 
     public async Task InitializeAsync()
     {
@@ -25,7 +26,7 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
     [Fact]
     public async Task A_refused_replica_does_not_affect_the_others_of_its_request()
     {
-        ReplicaAnswer[] answers = await _node.Confirmations.ConfirmAsync([Report with { Copy = 2 }, Report], default);
+        ConfirmationResult[] answers = await _node.Confirmations.ConfirmAsync([Report with { Copy = 2 }, Report], default);
 
         Assert.Equal([(false, ErrorCode.NotFound), (true, null)], answers.Select(a => (a.Answer is { Obstacle: null }, a.Refusal?.Code)));
     }

@@ -10,7 +10,7 @@ using static Kcore.Daemon.Tests.Catalog.TestFacts;
 namespace Kcore.Daemon.Tests.Vms.Protection;
 
 /// <summary>The node that keeps the copy of the disk of a VM of node A.</summary>
-public sealed class CopyPlacementTests
+public sealed class ReplicaPlacementTests
 {
     private static readonly VmRecord Vm = VmSample.Record with { Nics = [new VmNic("private", null, null)], Protection = new VmProtection(null, 1) { IsAlone = true } };
 
@@ -19,11 +19,11 @@ public sealed class CopyPlacementTests
     {
         CatalogSnapshot now = Now();
         HashSet<NodeId> refused = [];
-        Assert.Equal(B, CopyPlacement.Choose(Vm, A, refused, now));
+        Assert.Equal(B, ReplicaPlacement.Choose(Vm, A, refused, now));
         refused.Add(B);
-        Assert.Equal(C, CopyPlacement.Choose(Vm with { Protection = new VmProtection(B, 1) { IsAlone = true } }, A, refused, now));
+        Assert.Equal(C, ReplicaPlacement.Choose(Vm with { Protection = new VmProtection(B, 1) { IsAlone = true } }, A, refused, now));
         refused.Add(C);
-        Assert.Equal(C, CopyPlacement.Choose(Vm with { Protection = new VmProtection(C, 1) { IsAlone = true } }, A, refused, now));
+        Assert.Equal(C, ReplicaPlacement.Choose(Vm with { Protection = new VmProtection(C, 1) { IsAlone = true } }, A, refused, now));
         Assert.Empty(refused);
     }
 
@@ -32,7 +32,7 @@ public sealed class CopyPlacementTests
     {
         HashSet<NodeId> refused = [];
         VmRecord joining = Vm with { Nics = Vm.Nics.Add(new VmNic("backup", null, null) { Stage = VmNicStage.Joining }) };
-        Assert.Equal(B, CopyPlacement.Choose(joining, A, refused, Now()));
+        Assert.Equal(B, ReplicaPlacement.Choose(joining, A, refused, Now()));
     }
 
     [Fact]
@@ -49,7 +49,7 @@ public sealed class CopyPlacementTests
     public void A_VM_with_an_ISO_file_gets_a_copy()
     {
         HashSet<NodeId> refused = [];
-        Assert.Equal(B, CopyPlacement.Choose(Vm with { Isos = [new VmImage("/srv/cd.iso", null, null)] }, A, refused, Now()));
+        Assert.Equal(B, ReplicaPlacement.Choose(Vm with { Isos = [new VmImage("/srv/cd.iso", null, null)] }, A, refused, Now()));
     }
 
     [Theory]
@@ -60,7 +60,7 @@ public sealed class CopyPlacementTests
         CatalogSnapshot now = Now(Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now().View.Nodes[C] with { Level = level }), version: 2));
         Assert.Equal(
             "VM 'web-01' cannot be protected, because node node-c runs version 0.1.0, which keeps replicas without labels",
-            Assert.Throws<RefusedException>(() => CopyPlacement.Choose(Vm, A, new HashSet<NodeId>(), now)).Message);
+            Assert.Throws<RefusedException>(() => ReplicaPlacement.Choose(Vm, A, new HashSet<NodeId>(), now)).Message);
     }
 
     [Fact]

@@ -10,7 +10,7 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>Finds out whether a VM can be protected, and which node keeps the copy of its disk. Pure.</summary>
-internal static class CopyPlacement
+internal static class ReplicaPlacement
 {
     /// <summary>With fewer nodes, the cluster's log cannot decide which node has the VM when one of them fails.</summary>
     private const int MinNodes = 3;

@@ -14,11 +14,11 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <see cref="RefusedException"/>
 /// if the node cannot be reached or refuses. NotFound means that the node does not have the copy that the request assumes.
 /// </summary>
-internal interface ICopyHost
+internal interface IReplicaHost
 {
     /// <summary>Tells the node how the VM is configured at present, so that it can start it. With a history, it also prepares files for all disks.</summary>
     /// <param name="vm">Its protection names the copy.</param>
-    Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, CopyAnnouncement announcement, CancellationToken token);
+    Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, ReplicaAnnouncement announcement, CancellationToken token);
 
     /// <summary>Opens a connection on which the copy of a disk can be written (<see cref="CopyServer"/>).</summary>
     /// <param name="disk">As <see cref="Disks.Disk.Name"/>.</param>
@@ -26,10 +26,12 @@ internal interface ICopyHost
     Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token);
 
     /// <summary>Tells the node what its copy is. It flushes the copy if necessary, and stores this in the labels.</summary>
-    Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token);
+    Task<ReplicaAnswer> ReportAsync(NodeId node, VmRecord vm, ReplicaReport report, CancellationToken token);
 
-    /// <summary>As <see cref="ReportAsync"/> with <see cref="CopyNews.Unchanged"/>, for many VMs. The answers have the order of the reports.</summary>
-    Task<ReplicaAnswer[]> ConfirmAsync(NodeId node, ReplicaReport[] reports, CancellationToken token);
+    /// <summary>
+    /// As <see cref="ReportAsync"/> with <see cref="ReplicaNews.Unchanged"/>, for many VMs. The answers have the order of the reports.
+    /// </summary>
+    Task<ConfirmationResult[]> ConfirmAsync(NodeId node, ConfirmationRequest[] reports, CancellationToken token);
 
     /// <summary>
     /// Tells a node that this daemon is about to stop. Returns when the guests of that node do not depend on it any more. The node must have
@@ -48,7 +50,7 @@ internal interface ICopyHost
 /// <param name="DataBytes">How much of each disk has data. The VM boots from the first one.</param>
 /// <param name="UefiVariables">As from <see cref="FirmwareContent.Pack"/>. Empty if both nodes know <see cref="FirmwareUpdate"/>.</param>
 /// <param name="History">That of the disks, which are about to be copied. Null if only the configuration has changed.</param>
-internal sealed record CopyAnnouncement(
+internal sealed record ReplicaAnnouncement(
     byte[] Record, long[] DataBytes, byte[] UefiVariables, Architecture Architecture, DiskHistory? History = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool HasTpm = false);
 
@@ -58,7 +60,7 @@ internal sealed record CopyAnnouncement(
 internal sealed record FirmwareUpdate(byte[] Variables, byte[] Tpm, string Boot, TimeSpan ReadAt);
 
 /// <summary>What the node of a VM knows about the copy. The numbers are sent, so they must not change.</summary>
-internal enum CopyNews
+internal enum ReplicaNews
 {
     /// <summary>The copy has just become equal to the disks.</summary>
     Complete = 0,
@@ -79,8 +81,9 @@ internal enum CopyNews
 /// <param name="DataDisks">The names of all data disks, because a delayed announcement may have changed the list of the other node.</param>
 /// <param name="History">That of the disks. Null if they cannot be read.</param>
 /// <param name="Stamps">The <see cref="Running.DiskStamp"/> of each disk by its name. Null unless the VM is off.</param>
-internal sealed record CopyReport(
-    CopyNews News, [property: JsonPropertyName("Further")] string[] DataDisks, DiskHistory? History = null, SortedDictionary<string, string>? Stamps = null)
+internal sealed record ReplicaReport(
+    ReplicaNews News, [property: JsonPropertyName("Further")] string[] DataDisks, DiskHistory? History = null,
+    SortedDictionary<string, string>? Stamps = null)
 {
     /// <summary>As <see cref="DiskLabel.HasFlushes"/>. Older versions do not send it.</summary>
     public bool HasFlushes { get; init; }
@@ -89,13 +92,13 @@ internal sealed record CopyReport(
     public bool IsEndUnseen { get; init; }
 }
 
-/// <summary>A <see cref="CopyReport"/> with the ids of its VM and its copy.</summary>
-internal sealed record ReplicaReport(UInt128 Vm, UInt128 Copy, CopyReport Report);
+/// <summary>A <see cref="ReplicaReport"/> with the ids of its VM and its copy.</summary>
+internal sealed record ConfirmationRequest(UInt128 Vm, UInt128 Copy, ReplicaReport Report);
 
 internal sealed record ReplicaRefusal(ErrorCode Code, string Message);
 
-/// <summary>The answer to one <see cref="ReplicaReport"/>. Exactly one of the two is null.</summary>
-internal sealed record ReplicaAnswer(CopyAnswer? Answer, ReplicaRefusal? Refusal);
+/// <summary>The answer to one <see cref="ConfirmationRequest"/>. Exactly one of the two is null.</summary>
+internal sealed record ConfirmationResult(ReplicaAnswer? Answer, ReplicaRefusal? Refusal);
 
 /// <summary>Names the copy of a disk for a connection.</summary>
 /// <param name="IsComparison">Whether the connection is only for checksums. It can then exist beside the one of the mirror.</param>
@@ -103,7 +106,7 @@ internal sealed record ReplicaRequest(UInt128 Vm, UInt128 Copy, string Disk, boo
 
 /// <param name="Obstacle">Why the node could not start the VM now, although its copy is good. Null if it could.</param>
 /// <param name="ComparedAt">As <see cref="DiskLabel.ComparedAt"/>. Null from older versions, which cannot compare.</param>
-internal sealed record CopyAnswer(string? Obstacle, DateTimeOffset? ComparedAt = null);
+internal sealed record ReplicaAnswer(string? Obstacle, DateTimeOffset? ComparedAt = null);
 
 /// <summary>What a node has of a VM.</summary>
 /// <param name="Phase">Null if it has no record of the VM.</param>
@@ -116,14 +119,14 @@ internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? 
 internal sealed record CopyOffer(CopyBases? Copy);
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
-[JsonSerializable(typeof(CopyAnnouncement))]
+[JsonSerializable(typeof(ReplicaAnnouncement))]
 [JsonSerializable(typeof(CopyBases))]
 [JsonSerializable(typeof(CopyOffer))]
-[JsonSerializable(typeof(CopyReport))]
-[JsonSerializable(typeof(CopyAnswer))]
+[JsonSerializable(typeof(ReplicaReport))]
+[JsonSerializable(typeof(ReplicaAnswer))]
 [JsonSerializable(typeof(FirmwareUpdate))]
 [JsonSerializable(typeof(VmHolding))]
-[JsonSerializable(typeof(ReplicaReport[]))]
-[JsonSerializable(typeof(ReplicaAnswer[]))]
+[JsonSerializable(typeof(ConfirmationRequest[]))]
+[JsonSerializable(typeof(ConfirmationResult[]))]
 [JsonSerializable(typeof(ReplicaRequest))]
-internal sealed partial class CopyJson : JsonSerializerContext;
+internal sealed partial class ReplicaJson : JsonSerializerContext;

@@ -11,9 +11,10 @@ using Microsoft.AspNetCore.Routing;
 
 namespace Kcore.Daemon.Api.Peers;
 
-/// <summary>Routes on which the node of a protected VM writes the copy of its disk on this node (<see cref="ICopyHost"/>).</summary>
-internal sealed class CopyEndpoints(
-    LocalNode self, CopyIntake intake, CopyStore store, ReplicaConfirmations confirmations, ProtectionEnd end, VmOwnership ownership) : INodeEndpoints
+/// <summary>Routes on which the node of a protected VM writes the copy of its disk on this node (<see cref="IReplicaHost"/>).</summary>
+internal sealed class ReplicaEndpoints(
+    LocalNode self, ReplicaIntake intake, ReplicaStore store, ReplicaConfirmations confirmations, ProtectionEnd end,
+    VmOwnership ownership) : INodeEndpoints
 {
     public const string Announcement = "/announcement";
     public const string Report = "/report";
@@ -31,7 +32,7 @@ internal sealed class CopyEndpoints(
     /// <summary>Limit in bytes for the record and the packed UEFI variables.</summary>
     private const long MaxRecord = 3 * ArrivalEndpoints.MaxRecord;
     private const long MaxReport = 64 * 1024;
-    private const long MaxConfirmations = CopyIntake.DisksOfOneNode * 1024;
+    private const long MaxConfirmations = ReplicaIntake.DisksOfOneNode * 1024;
 
     public static string PathOf(UInt128 vm) => string.Create(CultureInfo.InvariantCulture, $"{Root}/{vm:x32}");
 
@@ -53,23 +54,28 @@ internal sealed class CopyEndpoints(
     {
         NodeRoutes.Map(routes.MapPost, OfNode, Confirmations, MaxConfirmations, async (context, _) =>
         {
-            ReplicaReport[] reports = await ApiMessage.Body(context, CopyJson.Default.ReplicaReportArray);
-            await ApiMessage.Reply(context, await confirmations.ConfirmAsync(reports, context.RequestAborted), CopyJson.Default.ReplicaAnswerArray);
+            ConfirmationRequest[] reports = await ApiMessage.Body(context, ReplicaJson.Default.ConfirmationRequestArray);
+            await ApiMessage.Reply(
+                context, await confirmations.ConfirmAsync(reports, context.RequestAborted), ReplicaJson.Default.ConfirmationResultArray);
         });
         NodeRoutes.Map(routes.MapPost, OfNode, Stop, 0, async (context, id) =>
         {
             await end.NoteStopAsync(new NodeId(id), context.RequestAborted);
-            await ApiMessage.Reply(context, new CopyAnswer(null), CopyJson.Default.CopyAnswer);
+            await ApiMessage.Reply(context, new ReplicaAnswer(null), ReplicaJson.Default.ReplicaAnswer);
         });
-        NodeRoutes.Map(routes.MapGet, Root, "", 0, (context, id) => ApiMessage.Reply(context, ownership.HoldingOf(id), CopyJson.Default.VmHolding));
+        NodeRoutes.Map(
+            routes.MapGet, Root, "", 0,
+            (context, id) => ApiMessage.Reply(context, ownership.HoldingOf(id), ReplicaJson.Default.VmHolding));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Announcement, MaxRecord, AnnounceAsync);
         NodeRoutes.Map(routes.MapPost, Root, Copy + Firmware, MaxRecord, StoreFirmwareAsync);
         NodeRoutes.Map(routes.MapGet, Root, Copy, 0, (context, id) => ServeAsync(context, id, VmDisk.Boot));
         NodeRoutes.Map(routes.MapGet, Root, Copy + DataDisks + "{disk}", 0, (context, id) => ServeAsync(context, id, ApiMessage.Value(context, "disk")));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Report, MaxReport, async (context, id) =>
         {
-            var report = new ReplicaReport(id, NodeRoutes.NumberOf(context, "copy"), await ApiMessage.Body(context, CopyJson.Default.CopyReport));
-            await ApiMessage.Reply(context, await confirmations.AcceptAsync(report, context.RequestAborted), CopyJson.Default.CopyAnswer);
+            var report = new ConfirmationRequest(
+                id, NodeRoutes.NumberOf(context, "copy"), await ApiMessage.Body(context, ReplicaJson.Default.ReplicaReport));
+            await ApiMessage.Reply(
+                context, await confirmations.AcceptAsync(report, context.RequestAborted), ReplicaJson.Default.ReplicaAnswer);
         });
 
         // The announcement of older versions. They send no history, so nothing here may be overwritten for them.
@@ -91,13 +97,14 @@ internal sealed class CopyEndpoints(
             throw new RefusedException(ErrorCode.InvalidArgument, "the request does not name the node of the VM");
         }
 
-        store.StoreFirmware(from, id, NodeRoutes.NumberOf(context, "copy"), await ApiMessage.Body(context, CopyJson.Default.FirmwareUpdate));
-        await ApiMessage.Reply(context, new CopyAnswer(null), CopyJson.Default.CopyAnswer);
+        store.StoreFirmware(
+            from, id, NodeRoutes.NumberOf(context, "copy"), await ApiMessage.Body(context, ReplicaJson.Default.FirmwareUpdate));
+        await ApiMessage.Reply(context, new ReplicaAnswer(null), ReplicaJson.Default.ReplicaAnswer);
     }
 
     private async Task AnnounceAsync(HttpContext context, UInt128 id)
     {
-        CopyAnnouncement announcement = await ApiMessage.Body(context, CopyJson.Default.CopyAnnouncement);
+        ReplicaAnnouncement announcement = await ApiMessage.Body(context, ReplicaJson.Default.ReplicaAnnouncement);
         if (VmJson.Read(announcement.Record) is not { } vm || vm.Id != id || !NodeId.TryParse((string?)context.Request.Query["from"], out NodeId from))
         {
             throw new RefusedException(
@@ -105,6 +112,7 @@ internal sealed class CopyEndpoints(
                 next: Remedy.ListNodes);
         }
 
-        await ApiMessage.Reply(context, await intake.ReceiveAsync(from, vm, announcement, context.RequestAborted), CopyJson.Default.CopyBases);
+        await ApiMessage.Reply(
+            context, await intake.ReceiveAsync(from, vm, announcement, context.RequestAborted), ReplicaJson.Default.CopyBases);
     }
 }

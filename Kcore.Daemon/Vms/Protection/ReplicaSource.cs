@@ -19,12 +19,12 @@ namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>Makes the copies of this node's protected VMs, and keeps them up to date. <see cref="ProtectionLoop"/> decides when.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle to close.")]
-internal sealed class CopySource(
+internal sealed class ReplicaSource(
     LocalNode self, VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, VmRunner runner, VmGuard guard,
-    VmOwnership ownership, ICatalog catalog, ICopyHost copies, CopyLimit limit, TimeProvider time)
+    VmOwnership ownership, ICatalog catalog, IReplicaHost replicas, CopyLimit limit, TimeProvider time)
 {
     /// <summary>The number of VMs that are copied at the same time. More would only share the same disks and links.</summary>
-    private const int CopiesAtOnce = 8;
+    private const int ReplicasAtOnce = 8;
 
     /// <summary>How long a checkpoint may take while the other node answers other requests.</summary>
     private static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(2);
@@ -36,7 +36,7 @@ internal sealed class CopySource(
 
     private readonly DiskStore _store = new(directories);
 
-    private readonly SemaphoreSlim _copying = new(CopiesAtOnce);
+    private readonly SemaphoreSlim _replicating = new(ReplicasAtOnce);
 
     /// <summary>If the directory of a VM cannot be read, its status keeps a process that has ended.</summary>
     public static GuestPresence PresenceOf(VmStatus status) =>
@@ -55,7 +55,7 @@ internal sealed class CopySource(
         ProtectedVm known = vms.Of(vm);
         VmStatus begun = local.Status.Current;
         bool isOff = PresenceOf(begun) == GuestPresence.Off;
-        if (!IsCopyable(vm, begun, known))
+        if (!CanReplicate(vm, begun, known))
         {
             return null;
         }
@@ -66,7 +66,7 @@ internal sealed class CopySource(
             return null;
         }
 
-        using Turn turn = await Turn.TakeAsync(_copying, token);
+        using Turn turn = await Turn.TakeAsync(_replicating, token);
         if (local.Status.Current.Process != begun.Process || PresenceOf(local.Status.Current) != PresenceOf(begun)
             || !vm.Equals(table.Current.Current.Find(vm.Name)))
         {
@@ -86,8 +86,8 @@ internal sealed class CopySource(
                 BeginEpoch(vm);
             }
 
-            NodeId peer = await ownership.PlaceCopyAsync(
-                vm, now => CopyPlacement.Choose(vm, self.Id, known.Synchronization.Refused, now), token);
+            NodeId peer = await ownership.PlaceReplicaAsync(
+                vm, now => ReplicaPlacement.Choose(vm, self.Id, known.Synchronization.Refused, now), token);
             vm = table.Change(vm, v => v.Protection is { } p && p.Peer != peer ? v with { Protection = p with { Peer = peer } } : v) ?? vm;
             if (vm is not { Phase: VmPhase.Ready, Protection.IsAlone: true })
             {
@@ -101,7 +101,7 @@ internal sealed class CopySource(
             bool isDone = await local.WhileAsync(
                 v => v is { Phase: VmPhase.Ready, Protection: { } p } && p.Copy == vm.Protection.Copy
                     && v.Disks.SequenceEqual(vm.Disks) && (!isOff || v.Starts == vm.Starts),
-                t => stamps is null ? MirrorAsync(vm, local, present, t) : CopyStoppedAsync(peer, vm, stamps, present, t),
+                t => stamps is null ? MirrorAsync(vm, local, present, t) : ReplicateStoppedAsync(peer, vm, stamps, present, t),
                 token);
             if (!isDone || (stamps is not null && !await IsUnchangedAsync(vm, stamps, token)))
             {
@@ -113,7 +113,7 @@ internal sealed class CopySource(
             // If this is interrupted, the next step ends the mirrors.
             RunningProcess? process = isOff ? null : local.Status.Current.Process;
             known.NoteMirror(process, isWhole: false);
-            await ReportAsync(peer, vm, ReportOf(vm, CopyNews.Complete, _labels.Own(vm, h => h.NextFlush()), stamps), token);
+            await ReportAsync(peer, vm, ReportOf(vm, ReplicaNews.Complete, _labels.Own(vm, h => h.NextFlush()), stamps), token);
             known.CompleteTransfer(process);
             return stamps;
         }
@@ -230,7 +230,7 @@ internal sealed class CopySource(
 
     /// <summary>Notes that the other node has found its copy good.</summary>
     /// <param name="asked">Says when the request was sent.</param>
-    public async Task ConfirmAsync(VmRecord vm, Confirmation asked, CopyAnswer answer, CancellationToken token)
+    public async Task ConfirmAsync(VmRecord vm, Confirmation asked, ReplicaAnswer answer, CancellationToken token)
     {
         // This sends the last state of a guest that has stopped, and a TPM that no write to a disk has followed. The answer has shown that the files of this
         // node are not older than the copy.
@@ -244,10 +244,11 @@ internal sealed class CopySource(
         (ProtectedVm known, NodeId peer) = (vms.Of(vm), PeerOf(vm));
         return IsOlder(peer) || (known.DiskFault is not null && disks.FaultOf(vm) is not null)
             ? Task.CompletedTask
-            : known.Firmware.UpdateAsync(directories.Of(vm.Name).Firmware, (update, t) => copies.SendFirmwareAsync(peer, vm, update, t), time, token);
+            : known.Firmware.UpdateAsync(
+                directories.Of(vm.Name).Firmware, (update, t) => replicas.SendFirmwareAsync(peer, vm, update, t), time, token);
     }
 
-    public static CopyReport ReportOf(VmRecord vm, CopyNews news, DiskHistory? history, SortedDictionary<string, string>? stamps) =>
+    public static ReplicaReport ReportOf(VmRecord vm, ReplicaNews news, DiskHistory? history, SortedDictionary<string, string>? stamps) =>
         new(news, [.. vm.Disks.Select(d => d.Name)], history, stamps) { HasFlushes = true };
 
     /// <summary>Whether a hypervisor without a control connection may wait for a mirror without a relay. Its guest, stop or move would wait too.</summary>
@@ -294,10 +295,10 @@ internal sealed class CopySource(
         known.TendedNews = news;
     }
 
-    private async Task ReportAsync(NodeId peer, VmRecord vm, CopyReport report, CancellationToken token)
+    private async Task ReportAsync(NodeId peer, VmRecord vm, ReplicaReport report, CancellationToken token)
     {
         var asked = new Confirmation(Host.Uptime, catalog.Current.Current.Gossip.Members.Find(peer)?.Epoch, null);
-        await ConfirmAsync(vm, asked, await copies.ReportAsync(peer, vm, report, token), token);
+        await ConfirmAsync(vm, asked, await replicas.ReportAsync(peer, vm, report, token), token);
     }
 
     /// <summary>
@@ -328,7 +329,7 @@ internal sealed class CopySource(
     }
 
     /// <summary>Whether a copy can begin. If not, this notes the reason.</summary>
-    private bool IsCopyable(VmRecord vm, VmStatus status, ProtectedVm known)
+    private bool CanReplicate(VmRecord vm, VmStatus status, ProtectedVm known)
     {
         if (status.Prepared?.Protection is null)
         {
@@ -361,17 +362,18 @@ internal sealed class CopySource(
         await mirror.SynchronizeAsync(present.Bases, local.HoldAsync, vms.Of(vm).Synchronization.Report, token, limit.Pace(time));
     }
 
-    private async Task CopyStoppedAsync(NodeId peer, VmRecord vm, SortedDictionary<string, string> stamps, CopyBases present, CancellationToken token)
+    private async Task ReplicateStoppedAsync(
+        NodeId peer, VmRecord vm, SortedDictionary<string, string> stamps, CopyBases present, CancellationToken token)
     {
         foreach (Disk disk in _store.Of(vm).Reachable.Where(d => !DiskStamp.IsSameFile(present.Bases.GetValueOrDefault(d.Name), stamps[d.Name])))
         {
-            await using PeerConnection connection = await copies.ConnectAsync(peer, vm, disk.Name, isComparison: false, token);
+            await using PeerConnection connection = await replicas.ConnectAsync(peer, vm, disk.Name, isComparison: false, token);
             await StoppedDisk.CopyAsync(
                 disk, stamps[disk.Name], connection.Stream, limit.Pace(time), vms.Of(vm).Synchronization.Report, time, token);
         }
     }
 
-    /// <param name="history">As <see cref="CopyAnnouncement.History"/>.</param>
+    /// <param name="history">As <see cref="ReplicaAnnouncement.History"/>.</param>
     private async Task<CopyBases> AnnounceAsync(NodeId peer, VmRecord vm, DiskHistory? history, CancellationToken token)
     {
         ProtectedVm known = vms.Of(vm);
@@ -385,8 +387,9 @@ internal sealed class CopySource(
                 VmPlacement.CheckTakesTpm(vm, peer, catalog.Current.Current);
             }
 
-            var announcement = new CopyAnnouncement(VmJson.Write(vm), dataBytes, variables, RuntimeInformation.OSArchitecture, history, firmware.HasTpm);
-            CopyBases present = await copies.AnnounceAsync(peer, vm, announcement, token);
+            var announcement = new ReplicaAnnouncement(
+                VmJson.Write(vm), dataBytes, variables, RuntimeInformation.OSArchitecture, history, firmware.HasTpm);
+            CopyBases present = await replicas.AnnounceAsync(peer, vm, announcement, token);
             known.NoteAnnounced(vm);
             return present;
         }
@@ -417,7 +420,7 @@ internal sealed class CopySource(
         {
             await (known.Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
             known.Disk = disk = DiskMirror.Of(
-                vm, guest, directories, (name, t) => copies.ConnectAsync(PeerOf(vm), vm, name, isComparison: false, t),
+                vm, guest, directories, (name, t) => replicas.ConnectAsync(PeerOf(vm), vm, name, isComparison: false, t),
                 t => known.Firmware.HasFiles ? SendFirmwareAsync(vm, t) : Task.CompletedTask, time);
         }
 

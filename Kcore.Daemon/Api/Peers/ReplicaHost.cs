@@ -12,37 +12,39 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Peers;
 
-/// <summary>Writes copies of disks on other nodes, by calling <see cref="CopyEndpoints"/> and <see cref="ReplicaStreams"/> there.</summary>
-internal sealed class CopyHost(LocalNode self, ICatalog catalog, NodeProxy proxy) : ICopyHost
+/// <summary>
+/// Writes copies of disks on other nodes, by calling <see cref="ReplicaEndpoints"/> and <see cref="ReplicaStreams"/> there.
+/// </summary>
+internal sealed class ReplicaHost(LocalNode self, ICatalog catalog, NodeProxy proxy) : IReplicaHost
 {
     /// <summary>Requests for single VMs to one node at a time. The other connections are for users (<see cref="ForwardedRequests.MaxPerNode"/>).</summary>
     private const int RequestsMax = 8;
 
     private readonly ConcurrentDictionary<NodeId, SemaphoreSlim> _turns = [];
 
-    public Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, CopyAnnouncement announcement, CancellationToken token) => PostAsync(
-        node, $"{CopyEndpoints.PathOf(vm)}{CopyEndpoints.Announcement}?from={self.Id}", announcement, CopyJson.Default.CopyAnnouncement,
-        CopyJson.Default.CopyBases, token);
+    public Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, ReplicaAnnouncement announcement, CancellationToken token) => PostAsync(
+        node, $"{ReplicaEndpoints.PathOf(vm)}{ReplicaEndpoints.Announcement}?from={self.Id}", announcement,
+        ReplicaJson.Default.ReplicaAnnouncement, ReplicaJson.Default.CopyBases, token);
 
     public async Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token)
     {
         using Turn turn = await TakeTurnAsync(node, token);
         if (IsOlder(node) && !isComparison)
         {
-            NodeAnswer answer = await proxy.UpgradeAsync(node, CopyEndpoints.PathOf(vm, disk), Routes.DiskProtocol, token);
+            NodeAnswer answer = await proxy.UpgradeAsync(node, ReplicaEndpoints.PathOf(vm, disk), Routes.DiskProtocol, token);
             return new PeerConnection(answer.Body, answer);
         }
 
         byte[] request = JsonSerializer.SerializeToUtf8Bytes(
-            new ReplicaRequest(vm.Id, vm.Protection!.Copy, disk, isComparison), CopyJson.Default.ReplicaRequest);
+            new ReplicaRequest(vm.Id, vm.Protection!.Copy, disk, isComparison), ReplicaJson.Default.ReplicaRequest);
         NodeStream stream = await proxy.Streams.OpenReplicaAsync(node, request, token);
         return new PeerConnection(stream.Stream, stream);
     }
 
-    public Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token) =>
-        ReportAsync(node, new ReplicaReport(vm.Id, vm.Protection!.Copy, report), token);
+    public Task<ReplicaAnswer> ReportAsync(NodeId node, VmRecord vm, ReplicaReport report, CancellationToken token) =>
+        ReportAsync(node, new ConfirmationRequest(vm.Id, vm.Protection!.Copy, report), token);
 
-    public async Task<ReplicaAnswer[]> ConfirmAsync(NodeId node, ReplicaReport[] reports, CancellationToken token)
+    public async Task<ConfirmationResult[]> ConfirmAsync(NodeId node, ConfirmationRequest[] reports, CancellationToken token)
     {
         if (IsOlder(node))
         {
@@ -50,41 +52,43 @@ internal sealed class CopyHost(LocalNode self, ICatalog catalog, NodeProxy proxy
         }
 
         // The other node has the earlier epochs already.
-        ReplicaReport[] shortened =
+        ConfirmationRequest[] shortened =
             [.. reports.Select(r => r.Report.History is { } history ? r with { Report = r.Report with { History = new DiskHistory([history.Last]) } } : r)];
         return await proxy.SendAsync(
-            node, HttpMethod.Post, CopyEndpoints.PathOf(self.Id) + CopyEndpoints.Confirmations, shortened, CopyJson.Default.ReplicaReportArray,
-            CopyJson.Default.ReplicaAnswerArray, null, token);
+            node, HttpMethod.Post, ReplicaEndpoints.PathOf(self.Id) + ReplicaEndpoints.Confirmations, shortened,
+            ReplicaJson.Default.ConfirmationRequestArray, ReplicaJson.Default.ConfirmationResultArray, null, token);
     }
 
     public Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token) => PostAsync(
-        node, $"{CopyEndpoints.PathOf(vm)}{CopyEndpoints.Firmware}?from={self.Id}", update,
-        CopyJson.Default.FirmwareUpdate, CopyJson.Default.CopyAnswer, token);
+        node, $"{ReplicaEndpoints.PathOf(vm)}{ReplicaEndpoints.Firmware}?from={self.Id}", update,
+        ReplicaJson.Default.FirmwareUpdate, ReplicaJson.Default.ReplicaAnswer, token);
 
     public async Task<VmHolding> AskAsync(NodeId node, UInt128 vm, CancellationToken token)
     {
         using Turn turn = await TakeTurnAsync(node, token);
-        return await proxy.SendAsync(node, HttpMethod.Get, CopyEndpoints.PathOf(vm), null, CopyJson.Default.VmHolding, null, token);
+        return await proxy.SendAsync(node, HttpMethod.Get, ReplicaEndpoints.PathOf(vm), null, ReplicaJson.Default.VmHolding, null, token);
     }
 
     public Task NoteStopAsync(NodeId node, CancellationToken token) =>
-        proxy.SendAsync(node, HttpMethod.Post, CopyEndpoints.PathOf(self.Id) + CopyEndpoints.Stop, null, CopyJson.Default.CopyAnswer, null, token);
+        proxy.SendAsync(
+            node, HttpMethod.Post, ReplicaEndpoints.PathOf(self.Id) + ReplicaEndpoints.Stop, null, ReplicaJson.Default.ReplicaAnswer, null,
+            token);
 
     private bool IsOlder(NodeId node) => catalog.Current.Current.Lacks(node, Feature.ReplicaFlushes);
 
-    private Task<CopyAnswer> ReportAsync(NodeId node, ReplicaReport report, CancellationToken token) => PostAsync(
-        node, CopyEndpoints.PathOf(report.Vm, report.Copy) + CopyEndpoints.Report, report.Report, CopyJson.Default.CopyReport, CopyJson.Default.CopyAnswer,
-        token);
+    private Task<ReplicaAnswer> ReportAsync(NodeId node, ConfirmationRequest report, CancellationToken token) => PostAsync(
+        node, ReplicaEndpoints.PathOf(report.Vm, report.Copy) + ReplicaEndpoints.Report, report.Report, ReplicaJson.Default.ReplicaReport,
+        ReplicaJson.Default.ReplicaAnswer, token);
 
-    private async Task<ReplicaAnswer> ConfirmAsync(NodeId node, ReplicaReport report, CancellationToken token)
+    private async Task<ConfirmationResult> ConfirmAsync(NodeId node, ConfirmationRequest report, CancellationToken token)
     {
         try
         {
-            return new ReplicaAnswer(await ReportAsync(node, report, token), null);
+            return new ConfirmationResult(await ReportAsync(node, report, token), null);
         }
         catch (RefusedException e)
         {
-            return new ReplicaAnswer(null, new ReplicaRefusal(e.Problem.Code, e.Message));
+            return new ConfirmationResult(null, new ReplicaRefusal(e.Problem.Code, e.Message));
         }
     }
 

@@ -14,7 +14,7 @@ using static Kcore.Daemon.Tests.Vms.Protection.CopyNode;
 namespace Kcore.Daemon.Tests.Vms.Protection;
 
 /// <summary>The files and labels on the node that keeps the copy of a VM.</summary>
-public sealed class CopyStoreTests : IAsyncLifetime
+public sealed class ReplicaStoreTests : IAsyncLifetime
 {
     private static readonly string[] Content = ["boot", "data1", "log"];
 
@@ -35,8 +35,8 @@ public sealed class CopyStoreTests : IAsyncLifetime
 
         await _node.SendAsync("log", "new");
         Assert.False(_node.IsSound);
-        Assert.Equal(ErrorCode.FailedPrecondition, Refusal(() => _node.Report(CopyNews.Complete, Content)));
-        _node.Report(CopyNews.Complete, "boot", "data1", "new");
+        Assert.Equal(ErrorCode.FailedPrecondition, Refusal(() => _node.Report(ReplicaNews.Complete, Content)));
+        _node.Report(ReplicaNews.Complete, "boot", "data1", "new");
         Assert.True(_node.IsSound);
     }
 
@@ -46,9 +46,9 @@ public sealed class CopyStoreTests : IAsyncLifetime
         Assert.Empty(await _node.AnnounceAsync(Vm));
         Assert.Empty(await _node.AnnounceAsync(Vm));
         Assert.Equal([4, 5, 3], _node.PathsOf(Vm).Select(p => new FileInfo(p).Length));
-        Assert.Equal(ErrorCode.FailedPrecondition, Refusal(() => _node.Report(CopyNews.Complete)));
-        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(CopyNews.Unchanged)));
-        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(CopyNews.Chosen)));
+        Assert.Equal(ErrorCode.FailedPrecondition, Refusal(() => _node.Report(ReplicaNews.Complete)));
+        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(ReplicaNews.Unchanged)));
+        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(ReplicaNews.Chosen)));
     }
 
     [Fact]
@@ -101,9 +101,9 @@ public sealed class CopyStoreTests : IAsyncLifetime
         old.ToList().ForEach(file => File.WriteAllBytes(file.Key, file.Value));
 
         Assert.False(_node.IsSound);
-        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(CopyNews.Unchanged)));
+        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(ReplicaNews.Unchanged)));
         await _node.AnnounceAsync(Vm);
-        Assert.Equal(ErrorCode.FailedPrecondition, Refusal(() => _node.Report(CopyNews.Complete, "next", "data2", "LOG")));
+        Assert.Equal(ErrorCode.FailedPrecondition, Refusal(() => _node.Report(ReplicaNews.Complete, "next", "data2", "LOG")));
     }
 
     [Fact]
@@ -113,7 +113,7 @@ public sealed class CopyStoreTests : IAsyncLifetime
         _node.History = earlier.NextFlush();
         await _node.CopyAsync(Content);
         _node.History = earlier;
-        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(CopyNews.Unchanged)));
+        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(ReplicaNews.Unchanged)));
 
         _node.History = earlier.NextEpoch();
         Assert.Empty(await _node.AnnounceAsync(Vm));
@@ -160,8 +160,8 @@ public sealed class CopyStoreTests : IAsyncLifetime
     public async Task A_disk_that_was_changed_while_its_VM_was_off_is_not_confirmed()
     {
         await _node.CopyAsync(Content);
-        _node.Report(CopyNews.Unchanged, Content);
-        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(CopyNews.Unchanged, "BOOT", "data1", "log")));
+        _node.Report(ReplicaNews.Unchanged, Content);
+        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(ReplicaNews.Unchanged, "BOOT", "data1", "log")));
     }
 
     [Fact]
@@ -187,7 +187,7 @@ public sealed class CopyStoreTests : IAsyncLifetime
     {
         await _node.CopyAsync(Content);
         await _node.SendAsync("log", "new");
-        _node.Report(CopyNews.Chosen);
+        _node.Report(ReplicaNews.Chosen);
         Assert.True(_node.IsSound);
         Assert.False(new DiskLabels(_node.Directories).Of(Vm)!.History!.Closed().Contains(_node.History));
     }
@@ -274,7 +274,7 @@ public sealed class CopyStoreTests : IAsyncLifetime
 
         // It may lack unflushed writes, so an owner that is alive must synchronize it again.
         Assert.False(await CanContinueAsync());
-        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(CopyNews.Unchanged)));
+        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(ReplicaNews.Unchanged)));
     }
 
     [Fact]
@@ -284,7 +284,7 @@ public sealed class CopyStoreTests : IAsyncLifetime
 
         _node.Reboot();
 
-        _node.Report(CopyNews.Unchanged, Content);
+        _node.Report(ReplicaNews.Unchanged, Content);
         Assert.True(_node.IsSound);
     }
 
@@ -305,7 +305,7 @@ public sealed class CopyStoreTests : IAsyncLifetime
         AssertUnusable();
 
         await _node.SendAsync(name, Content[disk]);
-        _node.Report(CopyNews.Complete, Content);
+        _node.Report(ReplicaNews.Complete, Content);
         Assert.True(_node.IsSound);
         Assert.Equal(Content, _node.ContentOf(Vm));
     }
@@ -328,7 +328,7 @@ public sealed class CopyStoreTests : IAsyncLifetime
     {
         await _node.CopyAsync(Content);
 
-        _node.Report(CopyNews.Damaged);
+        _node.Report(ReplicaNews.Damaged);
 
         AssertUnusable();
         Assert.Empty(await _node.AnnounceAsync(Vm));
@@ -338,7 +338,9 @@ public sealed class CopyStoreTests : IAsyncLifetime
     {
         Assert.False(_node.IsSound);
         Assert.Null(_node.Store.AgeOf(_node.Record));
-        Assert.All([CopyNews.Unchanged, CopyNews.Chosen, CopyNews.Complete], news => Assert.Throws<RefusedException>(() => _node.Report(news, Content)));
+        Assert.All(
+            [ReplicaNews.Unchanged, ReplicaNews.Chosen, ReplicaNews.Complete],
+            news => Assert.Throws<RefusedException>(() => _node.Report(news, Content)));
     }
 
     /// <summary>Returns whether the node lets a mirror go on after an interruption.</summary>

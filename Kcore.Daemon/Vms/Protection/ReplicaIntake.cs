@@ -13,9 +13,13 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>Accepts the copies of VMs of other nodes: stores their records, and prepares their files. <see cref="CopyStore"/> writes the content.</summary>
-internal sealed class CopyIntake(
-    LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, CopyStore store, VmArrivals arrivals)
+/// <summary>
+/// Accepts the copies of VMs of other nodes: stores their records, and prepares their files. <see cref="ReplicaStore"/> writes the
+/// content.
+/// </summary>
+internal sealed class ReplicaIntake(
+    LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, ReplicaStore store,
+    VmArrivals arrivals)
 {
     /// <summary>How many disks of one node can have their copies here. Each needs a stream and a thread.</summary>
     public const int DisksOfOneNode = 512;
@@ -26,9 +30,9 @@ internal sealed class CopyIntake(
     private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
 
-    /// <summary>Serves <see cref="ICopyHost.AnnounceAsync"/>.</summary>
+    /// <summary>Serves <see cref="IReplicaHost.AnnounceAsync"/>.</summary>
     /// <exception cref="RefusedException">This node cannot keep the copy.</exception>
-    public async Task<CopyBases> ReceiveAsync(NodeId from, VmRecord vm, CopyAnnouncement announcement, CancellationToken token)
+    public async Task<CopyBases> ReceiveAsync(NodeId from, VmRecord vm, ReplicaAnnouncement announcement, CancellationToken token)
     {
         bool isClosed = table.Current.Current.Find(vm.Name) is { Phase: VmPhase.Standby or VmPhase.Leaving } held && held.Id == vm.Id
             && (held.Phase == VmPhase.Leaving || !store.IsOpen(vm.Id));
@@ -86,7 +90,8 @@ internal sealed class CopyIntake(
 
     /// <summary>Makes a file of the right size for each disk. Present files are used only if the disks of the other node are provably not older.</summary>
     /// <returns>The record to store, and the bases of the files that stay.</returns>
-    private (VmRecord, SortedDictionary<string, string>) Prepare(VmSet now, VmRecord copy, DiskHistory history, CopyAnnouncement announcement)
+    private (VmRecord, SortedDictionary<string, string>) Prepare(
+        VmSet now, VmRecord copy, DiskHistory history, ReplicaAnnouncement announcement)
     {
         VmRecord? present = now.Find(copy.Name);
         if (present is not null && (present.Id != copy.Id || present.Phase != VmPhase.Standby))

@@ -17,7 +17,8 @@ namespace Kcore.Daemon.Vms.Protection;
 /// Lets other nodes write the copies that this node keeps of their VMs, and knows whether a copy is good. Labels are written after the flush that they
 /// name. All changes of labels happen inside a change of the record, which puts them in order.
 /// </summary>
-internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, TimeProvider time) : ICopyConnections
+internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, TimeProvider time)
+    : ICopyConnections
 {
     private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
@@ -128,30 +129,30 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
     /// <summary>Takes a report of the owner, or the choice of a user.</summary>
     /// <returns>The record of the copy, and its <see cref="DiskLabel.ComparedAt"/>.</returns>
     /// <exception cref="RefusedException">NotFound: the copy is not what the other node assumes.</exception>
-    public (VmRecord Vm, DateTimeOffset? ComparedAt) Accept(UInt128 id, UInt128 copy, CopyReport report)
+    public (VmRecord Vm, DateTimeOffset? ComparedAt) Accept(UInt128 id, UInt128 copy, ReplicaReport report)
     {
         VmRecord vm = Find(id, copy);
         string[] names = [VmDisk.Boot, .. report.DataDisks];
         try
         {
             if (!vm.AllDisks.Select(d => d.Name).ToHashSet(StringComparer.Ordinal).SetEquals(names)
-                || (report.News == CopyNews.Unchanged ? SoundLabel(vm) : LabelOf(vm, vm)) is not { History: not null } label)
+                || (report.News == ReplicaNews.Unchanged ? SoundLabel(vm) : LabelOf(vm, vm)) is not { History: not null } label)
             {
                 throw Missing(id);
             }
 
             switch (report.News)
             {
-                case CopyNews.Complete:
+                case ReplicaNews.Complete:
                     Complete(vm, label, names, report);
                     break;
-                case CopyNews.Unchanged:
+                case ReplicaNews.Unchanged:
                     Confirm(vm, label, names, report);
                     break;
-                case CopyNews.Chosen:
+                case ReplicaNews.Chosen:
                     Choose(vm, label.History);
                     break;
-                case CopyNews.Compared:
+                case ReplicaNews.Compared:
                     Relabel(vm, l => l with { ComparedAt = time.GetUtcNow() });
                     break;
                 default:
@@ -160,7 +161,7 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
                     break;
             }
 
-            return (vm, report.News == CopyNews.Unchanged ? label.ComparedAt : _labels.Of(vm)?.ComparedAt);
+            return (vm, report.News == ReplicaNews.Unchanged ? label.ComparedAt : _labels.Of(vm)?.ComparedAt);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -168,7 +169,10 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
         }
     }
 
-    /// <summary>Serves <see cref="ICopyHost.SendFirmwareAsync"/>. It writes inside a change of the record, and therefore never after a takeover.</summary>
+    /// <summary>
+    /// Serves <see cref="IReplicaHost.SendFirmwareAsync"/>. It writes inside a change of the record, and therefore never after a
+    /// takeover.
+    /// </summary>
     /// <exception cref="RefusedException">This node does not have the copy, has a later update, or cannot write.</exception>
     public void StoreFirmware(NodeId from, UInt128 id, UInt128 copy, FirmwareUpdate update) => table.Change(now =>
     {
@@ -197,7 +201,7 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
         }
     });
 
-    private void Complete(VmRecord vm, DiskLabel label, string[] names, CopyReport report)
+    private void Complete(VmRecord vm, DiskLabel label, string[] names, ReplicaReport report)
     {
         // Otherwise this node or its daemon has started again meanwhile, so writes may be missing.
         bool isWhole = report.Stamps is { } stamps
@@ -216,7 +220,7 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
         Seal(vm, isRepaired: true, l => l with { History = history, FlushedAt = time.GetUtcNow(), HasFlushes = report.HasFlushes });
     }
 
-    private void Confirm(VmRecord vm, DiskLabel label, string[] names, CopyReport report)
+    private void Confirm(VmRecord vm, DiskLabel label, string[] names, ReplicaReport report)
     {
         if (report.History is not { Last: var last })
         {
