@@ -11,6 +11,9 @@ public static class ForkLock
 {
     private static readonly ReaderWriterLockSlim Gate = new();
 
+    /// <summary>After this time the action runs without the lock, because an exec can hang on a dead drive.</summary>
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
+
     /// <summary>Runs a short action while no child has descriptors of this process. The action must not start a program.</summary>
     public static void Hold(Action action) => Hold(() =>
     {
@@ -21,14 +24,17 @@ public static class ForkLock
     /// <inheritdoc cref="Hold(Action)"/>
     public static T Hold<T>(Func<T> action)
     {
-        Gate.EnterWriteLock();
+        bool isHeld = Gate.TryEnterWriteLock(Timeout);
         try
         {
             return action();
         }
         finally
         {
-            Gate.ExitWriteLock();
+            if (isHeld)
+            {
+                Gate.ExitWriteLock();
+            }
         }
     }
 

@@ -5,11 +5,13 @@ using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
+using Kcore.Transfers.Programs;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Cluster;
 
 /// <summary>A node that changes its cluster or is reset binds its ports again, while other loops start programs.</summary>
+[Collection(nameof(Alone))]
 public sealed class PortReleaseTests
 {
     private readonly IPEndPoint _endpoint = TestPorts.ReserveOnLoopback();
@@ -29,6 +31,14 @@ public sealed class PortReleaseTests
         using CancellationTokenSource stop = new(1);
         PeerListener listener = new(_endpoint, null!, new Dictionary<StreamKind, StreamHandler>(), _time, NullLogger.Instance);
         await listener.RunAsync(stop.Token);
+    });
+
+    [Fact]
+    public void A_holder_of_the_lock_that_hangs_does_not_keep_a_port_open() => ForkLock.Hold(() =>
+    {
+        Thread closing = new(() => ForkLock.Hold(() => true));
+        closing.Start();
+        Assert.True(closing.Join(Until.Patience));
     });
 
     private static async Task RepeatWhileProgramsStartAsync(Func<Task> bindAndClose)
