@@ -44,12 +44,6 @@ public sealed partial class KcoreClient
 
     public Reply<ImmutableArray<LanNeighbour>> ListNeighbours() => List(Routes.Neighbours, Json.ImmutableArrayLanNeighbour);
 
-    public Reply<LoginReply> LogIn(LoginRequest request) => Post(Routes.Login, Body(request, Json.LoginRequest), Json.LoginReply);
-
-    public Reply<ChangeReceipt> SetPassword(SetPasswordRequest request) => Post(Routes.Password, Body(request, Json.SetPasswordRequest));
-
-    public Reply<ChangeReceipt> LogOut() => Post(Routes.Logout, []);
-
     public Reply<AccountInfo> WhoAmI() => Get(Routes.WhoAmI, Json.AccountInfo);
 
     public Reply<ImmutableArray<AccountInfo>> ListUsers() => List(Routes.Users, Json.ImmutableArrayAccountInfo);

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Text;
 using Kcore.Contracts;
 
 namespace Kcore.Client;
@@ -9,11 +8,7 @@ public sealed partial class KcoreClient
 {
     public Reply<VersionInfo> GetVersion() => Get(Routes.Version, Json.VersionInfo);
 
-    public byte[] GetOpenApi() => Get(Routes.OpenApi);
-
     public Reply<StatusReport> GetStatus() => Get(Routes.Status, Json.StatusReport);
-
-    public Reply<ImmutableArray<FindingInfo>> ListFindings() => List("/v1/findings", Json.ImmutableArrayFindingInfo);
 
     public Reply<ChangeReceipt> AcknowledgeWarning(string id) => Post(Paths.Named("/v1/acknowledgements", id), []);
 
@@ -23,15 +18,7 @@ public sealed partial class KcoreClient
 
     public Reply<PlanReport> GetPlan() => Get(Routes.Plan, Json.PlanReport);
 
-    public string GetDigest(string? not = null) =>
-        Encoding.UTF8.GetString(Connection.Exchange(HttpMethod.Get, Routes.Digest.With("not", not), null, not is null ? ReadTimeout : WriteTimeout)).Trim();
-
-    public string GetMetrics() => Encoding.UTF8.GetString(Get(Routes.Metrics));
-
     public Reply<UsageReport> GetUsage(bool all = false) => Get(Routes.Usage.With("all", all), Json.UsageReport);
-
-    public Reply<UsageSeries> GetUsageHistory(string? guest = null, string? range = null, string? targetNode = null) =>
-        Get(Routes.UsageHistory.With("guest", guest).With("range", range).With("targetNode", targetNode), Json.UsageSeries);
 
     public void StreamEvents(string? since, bool follow, Action<Reply<EventInfo>> onEvent, string? targetNode = null) => Connection.Lines(
         HttpMethod.Get,

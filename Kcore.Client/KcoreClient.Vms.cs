@@ -50,8 +50,6 @@ public sealed partial class KcoreClient
 
     public void OpenConsole(string vm, Action<ApiStream> use) => Connection.Upgrade(Paths.Vm(vm) + Routes.Console, Routes.ConsoleProtocol, ReadTimeout, use);
 
-    public void OpenScreen(string vm, Action<ApiStream> use) => Connection.Upgrade(Paths.Vm(vm) + Routes.Screen, Routes.ScreenProtocol, ReadTimeout, use);
-
     public void GetVmLog(string vm, bool follow, Action<ReadOnlySpan<byte>> onPiece) =>
         Connection.Copy(HttpMethod.Get, (Paths.Vm(vm) + Routes.Log).With("follow", follow), null, Patience(follow), onPiece);
 

@@ -6,8 +6,9 @@ using Kcore.Contracts;
 namespace Kcore.Client;
 
 /// <summary>
-/// The API of the daemon, with one method for each route. A method has the name of its operation in <c>/v1/openapi.json</c>, which describes it. All
-/// methods block, and throw a <see cref="ProblemException"/> if the daemon refuses or does not answer.
+/// The API of the daemon, with one method for each route that a program calls. A method has the name of its operation in
+/// <c>/v1/openapi.json</c>, which describes it. All methods block, and throw a <see cref="ProblemException"/> if the daemon refuses or
+/// does not answer.
 /// </summary>
 /// <param name="token">Ends every request with an <see cref="OperationCanceledException"/>.</param>
 public sealed partial class KcoreClient(ApiEndpoint endpoint, CancellationToken token)

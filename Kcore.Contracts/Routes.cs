@@ -163,8 +163,6 @@ public static class Routes
     public const string Users = "/v1/users";
     public const string Tokens = "/v1/tokens";
     public const string Login = "/v1/login";
-    public const string Password = "/v1/password";
-    public const string Logout = "/v1/logout";
     public const string WhoAmI = "/v1/whoami";
 
     /// <summary>The path has no version, because Prometheus scrapes <c>/metrics</c> by default.</summary>

@@ -1,6 +1,5 @@
 using System.Reflection;
 using Kcore.Client;
-using Kcore.Daemon.Tests.Api;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Architecture;
@@ -8,14 +7,6 @@ namespace Kcore.Daemon.Tests.Architecture;
 /// <summary>The libraries that kctl and the daemon share depend on neither of the two programs.</summary>
 public sealed class BoundaryTests
 {
-    /// <summary>The routes for a snapshot share the method of the route for its VM.</summary>
-    private static readonly Dictionary<string, string> SharedMethods = new(StringComparer.Ordinal)
-    {
-        ["readSnapshotDisk"] = "readDisk",
-        ["getSnapshotUefiVariables"] = "getUefiVariables",
-        ["getSnapshotTpm"] = "getTpm",
-    };
-
     [Theory]
     [InlineData("Kcore.Contracts", "Socket NetworkStream TcpClient UdpClient HttpClient SocketsHttpHandler")]
     [InlineData("Kcore.Contracts", "File Directory FileInfo DirectoryInfo FileSystemInfo DriveInfo FileStream RandomAccess SafeFileHandle")]
@@ -28,10 +19,13 @@ public sealed class BoundaryTests
     public void The_scan_sees_a_use() => Assert.NotEmpty(UsesOf("Kcore.Client", "Socket"));
 
     [Fact]
-    public void Every_route_has_a_method_of_the_client() => Assert.Empty(DeclaredRoutes.All
-        .Select(route => SharedMethods.GetValueOrDefault(route.Id, route.Id))
-        .Select(id => char.ToUpperInvariant(id[0]) + id[1..])
-        .Except(typeof(KcoreClient).GetMethods().Select(method => method.Name), StringComparer.Ordinal));
+    public void Every_method_of_the_client_has_a_caller()
+    {
+        string sources = string.Concat(Repository.Sources("").Select(Repository.Read));
+        Assert.DoesNotContain(
+            typeof(KcoreClient).GetTypeInfo().DeclaredMethods,
+            method => method is { IsPublic: true, IsSpecialName: false } && !sources.Contains($".{method.Name}", StringComparison.Ordinal));
+    }
 
     // These files have the name as a User-Agent, or in a command that an error suggests.
     [Fact]
