@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
@@ -7,6 +8,7 @@ using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Seed;
 using Kcore.Gossip;
 using Kcore.Transfers.Clones;
@@ -17,7 +19,8 @@ namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>Clones a VM, in a task of the node that gets the clone.</summary>
 internal sealed class CloneEndpoints(
-    LocalNode self, CatalogHub catalog, VmReports reports, TargetNode target, NodeProxy proxy, TaskBoard tasks, TransferWorkers workers) : IApiEndpoints
+    LocalNode self, CatalogHub catalog, VmReports reports, TargetNode target, NodeProxy proxy, TaskBoard tasks,
+    TransferWorkers workers, NamedObjects objects) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -44,6 +47,20 @@ internal sealed class CloneEndpoints(
         return GuestPassword.Hashed(settings) with { Name = name, DesiredState = request.Stopped == true ? "stopped" : settings.DesiredState };
     }
 
+    /// <summary>An older node would ignore the settings of the original that it does not know.</summary>
+    private async Task CheckKeepsSettingsAsync(NodeId node, string original, CancellationToken token)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        if (VmSetting.All.Any(row => row.Needs is { } feature && now.Lacks(node, feature))
+            && await objects.FindVmAsync(original, token) is { Spec: { } settings })
+        {
+            foreach (Feature feature in VmSetting.FeaturesFor(VmSetting.Wanted(VmSpec.Default, settings)))
+            {
+                now.Require(feature, $"a clone of VM '{original}' would lose a setting", node);
+            }
+        }
+    }
+
     private async Task CloneAsync(ApiCall call, CopyVmRequest request)
     {
         string original = call.Name, name = ObjectName.Check(request.Name, "VM");
@@ -54,6 +71,7 @@ internal sealed class CloneEndpoints(
         {
             Feature needed = request is { Settings: null, AllowSpoofing: null } ? Feature.Clones : Feature.CloneSettings;
             catalog.Current.Current.Require(needed, on: node, instead: "kctl on that node can make the clone now");
+            await CheckKeepsSettingsAsync(node, original, call.Token);
             await proxy.ForwardAsync(call.Http, node, $"VM '{name}'", request with { TargetNode = node.ToString() }, ApiJson.Default.CopyVmRequest);
             return;
         }
