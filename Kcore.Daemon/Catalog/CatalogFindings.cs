@@ -44,7 +44,15 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
 
     /// <summary>Problems that the facts show.</summary>
     internal static IEnumerable<Finding> Of(CatalogSnapshot now, NodeId self, string name) =>
-        [.. Finding.ClusterWide(OfNodes(now)), .. Conflicts(now, self, name), .. Undrained(now.View, self, name)];
+        [.. Finding.ClusterWide(OfNodes(now)), .. Conflicts(now, self, name), .. Undrained(now.View, self, name), .. Unplugged(now.View, self)];
+
+    /// <summary>A bridge with the address of the node has a carrier while a guest runs, so only its network notices the cable.</summary>
+    private static IEnumerable<Finding> Unplugged(CatalogView view, NodeId self) =>
+        from part in view.Origins.GetValueOrDefault(self)?.Participations ?? []
+        let lan = part.Connection
+        where lan is { IsDown: true } && lan.Bridge == view.Nodes.GetValueOrDefault(self)?.UnderlayInterface
+        let text = $"{lan.Bridge}, which leads to the other nodes, has no NIC with a carrier"
+        select new Finding(new("address", "no-carrier"), Severity.Failure, text);
 
     private static IEnumerable<Finding> OfNodes(CatalogSnapshot now)
     {

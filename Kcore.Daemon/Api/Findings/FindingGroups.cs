@@ -54,19 +54,22 @@ internal static class FindingGroups
             .. own.Concat(voters).SelectMany(f => LostNodes.IsLoss(f) ? fates[f.Object].Where(VmFates.IsFate) : f.Vms ?? [])
                 .OrderBy(VmFates.UrgencyOf).DistinctBy(vm => vm.Name),
         ];
-        Consequence[] consequences =
+
+        // Without a link, the remedy of a consequence can do harm, such as a recovery beside a working cluster.
+        ImmutableArray<Consequence> consequences =
         [
             .. from finding in following.Except(voters)
                where CategoryOf(finding) != FindingSummary.Over
                group finding by FindingTitles.IdOf(finding) into same
                let text = FindingTitles.TitleOf([.. same], self)
-               select new Consequence(text, DetailsOf([.. same], text)) { Action = same.First().Action },
+               select new Consequence(
+                   text, DetailsOf([.. same], text)) { Action = lead.Kind == "no-carrier" ? null : same.First().Action },
         ];
         var summary = new FindingSummary(FindingTitles.IdOf(lead), CategoryOf(lead), title, DetailsOf(own, title))
         {
             Objects = [.. own.Concat(following).SelectMany(ObjectsOf).OfType<string>().Distinct(StringComparer.Ordinal)],
             Vms = vms.IsEmpty ? null : vms,
-            Consequences = consequences is [] ? null : Limited(consequences, rest => new Consequence(rest, [])),
+            Consequences = consequences.IsEmpty ? null : consequences,
             Action = lead.Action,
         };
         return new FindingGroup(summary, [.. own], [.. following]);
@@ -86,8 +89,8 @@ internal static class FindingGroups
     private static ImmutableArray<string> DetailsOf(FindingInfo[] same, string title) =>
         same[0].Text == title || (LostNodes.IsLoss(same[0]) && same.Length <= FindingTitles.NamesMax)
             ? []
-            : Limited([.. FindingTitles.DetailsOf(same)], rest => rest);
+            : Limited([.. FindingTitles.DetailsOf(same)]);
 
-    private static ImmutableArray<T> Limited<T>(T[] items, Func<string, T> rest) =>
-        items.Length <= LinesMax ? [.. items] : [.. items[..LinesMax], rest($"{items.Length - LinesMax} more")];
+    private static ImmutableArray<string> Limited(string[] lines) =>
+        lines.Length <= LinesMax ? [.. lines] : [.. lines[..LinesMax], $"and {lines.Length - LinesMax} more"];
 }

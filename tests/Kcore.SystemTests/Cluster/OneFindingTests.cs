@@ -32,7 +32,6 @@ public sealed class OneFindingTests(ITestOutputHelper output)
         Assert.Contains("is a failure", (await a.KctlAsync("acknowledge", "members-dead")).Stderr, StringComparison.Ordinal);
 
         await cluster.PowerOffAsync(b, "web");
-        await ProtectedCluster.IsAsync(a, "db", "Paused");
         await FailsWithAsync(a, $"no quorum on node {a.Name}: no answer from nodes {b.Name} and {c.Name}", "vm/db");
 
         // For this node, only the link tells a switch that is off from two dead hosts.

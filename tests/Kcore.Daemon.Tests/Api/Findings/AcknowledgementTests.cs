@@ -29,6 +29,9 @@ public sealed class AcknowledgementTests
     }
 
     [Fact]
+    public void The_stored_mark_of_a_warning_never_changes() => Assert.Equal("3k4a", FindingMarks.OfContent(On("node-a")));
+
+    [Fact]
     public void It_ends_when_the_warning_has_been_gone_for_some_time()
     {
         var expiry = new AcknowledgementExpiry();

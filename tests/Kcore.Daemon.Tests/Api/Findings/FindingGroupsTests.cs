@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
@@ -19,7 +20,8 @@ public sealed class FindingGroupsTests
     [
         Failure("members dead node/node-b"), Failure("members dead node/node-c"), Failure("members silence"),
         Failure("catalog differs node/node-b"), Failure("cluster-address cluster-address-vacant"), Warning("upkeep stuck", "node-a"),
-        Warning("vms unprotected vm/db", "node-a"), Failure("vms not-running vm/db", "node-a"), Failure("quorum lost"),
+        Warning("vms unprotected vm/db", "node-a"), Failure("vms not-running vm/db", "node-a"),
+        Failure("quorum lost") with { Action = Remedy.Run("kcored recover --lost node-b --lost node-c") },
     ];
 
     [Fact]
@@ -34,6 +36,7 @@ public sealed class FindingGroupsTests
 
         Assert.Equal("no link on node node-a: check the cable and the switch", only.Title);
         Assert.Contains(only.Consequences!.Value, following => following.Title == "nodes node-b and node-c are dead");
+        Assert.All(only.Consequences.Value, following => Assert.Null(following.Action));
         Assert.Null(only.Vms);
     }
 
@@ -45,9 +48,12 @@ public sealed class FindingGroupsTests
         Assert.True(FactCodec.TryDecode(Participation(A, 7), out ParticipationFact? part));
         part = part with { Connection = new LanConnection("eth0", "kbr-lan", 1500) { IsDown = isDown } };
         CatalogEntry entry = Entry(A, Participation(A, 7).Key, FactKind.Participation, FactCodec.Encode(part));
-        CatalogSnapshot now = Snapshot([Node(A), Claim(Created(A, "lan", 1, 7)), entry], Member(A));
+        var node = new NodeFact("node-a", IPAddress.Loopback, false, "", 1500, "kbr-lan", false);
+        CatalogEntry bridged = Entry(A, FactKeys.Node, FactKind.Node, FactCodec.Encode(node));
+        CatalogSnapshot now = Snapshot([bridged, Claim(Created(A, "lan", 1, 7)), entry], Member(A));
         FindingInfo broken = Failure("networks not-working", "node-a") with { Object = "network lan" };
 
+        Assert.Equal(isDown, CatalogFindings.Of(now, A, "node-a").Any(finding => finding.Key.Kind == "no-carrier"));
         Assert.Equal(count, Summary(now, broken, Failure("address no-carrier", "node-a")).Length);
     }
 
