@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;
@@ -22,8 +23,20 @@ internal static class AcknowledgeCommand
             string warning = parsed.GetValue(id)?.Trim() is { Length: > 0 } given
                 ? given
                 : throw CommandFailure.Invalid("the id of a warning is required", next: Remedy.ShowStatus);
-            session.PrintReceipt(
-                parsed.GetValue(undo) ? session.Client.UnacknowledgeWarning(warning) : session.Client.AcknowledgeWarning(warning));
+            try
+            {
+                session.PrintReceipt(
+                    parsed.GetValue(undo) ? session.Client.UnacknowledgeWarning(warning) : session.Client.AcknowledgeWarning(warning));
+            }
+            catch (ProblemException e) when (e.Problem.Reason == Reasons.NoSuchRoute)
+            {
+                VersionInfo older = session.Client.GetVersion().Value;
+                throw new CommandFailure(new Problem(
+                    ErrorCode.FailedPrecondition,
+                    Feature.Acknowledgements.LackOf(older.Node, older.Version),
+                    ["run the command on an upgraded node"],
+                    Remedy.ListVersions));
+            }
         });
     }
 }

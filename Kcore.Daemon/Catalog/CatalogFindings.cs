@@ -44,7 +44,10 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
 
     /// <summary>Problems that the facts show.</summary>
     internal static IEnumerable<Finding> Of(CatalogSnapshot now, NodeId self, string name) =>
-        [.. Finding.ClusterWide(OfNodes(now)), .. Conflicts(now, self, name), .. Undrained(now.View, self, name), .. Unplugged(now.View, self)];
+    [
+        .. Finding.ClusterWide(OfNodes(now)), .. Conflicts(now, self, name),
+        .. Undrained(now.View, self, name), .. Unplugged(now.View, self),
+    ];
 
     /// <summary>A bridge with the address of the node has a carrier while a guest runs, so only its network notices the cable.</summary>
     private static IEnumerable<Finding> Unplugged(CatalogView view, NodeId self) =>
