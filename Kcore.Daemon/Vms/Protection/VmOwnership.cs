@@ -20,14 +20,14 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class VmOwnership(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, IConfirmedCatalog log, IProposals proposals,
-    ICopyHost copies, TimeProvider time) : IOwnerRows
+    IReplicaHost replicas, TimeProvider time) : IOwnerRows
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     private readonly DiskLabels _labels = new(directories);
 
     /// <summary>Whether all nodes can read a row whose copy has ended. Until then, the row stays as it is, and so does the copy.</summary>
-    public static bool CanEnd(CatalogSnapshot now) => OlderNodes.Below(LedgerCommand.EndCopy.Level, now) is null;
+    public static bool CanEnd(CatalogSnapshot now) => !now.AnyLacks(Feature.DiskLabels);
 
     /// <summary>Returns the catalog with everything that the log has committed.</summary>
     /// <exception cref="RefusedException">Unavailable: the log does not answer.</exception>
@@ -42,7 +42,7 @@ internal sealed class VmOwnership(
         }
     }
 
-    /// <summary>Serves <see cref="ICopyHost.AskAsync"/>.</summary>
+    /// <summary>Serves <see cref="IReplicaHost.AskAsync"/>.</summary>
     public VmHolding HoldingOf(UInt128 id)
     {
         if (table.Current.Current.Find(id) is not { } vm)
@@ -63,9 +63,9 @@ internal sealed class VmOwnership(
         VmHolding? answer = null;
         try
         {
-            if (catalog.Current.Current.View.Nodes.GetValueOrDefault(node)?.Level >= LedgerCommand.EndCopy.Level)
+            if (catalog.Current.Current.Has(node, Feature.DiskLabels))
             {
-                await TimeLimit.TryAsync(async t => answer = await copies.AskAsync(node, vm, t), Timeout, time, token);
+                await TimeLimit.TryAsync(async t => answer = await replicas.AskAsync(node, vm, t), Timeout, time, token);
             }
         }
         catch (Exception e) when (e is RefusedException or IOException)
@@ -79,7 +79,7 @@ internal sealed class VmOwnership(
     /// <summary>Names the node of the copy in the row. Adds the row if the VM never had one.</summary>
     /// <param name="choose">Receives the present catalog.</param>
     /// <exception cref="RefusedException">The log does not answer or names another owner, or no node can take the copy.</exception>
-    public async Task<NodeId> PlaceCopyAsync(VmRecord vm, Func<CatalogSnapshot, NodeId> choose, CancellationToken token)
+    public async Task<NodeId> PlaceReplicaAsync(VmRecord vm, Func<CatalogSnapshot, NodeId> choose, CancellationToken token)
     {
         ConfirmedView answer = await ConfirmAsync(token);
         ProtectionFact? row = answer.Snapshot.View.Protections.GetValueOrDefault(vm.Id);
@@ -107,14 +107,7 @@ internal sealed class VmOwnership(
             return;
         }
 
-        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(to) is { Level: < LedgerCommand.EndCopy.Level } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version} of Kcore, which cannot take VM '{vm.Name}', because the VM is or was protected",
-                [$"it can after an upgrade of kcored on {older.Name}"],
-                Remedy.ListVersions);
-        }
+        catalog.Current.Current.Require(Feature.DiskLabels, $"VM '{vm.Name}' is or was protected and cannot move", to);
 
         await SucceedAsync(vm, token);
         CatalogSnapshot now = await ReadAsync(token);
