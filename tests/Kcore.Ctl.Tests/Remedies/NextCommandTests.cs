@@ -183,21 +183,12 @@ public sealed partial class NextCommandTests
         _ => null,
     };
 
-    private static IEnumerable<(string Path, string Source)> Sources(params string[] folders)
-    {
-        DirectoryInfo? root = new(AppContext.BaseDirectory);
-        while (root is not null && !File.Exists(Path.Combine(root.FullName, "Kcore.sln")))
-        {
-            root = root.Parent;
-        }
-
-        string repository = root?.FullName ?? throw new InvalidOperationException("the tests run outside of their repository");
-        return from folder in folders
-               from path in Directory.EnumerateFiles(Path.Combine(repository, folder), "*.cs", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
-               let name = Path.GetRelativePath(repository, path)
-               where !name.Split('/').Any(part => part is "obj" or "bin")
-               select (name, File.ReadAllText(path));
-    }
+    private static IEnumerable<(string Path, string Source)> Sources(params string[] folders) =>
+        from folder in folders
+        from path in Directory.EnumerateFiles(Path.Combine(Repository.Root, folder), "*.cs", SearchOption.AllDirectories)
+        let name = Path.GetRelativePath(Repository.Root, path)
+        where !name.Split('/').Any(part => part is "obj" or "bin")
+        select (name, File.ReadAllText(path));
 
     /// <summary>A corrected line of a manifest, such as <c>memoryBytes: 4G</c>.</summary>
     [GeneratedRegex(@"^[a-z]\w*:( \S+| ""\S+""| \[\{\w+: \S+\}\])?$", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 5000)]
