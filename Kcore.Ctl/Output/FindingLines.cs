@@ -77,7 +77,9 @@ internal static class FindingLines
     {
         ILookup<bool, FindingInfo> isWarning = (status.Findings ?? []).Where(f => f is not null).ToLookup(f => f.Severity == "warning");
         IEnumerable<string> failures =
-            isWarning[false].Any(f => f.Details is not null) ? isWarning[false].SelectMany(f => LinesOf(f, "")) : status.Degraded.OrEmpty();
+            isWarning[false].Any(f => f.Details is not null)
+                ? isWarning[false].SelectMany(f => LinesOf(f, ""))
+                : status.Degraded.OrEmpty();
         return failures.Concat(isWarning[true].SelectMany(f => LinesOf(f, "warning: ")));
 
         static IEnumerable<string> LinesOf(FindingInfo finding, string prefix) =>

@@ -26,7 +26,8 @@ internal static class FeatureChecks
     /// <param name="on">The only node that needs the feature. Null if all need it.</param>
     /// <param name="instead">What the user can do without an upgrade.</param>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public static void Require(this CatalogSnapshot now, Feature feature, string? refused = null, NodeId? on = null, string? instead = null)
+    public static void Require(
+        this CatalogSnapshot now, Feature feature, string? refused = null, NodeId? on = null, string? instead = null)
     {
         NodeFact[] older = on is not { } only ? [.. now.Lacking(feature).Select(n => n.Value).OrderBy(n => n.Name, StringComparer.Ordinal)]
             : now.Lacks(only, feature) ? [now.View.Nodes[only]] : [];

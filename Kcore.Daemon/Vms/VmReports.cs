@@ -218,7 +218,8 @@ internal sealed class VmReports(
         : [];
 
     /// <summary>Returns a warning if the VM waits for one that cannot answer, or null.</summary>
-    public string? OrderWarning(VmRecord vm) => vm.Spec.After is not { } order ? null : List().FirstOrDefault(v => v.Name == order.Vm) switch
+    public string? OrderWarning(VmRecord vm) =>
+        vm.Spec.After is not { } order ? null : List().FirstOrDefault(v => v.Name == order.Vm) switch
     {
         null => $"VM '{order.Vm}' does not exist, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
         { Address: null } => $"Kcore knows no address of VM '{order.Vm}' to ping, so each start of VM '{vm.Name}' waits for {order.Seconds} s",

@@ -114,7 +114,8 @@ public sealed partial class BackupCommandTests
     {
         int refusals = 3;
         Problem problem = Problem.Busy("web", "the VM is starting", Remedy.ListVms);
-        _daemon.Override = request => request.Contains($"{Routes.Disk}?", StringComparison.Ordinal) && refusals-- > 0 ? FakeDaemon.Refusal(problem) : null;
+        _daemon.Override = request =>
+            request.Contains($"{Routes.Disk}?", StringComparison.Ordinal) && refusals-- > 0 ? FakeDaemon.Refusal(problem) : null;
 
         Made made = BackUp(0);
 

@@ -71,6 +71,7 @@ internal sealed class Acknowledgements(CatalogView view)
 }
 
 [JsonSourceGenerationOptions(
-    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true)]
 [JsonSerializable(typeof(Acknowledgement))]
 internal sealed partial class AcknowledgementJson : JsonSerializerContext;

@@ -10,7 +10,8 @@ namespace Kcore.Daemon.Api.Findings;
 /// <param name="self">The node that has derived the findings of the whole cluster.</param>
 internal sealed class FindingCauses(ImmutableArray<FindingInfo> all, CatalogSnapshot now, string self)
 {
-    private readonly ILookup<(string Check, string? Kind, string? Node), FindingInfo> _found = all.ToLookup(f => (f.Check, f.Kind, f.Node));
+    private readonly ILookup<(string Check, string? Kind, string? Node), FindingInfo> _found =
+        all.ToLookup(f => (f.Check, f.Kind, f.Node));
     private readonly LostNode[] _lost = [.. LostNodes.Of(all, now)];
 
     /// <returns>The finding itself if it follows from no other.</returns>

@@ -25,7 +25,8 @@ internal sealed class DaemonProxy(string socket) : IDisposable
     /// <summary>HttpClient sends a body of up to this size also after a refusal.</summary>
     private const int SmallBodyBytes = 1024;
 
-    private readonly HttpMessageInvoker _daemon = new(ApiHandler.Of(async token => await Platform.Host.Current.ConnectAsync(socket, token)));
+    private readonly HttpMessageInvoker _daemon =
+        new(ApiHandler.Of(async token => await Platform.Host.Current.ConnectAsync(socket, token)));
 
     public static Task RefuseAsync(HttpContext context, ErrorCode code, string message, params ImmutableArray<string> details)
     {

@@ -24,7 +24,8 @@ public sealed class BoundaryTests
         string sources = string.Concat(Repository.Sources("").Select(Repository.Read));
         Assert.DoesNotContain(
             typeof(KcoreClient).GetTypeInfo().DeclaredMethods,
-            method => method is { IsPublic: true, IsSpecialName: false } && !sources.Contains($".{method.Name}", StringComparison.Ordinal));
+            method =>
+                method is { IsPublic: true, IsSpecialName: false } && !sources.Contains($".{method.Name}", StringComparison.Ordinal));
     }
 
     // These files have the name as a User-Agent, or in a command that an error suggests.

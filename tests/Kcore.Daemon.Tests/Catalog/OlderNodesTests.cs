@@ -69,7 +69,8 @@ public sealed class OlderNodesTests
         Assert.Equal("it stays off, because node node-b runs version 0.1.0, which has no HTTPS", problem.Message);
         Assert.Equal<string>(["it is possible after an upgrade of kcored on node-b, node-c", "ssh works"], problem.Details);
         problem = Assert.Throws<RefusedException>(() => now.Require(Feature.Https, on: C)).Problem;
-        Assert.Equal((ErrorCode.FailedPrecondition, "node node-c runs version 0.1.0, which has no HTTPS"), (problem.Code, problem.Message));
+        Assert.Equal(
+            (ErrorCode.FailedPrecondition, "node node-c runs version 0.1.0, which has no HTTPS"), (problem.Code, problem.Message));
     }
 
     [Fact]

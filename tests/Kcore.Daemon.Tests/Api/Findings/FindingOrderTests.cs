@@ -11,7 +11,8 @@ public sealed class FindingOrderTests
 
     [Fact]
     public void A_failover_comes_before_the_dead_node_and_before_other_VMs() =>
-        Assert.Equal(Failover, MostUrgent([Dead, new FindingInfo("vms", "failure", "VM web is Failed", "kctl describe vm web"), Failover]));
+        Assert.Equal(
+            Failover, MostUrgent([Dead, new FindingInfo("vms", "failure", "VM web is Failed", "kctl describe vm web"), Failover]));
 
     [Fact]
     public void The_quorum_comes_first() =>
