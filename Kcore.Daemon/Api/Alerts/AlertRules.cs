@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Reconciliation;
@@ -33,13 +34,27 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
     /// <summary>After this many updates, a part of a problem ends only after <see cref="Calm"/>, because it may be flapping.</summary>
     private const int PromptUpdates = 4;
 
-    /// <summary>More marks do not fit into a setting beside the texts.</summary>
+    /// <summary>More marks do not fit into a setting beside the texts. The incident then has their number, after a <c>#</c>.</summary>
     private const int PartsMax = 50;
 
     private readonly HoldingSince<string> _present = new();
-    private readonly HoldingSince<(string Incident, bool IsWorse)> _changed = new();
+    private readonly HoldingSince<(string Incident, Change Change)> _changed = new();
     private readonly HoldingSince<string> _absent = new();
     private readonly HoldingSince<NodeId> _active = new();
+
+    private enum Change
+    {
+        None,
+
+        /// <summary>The problem has ended on some of its nodes.</summary>
+        Shrunk,
+
+        /// <summary>A warning has become a failure, or a failure has hit further VMs.</summary>
+        Worse,
+
+        /// <summary>The problem has reached further nodes.</summary>
+        Spread,
+    }
 
     /// <summary>Prefers the node that has delivered the test message. Nodes that see the same members choose the same sender.</summary>
     public static Member? SenderOf(Alert alert, IEnumerable<Member> capable) =>
@@ -65,35 +80,35 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
         Member[] down = [.. now.Members.Where(m => m.Status != MemberStatus.Alive)];
         Incident[] open = [.. incidents.Where(i => i.Ended is null)];
         ILookup<string, Incident> told = open.ToLookup(i => FindingTitles.IdOf(i.Finding), StringComparer.Ordinal);
-        HashSet<string> present = [.. now.Findings.All.Select(FindingTitles.IdOf)];
+        ILookup<string, FindingInfo> present = now.Findings.All.ToLookup(FindingTitles.IdOf, StringComparer.Ordinal);
         (FindingGroup Group, Incident? Incident)[] groups =
         [
             .. from shown in now.Findings.Groups
-               where shown.Summary.Category != FindingSummary.Acknowledged
                select (shown, told[shown.Summary.Id].FirstOrDefault(i => i.Title is not null)
                    ?? open.FirstOrDefault(i => shown.Own.Any(f => FindingInfos.AreSame(i.Finding, f)))),
         ];
         FindingGroup[] fresh =
-            [.. groups.Where(g => g.Incident is null && g.Group.Own.Any(f => IsNews(f, incidents))).Select(g => g.Group)];
-
-        // The findings of a node that is down are unknown, not solved.
+        [
+            .. groups.Where(g => g.Incident is null).Select(g => g.Group)
+                .Where(g => g.Summary.Category != FindingSummary.Acknowledged && g.Own.Any(f => IsNews(f, incidents))),
+        ];
         Incident[] absent =
         [
             .. open.Where(i => !now.Findings.All.Any(f => FindingInfos.AreSame(i.Finding, f)))
-                .Where(i => i.Title is null || !present.Contains(FindingTitles.IdOf(i.Finding)))
-                .Where(i => !down.Any(m => m.Name == i.Finding.Node || IsDeathOf(m.Name, i.Finding))),
+                .Where(i => !groups.Any(g => g.Incident?.Id == i.Id) && !present[FindingTitles.IdOf(i.Finding)].Any(f => HasPart(i, f)))
+                .Where(i => !IsPartlyUnknown(i, down) && !down.Any(m => IsDeathOf(m.Name, i.Finding))),
         ];
-        (Incident Incident, FindingGroup Group, bool IsWorse)[] changed =
+        (Incident Incident, FindingGroup Group, Change Change)[] changed =
         [
             .. from pair in groups
                where pair.Incident is not null
-               let isWorse = IsWorse(pair.Group, pair.Incident, open)
-               where isWorse || (pair.Incident.Parts is { } parts && parts != PartsOf(pair.Group))
-               select (pair.Incident, pair.Group, isWorse),
+               let change = ChangeOf(pair.Group, pair.Incident, open)
+               where change != Change.None && !(change == Change.Shrunk && IsPartlyUnknown(pair.Incident, down))
+               select (pair.Incident, pair.Group, change),
         ];
         _present.Update(fresh.Select(g => g.Summary.Id), now.Now);
         _absent.Update(absent.Select(i => i.Id), now.Now);
-        _changed.Update(changed.Select(c => (c.Incident.Id, c.IsWorse)), now.Now);
+        _changed.Update(changed.Select(c => (c.Incident.Id, c.Change)), now.Now);
         _active.Update(now.Members.Where(m => m.IsActive).Select(m => m.Id), now.Now);
         if (!IsSettled(now))
         {
@@ -104,7 +119,7 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
         return
         [
             .. absent.Select(i => End(i, now)).OfType<Incident>(),
-            .. changed.Select(c => Update(c.Incident, c.Group, c.IsWorse, now)).OfType<Incident>(),
+            .. changed.Select(c => Update(c.Incident, c.Group, c.Change, now)).OfType<Incident>(),
             .. fresh.Where(g => _present.IsFor(g.Summary.Id, FindingChanges.Lasting, now.Now))
                 .TakeWhile((g, index) => used + index < (IsWarning(g.Own[0]) ? Capacity / 2 : Capacity))
                 .Select(g => Showing(new Incident(newId(), alert.Id, g.Own[0], now.Clock), g) with
@@ -140,21 +155,33 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
     private static string PartsOf(FindingGroup group) =>
         group.Own.Length > PartsMax ? $"#{group.Own.Length}" : FindingMarks.Joined(group.Own.Select(FindingMarks.OfKey));
 
-    /// <summary>Whether a problem has reached further nodes, a warning has become a failure, or a failure has hit further VMs.</summary>
-    private static bool IsWorse(FindingGroup group, Incident incident, Incident[] open)
+    private static bool HasPart(Incident incident, FindingInfo finding) =>
+        FindingMarks.Split(incident.Parts).Contains(FindingMarks.OfKey(finding), StringComparer.Ordinal);
+
+    /// <summary>The findings of a node that is down are unknown, not solved.</summary>
+    private static bool IsPartlyUnknown(Incident incident, Member[] down) => incident.Finding.Node is { } node
+        && (down.Any(m => m.Name == node) || down.Any(m => HasPart(incident, incident.Finding with { Node = m.Name })));
+
+    private static Change ChangeOf(FindingGroup group, Incident incident, Incident[] open)
     {
-        bool hasSpread = incident.Parts is null
-            ? group.Own.Any(f => !open.Any(i => FindingInfos.AreSame(i.Finding, f)))
-            : FindingMarks.Split(PartsOf(group)).Except(FindingMarks.Split(incident.Parts), StringComparer.Ordinal).Any();
+        bool hasSpread = incident.Parts switch
+        {
+            null => group.Own.Any(f => !open.Any(i => FindingInfos.AreSame(i.Finding, f))),
+            ['#', .. var number] when int.TryParse(number, CultureInfo.InvariantCulture, out int count) => group.Own.Length > count,
+            _ => group.Own.Any(f => !HasPart(incident, f)),
+        };
         bool hasMoreVms = (group.Summary.Vms ?? []).CountBy(vm => vm.State)
             .Any(s => s.Key != VmFates.FailingOver && s.Value > (incident.States?.GetValueOrDefault(s.Key) ?? 0));
-        return incident.Finding.Kind is not null && group.Summary.Category != FindingSummary.Note
-            && (hasSpread || (!IsWarning(group.Own[0]) && (IsWarning(incident.Finding) || hasMoreVms)));
+        bool matters = incident.Finding.Kind is not null
+            && group.Summary.Category is not (FindingSummary.Note or FindingSummary.Acknowledged);
+        return matters && hasSpread ? Change.Spread
+            : matters && !IsWarning(group.Own[0]) && (IsWarning(incident.Finding) || hasMoreVms) ? Change.Worse
+            : incident.Parts is { } parts && parts != PartsOf(group) ? Change.Shrunk
+            : Change.None;
     }
 
     private static bool HasToldOfDeath(Incident incident, string? node) => incident is { Finding.Kind: "dead", IsFromMinority: false }
-        && (incident.Finding.Object == node
-            || FindingMarks.Split(incident.Parts).Contains(FindingMarks.OfKey(incident.Finding with { Object = node })));
+        && (incident.Finding.Object == node || HasPart(incident, incident.Finding with { Object = node }));
 
     /// <summary>Older versions have stored no key.</summary>
     private static bool IsDeathOf(string node, FindingInfo finding) =>
@@ -171,13 +198,13 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
     };
 
     /// <summary>A warning that has ended on some of its nodes causes no message.</summary>
-    private Incident? Update(Incident incident, FindingGroup group, bool isWorse, AlertSituation now)
+    private Incident? Update(Incident incident, FindingGroup group, Change change, AlertSituation now)
     {
-        bool isNews = isWorse || !IsWarning(group.Own[0]);
-        TimeSpan wait = !isNews || (!isWorse && incident.Revision >= PromptUpdates) ? Calm
-            : (group.Summary.Vms ?? []).Any(vm => vm.State == VmFates.FailingOver) ? Failovers
+        bool isNews = change != Change.Shrunk || !IsWarning(incident.Finding);
+        TimeSpan wait = !isNews || (change == Change.Shrunk && incident.Revision >= PromptUpdates) ? Calm
+            : change != Change.Spread && (group.Summary.Vms ?? []).Any(vm => vm.State == VmFates.FailingOver) ? Failovers
             : FindingChanges.Lasting;
-        return !_changed.IsFor((incident.Id, isWorse), wait, now.Now) ? null
+        return !_changed.IsFor((incident.Id, change), wait, now.Now) ? null
             : isNews ? Showing(incident, group) with { Revision = incident.Revision + 1, Revised = now.Clock }
             : Showing(incident, group);
     }

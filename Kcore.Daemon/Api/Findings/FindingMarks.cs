@@ -21,7 +21,10 @@ internal static class FindingMarks
     public static string OfContent(FindingInfo finding)
     {
         string text = FindingText.WithoutQuantities(finding.OwnText ?? finding.Text);
-        return Hash(finding, finding.Severity + text[..Math.Min(text.Length, TextLength)]);
+
+        // A finding of the cluster, such as late backups, only counts its VMs. One of a node is about the host, whichever VMs it has.
+        string vms = finding.Node is null ? Joined((finding.Vms ?? []).Select(vm => vm.Name)) : "";
+        return Hash(finding, finding.Severity + text[..Math.Min(text.Length, TextLength)] + vms);
     }
 
     public static string Joined(IEnumerable<string> marks) =>

@@ -18,7 +18,8 @@ internal sealed record LostNode(Member Member, FindingInfo Finding, HashSet<stri
         { Kind: "unprotected" or "stranded", Vms: [var vm] } => Vms.Contains(vm.Name),
         { Kind: "failed-over" } => other.Object == Finding.Object,
         { Check: "members" or "catalog" or "paths" or "upkeep" } or { Kind: null, Severity: FindingInfos.Warning } =>
-            FindingText.Words(other.Text).Contains(Member.Name, StringComparer.Ordinal),
+            other.Text.Contains(Member.Name, StringComparison.Ordinal)
+            && FindingText.Words(other.Text).Contains(Member.Name, StringComparer.Ordinal),
         _ => false,
     };
 }

@@ -31,6 +31,10 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
     private readonly ILookup<string, HostedVm> _live =
         now.View.Vms.Where(vm => now.MemberOf(vm.Node) is { IsActive: true }).ToLookup(vm => vm.Fact.Name, StringComparer.Ordinal);
 
+    /// <summary>A VM keeps its id when it fails over, and can then be renamed.</summary>
+    private readonly ILookup<UInt128, string> _names =
+        now.View.Vms.Where(vm => now.MemberOf(vm.Node) is { IsActive: true }).ToLookup(vm => vm.Fact.Id, vm => vm.Fact.Name);
+
     public static int UrgencyOf(AffectedVm vm) => Array.FindIndex(Texts, t => t.State == vm.State);
 
     public static bool IsFate(AffectedVm vm) => vm.Text is not null && UrgencyOf(vm) >= 0;
@@ -44,13 +48,14 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
 
     /// <param name="hostAnswers">Whether only the daemon of the node is gone. Its guests then keep running.</param>
     public IEnumerable<AffectedVm> Of(NodeId node, bool hostAnswers) =>
-        from vm in now.View.Origins.GetValueOrDefault(node)?.Vms ?? []
-        orderby vm.Fact.Name
-        let fate = FateOf(vm.Fact, hostAnswers)
-        select new AffectedVm(vm.Fact.Name, fate.State)
+        from last in now.View.Origins.GetValueOrDefault(node)?.Vms ?? []
+        let vm = last.Fact with { Name = _names[last.Fact.Id].FirstOrDefault(last.Fact.Name) }
+        orderby vm.Name
+        let fate = FateOf(vm, hostAnswers)
+        select new AffectedVm(vm.Name, fate.State)
         {
             Node = fate.Node,
-            Text = Sentence([vm.Fact.Name], fate.State, fate.Node),
+            Text = Sentence([vm.Name], fate.State, fate.Node),
             Action = fate.Next,
         };
 
@@ -58,7 +63,8 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
     {
         (_, string one, string several) = Array.Find(Texts, t => t.State == state);
         string list = string.Join(", ", names.Take(NamesMax)) + (names.Length > NamesMax ? $" and {names.Length - NamesMax} more" : "");
-        return $"{(names.Length == 1 ? $"VM {list} {one}" : $"VMs {list} {several}")} {node}".TrimEnd();
+        string? place = state == "down" && node is not null ? $"after a failover to node {node}" : node;
+        return $"{(names.Length == 1 ? $"VM {list} {one}" : $"VMs {list} {several}")} {place}".TrimEnd();
     }
 
     private (string State, string? Node, Remedy? Next) FateOf(VmFact vm, bool hostAnswers)
@@ -71,7 +77,7 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
                 _ when successor.Id != vm.Id =>
                     ("restored", node, successor.State == VmState.Stopped && vm.State != VmState.Stopped ? Remedy.Start(vm.Name) : null),
                 VmState.Starting => (FailingOver, node, null),
-                VmState.Failed or VmState.Paused => ("down", null, Remedy.ShowVm(vm.Name)),
+                VmState.Failed or VmState.Paused => ("down", node, Remedy.ShowVm(vm.Name)),
                 VmState.Stopped when vm.State == VmState.Stopped => ("moved", node, null),
                 _ => ("restarted", node, null),
             };

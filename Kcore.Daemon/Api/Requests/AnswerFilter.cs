@@ -66,6 +66,8 @@ internal static class Shown
     public static AnswerFilter Status => Edit((sight, status) =>
     {
         EditFindings(sight, status["findings"]);
+        (status["summary"] as JsonArray)?.RemoveAll(
+            finding => finding?["details"] is JsonArray { Count: > 0 } lines && lines.All(line => NamesOthers(sight, line)));
         foreach (JsonObject finding in Items(status["summary"]))
         {
             Keep(sight, finding["vms"], "name");

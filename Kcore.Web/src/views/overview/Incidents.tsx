@@ -38,7 +38,7 @@ function Fates({ fates, next }: { fates: Affected[]; next: Affected | undefined 
         <li key={vm.name}>
           <b><Link page="vms" name={vm.name} /></b>
           <span><State of={FATES.get(vm.state) ?? vm.state} /></span>
-          <p>{vm.text}.{vm.state === "down" && <small>{backupOf(vm.name)}</small>}</p>
+          <p>{vm.text}.{vm.state === "down" && !vm.node && <small>{backupOf(vm.name)}</small>}</p>
           <RemedyButton action={vm.action} isPrimary={vm === next} />
         </li>
       ))}

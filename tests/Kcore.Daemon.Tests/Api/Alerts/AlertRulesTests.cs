@@ -236,6 +236,78 @@ public sealed class AlertRulesTests
         Assert.Single(_received);
     }
 
+    [Fact]
+    public void An_acknowledged_warning_is_sent_each_time_that_it_spreads()
+    {
+        An_acknowledged_warning_is_sent_only_when_it_changes();
+        Pass(1900, NoKvm("n1"));
+        Assert.Single(_received);
+        Pass(60, NoKvm("n1"), NoKvm("n2"));
+        Assert.Equal(2, _received.Count);
+    }
+
+    [Theory]
+    [InlineData("warning")]
+    [InlineData("failure")]
+    public void A_problem_of_several_nodes_does_not_end_while_one_of_them_is_dead(string severity)
+    {
+        FindingInfo[] both = [NoKvm("n1") with { Severity = severity }, NoKvm("n3") with { Severity = severity }];
+        Pass(60, both);
+        _dead = ["n3"];
+        Pass(60, both[0]);
+        Pass(60);
+        Assert.Equal(["failure: node n3 is dead"], Titles.Skip(1));
+        _dead = [];
+        Pass(60);
+        Assert.Equal(["ProblemSolved", "ProblemSolved"], _received.Skip(2).Select(m => m.Type));
+    }
+
+    [Fact]
+    public void A_problem_ends_although_a_dead_node_causes_another_one_of_its_kind()
+    {
+        _dead = ["n3"];
+        Pass(60, TunnelTo("n2"), TunnelTo("n3"));
+        Pass(60, TunnelTo("n3"));
+        Assert.Equal("solved: the tunnel from node n1 to node n2 loses packets", Titles.Last());
+
+        static FindingInfo TunnelTo(string peer) => new("paths", "failure", peer) { Node = "n1", Kind = "broken", Object = $"node/{peer}" };
+    }
+
+    [Fact]
+    public void The_end_of_a_failure_is_told_although_a_warning_remains_on_another_node()
+    {
+        Pass(60, NoKvm("n1") with { Severity = "failure" }, NoKvm("n2"));
+        Pass(60, NoKvm("n2"));
+        Assert.Equal(["failure", "warning"], _received.Select(m => m.Finding?.Severity));
+    }
+
+    [Fact]
+    public void A_warning_of_many_nodes_is_news_only_when_it_spreads()
+    {
+        foreach (int nodes in (int[])[60, 61, 60, 61, 55, 40])
+        {
+            Pass(40, [.. Enumerable.Range(1, nodes).Select(i => NoKvm($"n{i}"))]);
+        }
+
+        Assert.Equal(2, _received.Count);
+    }
+
+    [Fact]
+    public void The_death_of_a_second_node_does_not_wait_for_its_failovers()
+    {
+        NodeId n1 = new(1), n4 = new(4);
+        _catalog =
+        [
+            TestFacts.Node(n1, "n1"), TestFacts.Node(n4, "n4"), TestFacts.Vm(n4, TestFacts.VmFact(1, "db")),
+            TestFacts.Row(new(1, "db", n4, n1, true, false)),
+        ];
+        (_nodes, _dead) = (5, ["n3"]);
+        Pass(60);
+        _dead = ["n3", "n4"];
+        Pass(30);
+        Assert.Equal("update: nodes n3 and n4 are dead", Titles.Last());
+    }
+
     private static FindingInfo NoKvm(string node) => new("kvm", "warning", "no KVM") { Node = node, Kind = "emulated" };
 
     private void Pass(int seconds, params FindingInfo[] findings)

@@ -29,6 +29,16 @@ public sealed class AcknowledgementTests
     }
 
     [Fact]
+    public void It_does_not_cover_further_VMs_that_the_text_only_counts()
+    {
+        Assert.NotEqual(MarkOf("test"), MarkOf("test", "db"), StringComparer.Ordinal);
+        Assert.Equal(MarkOf("db", "test"), MarkOf("test", "db"));
+
+        static string MarkOf(params string[] vms) => FindingMarks.OfContent(
+            FindingInfos.Of(new Finding(new("backups", "late"), Severity.Warning, $"late for {vms.Length} VMs") { Vms = vms }, null));
+    }
+
+    [Fact]
     public void The_stored_mark_of_a_warning_never_changes() => Assert.Equal("3k4a", FindingMarks.OfContent(On("node-a")));
 
     [Fact]

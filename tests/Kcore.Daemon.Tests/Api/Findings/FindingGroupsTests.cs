@@ -85,6 +85,31 @@ public sealed class FindingGroupsTests
     }
 
     [Theory]
+    [InlineData("db", 0)]
+    [InlineData("wiki", 1)]
+    public void An_operator_sees_no_title_whose_details_are_all_about_others(string vm, int count)
+    {
+        FindingSummary[] all = Summary(Cluster(), Failure("backups failed schedule/nightly@node-a") with { Text = $"VM '{vm}' failed" });
+        var status = new JsonObject { ["summary"] = JsonSerializer.SerializeToNode(all, JsonSerializerOptions.Web) };
+        var sight = new Sight(new Account("team", Role.Operator, ["wiki"], null, "", []), Cluster().View);
+
+        Assert.Equal(count, Shown.Status(sight, status)!["summary"]!.AsArray().Count);
+    }
+
+    [Theory]
+    [InlineData("shop", true, "VM shop is down after a failover to node node-a")]
+    [InlineData("store", false, "VM store has restarted on node node-a")]
+    public void A_VM_that_has_failed_over_is_not_lost_if_it_is_paused_or_renamed(string name, bool isPaused, string text)
+    {
+        CatalogSnapshot now = Snapshot(
+            [Node(A), Node(B), Vm(B, VmFact(1, "shop")), Vm(A, VmFact(1, name, isPaused ? VmState.Paused : VmState.Running))],
+            Member(A),
+            Member(B, MemberStatus.Dead));
+
+        Assert.Equal(text, Assert.Single(Assert.Single(Summary(now, WithoutQuorum[0])).Vms!.Value).Text);
+    }
+
+    [Theory]
     [InlineData(1, "node n001")]
     [InlineData(3, "nodes n001, n002 and n003")]
     [InlineData(500, "nodes n001, n002 and 498 more")]
