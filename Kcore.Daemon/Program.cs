@@ -7,7 +7,6 @@ using Kcore.Daemon;
 using Kcore.Daemon.Api;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Web;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Dataplane.Apply;

@@ -7,7 +7,6 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers;
 using Kcore.Transfers.Backups;
-using Kcore.Transfers.Formats;
 using Kcore.Transfers.Offsite;
 using Kcore.Transfers.Store;
 

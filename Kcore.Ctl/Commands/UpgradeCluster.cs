@@ -4,7 +4,6 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Output;
 using Kcore.Ctl.Upgrades;
-using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
 

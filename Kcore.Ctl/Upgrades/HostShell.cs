@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
 using Kcore.Contracts;
-using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Upgrades;
 

@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Vms.Schedules;
 

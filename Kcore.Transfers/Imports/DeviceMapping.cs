@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Imports;
 

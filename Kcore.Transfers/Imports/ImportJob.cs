@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Disks;
-using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Imports;
 

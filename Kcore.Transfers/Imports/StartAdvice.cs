@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Imports;
 

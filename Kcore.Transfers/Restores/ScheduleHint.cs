@@ -1,6 +1,5 @@
 using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Transfers.Formats;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;

@@ -3,7 +3,6 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Clones;
 using Kcore.Transfers.Disks;
-using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Restores;
 

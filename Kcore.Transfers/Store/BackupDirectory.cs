@@ -1,6 +1,5 @@
 using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Store;
 

@@ -6,7 +6,6 @@ using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.HostBridges;
 using Microsoft.AspNetCore.Http;

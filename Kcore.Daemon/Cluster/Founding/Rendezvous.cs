@@ -5,7 +5,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Discovery;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 using Microsoft.Extensions.Logging;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Kcore.Contracts;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Mesh;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Records;
 

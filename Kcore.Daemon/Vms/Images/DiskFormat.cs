@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Images;

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.IO.Compression;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Transfers.Formats;

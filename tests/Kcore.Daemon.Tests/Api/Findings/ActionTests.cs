@@ -8,7 +8,6 @@ using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tests.Vms.Commands;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Microsoft.AspNetCore.Http;
 
 namespace Kcore.Daemon.Tests.Api.Findings;
 
