@@ -182,7 +182,7 @@ public sealed class PageTests : PageTest
         await Page.PressAsync("More actions", "Live migration…", "Migrate");
         await Page.SeesAsync("has an ISO file", "dialog [role=alert]");
         Cluster.Refusal = null;
-        await Page.PressAsync("Eject the ISO file");
+        await Page.PressAsync("Eject the ISO files");
         await Cluster.ChangedAsync("PATCH /v1/vms/web-01", """{"isos":[]}""");
         await Page.MissesAsync("has an ISO file", "dialog");
         Assert.Equal("kctl-ui", Cluster.Agent);
