@@ -122,11 +122,12 @@ internal static class NicCommands
     /// <summary>Returns the network of a VM's NIC. It can be given in the place of the name, because NICs of VMs have no names of their own.</summary>
     private static string NetworkIn(ParseResult parsed, Argument<string?> name, Option<string?> network, Remedy next) =>
         (parsed.GetValue(name)?.Trim(), parsed.GetValue(network)) switch
-    {
-        ({ Length: > 0 } given, null) => given,
-        ({ Length: > 0 } given, _) => throw CommandFailure.Invalid($"with --vm, the NIC has no other name, so '{given}' is not needed", next),
-        _ => parsed.Required(network),
-    };
+        {
+            ({ Length: > 0 } given, null) => given,
+            ({ Length: > 0 } given, _) =>
+                throw CommandFailure.Invalid($"with --vm, the NIC has no other name, so '{given}' is not needed", next),
+            _ => parsed.Required(network),
+        };
 
     public static Command BuildReserve(Func<ParseResult, Session> open)
     {

@@ -137,7 +137,12 @@ internal static class NameArgument
     public static string Required(this ParseResult parsed, Option<string?> option) =>
         parsed.GetValue(option)?.Trim() is { Length: > 0 } value ? value : throw CommandFailure.Invalid(
             $"{option.Name} is required",
-            next: option.Name switch { "--network" => Remedy.ListNetworks, "--to" when option.HelpName == "NODE" => Remedy.ListNodes, _ => parsed.Example() });
+            next: option.Name switch
+            {
+                "--network" => Remedy.ListNetworks,
+                "--to" when option.HelpName == "NODE" => Remedy.ListNodes,
+                _ => parsed.Example(),
+            });
 
     /// <summary>Returns the command that lists the objects which the command can name.</summary>
     public static Remedy ListCommand(this ParseResult parsed) =>

@@ -200,14 +200,16 @@ internal static class MoveCheck
         if (there.Spec.Type != NetworkType.Bridge || there.Conflict is not null)
         {
             throw Precondition(
-                $"network '{here.Name}' is of type {there.Spec.TypeName} on node {target}{(there.Conflict is { } conflict ? $", and in conflict: {conflict}" : "")}",
+                $"network '{here.Name}' is of type {there.Spec.TypeName} on node {target}"
+                    + (there.Conflict is { } conflict ? $", and in conflict: {conflict}" : ""),
                 Remedy.ShowNetwork(here.Name));
         }
 
         if (there.Spec.VlanId != here.Spec.VlanId)
         {
             throw Precondition(
-                $"network '{here.Name}' has VLAN {here.Spec.VlanId} on node {now.NameOf(nic.Node)} and {there.Spec.VlanId} on node {target}: the guest would come to another network",
+                $"network '{here.Name}' has VLAN {here.Spec.VlanId} on node {now.NameOf(nic.Node)} "
+                    + $"and {there.Spec.VlanId} on node {target}: the guest would come to another network",
                 Remedy.ShowNetwork(here.Name));
         }
 

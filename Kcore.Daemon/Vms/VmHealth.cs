@@ -83,8 +83,8 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
         }
 
         string text = $"{vm.Name} is {status.State}: {status.Reason ?? "it should run"}";
-        return new Finding(
-            FindingKey.OfVm("not-running", vm.Name), Severity.Failure, $"VM {text}", Remedy.ShowVm(vm.Name)) { TextInCheck = text };
+        return new Finding(FindingKey.OfVm("not-running", vm.Name), Severity.Failure, $"VM {text}", Remedy.ShowVm(vm.Name))
+        { TextInCheck = text };
     }
 
     /// <summary>Warns if the disks of the VMs may soon fill a disk of the host.</summary>

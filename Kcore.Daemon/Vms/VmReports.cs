@@ -220,11 +220,12 @@ internal sealed class VmReports(
     /// <summary>Returns a warning if the VM waits for one that cannot answer, or null.</summary>
     public string? OrderWarning(VmRecord vm) =>
         vm.Spec.After is not { } order ? null : List().FirstOrDefault(v => v.Name == order.Vm) switch
-    {
-        null => $"VM '{order.Vm}' does not exist, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
-        { Address: null } => $"Kcore knows no address of VM '{order.Vm}' to ping, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
-        _ => null,
-    };
+        {
+            null => $"VM '{order.Vm}' does not exist, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
+            { Address: null } =>
+                $"Kcore knows no address of VM '{order.Vm}' to ping, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
+            _ => null,
+        };
 
     /// <summary>Returns the node of the VM with this name. Null if there is none.</summary>
     /// <param name="preferred">This node takes precedence if several have a VM with this name, then the serving node.</param>

@@ -39,8 +39,8 @@ public sealed record DirectoryTestJob(string To)
             // A mark below the mount point would let later backups fill the system disk whenever the share is missing.
             if (doubt?.Unmounted is { } share)
             {
-                return new BackupDirectoryTest(
-                    BackupDirectoryStates.NotMounted) { Reason = reason, Next = Remedy.Run($"mount {ShellWord.Of(share)}").Command };
+                return new BackupDirectoryTest(BackupDirectoryStates.NotMounted)
+                { Reason = reason, Next = Remedy.Run($"mount {ShellWord.Of(share)}").Command };
             }
 
             if (!Creates && !Path.Exists(directory))

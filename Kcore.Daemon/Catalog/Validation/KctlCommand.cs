@@ -82,9 +82,20 @@ internal static class KctlCommand
     /// <summary>Lists what flags can express, so that a new member prevents the command instead of being dropped from it.</summary>
     private static bool HasFlags(CreateVmRequest request) =>
         request is { Disks.Length: 1 } or { Disks: null } and ({ Isos: not null } or { Os: not null })
-        && request with { Nics = null, Disks = null, Isos = null, SshKeys = null, Labels = null, StorageBackend = null }
-            with { DesiredState = null, Protect = null, CopyOn = null, TargetNode = null, AnyNode = null }
-            == VmField.FillFrom(new CreateVmRequest { Name = request.Name }, request);
+        && request with
+        {
+            Nics = null,
+            Disks = null,
+            Isos = null,
+            SshKeys = null,
+            Labels = null,
+            StorageBackend = null,
+            DesiredState = null,
+            Protect = null,
+            CopyOn = null,
+            TargetNode = null,
+            AnyNode = null,
+        } == VmField.FillFrom(new CreateVmRequest { Name = request.Name }, request);
 
     /// <summary>With several NICs, --allow-spoofing is for all, and --vlans selects one by its network.</summary>
     private static bool HasFlags(ImmutableArray<VmNicRequest> nics) => nics.All(nic =>

@@ -111,8 +111,8 @@ internal sealed class ClusterAddressLoop(
     {
         if (Now - _vacantSince >= _lastingVacancy && election.Vacancy() is { } vacancy)
         {
-            yield return new Finding(
-                new(Check, "cluster-address-vacant"), Severity.Failure, vacancy, Remedy.ShowVoters) { IsClusterWide = true };
+            yield return new Finding(new(Check, "cluster-address-vacant"), Severity.Failure, vacancy, Remedy.ShowVoters)
+            { IsClusterWide = true };
         }
 
         // A host whose daemon has stopped answers until the lifetime of its address ends.

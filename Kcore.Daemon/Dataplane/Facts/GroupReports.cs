@@ -154,7 +154,8 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             yield return refused.IsOutgoing
                 ? new RefusedConnection(
                     group.Name, refused.Nic, other, port, (long)refused.Packets, refused.Last,
-                    Remedy.Run($"kctl set group {group.Name} --outgoing {rule}").Command) { IsOutgoing = true }
+                    Remedy.Run($"kctl set group {group.Name} --outgoing {rule}").Command)
+                { IsOutgoing = true }
                 : new RefusedConnection(
                     group.Name, other, refused.Nic, port, (long)refused.Packets, refused.Last,
                     Remedy.Run($"kctl set group {group.Name} --allow {rule}").Command);

@@ -35,7 +35,7 @@ internal sealed partial class FirewallLoop(
     /// <summary>The suggested commands first add the exact rules, and then remove the wildcard.</summary>
     private static IEnumerable<Finding> OfWildcards(FirewallReview firewall)
     {
-        string[] exact = [.. firewall.BehindWildcards.Select(b => b.Next).OfType<string>().Distinct(StringComparer.Ordinal)];
+        string[] exact = [.. firewall.BehindWildcards.Select(b => b.Next?.Command).OfType<string>().Distinct(StringComparer.Ordinal)];
         string first = exact.Length == 0 ? "" : $". Before that, run: {string.Join(" && ", exact)}";
         return firewall.Wildcards.Select(rule => new Finding(
             new("firewall", "too-wide", rule.ToString()),

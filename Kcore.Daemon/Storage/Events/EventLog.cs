@@ -34,7 +34,9 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
     private string? _fault;
 
     public IEnumerable<Finding> Findings => _fault is { } fault
-        ? [new Finding(new("events", "not-stored"), Severity.Warning, $"events cannot be stored, so kctl events lacks the latest ones: {fault}", Remedy.Run("df"))]
+        ? [new Finding(
+            new("events", "not-stored"), Severity.Warning,
+            $"events cannot be stored, so kctl events lacks the latest ones: {fault}", Remedy.Run("df"))]
         : [];
 
     /// <summary>Type of the latest stored event. It is replaced after each batch, which wakes readers that follow the events.</summary>

@@ -227,7 +227,9 @@ internal sealed record VmRequest
         { IsDefaultOrEmpty: true } => [],
         { Length: > GuestHardware.Drives } many => throw Invalid($"a VM has {GuestHardware.Drives} CD drives, so {many.Length} ISO files do not fit"),
         { } isos =>
-            [.. isos.Select(iso => string.IsNullOrWhiteSpace(iso.Image) ? throw Invalid("an ISO file has no name", Remedy.Declare("isos: [{image: /srv/install.iso}]")) : ImageOf(iso, caller))],
+            [.. isos.Select(iso => string.IsNullOrWhiteSpace(iso.Image)
+                ? throw Invalid("an ISO file has no name", Remedy.Declare("isos: [{image: /srv/install.iso}]"))
+                : ImageOf(iso, caller))],
     };
 
     /// <param name="hasDrives">Whether the VM has CD drives.</param>

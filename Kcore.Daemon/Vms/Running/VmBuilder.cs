@@ -301,7 +301,8 @@ internal sealed class VmBuilder(
         {
             throw new RefusedException(
                 ErrorCode.InvalidArgument,
-                $"the disk of VM '{vm.Name}' has {ByteSize.Text(vm.DiskBytes.Value)} and can only grow, not shrink to {ByteSize.Text(bytes.Value)}",
+                $"the disk of VM '{vm.Name}' has {ByteSize.Text(vm.DiskBytes.Value)} and can only grow, "
+                    + $"not shrink to {ByteSize.Text(bytes.Value)}",
                 next: Remedy.ShowVm(vm.Name));
         }
     }

@@ -184,11 +184,7 @@ public sealed partial class NextCommandTests
     };
 
     private static IEnumerable<(string Path, string Source)> Sources(params string[] folders) =>
-        from folder in folders
-        from path in Directory.EnumerateFiles(Path.Combine(Repository.Root, folder), "*.cs", SearchOption.AllDirectories)
-        let name = Path.GetRelativePath(Repository.Root, path)
-        where !name.Split('/').Any(part => part is "obj" or "bin")
-        select (name, File.ReadAllText(path));
+        folders.SelectMany(Repository.Sources).Select(path => (path, Repository.Read(path)));
 
     /// <summary>A corrected line of a manifest, such as <c>memoryBytes: 4G</c>.</summary>
     [GeneratedRegex(@"^[a-z]\w*:( \S+| ""\S+""| \[\{\w+: \S+\}\])?$", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 5000)]

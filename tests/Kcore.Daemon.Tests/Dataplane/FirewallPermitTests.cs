@@ -44,6 +44,6 @@ public sealed class FirewallPermitTests
     public void A_name_that_a_command_might_misread_makes_no_rule(string rule, bool isPlain) => Assert.Equal(isPlain, new FirewallPermit("ufw", rule, "").IsPlain);
 
     private static FirewallBlock Block(string traffic) => new(
-        traffic, "ip", "filter", "INPUT", "input", "policy drop", "ufw", "ufw allow 4789/udp",
-        Remedy.Run("ufw allow 4789/udp")) { Permit = _port };
+        traffic, "ip", "filter", "INPUT", "input", "policy drop", "ufw", "ufw allow 4789/udp", Remedy.Run("ufw allow 4789/udp"))
+    { Permit = _port };
 }

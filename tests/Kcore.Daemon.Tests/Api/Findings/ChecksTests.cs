@@ -17,9 +17,8 @@ public sealed class ChecksTests
         DoctorCheck[] found = Found(
             new Finding(new("memory", "any"), Severity.Warning, "the VMs may use more memory than the host has"),
             new Finding(new("vms", "any"), Severity.Warning, "a warning"),
-            new Finding(
-                new("vms", "any"), Severity.Failure, "VM web-01 is Failed",
-                Remedy.Run("kctl describe vm web-01")) { TextInCheck = "web-01 is Failed" },
+            new Finding(new("vms", "any"), Severity.Failure, "VM web-01 is Failed", Remedy.ShowVm("web-01"))
+            { TextInCheck = "web-01 is Failed" },
             new Finding(new("images", "any"), Severity.Warning, "a file of the catalogue is invalid"));
 
         Assert.Equal(["vms failed", "images warning", "memory warning"], found.Select(c => $"{c.Name} {c.Result}"));

@@ -42,7 +42,8 @@ public sealed class KctlCommandTests
         };
 
         Assert.Equal(
-            "kctl create vm web --network prod --ip 10.1.1.7 --image '/my images/it'\\''s.raw' --cpus 2 --memory 1536M --disk 40G --stopped",
+            "kctl create vm web --network prod --ip 10.1.1.7 --image '/my images/it'\\''s.raw' "
+                + "--cpus 2 --memory 1536M --disk 40G --stopped",
             KctlCommand.Of(request)?.Command);
 
         // kctl reads user data from a file, and has one --ip for each network in their order.
