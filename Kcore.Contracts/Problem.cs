@@ -52,6 +52,9 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
             Retry = Retries.Safe,
         };
 
+    /// <summary>Returns the problem of one request as that of a job, whose earlier requests may have changed something.</summary>
+    public Problem OfJob() => Retry == Retries.Safe ? this with { Reason = null, Retry = Retries.Unknown } : this;
+
     /// <summary>Returns the problem with the URLs of its message and its details as <see cref="ShownUrl"/> shows them.</summary>
     public Problem Shown() => this with
     {
@@ -86,7 +89,7 @@ public static class Retries
     /// <summary>The request fails again until somebody removes the cause.</summary>
     public const string No = "no";
 
-    /// <summary>Nothing was changed, and the cause can end by itself.</summary>
+    /// <summary>A repetition does nothing twice, and the cause can end by itself.</summary>
     public const string Safe = "safe";
 
     /// <summary>The request may have had an effect.</summary>

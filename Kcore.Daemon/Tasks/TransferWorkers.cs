@@ -61,7 +61,7 @@ internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions
         try
         {
             WorkerLine result = await FollowAsync(worker, order with { Socket = options.Socket, Credential = credential }, task, token);
-            return result.Problem is { } problem ? throw new RefusedException(problem) : result;
+            return result.Problem is { } problem ? throw new RefusedException(problem.OfJob()) : result;
         }
         finally
         {

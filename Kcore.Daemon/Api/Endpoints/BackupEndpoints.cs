@@ -70,7 +70,7 @@ internal sealed class BackupEndpoints(
                 ApiCaller.Of(call.Http),
                 call.Token);
         }
-        catch (RefusedException e) when (e.Message == RouteTable.NoSuchResource().Message)
+        catch (RefusedException e) when (e.Problem.Reason == Reasons.NoSuchRoute)
         {
             return new BackupDirectoryTest(BackupDirectoryStates.Untested) { Reason = $"node {name} runs an older version, which lacks the test" };
         }

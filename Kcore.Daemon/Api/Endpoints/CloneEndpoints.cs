@@ -71,6 +71,7 @@ internal sealed class CloneEndpoints(
         {
             Feature needed = request is { Settings: null, AllowSpoofing: null } ? Feature.Clones : Feature.CloneSettings;
             catalog.Current.Current.Require(needed, on: node, instead: "kctl on that node can make the clone now");
+            VmSetting.CheckKnown(request.Settings ?? new CreateVmRequest { Name = name }, node, catalog.Current.Current);
             await CheckKeepsSettingsAsync(node, original, call.Token);
             await proxy.ForwardAsync(call.Http, node, $"VM '{name}'", request with { TargetNode = node.ToString() }, ApiJson.Default.CopyVmRequest);
             return;

@@ -1,13 +1,16 @@
+using Kcore.Client;
+using Kcore.Contracts;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Requests;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Http;
 
 namespace Kcore.Daemon.Api.Forwarding;
 
 /// <summary>Leads requests for a VM to the node that has it.</summary>
-internal sealed class VmRoutes(LocalNode self, VmReports reports, NodeProxy proxy, TimeProvider time)
+internal sealed class VmRoutes(LocalNode self, CatalogHub catalog, VmReports reports, NodeProxy proxy, TimeProvider time)
 {
     /// <summary>At the end of a migration, nodes disagree about the place of the VM until gossip has reached all of them.</summary>
     private static readonly TimeSpan RetryLimit = TimeSpan.FromSeconds(5), Pause = TimeSpan.FromMilliseconds(50);
@@ -29,6 +32,11 @@ internal sealed class VmRoutes(LocalNode self, VmReports reports, NodeProxy prox
                 return;
             }
 
+            if (ApiRoute.Of(context)?.Request == typeof(SetVmRequest))
+            {
+                await CheckSettingsAsync(context, name, node);
+            }
+
             if (await proxy.TryForwardAsync(context, node, $"VM '{name}'", mayRepeat: time.GetElapsedTime(begun) < RetryLimit))
             {
                 return;
@@ -36,5 +44,14 @@ internal sealed class VmRoutes(LocalNode self, VmReports reports, NodeProxy prox
 
             await Task.Delay(Pause, time, context.RequestAborted);
         }
+    }
+
+    /// <summary>Leaves unknown members to the node of the VM, which may be newer.</summary>
+    private async Task CheckSettingsAsync(HttpContext context, string name, NodeId node)
+    {
+        context.Request.Body = new MemoryStream(await ApiMessage.BytesAsync(context));
+        SetVmRequest request = await ApiMessage.Body(context, Replies.Json.SetVmRequest);
+        context.Request.Body.Position = 0;
+        VmSetting.CheckKnown(VmField.FillFrom(new CreateVmRequest { Name = name }, request), node, catalog.Current.Current);
     }
 }

@@ -10,13 +10,19 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Api.Placement;
 
 /// <summary>Leads a request for a VM to the node that has the VM or gets it. Moves a VM whose manifest names another node.</summary>
-internal sealed class VmCreation(LocalNode self, TargetNode target, TargetChoice choice, VmApply apply, MoveTasks moves, VmReports reports, NodeProxy proxy)
+internal sealed class VmCreation(
+    LocalNode self, CatalogHub catalog, TargetNode target, TargetChoice choice, VmApply apply, MoveTasks moves, VmReports reports,
+    NodeProxy proxy)
 {
     public async Task ServeAsync(ApiCall call, CreateVmRequest asked, ApplyOptions options)
     {
         CreateVmRequest body = await PlacedAsync(call, GuestPassword.Hashed(asked), options);
         NodeId? wanted = target.Other(body.TargetNode) ?? (string.IsNullOrWhiteSpace(body.TargetNode) ? null : self.Id);
         NodeId? present = options.Updates ? reports.PlaceOf(body.Name, wanted) : null;
+
+        // A VM that moves gets its changes on the new node, so both nodes read the request.
+        VmSetting.CheckKnown(body, present ?? self.Id, catalog.Current.Current);
+        VmSetting.CheckKnown(body, wanted ?? self.Id, catalog.Current.Current);
         if ((present ?? wanted ?? self.Id) is var node && node != self.Id)
         {
             if (wanted is not null && node != wanted)

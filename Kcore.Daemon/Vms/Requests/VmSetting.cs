@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Seed;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Requests;
 
@@ -100,6 +101,19 @@ internal sealed record VmSetting(
     /// <param name="present">Its values need nothing, so that a VM that has them can still be changed.</param>
     public static IEnumerable<Feature> FeaturesFor(VmSpec wanted, VmSpec? present = null) =>
         Added(present ?? VmSpec.Default, wanted).Select(row => row.Needs).OfType<Feature>();
+
+    /// <summary>Checks a request before it is forwarded. An older node would only say that it cannot read the JSON.</summary>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public static void CheckKnown(CreateVmRequest request, NodeId node, CatalogSnapshot now)
+    {
+        foreach (VmSetting row in All)
+        {
+            if (row.Needs is { } feature && VmField.Find(row.Field)?.TextIn(request) is not null)
+            {
+                now.Require(feature, on: node);
+            }
+        }
+    }
 
     public ChangedValue? ChangeOf(VmSpec before, VmSpec after) =>
         Equals(Value(before), Value(after)) ? null : new ChangedValue(Title, (OldText ?? Text)(before), Text(after));

@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Vms.Requests;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
@@ -71,6 +72,18 @@ public sealed class OlderNodesTests
         problem = Assert.Throws<RefusedException>(() => now.Require(Feature.Https, on: C)).Problem;
         Assert.Equal(
             (ErrorCode.FailedPrecondition, "node node-c runs version 0.1.0, which has no HTTPS"), (problem.Code, problem.Message));
+    }
+
+    [Fact]
+    public void A_setting_is_not_forwarded_to_a_node_that_cannot_read_it()
+    {
+        CatalogSnapshot now = Snapshot([Announced(A, "node-a", 19), Announced(B, "node-b", 18)]);
+        var request = new CreateVmRequest { Name = "db", Description = "shop", ShutdownTimeoutSeconds = StopVmRequest.UsualSeconds };
+        VmSetting.CheckKnown(request, A, now);
+        VmSetting.CheckKnown(request with { ShutdownTimeoutSeconds = null }, B, now);
+
+        Problem problem = Assert.Throws<RefusedException>(() => VmSetting.CheckKnown(request, B, now)).Problem;
+        Assert.Equal(Feature.ShutdownTimeout.LackOf("node-b", "0.1.0"), problem.Message);
     }
 
     [Fact]

@@ -63,6 +63,17 @@ public sealed class TransferWorkersTests : IDisposable
     }
 
     [Fact]
+    public async Task A_job_is_not_safe_to_repeat_only_because_its_last_request_is()
+    {
+        var last = new WorkerLine { Problem = Problem.Undelivered("node b does not answer") };
+        string line = System.Text.Json.JsonSerializer.Serialize(last, WorkerJson.Default.WorkerLine);
+        Task job = Script($"echo '{line}'; cat > /dev/null").RunAsync(new WorkerOrder(), JobGrant.OfDaemon, _task, CancellationToken.None);
+
+        Problem problem = (await Assert.ThrowsAsync<RefusedException>(() => job)).Problem;
+        Assert.Equal((last.Problem.Message, null, Retries.Unknown), (problem.Message, problem.Reason, problem.Retry));
+    }
+
+    [Fact]
     public async Task A_worker_that_was_killed_is_a_failure()
     {
         Task<WorkerLine> job = Script($"{Activity}; kill -9 $$").RunAsync(new WorkerOrder(), JobGrant.OfDaemon, _task, CancellationToken.None);

@@ -201,7 +201,7 @@ public sealed class ForwardingTests : IAsyncLifetime
     public async Task A_request_follows_a_VM_that_has_just_migrated_and_keeps_its_body()
     {
         Queue<NodeId> places = new([TwoNodes.B, TwoNodes.B, TwoNodes.A]);
-        var routes = new VmRoutes(new LocalNode(TwoNodes.A, "node-a", false, ""), null!, _nodes.Proxy, TimeProvider.System);
+        var routes = new VmRoutes(new LocalNode(TwoNodes.A, "node-a", false, ""), null!, null!, _nodes.Proxy, TimeProvider.System);
         _nodes.Answer = context => _nodes.ProxyOfTarget.ForwardAsync(context, TwoNodes.A, "VM 'web-01'");
         _nodes.Forward = context =>
         {
