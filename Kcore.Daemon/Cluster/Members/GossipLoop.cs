@@ -171,6 +171,7 @@ internal sealed partial class GossipLoop : IDisposable
         {
             _inbox.Writer.TryComplete();
             FinishWriting(stoppingToken);
+            _observer.Ended();
 
             // Fail the remaining inputs, because their callers would otherwise wait forever.
             while (_inbox.Reader.TryRead(out Work? left))

@@ -15,7 +15,7 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
     private ImmutableDictionary<NodeId, DateTimeOffset> _differing = ImmutableDictionary<NodeId, DateTimeOffset>.Empty;
     private string? _storageFault;
 
-    /// <summary>The peers whose catalog differs from this node's, with the time since when.</summary>
+    /// <summary>The active peers whose catalog differs from this node's, with the time since when.</summary>
     public ImmutableDictionary<NodeId, DateTimeOffset> Differing => Volatile.Read(ref _differing);
 
     /// <summary>Why the last write of the catalog failed. Null if it succeeded.</summary>
@@ -29,6 +29,11 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
         switch (effect)
         {
             case GossipEffect.MemberChanged change:
+                if (!change.After.IsActive)
+                {
+                    Volatile.Write(ref _differing, _differing.Remove(change.After.Id));
+                }
+
                 Report(change);
                 break;
             case GossipEffect.MemberForgotten forgotten:
@@ -73,6 +78,12 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
     }
 
     public void Turned() => _storm.Check(time.GetElapsedTime(_started));
+
+    public void Ended()
+    {
+        Volatile.Write(ref _differing, _differing.Clear());
+        IsIsolated = false;
+    }
 
     public void StorageFailed(string cause)
     {

@@ -12,6 +12,9 @@ internal interface IGossipObserver
     /// <summary>Called in each iteration of the loop, so at least every few seconds.</summary>
     void Turned();
 
+    /// <summary>The loop has ended. A later loop has a new core, which does not take back what this one has reported.</summary>
+    void Ended();
+
     /// <summary>A write of the catalog failed.</summary>
     void StorageFailed(string cause);
 

@@ -139,6 +139,8 @@ internal sealed class GossipPair : IAsyncDisposable
 
         public bool Works { get; private set; }
 
+        public bool HasEnded { get; private set; }
+
         public void Observe(GossipEffect effect)
         {
             if (effect is GossipEffect.MemberChanged change)
@@ -150,6 +152,8 @@ internal sealed class GossipPair : IAsyncDisposable
         public void Turned()
         {
         }
+
+        public void Ended() => HasEnded = true;
 
         public void StorageFailed(string cause)
         {
