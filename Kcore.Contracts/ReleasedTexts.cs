@@ -3,7 +3,7 @@ using static Kcore.Contracts.Remedy;
 
 namespace Kcore.Contracts;
 
-/// <summary>Versions up to 0.2.0 send causes and remedies only as text. This is the only class that decides by Kcore's wording.</summary>
+/// <summary>Versions up to 0.2.0 send causes and remedies only as text. This class reads them as data.</summary>
 public static partial class ReleasedTexts
 {
     /// <summary>A detail of <see cref="Reasons.Busy"/>. Released clients recognise it by this text.</summary>
@@ -72,6 +72,9 @@ public static partial class ReleasedTexts
     /// <summary>Whether a released node has refused a parameter or a field that it does not know.</summary>
     public static bool RefusesField(Problem problem, string field) =>
         problem.Code == ErrorCode.InvalidArgument && problem.Message.Contains(field, StringComparison.Ordinal);
+
+    /// <summary>For the findings of builds that had no keys.</summary>
+    public static bool IsDeathOf(string node, FindingInfo finding) => finding.Text == $"node {node} is dead";
 
     [GeneratedRegex(@"(^(?<network>network)|VM) '(?<name>[\w-]{1,64})'", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: -1)]
     private static partial Regex Named();

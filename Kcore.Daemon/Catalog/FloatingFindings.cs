@@ -37,6 +37,7 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
             {
                 string text = $"network {network.Name}: a new NIC can get the floating address {first.Address} of '{first.Holder}'"
                     + (more.Length == 0 ? "" : $", and {more.Length} more");
+                string nic = $"floating-{first.Address}".Replace('.', '-');
                 yield return network.Spec.IsTranslated && GuestRange.Of(network.Spec) is var range
                     ? new Finding(
                         new(Check, "floating-unreserved", $"network/{network.Name}"),
@@ -47,8 +48,7 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
                         new(Check, "floating-unreserved", $"network/{network.Name}"),
                         Severity.Warning,
                         $"{text}; reserve it, or choose another one if it was assigned before",
-                        Remedy.Run(
-                            $"kctl reserve nic floating-{first.Address.ToString().Replace('.', '-')} --network {network.Name} --ip {first.Address}"));
+                        Remedy.Run($"kctl reserve nic {nic} --network {network.Name} --ip {first.Address}"));
             }
 
             NodeFact? older = now.Lacking(Feature.FloatingAddresses)

@@ -13,7 +13,7 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Finds VMs of this node that do not run as wanted, and resources of the host that are not sufficient for its VMs.</summary>
 internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories directories, TimeProvider time) : IFindingSource
 {
-    private const int FullPercent = 90;
+    private const int FullPercent = 90, LastPercent = 97;
 
     private readonly DiskStore _disks = new(directories);
 
@@ -113,8 +113,12 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
     internal static string? Space(string directory, long total, long free, long growth)
     {
         long percent = total == 0 ? 0 : (total - free) * 100 / total;
+
+        // Other words end an acknowledgement, but other numbers do not.
+        string urgency = percent >= LastPercent ? "free space now, because " : "";
         return percent < FullPercent || growth == 0 ? null : string.Create(
             CultureInfo.InvariantCulture,
-            $"{directory} is {percent} % full: {DiskSpace.Text(free)} are free and the disks of the VMs may grow by {DiskSpace.Text(growth)}; VMs pause when it is full");
+            $"{directory} is {percent} % full: {DiskSpace.Text(free)} are free and the disks of the VMs "
+            + $"may grow by {DiskSpace.Text(growth)}; {urgency}VMs pause when it is full");
     }
 }

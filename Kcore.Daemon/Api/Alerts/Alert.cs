@@ -29,6 +29,9 @@ internal sealed record Incident(string Id, string Alert, FindingInfo Finding, Da
     /// <summary>The <see cref="FindingMarks"/> of the findings that the messages have told of.</summary>
     public string? Parts { get; init; }
 
+    /// <summary>The first of <see cref="FindingSummary.Objects"/>.</summary>
+    public ImmutableArray<string>? Objects { get; init; }
+
     /// <summary>Further lines for the messages before the end.</summary>
     public string? Details { get; init; }
 

@@ -17,6 +17,9 @@ internal sealed record AlertMessage(string Id, string Type, string Alert, string
     /// <summary>Ten characters have at most 40 bytes, so an encoded word stays below the 75 characters of RFC 2047.</summary>
     private const int EncodedWordRunes = 10;
 
+    /// <summary>One message can be about several nodes, and <see cref="Finding"/> has only one of them.</summary>
+    public IReadOnlyList<string>? Objects { get; init; }
+
     public static AlertMessage Test(string id, string alert, string sender, DateTimeOffset now) =>
         new(id, "Test", alert, sender, now, "Kcore: test message", $"Kcore sends the problems of its cluster here.\n{Footer(alert, sender, now)}", null);
 
@@ -36,14 +39,18 @@ internal sealed record AlertMessage(string Id, string Type, string Alert, string
         ];
         string text = string.Join('\n', lines.OfType<string>().Prepend(headline).Append(Footer(alert, sender, time)));
         string type = isEnd ? FindingEvents.Solved : incident.HasUpdate ? "ProblemChanged" : FindingEvents.Found;
-        return new AlertMessage(incident.Id, type, alert, sender, time, FactText.Shortened(headline, TitleBytes)!, text, finding);
+        return new AlertMessage(incident.Id, type, alert, sender, time, FactText.Shortened(headline, TitleBytes)!, text, finding)
+        {
+            Objects = incident.Objects,
+        };
     }
 
     /// <summary>Returns a message that no receiver should refuse for its content.</summary>
     public AlertMessage Substitute()
     {
         const string Headline = "Kcore: the receiver has refused a message";
-        return this with { Title = Headline, Text = $"{Headline}\nNext: kctl status\n{Footer(Alert, Sender, Time)}", Finding = null };
+        string text = $"{Headline}\nNext: kctl status\n{Footer(Alert, Sender, Time)}";
+        return this with { Title = Headline, Text = text, Finding = null, Objects = null };
     }
 
     /// <summary>Keeps a text from adding lines of its own, such as a header or another command.</summary>

@@ -37,6 +37,8 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
     /// <summary>More marks do not fit into a setting beside the texts. The incident then has their number, after a <c>#</c>.</summary>
     private const int PartsMax = 50;
 
+    private const int ObjectsMax = 10;
+
     private readonly HoldingSince<string> _present = new();
     private readonly HoldingSince<(string Incident, Change Change)> _changed = new();
     private readonly HoldingSince<string> _absent = new();
@@ -146,6 +148,7 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
         {
             Finding = AlertSettings.Limited(group.Own[0] with { Vms = vms.IsEmpty ? null : vms }),
             Title = summary.Title,
+            Objects = [.. summary.Objects.Take(ObjectsMax)],
             Parts = PartsOf(group),
             Details = lines is [] ? null : string.Join('\n', lines.Select(AlertMessage.OneLine)),
             States = summary.Vms?.CountBy(vm => vm.State).ToImmutableSortedDictionary(StringComparer.Ordinal),
@@ -185,7 +188,9 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
 
     /// <summary>Older versions have stored no key.</summary>
     private static bool IsDeathOf(string node, FindingInfo finding) =>
-        finding.Kind is null ? finding.Text == $"node {node} is dead" : finding.Kind == "dead" && finding.Object == FindingKey.ObjectOfNode(node);
+        finding.Kind is null
+            ? ReleasedTexts.IsDeathOf(node, finding)
+            : finding.Kind == "dead" && finding.Object == FindingKey.ObjectOfNode(node);
 
     private static bool IsWarning(FindingInfo finding) => finding.Severity == FindingInfos.Warning;
 

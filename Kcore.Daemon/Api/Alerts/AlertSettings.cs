@@ -54,6 +54,7 @@ internal sealed class AlertSettings(ImmutableSortedDictionary<string, SettingFac
             { Finding.Vms: { Length: > 0 } vms } => ValueOf(incident with { Finding = incident.Finding with { Vms = vms[..(vms.Length * 3 / 4)] } }),
             { Details: { } details } =>
                 ValueOf(incident with { Details = details.Length < TextBytes ? null : FactText.Shortened(details, details.Length * 3 / 4) }),
+            { Objects: not null } => ValueOf(incident with { Objects = null }),
             { Title: not null } => ValueOf(incident with { Title = null, Parts = null }),
             _ => value,
         };

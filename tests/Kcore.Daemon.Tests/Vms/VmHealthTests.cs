@@ -12,6 +12,8 @@ public sealed class VmHealthTests
     [Theory]
     [InlineData(11, 50, null)]
     [InlineData(10, 50, "90 % full: 10 GiB are free and the disks of the VMs may grow by 50 GiB")]
+    [InlineData(4, 50, "50 GiB; VMs pause")]
+    [InlineData(3, 50, "50 GiB; free space now")]
     [InlineData(1, 0, null)]
     public void A_host_disk_that_guests_may_fill_is_told_in_time(int freeOfHundred, int growth, string? finding)
     {

@@ -306,6 +306,7 @@ public sealed class AlertRulesTests
         _dead = ["n3", "n4"];
         Pass(30);
         Assert.Equal("update: nodes n3 and n4 are dead", Titles.Last());
+        Assert.Equal(["node/n3", "node/n4"], _received[^1].Objects);
     }
 
     private static FindingInfo NoKvm(string node) => new("kvm", "warning", "no KVM") { Node = node, Kind = "emulated" };
