@@ -148,7 +148,7 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
         {
             Finding = AlertSettings.Limited(group.Own[0] with { Vms = vms.IsEmpty ? null : vms }),
             Title = summary.Title,
-            Objects = [.. summary.Objects.Take(ObjectsMax)],
+            Objects = [.. (summary.Objects ?? []).Take(ObjectsMax)],
             Parts = PartsOf(group),
             Details = lines is [] ? null : string.Join('\n', lines.Select(AlertMessage.OneLine)),
             States = summary.Vms?.CountBy(vm => vm.State).ToImmutableSortedDictionary(StringComparer.Ordinal),

@@ -16,7 +16,7 @@ public sealed class VmJobsTests
         Resize     w.w.....x..
         Snapshot   ...x....x..
         Change     ....wxxxx..
-        Copy       ....c.c.x..
+        Replicate  ....c.c.x..
         Failover   ....xxxxx..
         BeginPhase ........x..
         Rename     xxxxxxxxxxx
