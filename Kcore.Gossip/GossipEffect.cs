@@ -63,7 +63,7 @@ public abstract record GossipEffect
     /// <summary>The catalog of a peer has differed for longer than a rumor needs to arrive.</summary>
     public sealed record DigestDiverged(NodeId Peer) : GossipEffect;
 
-    /// <summary>A peer that differed holds the same catalog again. If it dies or leaves, its difference ends without this effect.</summary>
+    /// <summary>A peer that differed holds the same catalog again. If it dies or leaves, there is no such effect.</summary>
     public sealed record DigestAgreed(NodeId Peer) : GossipEffect;
 
     /// <summary>

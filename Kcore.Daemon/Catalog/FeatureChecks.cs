@@ -34,11 +34,9 @@ internal static class FeatureChecks
         if (older is [var first, ..])
         {
             string upgrade = $"it is possible after an upgrade of kcored on {string.Join(", ", older.Select(n => n.Name))}";
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 (refused is null ? "" : $"{refused}, because ") + feature.LackOf(first.Name, first.Version),
-                instead is null ? [upgrade] : [upgrade, instead],
-                Remedy.ListVersions);
+                Remedy.ListVersions, instead is null ? [upgrade] : [upgrade, instead]);
         }
     }
 }

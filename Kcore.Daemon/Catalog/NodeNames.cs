@@ -40,11 +40,14 @@ internal static class NodeNames
         {
             [] => null,
             [var only] => only,
-            _ => throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            _ => throw Errors.Invalid(
                 $"{found.Length} nodes are called '{nameOrId}'",
-                [.. found.Order().Select(id => TextOf(id, gossip)), "every command accepts the id instead of the name", "the member node.name in /etc/kcore/kcored.yaml gives a node another name"],
-                Remedy.ListNodes),
+                Remedy.ListNodes,
+                [
+                    .. found.Order().Select(id => TextOf(id, gossip)),
+                    "every command accepts the id instead of the name",
+                    "the member node.name in /etc/kcore/kcored.yaml gives a node another name",
+                ]),
         };
 
         NodeId[] Found(Predicate<(NodeId Id, string Name)> isMeant) => [.. Array.FindAll(known, isMeant).Select(n => n.Id)];

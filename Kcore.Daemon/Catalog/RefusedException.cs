@@ -23,6 +23,6 @@ internal class RefusedException(Problem problem) : ObstacleException(ShownUrl.Of
     /// <summary>The name of the VM is the cause, and not the rest of the request.</summary>
     public RefusedException AboutVm(string name) => new(Problem with { Object = $"vm/{name}" });
 
-    public static RefusedException Stopped() => new(
-        ErrorCode.Unavailable, "kcored stops before the request is complete", ["the command can be repeated when kcored runs again: nothing is done twice"]);
+    public static RefusedException Stopped() => Errors.Unavailable(
+        "kcored stops before the request is complete", "the command can be repeated when kcored runs again: nothing is done twice");
 }

@@ -28,7 +28,5 @@ internal static class Witnesses
     }
 
     private static RefusedException Refusal(string node, string wanted, string flag) =>
-        new(
-            ErrorCode.FailedPrecondition, $"node {node} is a witness and takes no {wanted}", [$"{flag} can name another node"],
-            Remedy.ListNodes);
+        Errors.Precondition($"node {node} is a witness and takes no {wanted}", Remedy.ListNodes, $"{flag} can name another node");
 }

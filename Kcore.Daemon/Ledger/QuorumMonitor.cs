@@ -98,7 +98,7 @@ internal sealed class QuorumMonitor(ClusterLedger ledger, CatalogHub catalog, Le
             .. Recovery is { } recovery ? [recovery.Text] : Array.Empty<string>(),
             .. give is null ? Array.Empty<string>() : [$"to give up: {give}"],
         ];
-        return new RefusedException(ErrorCode.Unavailable, $"no quorum: {what}", [.. Evidence(view, last), .. help], Remedy.ShowVoters);
+        return Errors.Unavailable($"no quorum: {what}", Remedy.ShowVoters, [.. Evidence(view, last), .. help]);
     }
 
     private static IEnumerable<string> Evidence(QuorumView view, string last)

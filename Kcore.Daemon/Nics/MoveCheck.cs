@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -7,6 +6,7 @@ using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Gossip;
+using static Kcore.Daemon.Catalog.Errors;
 
 namespace Kcore.Daemon.Nics;
 
@@ -31,24 +31,21 @@ internal static class MoveCheck
         ];
         return found switch
         {
-            [] => throw new RefusedException(
-                ErrorCode.NotFound, $"NIC '{name}' does not exist on network '{network}'", next: Remedy.ListNics),
+            [] => throw Errors.NotFound($"NIC '{name}' does not exist on network '{network}'", Remedy.ListNics),
             [var only] => only,
             [var here, ..] when here.Node == self => here,
-            _ => throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            _ => throw Errors.Precondition(
                 $"several nodes have a NIC '{name}' on their network '{network}'",
-                [.. found.Select(n => $"node {now.NameOf(n.Node)}"), "the command has to be run on the node of the NIC that is meant"],
-                Remedy.ListNicsOn(network)),
+                Remedy.ListNicsOn(network),
+                [.. found.Select(n => $"node {now.NameOf(n.Node)}"), "the command has to be run on the node of the NIC that is meant"]),
         };
     }
 
     public static NodeId FindNode(string? nameOrId, CatalogSnapshot now) =>
         string.IsNullOrWhiteSpace(nameOrId)
-            ? throw new RefusedException(
-                ErrorCode.InvalidArgument, "to is required: the node the NIC goes to", ["--to names it"], Remedy.ListNodes)
+            ? throw Errors.Invalid("to is required: the node the NIC goes to", Remedy.ListNodes, "--to names it")
         : now.FindNode(nameOrId.Trim())
-            ?? throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId.Trim()}' does not exist", next: Remedy.ListNodes);
+            ?? throw Errors.NotFound($"node '{nameOrId.Trim()}' does not exist", Remedy.ListNodes);
 
     /// <param name="nic">The NIC on its present node.</param>
     /// <param name="to">The target node, which is not the present one.</param>
@@ -75,10 +72,9 @@ internal static class MoveCheck
 
         if (nic.Fact.Netns is not null && !leadsIntoNamespace)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"NIC '{nic.Fact.Name}' leads into {nic.Fact.Netns}; name the namespace on node {now.NameOf(to)}",
-                next: Remedy.Run(
+                Remedy.Run(
                     $"kctl move nic {nic.Fact.Name} --network {here.Name} --to {now.NameOf(to)} --netns {ShellWord.Of(nic.Fact.Netns)}"));
         }
 
@@ -91,14 +87,11 @@ internal static class MoveCheck
         if (now.Gossip.Members.Find(nic.Node) is not { Status: MemberStatus.Alive } member)
         {
             string name = now.NameOf(nic.Node);
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node {name}, which has NIC '{nic.Fact.Name}', is not heard: the guest may be running there",
-                [
-                    $"node {name}: {StatusOf(now.Gossip.Members.Find(nic.Node))}",
-                    $"if {name} is off, --force moves the NIC",
-                ],
-                Remedy.ShowNode(name));
+                Remedy.ShowNode(name),
+                $"node {name}: {StatusOf(now.Gossip.Members.Find(nic.Node))}",
+                $"if {name} is off, --force moves the NIC");
         }
     }
 
@@ -108,9 +101,9 @@ internal static class MoveCheck
         Member? member = now.Gossip.Members.Find(to);
         if (member is not { Status: MemberStatus.Alive } || !now.View.Nodes.ContainsKey(to))
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"node {now.NameOf(to)} is not heard: it cannot take the NIC",
-                [$"node {now.NameOf(to)}: {StatusOf(member)}", "--to can name another node"], Remedy.ListNodes);
+            throw Errors.Unavailable(
+                $"node {now.NameOf(to)} is not heard: it cannot take the NIC",
+                Remedy.ListNodes, $"node {now.NameOf(to)}: {StatusOf(member)}", "--to can name another node");
         }
     }
 
@@ -214,14 +207,10 @@ internal static class MoveCheck
         }
 
         HostedNic? rival = now.View.NicsOf(there.Uid).FirstOrDefault(n => n.Fact.Name == nic.Fact.Name || n.Fact.Mac.Equals(nic.Fact.Mac));
-        return rival is null ? new Movable(nic, to, there, null) : throw new RefusedException(
-            ErrorCode.AlreadyExists,
+        return rival is null ? new Movable(nic, to, there, null) : throw Errors.Exists(
             $"node {target} has NIC '{rival.Fact.Name}' with MAC {DerivedNames.MacText(rival.Fact.Mac)} on network '{here.Name}'",
-            next: rival.Fact.Name == nic.Fact.Name ? Remedy.ListNicsOn(here.Name) : Remedy.DetachNic(rival.Fact.Name, here.Name));
+            rival.Fact.Name == nic.Fact.Name ? Remedy.ListNicsOn(here.Name) : Remedy.DetachNic(rival.Fact.Name, here.Name));
     }
 
     private static string StatusOf(Member? member) => member is null ? "unknown" : member.Status.ToString();
-
-    public static RefusedException Precondition(string message, Remedy? next, params ImmutableArray<string> details) =>
-        new(ErrorCode.FailedPrecondition, message, details, next);
 }

@@ -46,9 +46,9 @@ internal sealed class MoveService(
                     ? await AbortAsync(unwanted, token)
                     : throw NotMoving(name, network);
             default:
-                throw new RefusedException(
-                    ErrorCode.InvalidArgument, $"'{request.Step}' is no step of a move", ["the steps are prepare, complete and abort"],
-                    Remedy.Run("kctl move nic --help"));
+                throw Errors.Invalid(
+                    $"'{request.Step}' is no step of a move",
+                    Remedy.Run("kctl move nic --help"), "the steps are prepare, complete and abort");
         }
     }
 
@@ -125,7 +125,7 @@ internal sealed class MoveService(
         MoveFact? begun = now.View.Moves.FirstOrDefault(m => m.IsPending && m.Nic.Attachment == nic.Fact.AttachmentId);
         if (begun is not null && (begun.Nic.To != to || begun.Nic.Netns != place.Netns || begun.Nic.Ifname != place.Ifname))
         {
-            throw MoveCheck.Precondition(
+            throw Errors.Precondition(
                 $"NIC '{nic.Fact.Name}' is being moved to node {now.NameOf(begun.Nic.To)} already{(begun.Nic.To == to ? ", with other options" : "")}",
                 Remedy.Run($"kctl move nic {nic.Fact.Name} --network {NetworkOf(begun, now)} --complete"),
                 $"netns there: {begun.Nic.Netns ?? "(none)"}", "--abort instead of --complete keeps it where it is");
@@ -186,17 +186,14 @@ internal sealed class MoveService(
         return arriving switch
         {
             { Fact.State: ObjectState.Prepared } => arriving,
-            { Fact.State: ObjectState.Failed } => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {target} cannot make the device of NIC '{movable.Nic.Fact.Name}'",
-                [arriving.Fact.Reason ?? "no reason given", "the NIC stays where it is"], Remedy.ShowNode(target)),
-            _ when wasSeen && now.View.Moves.All(m => m.Move != move) => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"the move of NIC '{movable.Nic.Fact.Name}' was aborted meanwhile, or the NIC was detached",
-                next: Remedy.ListNics),
-            _ => throw new RefusedException(
-                ErrorCode.Unavailable,
+            { Fact.State: ObjectState.Failed } => throw Errors.Precondition(
+                $"node {target} cannot make the device of NIC '{movable.Nic.Fact.Name}'",
+                Remedy.ShowNode(target), arriving.Fact.Reason ?? "no reason given", "the NIC stays where it is"),
+            _ when wasSeen && now.View.Moves.All(m => m.Move != move) => throw Errors.Precondition(
+                $"the move of NIC '{movable.Nic.Fact.Name}' was aborted meanwhile, or the NIC was detached", Remedy.ListNics),
+            _ => throw Errors.Unavailable(
                 $"node {target} has not made the device of NIC '{movable.Nic.Fact.Name}' within {DevicePatience.TotalSeconds:0} s",
-                [$"state there: {arriving?.Fact.State.ToString() ?? "not stated"}", "the NIC stays where it is"],
-                Remedy.ShowNode(target)),
+                Remedy.ShowNode(target), $"state there: {arriving?.Fact.State.ToString() ?? "not stated"}", "the NIC stays where it is"),
         };
     }
 
@@ -217,7 +214,7 @@ internal sealed class MoveService(
         HostedNic? arriving = now.View.Arriving.GetValueOrDefault(move.Nic.Attachment);
         if (arriving is not { Fact.State: ObjectState.Prepared })
         {
-            throw MoveCheck.Precondition(
+            throw Errors.Precondition(
                 $"NIC '{move.Nic.Name}' is not prepared on node {to}",
                 Remedy.Run($"kctl move nic {move.Nic.Name} --network {network} --abort"),
                 $"state there: {arriving?.Fact.State.ToString() ?? "not stated"}{(arriving?.Fact.Reason is { } reason ? $": {reason}" : "")}");
@@ -228,10 +225,9 @@ internal sealed class MoveService(
         // The nodes complete the move without this call. It waits only to report the result.
         CatalogSnapshot then = await WaitAsync(s => IsDone(move, s), DevicePatience, token);
         HostedNic? nic = Stated(move, move.Nic.To, then);
-        return nic is not null ? Report("moved", nic, move.Nic.From, move.Nic.To, then) : throw new RefusedException(
-            ErrorCode.Unavailable,
+        return nic is not null ? Report("moved", nic, move.Nic.From, move.Nic.To, then) : throw Errors.Unavailable(
             $"NIC '{move.Nic.Name}' was handed over to node {then.NameOf(move.Nic.To)}, which has not reported it yet",
-            ["the move completes by itself"], Remedy.Run($"kctl wait nic {move.Nic.Name}"));
+            Remedy.Run($"kctl wait nic {move.Nic.Name}"), "the move completes by itself");
     }
 
     private async Task<MovedNic> AbortAsync(MoveFact move, CancellationToken token)
@@ -244,8 +240,8 @@ internal sealed class MoveService(
             s => s.View.Moves.All(m => m.Move != move.Move) && Stated(move, move.Nic.To, s) is null && !s.View.Arriving.ContainsKey(move.Nic.Attachment),
             DevicePatience,
             token);
-        return SourceOf(move, now) is { } kept ? Report("aborted", kept, move.Nic.From, move.Nic.To, now) : throw new RefusedException(
-            ErrorCode.NotFound, $"the move of NIC '{move.Nic.Name}' was aborted, and the NIC was detached", next: Remedy.ListNics);
+        return SourceOf(move, now) is { } kept ? Report("aborted", kept, move.Nic.From, move.Nic.To, now) : throw Errors.NotFound(
+            $"the move of NIC '{move.Nic.Name}' was aborted, and the NIC was detached", Remedy.ListNics);
     }
 
     /// <summary>Aborts a move that nobody will continue, if the log answers.</summary>
@@ -277,11 +273,10 @@ internal sealed class MoveService(
         {
             [] => null,
             [var only] => only,
-            _ => throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            _ => throw Errors.Precondition(
                 $"several NICs '{name}' of network '{network}' are being moved",
-                [.. found.Select(m => $"from node {now.NameOf(m.Nic.From)} to node {now.NameOf(m.Nic.To)}"), "--to selects one"],
-                Remedy.ListNicsOn(network)),
+                Remedy.ListNicsOn(network),
+                [.. found.Select(m => $"from node {now.NameOf(m.Nic.From)} to node {now.NameOf(m.Nic.To)}"), "--to selects one"]),
         };
     }
 
@@ -294,9 +289,8 @@ internal sealed class MoveService(
         return nic.Node == wanted ? Report("unchanged", nic, nic.Node, nic.Node, now) : throw NotMoving(name, network);
     }
 
-    private static RefusedException NotMoving(string name, string network) => new(
-        ErrorCode.FailedPrecondition, $"NIC '{name}' of network '{network}' is not being moved", ["--prepare begins a move"],
-        Remedy.ShowNic(name, network));
+    private static RefusedException NotMoving(string name, string network) => Errors.Precondition(
+        $"NIC '{name}' of network '{network}' is not being moved", Remedy.ShowNic(name, network), "--prepare begins a move");
 
     private MoveFact Found(MoveId move, string name, string network) =>
         catalog.Current.Current.View.Moves.FirstOrDefault(m => m.Move == move) ?? throw NotMoving(name, network);

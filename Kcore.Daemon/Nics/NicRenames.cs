@@ -24,12 +24,11 @@ internal sealed class NicRenames(LocalNode self, AttachmentTable table, IProposa
         if (!nic.Local
             && await proposals.ProposeAsync(new LedgerCommand.RenameLease(nic.Id, self.Id, newName), Timeout, token) is LedgerResult.Refused refused)
         {
-            throw new RefusedException(ErrorCode.Unavailable, refused.Text, next: Remedy.ShowVoters);
+            throw Errors.Unavailable(refused.Text, Remedy.ShowVoters);
         }
 
         table.Change(now => now.Records.GetValueOrDefault(nic.Id) is not { } present ? null
             : now.Find(nic.Network, newName) is null && now.FreeSeed(newName) is { } seed ? present with { Name = newName, Device = DerivedNames.Tap(seed) }
-            : throw new RefusedException(
-                ErrorCode.AlreadyExists, $"network '{network}' has a NIC '{newName}' already", next: Remedy.DetachNic(newName, network)));
+            : throw Errors.Exists($"network '{network}' has a NIC '{newName}' already", Remedy.DetachNic(newName, network)));
     }
 }

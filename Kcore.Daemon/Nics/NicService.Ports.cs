@@ -24,7 +24,7 @@ internal sealed partial class NicService
         ReconcileStatus seen = isNew
             ? await kernel.Status.WhenAsync(s => Find(s) is not null, DevicePatience, time, token)
             : kernel.Status.Current;
-        return Find(seen) ?? throw MoveCheck.Precondition(
+        return Find(seen) ?? throw Errors.Precondition(
             $"device {device} is not a port of {bridge} on node {self.Name}", Remedy.Run($"ip link set {device} master {bridge}"));
 
         // The data plane lists the ports that are not NICs yet.

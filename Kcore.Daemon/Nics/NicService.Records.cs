@@ -37,8 +37,8 @@ internal sealed partial class NicService
             if (!identity.TakesGuests)
             {
                 throw identity.Departure != Departure.None
-                    ? MoveCheck.Precondition($"node {self.Name} is out of its cluster", Remedy.Run("kctl node reset"))
-                    : MoveCheck.Precondition(
+                    ? Errors.Precondition($"node {self.Name} is out of its cluster", Remedy.Run("kctl node reset"))
+                    : Errors.Precondition(
                         $"node {self.Name} is in maintenance mode and takes no new NICs", Remedy.EndMaintenance(self.Name),
                         "other nodes take new NICs");
             }
@@ -46,10 +46,9 @@ internal sealed partial class NicService
             HostedNic[] named = [.. now.View.Named(network.Uid, request.Name)];
             if (named.FirstOrDefault(n => n.Fact.Name == request.Name && n.Node != self.Id) is { } elsewhere)
             {
-                throw new RefusedException(
-                    ErrorCode.AlreadyExists,
+                throw Errors.Exists(
                     $"NIC '{request.Name}' exists on network '{network.Name}', on node {now.NameOf(elsewhere.Node)}",
-                    next: Remedy.ShowNic(request.Name, network.Name));
+                    Remedy.ShowNic(request.Name, network.Name));
             }
 
             if (named.Select(n => n.Fact.Name).Concat(set.Named(request.Name).Where(r => !r.Releasing && r.Network == network.Uid).Select(r => r.Name))
@@ -60,20 +59,18 @@ internal sealed partial class NicService
 
             if (set.Records.Count >= MaxNicsPerNode)
             {
-                throw new RefusedException(
-                    ErrorCode.ResourceExhausted, $"node {self.Name} has {MaxNicsPerNode:N0} NICs, the most one node can have",
-                    ["--target-node can name another node"], Remedy.ListNodes);
+                throw Errors.Exhausted(
+                    $"node {self.Name} has {MaxNicsPerNode:N0} NICs, the most one node can have",
+                    Remedy.ListNodes, "--target-node can name another node");
             }
 
             // The tunnel or the card of the host is a port as well.
             int most = network.Spec.IsTranslated ? MaxBridgePorts : MaxBridgePorts - 1;
             if (set.On(network.Uid).Length >= most)
             {
-                throw new RefusedException(
-                    ErrorCode.ResourceExhausted,
+                throw Errors.Exhausted(
                     $"network '{network.Name}' has {most:N0} NICs on node {self.Name}, the most a bridge of Linux can have",
-                    ["other nodes and other networks can have more"],
-                    Remedy.ListNodes);
+                    Remedy.ListNodes, "other nodes and other networks can have more");
             }
 
             if (request.Device is not null && Continued(request, guestIdentity!, network.Uid, set, kernel.Status.Current) is { } continued)
@@ -102,8 +99,8 @@ internal sealed partial class NicService
             IPAddress? given = network.IsOverlay ? null : LocalAddress(request, network, set, now);
             bool derivesMac = request.Mac is null && reserved is null;
             string seed = set.FreeSeed(request.Name, s => derivesMac && HolderOf(MacOf(s, network), network, set, now) is not null)
-                ?? throw new RefusedException(
-                    ErrorCode.ResourceExhausted, $"'{request.Name}' has {AttachmentSet.MaxNicsPerName} NICs on this node, the most one name can have");
+                ?? throw Errors.Exhausted(
+                    $"'{request.Name}' has {AttachmentSet.MaxNicsPerName} NICs on this node, the most one name can have");
             PhysicalAddress mac = request.Mac ?? reserved?.Mac ?? MacOf(seed, network);
             if (HolderOf(mac, network, set, now) is { } holder)
             {
@@ -155,11 +152,9 @@ internal sealed partial class NicService
     {
         if (reserved is not null && !((request.Mac ?? reserved.Mac).Equals(reserved.Mac) && (request.Address ?? reserved.Address).Equals(reserved.Address)))
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"NIC '{request.Name}' of network '{network.Name}' is reserved with {reserved.Address} and MAC {DerivedNames.MacText(reserved.Mac)}",
-                ["without --ip and --mac it gets these"],
-                Remedy.Run($"kctl unreserve nic {request.Name} --network {network.Name}"));
+                Remedy.Run($"kctl unreserve nic {request.Name} --network {network.Name}"), "without --ip and --mac it gets these");
         }
     }
 
@@ -169,7 +164,7 @@ internal sealed partial class NicService
         ImmutableArray<AttachmentRecord> present = set.On(network.Uid);
         if (network.Spec.Ports.Rules.FirstOrDefault(r => r.Nic is null) is { } allowed && present.Length > 0)
         {
-            throw MoveCheck.Precondition(
+            throw Errors.Precondition(
                 $"network '{network.Name}' sends its allowed port {allowed.Port}/{allowed.ProtocolName} to its only NIC, and has one",
                 Remedy.ShowNetwork(network.Name),
                 $"NIC {present[0].Name}", "a network whose ports are forwarded with --publish can have several NICs");
@@ -180,11 +175,9 @@ internal sealed partial class NicService
             string? holder = present.FirstOrDefault(r => wanted.Equals(r.Address))?.Name
                 ?? now.View.NicsOf(network.Uid).FirstOrDefault(n => n.Node != now.Gossip.Members.Self && wanted.Equals(n.Fact.Address))?.Fact.Name;
             return holder is not null
-                ? throw new RefusedException(
-                    ErrorCode.AlreadyExists,
+                ? throw Errors.Exists(
                     $"address {wanted} of network '{network.Name}' belongs to NIC '{holder}'",
-                    ["without --ip it gets a free address"],
-                    Remedy.ListNicsOn(network.Name))
+                    Remedy.ListNicsOn(network.Name), "without --ip it gets a free address")
                 : wanted;
         }
 
@@ -198,23 +191,19 @@ internal sealed partial class NicService
 
         // The guest of a resting address may return, so others get this address only if there is no other one.
         HashSet<IPAddress> known = [.. taken, .. set.All.Where(r => r.IsResting && r.Network == network.Uid).Select(r => r.Address).OfType<IPAddress>()];
-        return range.Free(known) ?? range.Free(taken) ?? throw new RefusedException(
-            ErrorCode.ResourceExhausted,
+        return range.Free(known) ?? range.Free(taken) ?? throw Errors.Exhausted(
             $"network '{network.Name}' has no address left: all {range.Size} are in use",
-            [$"range: {range.First} to {range.Last}", "detaching a NIC releases its address"],
-            Remedy.ListNicsOn(network.Name));
+            Remedy.ListNicsOn(network.Name), $"range: {range.First} to {range.Last}", "detaching a NIC releases its address");
     }
 
-    private RefusedException Arriving(AttachmentRecord nic) => MoveCheck.Precondition(
+    private RefusedException Arriving(AttachmentRecord nic) => Errors.Precondition(
         $"NIC '{nic.Name}' of network '{nic.NetworkName}' is being moved to node {self.Name}, and the move is not complete",
         Remedy.Run($"kctl move nic {nic.Name} --network {nic.NetworkName} --complete"),
         "--abort instead of --complete keeps it where it is");
 
-    private static RefusedException MacTaken(PhysicalAddress mac, string nic, string network) => new(
-        ErrorCode.AlreadyExists,
+    private static RefusedException MacTaken(PhysicalAddress mac, string nic, string network) => Errors.Exists(
         $"MAC {DerivedNames.MacText(mac)} belongs to NIC '{nic}' on network '{network}'",
-        ["--mac can give another one"],
-        Remedy.ListNicsOn(network));
+        Remedy.ListNicsOn(network), "--mac can give another one");
 
     /// <summary>
     /// Reassigns the NIC of a guest that has ended to its successor, with the same address and MAC. Returns null if the old namespace still exists, or if the
@@ -238,15 +227,14 @@ internal sealed partial class NicService
         && existing.Ifname == request.Ifname
         && IsSameOtherwise(existing, request)
             ? existing
-            : throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            : throw Errors.Exists(
                 $"NIC '{existing.Name}' exists on network '{existing.NetworkName}' of node {self.Name}, attached otherwise",
+                Remedy.DetachNic(existing.Name, existing.NetworkName),
                 [
                     $"device: {existing.Device}",
                     $"netns: {existing.Netns ?? "(none)"}",
                     $"mac: {DerivedNames.MacText(existing.Mac)}",
                     $"allow-spoofing: {(existing.AllowSpoofing ? "yes" : "no")}",
                     .. existing.Vlans == request.Vlans ? [] : (string[])[$"vlans: {existing.Vlans}, which kctl set nic changes"],
-                ],
-                Remedy.DetachNic(existing.Name, existing.NetworkName));
+                ]);
 }

@@ -24,7 +24,7 @@ internal sealed partial class NicService
         // The log has given the present VLANs to the target node.
         if (now.View.Moves.Any(m => m.IsPending && m.Nic.Attachment == nic.Id))
         {
-            throw MoveCheck.Precondition(
+            throw Errors.Precondition(
                 $"the VLANs of NIC '{name}' cannot change while it is being moved",
                 Remedy.Run($"kctl move nic {name} --network {network} --complete"),
                 "--abort instead of --complete keeps it where it is");

@@ -134,7 +134,7 @@ internal sealed partial class NicService(
 
         if (nic.Port is not null && kernel.Status.Current.Of(nic) is { IsGuestGone: false })
         {
-            throw MoveCheck.Precondition(
+            throw Errors.Precondition(
                 $"NIC '{nic.Name}' is the device {nic.Device}, which another program has added to {DerivedNames.Bridge(nic.NetworkName)}",
                 Remedy.ShowNic(nic.Name, nic.NetworkName),
                 "shut the guest down first",
@@ -200,7 +200,8 @@ internal sealed partial class NicService(
         MoveCheck.CheckNetwork(network, self.Id, self.Name, self.VxlanDisabled);
         if (network.Home is null && !network.Spec.Nodes.Contains(self.Id))
         {
-            throw MoveCheck.Precondition($"network '{network.Name}' is not on node {self.Name}", KctlCommand.Of(network.Name, network.Spec, self.Name));
+            throw Errors.Precondition(
+                $"network '{network.Name}' is not on node {self.Name}", KctlCommand.Of(network.Name, network.Spec, self.Name));
         }
 
         CheckAddress(request.Address, network, now.View);
@@ -213,20 +214,18 @@ internal sealed partial class NicService(
     {
         if (address is not null && !network.Spec.HasGateway)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"ip {address} cannot be assigned, because the subnet of network '{network.Name}' is unknown",
-                ["its guests get their addresses from the LAN", "gatewayIp in its manifest sets the subnet"],
-                Remedy.Run($"kctl get networks {network.Name} -o yaml"));
+                Remedy.Run($"kctl get networks {network.Name} -o yaml"),
+                "its guests get their addresses from the LAN",
+                "gatewayIp in its manifest sets the subnet");
         }
 
         if (address is { } wanted && (!network.Spec.Subnet.Contains(wanted) || wanted.Equals(network.Spec.Gateway)))
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"ip {wanted} is not an address guests of network '{network.Name}' can have",
-                [$"subnet: {network.Spec.Subnet}", $"gateway: {network.Spec.Gateway}"],
-                Remedy.ShowNetwork(network.Name));
+                Remedy.ShowNetwork(network.Name), $"subnet: {network.Spec.Subnet}", $"gateway: {network.Spec.Gateway}");
         }
 
         if (address is not null)
@@ -236,9 +235,9 @@ internal sealed partial class NicService(
 
         if (network.Spec.IsTranslated && address is { } inRange && GuestRange.Of(network.Spec) is var range && !range.Contains(inRange))
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, $"ip {inRange} is outside the range of network '{network.Name}'",
-                [$"range: {range.First} to {range.Last}"], Remedy.ShowNetwork(network.Name));
+            throw Errors.Invalid(
+                $"ip {inRange} is outside the range of network '{network.Name}'",
+                Remedy.ShowNetwork(network.Name), $"range: {range.First} to {range.Last}");
         }
     }
 
@@ -247,7 +246,7 @@ internal sealed partial class NicService(
     {
         if (!File.Exists(path))
         {
-            throw new RefusedException(ErrorCode.NotFound, $"network namespace {path} does not exist", next: Remedy.Run("ip netns list"));
+            throw Errors.NotFound($"network namespace {path} does not exist", Remedy.Run("ip netns list"));
         }
 
         try
@@ -256,8 +255,7 @@ internal sealed partial class NicService(
         }
         catch (NetlinkException e)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, $"{path} is not a network namespace", [e.Message], Remedy.Run("ip netns list"));
+            throw Errors.Invalid($"{path} is not a network namespace", Remedy.Run("ip netns list"), e.Message);
         }
     }
 
@@ -273,7 +271,7 @@ internal sealed partial class NicService(
             {
                 // The same NIC may have a new record, with an address from the emergency reserve.
                 present = record = set.Wanted.FirstOrDefault(r => r.Instead == record.Id)
-                    ?? throw new RefusedException(ErrorCode.NotFound, $"NIC '{record.Name}' was detached meanwhile");
+                    ?? throw Errors.NotFound($"NIC '{record.Name}' was detached meanwhile");
             }
 
             if (present.Address is not null)
@@ -309,11 +307,9 @@ internal sealed partial class NicService(
     {
         if (faults.StorageFaultOf(record.Id) is { } fault)
         {
-            return new RefusedException(
-                ErrorCode.Unavailable,
+            return Errors.Unavailable(
                 $"NIC '{record.Name}' got its address, but node {self.Name} cannot store it: {fault}",
-                ["the NIC completes by itself as soon as the disk has space"],
-                Remedy.DetachNic(record.Name, record.NetworkName));
+                Remedy.DetachNic(record.Name, record.NetworkName), "the NIC completes by itself as soon as the disk has space");
         }
 
         int reserve = catalog.Current.Current.View.NetworksByUid.TryGetValue(record.Network, out Network? network) ? network.Spec.EmergencyReserve : 0;
@@ -347,7 +343,7 @@ internal sealed partial class NicService(
         }
 
         NicInfo info = Describe(record, catalog.Current.Current, state);
-        return info.State == nameof(ObjectState.Ready) ? info : throw MoveCheck.Precondition(
+        return info.State == nameof(ObjectState.Ready) ? info : throw Errors.Precondition(
             record.Address is null ? $"the device of NIC '{record.Name}' is not ready" : $"NIC '{record.Name}' has {info.Address} but its device is not ready",
             Remedy.ShowNic(record.Name, record.NetworkName),
             info.Reason ?? "the data plane has not processed it yet", $"kctl detach nic {record.Name} --network {record.NetworkName} removes it");
@@ -421,8 +417,8 @@ internal sealed partial class NicService(
         HostedNic? elsewhere = now.View.Nics.FirstOrDefault(n =>
             n.Node != self.Id && n.Fact.Name == name && now.View.NetworksByUid.TryGetValue(n.Fact.Network, out Network? of) && of.Name == network);
         return elsewhere is null
-            ? new RefusedException(ErrorCode.NotFound, $"NIC '{name}' does not exist on network '{network}'", next: Remedy.ListNics)
-            : MoveCheck.Precondition(
+            ? Errors.NotFound($"NIC '{name}' does not exist on network '{network}'", Remedy.ListNics)
+            : Errors.Precondition(
                 $"NIC '{name}' of network '{network}' is on node {now.NameOf(elsewhere.Node)}, not on {self.Name}",
                 Remedy.ShowNic(name, network),
                 "the command has to be run there");

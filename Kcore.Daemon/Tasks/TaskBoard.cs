@@ -48,7 +48,7 @@ internal sealed partial class TaskBoard(
 
     /// <exception cref="RefusedException">NotFound.</exception>
     public DaemonTask Find(string id) => _tasks.Find(t => string.Equals(t.Id, id, StringComparison.OrdinalIgnoreCase))
-        ?? throw new RefusedException(ErrorCode.NotFound, $"task '{id}' does not exist", next: Remedy.ListTasks);
+        ?? throw Errors.NotFound($"task '{id}' does not exist", Remedy.ListTasks);
 
     /// <summary>Begins a task on behalf of <see cref="EventActors.Current"/>.</summary>
     /// <exception cref="RefusedException">ResourceExhausted.</exception>
@@ -64,8 +64,7 @@ internal sealed partial class TaskBoard(
 
             if (running.Count >= RunningMax)
             {
-                throw new RefusedException(
-                    ErrorCode.ResourceExhausted, $"node {node} runs {RunningMax} tasks already", next: Remedy.ListTasks);
+                throw Errors.Exhausted($"node {node} runs {RunningMax} tasks already", Remedy.ListTasks);
             }
 
             var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -92,7 +91,7 @@ internal sealed partial class TaskBoard(
     {
         var task = new DaemonTask(info, _ => Task.CompletedTask);
         task.Keep(new VmProgress { State = "Interrupted" });
-        task.End(now, new RefusedException(ErrorCode.Unavailable, "the task was interrupted, because kcored has ended", ["the command can be repeated"]));
+        task.End(now, Errors.Unavailable("the task was interrupted, because kcored has ended", "the command can be repeated"));
         return task;
     }
 
@@ -115,7 +114,7 @@ internal sealed partial class TaskBoard(
         {
             failure = stopping.IsCancellationRequested
                 ? RefusedException.Stopped()
-                : new RefusedException(ErrorCode.FailedPrecondition, $"the task '{plan.Text}' was cancelled", next: Remedy.ListTasks);
+                : Errors.Precondition($"the task '{plan.Text}' was cancelled", Remedy.ListTasks);
         }
         catch (Exception e)
         {

@@ -95,9 +95,7 @@ internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions
         }
         catch (Win32Exception e)
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"the process for the transfer cannot be started: {e.Message}",
-                next: Remedy.Run("journalctl -u kcored"));
+            throw Errors.Unavailable($"the process for the transfer cannot be started: {e.Message}", Remedy.Run("journalctl -u kcored"));
         }
     }
 
@@ -139,8 +137,7 @@ internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions
             // The process was killed.
         }
 
-        throw new RefusedException(
-            ErrorCode.Unavailable, "the process for the transfer has ended without a result", next: Remedy.Run("journalctl -u kcored"));
+        throw Errors.Unavailable("the process for the transfer has ended without a result", Remedy.Run("journalctl -u kcored"));
     }
 
     /// <summary>Does not wait after the kill, because a process on a dead share may never end.</summary>

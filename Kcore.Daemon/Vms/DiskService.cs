@@ -39,16 +39,14 @@ internal sealed class DiskService(
         string? storage = string.IsNullOrWhiteSpace(request.StorageName) ? kept?.Storage : request.StorageName.Trim().ToLowerInvariant();
         if (bytes == 0)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, "a new disk needs a size", [], Remedy.Run($"kctl attach disk {name} --size 100G"));
+            throw Errors.Invalid("a new disk needs a size", Remedy.Run($"kctl attach disk {name} --size 100G"));
         }
 
         if (kept is not null && storage != kept.Storage)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"disk '{kept.Name}' is in {(kept.Storage is null ? "the usual directory" : $"storage '{kept.Storage}'")} and stays there",
-                [], Remedy.Run($"kctl attach disk {name} --from {kept.Name}"));
+                Remedy.Run($"kctl attach disk {name} --from {kept.Name}"));
         }
 
         disks.CheckMounted(table.Current.Current);
@@ -93,11 +91,9 @@ internal sealed class DiskService(
         string kept = found.KeptAs ?? _files.Kept.NameFor(name, disk);
         if (vm.Protection is not null && _files.Of(name).All(f => (f.Name, f.Storage) != (disk, found.Storage)))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"the file of disk '{disk}' is missing, and the other node would delete the replica of the disk, because VM '{name}' is protected",
-                ["the file system of the disk is probably not mounted"],
-                Remedy.ShowVm(name));
+                Remedy.ShowVm(name), "the file system of the disk is probably not mounted");
         }
 
         await ChangeAsync(vm, v => v with { Disks = [.. v.Disks.Select(d => d.Name == disk ? d with { KeptAs = d.KeptAs ?? kept } : d)] }, token);
@@ -112,12 +108,10 @@ internal sealed class DiskService(
         VmRecord vm = locals.FindReady(name);
         VmDisk found = Find(vm, disk);
         long bytes = VmDisk.SizeFor(VmRequest.CheckDisk(request.SizeBytes, next: Remedy.ListDisksOf(name)), found.Bytes)
-            ?? throw new RefusedException(
-                ErrorCode.InvalidArgument, "the new size is missing", next: Remedy.Run($"kctl set disk {name} {disk} --size 200G"));
+            ?? throw Errors.Invalid("the new size is missing", Remedy.Run($"kctl set disk {name} {disk} --size 200G"));
         if (found.IsReadOnly)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"disk '{disk}' of VM '{name}' is read-only", next: Remedy.ListDisksOf(name));
+            throw Errors.Precondition($"disk '{disk}' of VM '{name}' is read-only", Remedy.ListDisksOf(name));
         }
 
         using RunningJob job = await jobs.BeginAsync(name, Job.Resize, token);
@@ -200,10 +194,8 @@ internal sealed class DiskService(
     private static VmDisk Find(VmRecord vm, string disk) =>
         vm.Disks.FirstOrDefault(d => d.Name == disk)
         ?? throw (disk == VmDisk.Boot
-            ? new RefusedException(
-                ErrorCode.InvalidArgument, $"VM '{vm.Name}' boots from its disk '{disk}'", ["kctl set vm --disk resizes it"],
-                Remedy.ShowVm(vm.Name))
-            : new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no disk '{disk}'", next: Remedy.ListDisksOf(vm.Name)));
+            ? Errors.Invalid($"VM '{vm.Name}' boots from its disk '{disk}'", Remedy.ShowVm(vm.Name), "kctl set vm --disk resizes it")
+            : Errors.NotFound($"VM '{vm.Name}' has no disk '{disk}'", Remedy.ListDisksOf(vm.Name)));
 
     /// <param name="tell">Tells the guest about the change. Null if <see cref="GuestDisks"/> does this.</param>
     private Task ChangeAsync(VmRecord vm, Func<VmRecord, VmRecord> change, CancellationToken token, Func<Task>? tell = null)
@@ -225,7 +217,7 @@ internal sealed class DiskService(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"the disk cannot be changed: {e.Message}", next: Remedy.ListDisks);
+            throw Errors.Precondition($"the disk cannot be changed: {e.Message}", Remedy.ListDisks);
         }
     }
 

@@ -28,15 +28,14 @@ internal sealed record FailoverConsent(bool Force, bool OwnerIsOff = false)
             Force ? null : $"--force uses it nevertheless, and keeps what is left of the disk on node {owner}",
             OwnerIsOff || !mayRunAlone ? null : $"--owner-is-off confirms that the host {owner} is switched off; otherwise the VM would run twice",
         ];
-        throw new RefusedException(
-            ErrorCode.FailedPrecondition,
+        throw Errors.Precondition(
             age.Text(vm, node) + (mayRunAlone ? $", and node {owner} may still run the VM" : ""),
-            [.. details.OfType<string>()],
             (mayRunAlone, answering) switch
             {
                 (false, _) => Remedy.Run($"kctl failover vm {vm} --force"),
                 (_, null) => Remedy.Run($"kctl failover vm {vm} --force --owner-is-off"),
                 _ => Remedy.Run($"ssh root@{answering} systemctl start kcored"),
-            });
+            },
+            [.. details.OfType<string>()]);
     }
 }

@@ -94,8 +94,8 @@ internal sealed class ReplicaFailover(
         }
 
         now = await catalog.Current.WhenAsync(s => s.View.Protections.GetValueOrDefault(vm.Id) is not { IsClaimed: true }, token);
-        return now.View.Protections.GetValueOrDefault(vm.Id)?.Owner == self.Id ? warnings : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"node {owner} answers again, and keeps VM '{vm.Name}'", next: Remedy.ShowVm(vm.Name));
+        return now.View.Protections.GetValueOrDefault(vm.Id)?.Owner == self.Id ? warnings : throw Errors.Precondition(
+            $"node {owner} answers again, and keeps VM '{vm.Name}'", Remedy.ShowVm(vm.Name));
     }
 
     /// <summary>Returns when the catalog shows the claim. The automatic failover may have been faster.</summary>

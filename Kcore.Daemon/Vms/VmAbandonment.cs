@@ -57,17 +57,14 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
             VmHolding? there = node == self.Id ? ownership.HoldingOf(vm.Fact.Id) : await ownership.AskAsync(node, vm.Fact.Id, token);
             if (now.View.Protections[vm.Fact.Id].Owner == node && there is not { Phase: null })
             {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition, $"VM '{name}' has failed over to node {now.NameOf(node)}", next: Remedy.ListVms);
+                throw Errors.Precondition($"VM '{name}' has failed over to node {now.NameOf(node)}", Remedy.ListVms);
             }
 
             if (there is not { FlushedAt: null })
             {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition,
+                throw Errors.Precondition(
                     $"VM '{name}' has a replica on node {now.NameOf(node)}",
-                    ["if a backup is newer than the replica, it can be restored with --replace after the failover"],
-                    Remedy.FailOver(name));
+                    Remedy.FailOver(name), "if a backup is newer than the replica, it can be restored with --replace after the failover");
             }
         }
     }

@@ -28,11 +28,9 @@ internal sealed class VmAdmission(
     {
         if (identity.Duty != Duty.Serving)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node {self.Name} is in maintenance mode and takes no new VMs",
-                ["--target-node can name another node"],
-                Remedy.EndMaintenance(self.Name));
+                Remedy.EndMaintenance(self.Name), "--target-node can name another node");
         }
 
         CheckName(request.Name);
@@ -131,9 +129,9 @@ internal sealed class VmAdmission(
     {
         if (vm is { Protection: not null, Hypervisor: HypervisorKind.CloudHypervisor })
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot be protected, because it runs with Cloud Hypervisor",
-                ["a VM that was created with --hypervisor qemu can be protected"], Remedy.ShowVm(vm.Name));
+            throw Errors.Precondition(
+                $"VM '{vm.Name}' cannot be protected, because it runs with Cloud Hypervisor",
+                Remedy.ShowVm(vm.Name), "a VM that was created with --hypervisor qemu can be protected");
         }
     }
 
@@ -152,11 +150,9 @@ internal sealed class VmAdmission(
         ReplicaPlacement.Check(vm.Name, [network], self.Id, now);
         if (now.View.Find(network, self.Id).Home is not null && protection.Peer is { } peer && now.View.LocalNetworks.All(n => n.Name != network || n.Home != peer))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' is protected, and node {now.NameOf(peer)} with its replica has no network '{network}'",
-                ["kctl set vm --copy-on chooses another node"],
-                Remedy.ShowNetwork(network));
+                Remedy.ShowNetwork(network), "kctl set vm --copy-on chooses another node");
         }
     }
 
@@ -187,21 +183,18 @@ internal sealed class VmAdmission(
         string name = nic.NameIn(vm);
         if (name.Length > ObjectName.MaxLength)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"the name of VM '{vm}' is too long for several NICs on one network",
-                [$"it can have {ObjectName.MaxLength - (name.Length - vm.Length)} characters"]);
+                $"it can have {ObjectName.MaxLength - (name.Length - vm.Length)} characters");
         }
 
         CatalogSnapshot now = catalog.Current.Current;
         Network network = now.View.Find(nic.Network, self.Id);
         if (now.View.NicsOf(network.Uid).FirstOrDefault(n => n.Fact.Name == name) is { } taken)
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"network '{network.Name}' has a NIC '{name}' already, on node {now.NameOf(taken.Node)}",
-                ["another name for the VM is possible"],
-                Remedy.DetachNic(name, network.Name)).AboutVm(name);
+                Remedy.DetachNic(name, network.Name), "another name for the VM is possible").AboutVm(name);
         }
 
         if (network.IsOverlay && network.Spec.EmergencyReserve == 0 && !quorum.Current.HasQuorum)
@@ -225,15 +218,14 @@ internal sealed class VmAdmission(
             string owner = own?.Name ?? now.View.Vms.First(IsOfVm).Fact.Name;
             string label = own is not null ? NicChoice.LabelOf(own, recorded!) : nic == owner ? network : $"{network}.{nic[^1]}";
             string? other = now.OtherNode(own is not null ? self.Id : now.View.Vms.First(IsOfVm).Node);
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"NIC '{nic}' on network '{network}' belongs to VM '{owner}'",
-                next: vlans is not null ? Remedy.Run($"kctl set vm {owner} --vlans {vlans} --network {label}")
+                vlans is not null ? Remedy.Run($"kctl set vm {owner} --vlans {vlans} --network {label}")
                     : verb == "detach" ? Remedy.Run($"kctl detach nic --vm {owner} --network {label}")
                     : other is not null ? Remedy.Migrate(owner, other) : Remedy.ShowVm(owner));
         }
     }
 
-    public static RefusedException Exists(string name, string node) => new RefusedException(
-        ErrorCode.AlreadyExists, $"VM '{name}' exists on node {node}", ["another name is possible"], Remedy.ShowVm(name)).AboutVm(name);
+    public static RefusedException Exists(string name, string node) =>
+        Errors.Exists($"VM '{name}' exists on node {node}", Remedy.ShowVm(name), "another name is possible").AboutVm(name);
 }

@@ -52,11 +52,9 @@ internal sealed class VmChanges(
         VmComparison difference = VmComparison.Of(vm, asked, request).AndProcessor(processor);
         if (difference.Immutable.Length > 0)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"VM '{vm.Name}' exists with other values of fields that cannot change: {string.Join(", ", difference.Immutable)}",
-                ["another name creates another VM"],
-                Remedy.Run($"kctl get vm {vm.Name} -o yaml"));
+                Remedy.Run($"kctl get vm {vm.Name} -o yaml"), "another name creates another VM");
         }
 
         admission.CheckPermissions(vm.Name, request.Nics, vm.Nics);
@@ -124,9 +122,8 @@ internal sealed class VmChanges(
         HardwareChanges.CheckBoots(wanted, vm);
         if (vm.Hardware?.Tpm is null && wanted.Hardware?.Tpm is not null && (await hypervisors.CapabilitiesAsync(token)).Tpm is null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot get a TPM, because swtpm is not installed",
-                next: Remedy.Run("apt-get install swtpm"));
+            throw Errors.Precondition(
+                $"VM '{vm.Name}' cannot get a TPM, because swtpm is not installed", Remedy.Run("apt-get install swtpm"));
         }
 
         CheckStopped(vm, difference);
@@ -138,8 +135,7 @@ internal sealed class VmChanges(
         if (difference.Changed.Any(field => field is HardwareChanges.Field or HardwareChanges.NicModel or HardwareChanges.NewTpm)
             && (vm.IsWanted || locals.Of(vm).Status.Current.Process is not null))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' must be stopped to change its hardware", next: Remedy.Stop(vm.Name));
+            throw Errors.Precondition($"VM '{vm.Name}' must be stopped to change its hardware", Remedy.Stop(vm.Name));
         }
     }
 

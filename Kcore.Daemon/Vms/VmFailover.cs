@@ -47,31 +47,27 @@ internal sealed class VmFailover(
         locals.Find(name) is { Phase: VmPhase.Standby } replica ? replicas.RunAsync(replica, consent) : RunAsync(locals.FindReady(name), consent);
 
     /// <param name="reason">Why the node has not, if that is known.</param>
-    public static RefusedException Late(VmRecord vm, string node, string? reason = null) => new(
-        ErrorCode.Unavailable, $"VM '{vm.Name}' has not failed over to node {node} within {Timeout.TotalSeconds:0} s", [reason ?? "its replica stays"],
-        Remedy.ShowVm(vm.Name));
+    public static RefusedException Late(VmRecord vm, string node, string? reason = null) => Errors.Unavailable(
+        $"VM '{vm.Name}' has not failed over to node {node} within {Timeout.TotalSeconds:0} s",
+        Remedy.ShowVm(vm.Name), reason ?? "its replica stays");
 
     public static RefusedException Unknown(VmRecord vm, string node) =>
-        new(ErrorCode.FailedPrecondition, $"the Raft log knows no replica of VM '{vm.Name}' on node {node}", next: Remedy.ShowVm(vm.Name));
+        Errors.Precondition($"the Raft log knows no replica of VM '{vm.Name}' on node {node}", Remedy.ShowVm(vm.Name));
 
-    public static RefusedException NeverComplete(VmRecord vm, string node) => new(
-        ErrorCode.FailedPrecondition,
+    public static RefusedException NeverComplete(VmRecord vm, string node) => Errors.Precondition(
         $"node {node} has no intact replica of all disks of VM '{vm.Name}' that was ever complete",
-        ["a backup can replace its disks"],
-        Remedy.Run("kctl restore vm --help"));
+        Remedy.Run("kctl restore vm --help"), "a backup can replace its disks");
 
     private static RefusedException WithoutReplica(string vm, Remedy? next = null) =>
-        new(
-            ErrorCode.FailedPrecondition, $"VM '{vm}' has no replica on another node", ["a backup can replace its disks"],
-            next ?? Remedy.Run("kctl restore vm --help"));
+        Errors.Precondition(
+            $"VM '{vm}' has no replica on another node", next ?? Remedy.Run("kctl restore vm --help"), "a backup can replace its disks");
 
     private async Task<VmReceipt> RunAsync(VmRecord vm, FailoverConsent consent)
     {
         if (consent.OwnerIsOff)
         {
             // The user may repeat a failover that has succeeded, which would switch the guest off again.
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is on node {self.Name}, which is not off", next: Remedy.ShowVm(vm.Name));
+            throw Errors.Precondition($"VM '{vm.Name}' is on node {self.Name}, which is not off", Remedy.ShowVm(vm.Name));
         }
 
         if (vm.Protection?.Peer is not { } peer)
@@ -126,9 +122,8 @@ internal sealed class VmFailover(
 
         if (locals.Edit(vm, v => v.Protection is { } p ? v with { Protection = p with { IsAlone = false } } : v).Protection is null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"another command has switched off the high availability of VM '{vm.Name}'",
-                next: Remedy.ShowState(vm.Name));
+            throw Errors.Precondition(
+                $"another command has switched off the high availability of VM '{vm.Name}'", Remedy.ShowState(vm.Name));
         }
 
         LocalVm local = locals.Of(vm);

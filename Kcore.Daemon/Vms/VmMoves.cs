@@ -98,11 +98,9 @@ internal sealed class VmMoves(
     {
         if (begun is not null && begun.Peer != to)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' is being moved to node {now.NameOf(begun.Peer)}",
-                [$"--to {self.Name} cancels that move"],
-                Remedy.Migrate(vm.Name, self.Name));
+                Remedy.Migrate(vm.Name, self.Name), $"--to {self.Name} cancels that move");
         }
     }
 
@@ -112,9 +110,8 @@ internal sealed class VmMoves(
         bool isLive = request.Offline != true && status.Process is not null;
         if (vm.Phase != VmPhase.Ready || !(vm.IsWanted ? status.State is VmState.Running or VmState.Paused or VmState.Failed : status.State == VmState.Stopped))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is {status.State}", ["the command can be repeated when it runs or is off"],
-                Remedy.ShowVm(vm.Name));
+            throw Errors.Precondition(
+                $"VM '{vm.Name}' is {status.State}", Remedy.ShowVm(vm.Name), "the command can be repeated when it runs or is off");
         }
 
         if (isLive)
@@ -135,9 +132,8 @@ internal sealed class VmMoves(
     private UInt128 Begin(VmRecord vm, VmMove move)
     {
         VmRecord leaving = locals.BeginPhase(vm, v => v.IsWanted == vm.IsWanted && v.Disks == vm.Disks && v.Isos.IsEmpty && v.Nics.SequenceEqual(vm.Nics) ? v with { Phase = VmPhase.Leaving, Move = move } : v);
-        return leaving.Move == move ? move.Attempt : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"another command has changed VM '{vm.Name}' before its move began",
-            next: Remedy.ShowState(vm.Name));
+        return leaving.Move == move ? move.Attempt : throw Errors.Precondition(
+            $"another command has changed VM '{vm.Name}' before its move began", Remedy.ShowState(vm.Name));
     }
 
     /// <summary>Refuses what only stopped VMs can do.</summary>
@@ -149,11 +145,9 @@ internal sealed class VmMoves(
             : null;
         if (obstacle is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' cannot be live-migrated: {obstacle}",
-                ["--offline stops the VM first and starts it there"],
-                Remedy.MigrateOffline(vm.Name, now.NameOf(to)));
+                Remedy.MigrateOffline(vm.Name, now.NameOf(to)), "--offline stops the VM first and starts it there");
         }
 
         MoveCheck.CheckLevel(vm.Nics.Length, now);
@@ -168,10 +162,8 @@ internal sealed class VmMoves(
 
         if (!departure.TryCancel(vm))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"VM '{vm.Name}' is already failing over to node {catalog.Current.Current.NameOf(begun.Peer)}",
-                next: Remedy.ShowState(vm.Name));
+            throw Errors.Precondition(
+                $"VM '{vm.Name}' is already failing over to node {catalog.Current.Current.NameOf(begun.Peer)}", Remedy.ShowState(vm.Name));
         }
 
         await local.Status.WhenAsync(s => s.MoveEnd?.Attempt == begun.Attempt, token);

@@ -30,7 +30,7 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
     {
         VmRecord vm = locals.FindReady(name);
         VmNic found = ChoiceFor(vm).Find(nic.Trim())
-            ?? throw new RefusedException(ErrorCode.NotFound, $"VM '{name}' has no NIC '{nic.Trim()}'", next: Remedy.ShowVm(name));
+            ?? throw Errors.NotFound($"VM '{name}' has no NIC '{nic.Trim()}'", Remedy.ShowVm(name));
 
         // A user can also give up a NIC that has no address and no device.
         NicInfo before = InfoOf(vm, found)
@@ -107,13 +107,15 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
             : VmNicRules.IsSame(present, asked) && (request.AllowSpoofing ?? present.AllowSpoofing) == present.AllowSpoofing
                 && (request.Vlans is null || asked.Vlans == present.Vlans)
                 && (request.Link is null || (asked.IsLinkDown == true) == (present.IsLinkDown == true)) ? v
-            : throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            : throw Errors.Exists(
                 $"VM '{name}' has a NIC on network '{asked.Network}' already{(present.Stage == VmNicStage.Leaving ? ", which is being detached" : "")}",
-                ["with a new --mac, it gets a further one", .. request.AllowSpoofing is null ? [] : (string[])["kctl set vm changes --allow-spoofing"]],
                 request.Vlans is null || asked.Vlans == present.Vlans
                     ? Remedy.ShowVm(name)
-                    : Remedy.Run($"kctl set vm {name} --vlans {asked.Vlans} --network {NicChoice.LabelOf(v, present)}")));
+                    : Remedy.Run($"kctl set vm {name} --vlans {asked.Vlans} --network {NicChoice.LabelOf(v, present)}"),
+                [
+                    "with a new --mac, it gets a further one",
+                    .. request.AllowSpoofing is null ? [] : (string[])["kctl set vm changes --allow-spoofing"],
+                ]));
         bool IsDone(VmStatus s) =>
             !ReferenceEquals(Refusal(s), before) || s.Nics?.Wanted.Any(n => n.Key == asked.Key && n.Stage == VmNicStage.Attached) == true;
         await TimeLimit.TryAsync(t => local.Status.WhenAsync(IsDone, t), Timeout, time, token);
@@ -122,10 +124,8 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
             throw new RefusedException(refusal);
         }
 
-        NicInfo made = InfoOf(locals.Find(name), asked) ?? throw new RefusedException(
-            ErrorCode.Unavailable,
-            $"VM '{name}' has no address on network '{asked.Network}' yet; it gets the NIC by itself",
-            next: Remedy.ShowVm(name));
+        NicInfo made = InfoOf(locals.Find(name), asked) ?? throw Errors.Unavailable(
+            $"VM '{name}' has no address on network '{asked.Network}' yet; it gets the NIC by itself", Remedy.ShowVm(name));
         return made with { Warnings = AddressWarnings.Of(vm, [asked], catalog.Current.Current.View) is [_, ..] warnings ? warnings : null };
     }
 

@@ -80,8 +80,7 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
         catch (IOException e)
         {
             string name = local.First.Name;
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"the hypervisor of VM '{name}' does not answer", [e.Message], Remedy.ShowVm(name));
+            throw Errors.Unavailable($"the hypervisor of VM '{name}' does not answer", Remedy.ShowVm(name), e.Message);
         }
 
         await local.WithinAsync(t => local.Status.WhenAsync(s => s.State != VmState.Paused, t), Grace, token);
@@ -99,9 +98,8 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
         {
             VmState.Starting => reports.Receipt(verb, locals.Find(vm.Name), []) with { Warnings = [$"VM '{vm.Name}' does not run yet: {status.Reason}"] },
             VmState.Failed => throw Failed(vm, status),
-            VmState.Stopped => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was stopped again, by another command or by its guest",
-                next: Remedy.Start(vm.Name)),
+            VmState.Stopped => throw Errors.Precondition(
+                $"VM '{vm.Name}' was stopped again, by another command or by its guest", Remedy.Start(vm.Name)),
             _ => reports.Receipt(verb, locals.Find(vm.Name), []),
         };
 
@@ -113,10 +111,10 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
         _ when request.Force == true => TimeSpan.Zero,
         null => vm.Spec.ShutdownTimeout(),
         >= 0 and <= 3600 and { } seconds => TimeSpan.FromSeconds(seconds),
-        _ => throw new RefusedException(ErrorCode.InvalidArgument, "the time-out must be 0 to 3600 seconds"),
+        _ => throw Errors.Invalid("the time-out must be 0 to 3600 seconds"),
     };
 
-    private static RefusedException Failed(VmRecord vm, VmStatus status) => new(
-        ErrorCode.FailedPrecondition, $"VM '{vm.Name}' does not start: {status.Reason}", [$"kctl logs {vm.Name} shows what the guest has written"],
-        Remedy.ShowVm(vm.Name));
+    private static RefusedException Failed(VmRecord vm, VmStatus status) => Errors.Precondition(
+        $"VM '{vm.Name}' does not start: {status.Reason}",
+        Remedy.ShowVm(vm.Name), $"kctl logs {vm.Name} shows what the guest has written");
 }

@@ -99,25 +99,22 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
             new NicRequest(name, nic.Network, null, null, nic.Address, nic.Mac, AllowSpoofing: false), view.ReservationOf(network.Uid, name), network);
         if (view.Leases.Values.FirstOrDefault(l => l.IsReserved && l.Network == network.Uid && l.NicName != name && l.Address.Equals(nic.Address)) is { } kept)
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"address {nic.Address} of network '{network.Name}' is reserved for NIC '{kept.NicName}'",
-                next: Remedy.ListAddresses(network.Name));
+                Remedy.ListAddresses(network.Name));
         }
 
         if (nic.Address is null && view.ReservationOf(network.Uid, name) is null && IsFull(network, view))
         {
-            throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"network '{network.Name}' has no address left", next: Remedy.ListAddresses(network.Name));
+            throw Errors.Exhausted($"network '{network.Name}' has no address left", Remedy.ListAddresses(network.Name));
         }
 
         if (view.NicsOf(network.Uid).Select(n => n.Fact)
             .FirstOrDefault(n => n.Name != name && (n.Mac.Equals(nic.Mac) || nic.Address?.Equals(n.Address) == true)) is { } holder)
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"{(holder.Mac.Equals(nic.Mac) ? $"MAC {DerivedNames.MacText(holder.Mac)}" : $"address {nic.Address}")} of network '{network.Name}' belongs to NIC '{holder.Name}'",
-                next: Remedy.ListNicsOn(network.Name));
+                Remedy.ListNicsOn(network.Name));
         }
     }
 }

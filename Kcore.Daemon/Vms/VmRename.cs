@@ -77,17 +77,14 @@ internal sealed class VmRename(
         admission.CheckRename(vm, newName);
         if (vm.IsWanted || status.State != VmState.Stopped)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' must be stopped to be renamed", next: Remedy.Stop(vm.Name));
+            throw Errors.Precondition($"VM '{vm.Name}' must be stopped to be renamed", Remedy.Stop(vm.Name));
         }
 
         if (vm.Protection is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' cannot be renamed while another node keeps a replica under this name",
-                [$"kctl set vm {newName} --protect makes a new replica afterwards"],
-                Remedy.Unprotect(vm.Name));
+                Remedy.Unprotect(vm.Name), $"kctl set vm {newName} --protect makes a new replica afterwards");
         }
 
         _folders.CheckRename(vm, newName);

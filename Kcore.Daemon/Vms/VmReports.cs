@@ -240,7 +240,7 @@ internal sealed class VmReports(
         NodeId? wanted = node is null
             ? null
             : now.FindNode(node)
-                ?? throw new RefusedException(ErrorCode.NotFound, $"node '{node}' does not exist", next: Remedy.ListNodes);
+                ?? throw Errors.NotFound($"node '{node}' does not exist", Remedy.ListNodes);
         (NodeId Node, UInt128 Id)[] places = [.. Places(name).Where(p => wanted is null || p.Node == wanted)];
         NodeId[] meant = [.. places.Select(p => p.Node)];
         if (places.DistinctBy(p => p.Id).Count() == 1 && OwnerOf(name, meant, now.View) is { } owner)
@@ -251,12 +251,11 @@ internal sealed class VmReports(
         return meant switch
         {
             [var one] => (name, one),
-            [] => throw new RefusedException(ErrorCode.NotFound, $"VM '{text}' does not exist", next: Remedy.ListVms),
-            _ => throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            [] => throw Errors.NotFound($"VM '{text}' does not exist", Remedy.ListVms),
+            _ => throw Errors.Precondition(
                 $"VM '{name}' exists on {meant.Length} nodes, because it was created on both sides of a network split",
-                [.. meant.Select(now.NameOf), "every command accepts the name with the node"],
-                Remedy.ShowVm($"{name}@{now.NameOf(meant[0])}")),
+                Remedy.ShowVm($"{name}@{now.NameOf(meant[0])}"),
+                [.. meant.Select(now.NameOf), "every command accepts the name with the node"]),
         };
     }
 

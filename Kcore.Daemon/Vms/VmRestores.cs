@@ -84,7 +84,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
     public async Task ServeAsync(string name, string id, string disk, Func<Task<Stream>> accept, CancellationToken token)
     {
         Transfer transfer = Find(name, id);
-        string file = transfer.Files.GetValueOrDefault(disk) ?? throw new RefusedException(ErrorCode.NotFound, $"the transfer has no disk '{disk}'");
+        string file = transfer.Files.GetValueOrDefault(disk) ?? throw Errors.NotFound($"the transfer has no disk '{disk}'");
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token, transfer.Ended);
         await reader.ReceiveFileAsync(directories.Of(name), file, accept, ended.Token);
     }
@@ -114,8 +114,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         VmFiles files = directories.Of(ObjectName.Check(name, "VM"));
         if (Host.Files.Exists(files.Disk) || DiskLabel.Read(files.Label) is not { IsRestored: false } label || label.Vm != id)
         {
-            throw new RefusedException(
-                ErrorCode.NotFound, $"this node has received no disk for VM '{name}' with this id", next: Remedy.ShowState(name));
+            throw Errors.NotFound($"this node has received no disk for VM '{name}' with this id", Remedy.ShowState(name));
         }
 
         Unpack(state, files.Tpm);
@@ -129,7 +128,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         }
         catch (InvalidDataException e)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"{Path.GetFileName(path)} of the backup is damaged: {e.Message}");
+            throw Errors.Invalid($"{Path.GetFileName(path)} of the backup is damaged: {e.Message}");
         }
     }
 
@@ -137,7 +136,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
     {
         if (keepAs is null ? disks is not [{ Name: VmDisk.Boot }, ..] : disks.Length != 1)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "a transfer has one disk to keep, or all disks of a VM with the boot disk first");
+            throw Errors.Invalid("a transfer has one disk to keep, or all disks of a VM with the boot disk first");
         }
 
         foreach (IncomingDisk disk in disks)
@@ -154,11 +153,9 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         }
     }
 
-    private static RefusedException Ended(string vm) => new(
-        ErrorCode.FailedPrecondition,
+    private static RefusedException Ended(string vm) => Errors.Precondition(
         $"the restore for VM '{vm}' has ended early, because the VM was moved or deleted, or its node cannot store the disks",
-        ["the disks of the VM are unchanged"],
-        Remedy.ShowVm(vm));
+        Remedy.ShowVm(vm), "the disks of the VM are unchanged");
 
     private Transfer Find(string name, string id) => _transfers.GetValueOrDefault((locals.Find(name).Id, id)) ?? throw Ended(name);
 

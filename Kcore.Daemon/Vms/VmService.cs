@@ -96,9 +96,10 @@ internal sealed class VmService(
             : local.Status.Current.State is VmState.Running or VmState.Starting or VmState.Paused or VmState.Stopping;
         if (!force && runs)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{name}' runs", ["--force deletes it nevertheless"],
-                isUnreadable ? Remedy.Run($"systemctl stop {VmUnits.NameOf(name)}") : Remedy.Stop(name));
+            throw Errors.Precondition(
+                $"VM '{name}' runs",
+                isUnreadable ? Remedy.Run($"systemctl stop {VmUnits.NameOf(name)}") : Remedy.Stop(name),
+                "--force deletes it nevertheless");
         }
 
         int snapshots = SnapshotFiles.Of(directories.Of(name)).Length;
@@ -112,9 +113,9 @@ internal sealed class VmService(
         locals.EditUnlessLeaving(vm, v => v with { Phase = VmPhase.Deleting, IsWanted = false, KeepDisk = keepDisk });
         if (!await GoneAsync(vm, token))
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"VM '{name}' is not removed yet; its deletion goes on by itself",
-                [local.Status.Current.Reason ?? "it takes longer than usual"], Remedy.ListVms);
+            throw Errors.Unavailable(
+                $"VM '{name}' is not removed yet; its deletion goes on by itself",
+                Remedy.ListVms, local.Status.Current.Reason ?? "it takes longer than usual");
         }
 
         return receipt;

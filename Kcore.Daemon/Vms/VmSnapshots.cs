@@ -35,7 +35,7 @@ internal sealed class VmSnapshots(
     /// <exception cref="RefusedException">NotFound.</exception>
     public SnapshotFiles Find(VmRecord vm, string name) =>
         SnapshotFiles.Of(directories.Of(vm.Name)).FirstOrDefault(s => s.Name == name)
-        ?? throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no snapshot '{name}'", next: Remedy.ListSnapshots(vm.Name));
+        ?? throw Errors.NotFound($"VM '{vm.Name}' has no snapshot '{name}'", Remedy.ListSnapshots(vm.Name));
 
     /// <summary>Makes a snapshot. The guest goes on. If this fails or is cancelled, nothing is left.</summary>
     public async Task<SnapshotInfo> CreateAsync(string name, SnapshotRequest request, Action<TransferProgress> report, CancellationToken token)
@@ -46,9 +46,8 @@ internal sealed class VmSnapshots(
         SnapshotFiles snapshot = string.IsNullOrWhiteSpace(request.Name) ? SnapshotFiles.New(files, "", now) : new SnapshotFiles(files, ObjectName.CheckNew(request.Name, "snapshot"));
         if (Host.Files.Exists(snapshot.Disk))
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists, $"VM '{name}' has a snapshot '{snapshot.Name}' already", ["another name is possible (--name)"],
-                Remedy.ListSnapshots(name));
+            throw Errors.Exists(
+                $"VM '{name}' has a snapshot '{snapshot.Name}' already", Remedy.ListSnapshots(name), "another name is possible (--name)");
         }
 
         return await AloneAsync(vm, async (local, ended) =>
@@ -93,19 +92,17 @@ internal sealed class VmSnapshots(
         SnapshotFiles wanted = Find(vm, snapshot);
         if (!force && locals.Of(vm).Status.Current.State is not (VmState.Stopped or VmState.Failed))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{name}' runs", ["--force stops it first and starts it again afterwards"],
-                Remedy.Run($"kctl rollback vm {name}/{snapshot} --force"));
+            throw Errors.Precondition(
+                $"VM '{name}' runs",
+                Remedy.Run($"kctl rollback vm {name}/{snapshot} --force"), "--force stops it first and starts it again afterwards");
         }
 
         if (!Host.Files.Exists(files.Disk))
         {
             // The roll back could never end, because it makes the present disk a snapshot.
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"the disk of VM '{name}' is missing: {files.Disk}",
-                ["another VM can have the disks of the snapshot"],
-                Remedy.Declare($"kctl create vm {name}-2 --from {name}/{snapshot}"));
+                Remedy.Declare($"kctl create vm {name}-2 --from {name}/{snapshot}"), "another VM can have the disks of the snapshot");
         }
 
         (string before, ImmutableArray<string> warnings) = await AloneAsync(vm, async (local, ended) =>
@@ -136,9 +133,8 @@ internal sealed class VmSnapshots(
             // A NIC that was attached meanwhile may have the port of a disk that returns.
             locals.BeginPhase(vm, v => v.Disks == present.Disks && v.FreePorts.SequenceEqual(present.FreePorts)
                 ? v with { Phase = VmPhase.RollingBack, RollbackSnapshot = kept.Name }
-                : throw new RefusedException(
-                    ErrorCode.FailedPrecondition, $"the disks or NICs of VM '{name}' were changed meanwhile",
-                    ["the command can be repeated"], Remedy.ShowVm(name)));
+                : throw Errors.Precondition(
+                    $"the disks or NICs of VM '{name}' were changed meanwhile", Remedy.ShowVm(name), "the command can be repeated"));
             return (kept.Name, boot.AddRange(disks.Warnings));
         }, cancelled);
         VmReceipt receipt = await vms.RolledBackAsync(vm, token);
@@ -163,8 +159,7 @@ internal sealed class VmSnapshots(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"the snapshots of VM '{vm.Name}' were not changed: {e.Message}", next: Remedy.ShowVm(vm.Name));
+            throw Errors.Unavailable($"the snapshots of VM '{vm.Name}' were not changed: {e.Message}", Remedy.ShowVm(vm.Name));
         }
         finally
         {
@@ -181,7 +176,7 @@ internal sealed class VmSnapshots(
             null or VmPhase.Standby => $"is no longer on node {self.Name}",
             _ => "was changed by another command",
         };
-        return new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' {cause}", next: Remedy.ShowState(vm.Name));
+        return Errors.Precondition($"VM '{vm.Name}' {cause}", Remedy.ShowState(vm.Name));
     }
 
     /// <summary>Changes the names of files, unless the VM is moved, rolled back or deleted. Such a step needs to know all snapshots.</summary>

@@ -20,15 +20,13 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
         {
             if (!HttpMethods.IsGet(request.Method))
             {
-                throw new RefusedException(
-                    ErrorCode.PermissionDenied,
-                    $"'{user}' may not restore networks, forwarded ports, firewall groups or schedules",
-                    ["this needs the role admin"]);
+                throw Errors.Denied(
+                    $"'{user}' may not restore networks, forwarded ports, firewall groups or schedules", "this needs the role admin");
             }
         }
         else if (request.RouteValues["name"] is string vm && !vms.Contains(vm, StringComparer.Ordinal))
         {
-            throw new RefusedException(ErrorCode.PermissionDenied, $"the backup belongs to VM '{vm}', which the request of '{user}' does not name");
+            throw Errors.Denied($"the backup belongs to VM '{vm}', which the request of '{user}' does not name");
         }
     }
 
@@ -40,23 +38,22 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
     {
         if (request?.Devices is { IsDefaultOrEmpty: false })
         {
-            throw new RefusedException(ErrorCode.PermissionDenied, $"'{user}' may not assign devices of the host", ["this needs the role admin"]);
+            throw Errors.Denied($"'{user}' may not assign devices of the host", "this needs the role admin");
         }
 
         if (changesNetworks && (request?.Nics ?? []).FirstOrDefault(nic => nic.AllowSpoofing == true) is { } spoofing)
         {
-            throw new RefusedException(
-                ErrorCode.PermissionDenied,
+            throw Errors.Denied(
                 $"'{user}' may not create VM '{request!.Name}' with a NIC that can spoof on network '{spoofing.Network}'",
-                ["this needs the role admin", "on the networks of its original, the VM keeps this permission"]);
+                "this needs the role admin", "on the networks of its original, the VM keeps this permission");
         }
 
         if ((request?.Nics ?? []).FirstOrDefault(nic => GivesVlans(nic.Vlans)) is { } trunk)
         {
-            throw new RefusedException(
-                ErrorCode.PermissionDenied,
+            throw Errors.Denied(
                 $"'{user}' may not create VM '{request!.Name}' with the VLANs {trunk.Vlans} on network '{trunk.Network}'",
-                ["this needs the role admin", "a clone with --network has no VLANs, and neither has a VM that is restored to another network"]);
+                "this needs the role admin",
+                "a clone with --network has no VLANs, and neither has a VM that is restored to another network");
         }
     }
 
@@ -109,7 +106,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
         }
         catch (FormatException e)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"the request body is not text: {e.Message}");
+            throw Errors.Invalid($"the request body is not text: {e.Message}");
         }
     }
 
@@ -247,8 +244,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
         }
     }
 
-    private RefusedException Denied(string action, string requirement) => new(
-        ErrorCode.PermissionDenied,
+    private RefusedException Denied(string action, string requirement) => Errors.Denied(
         $"{Account.NameOf(account.Role)} '{account.Name}' may not {action}",
         [$"this needs {requirement}", .. account.Vms is { } vms ? [$"allowed VMs: {string.Join(", ", vms)}"] : Array.Empty<string>()]);
 }

@@ -83,13 +83,13 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
         kind == AccountKind.User && KindOf(present) == kind && request.ExpiresAfterSeconds is null
         && (request is { Role: null, Vms: null } || RightsOf(Account.Of(request, now)) == RightsOf(present))
             ? present
-            : throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            : throw Errors.Exists(
                 $"{Word(KindOf(present))} '{present.Name}' exists already, as {RightsOf(present)}",
-                ["to change it, delete it and create it again", "a user gets another link if the command has no options"],
                 KindOf(present) == AccountKind.User
                     ? Remedy.Run($"kctl delete user {present.Name}")
-                    : Remedy.Run($"kctl delete token {present.Name}"));
+                    : Remedy.Run($"kctl delete token {present.Name}"),
+                "to change it, delete it and create it again",
+                "a user gets another link if the command has no options");
 
     private static IEnumerable<string> Listed(string text, IEnumerable<Account> tokens, string end = "") =>
         string.Join(", ", tokens.Select(t => t.Name)) is { Length: > 0 } names ? [$"{text}: {names}{end}"] : [];
@@ -135,8 +135,8 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
     {
         if (account.Role == Role.Admin && caller is not { UserId: 0 })
         {
-            throw new RefusedException(
-                ErrorCode.PermissionDenied, "only root and admins can give the role admin, because it includes the rights of root", ["it works with sudo"]);
+            throw Errors.Denied(
+                "only root and admins can give the role admin, because it includes the rights of root", "it works with sudo");
         }
 
         catalog.Current.Current.Require(Feature.Roles);
@@ -148,13 +148,12 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
         return HttpsSetting.PortOf(now) is { } port
             && now.Gossip.Members.Find(self.Id) is { } member
                 ? $"{HttpsSetting.UrlOf(now, member.Endpoint.Address, port)}/login"
-                : throw new RefusedException(
-                    ErrorCode.FailedPrecondition, "a user cannot log in, because HTTPS is off", next: Remedy.ServeHttps);
+                : throw Errors.Precondition("a user cannot log in, because HTTPS is off", Remedy.ServeHttps);
     }
 
-    private Account Find(AccountKind kind, string name) => Stored.Find(name.Trim()) is { } found && KindOf(found) == kind ? found : throw new RefusedException(
-        ErrorCode.NotFound, $"{Word(kind)} '{name}' does not exist",
-        next: kind == AccountKind.User ? Remedy.ListUsers : Remedy.ListTokens);
+    private Account Find(AccountKind kind, string name) =>
+        Stored.Find(name.Trim()) is { } found && KindOf(found) == kind ? found : throw Errors.NotFound(
+        $"{Word(kind)} '{name}' does not exist", kind == AccountKind.User ? Remedy.ListUsers : Remedy.ListTokens);
 
     private async Task<ChangeReceipt> RemoveUserAsync(string name, bool withTokens)
     {

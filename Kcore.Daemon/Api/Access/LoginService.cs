@@ -30,7 +30,7 @@ internal sealed class LoginService(
     {
         { Code: { } code, Name: null, Password: null } => UseLinkAsync(code.Trim(), token),
         { Code: null, Name: { } name, Password: { } password } => UsePasswordAsync(name.Trim(), password, client, token),
-        _ => throw new RefusedException(ErrorCode.InvalidArgument, "a login needs either the code of a link, or a name and a password"),
+        _ => throw Errors.Invalid("a login needs either the code of a link, or a name and a password"),
     };
 
     /// <summary>Sets the password of the caller, and ends the other logins and the unused links of this user.</summary>
@@ -39,15 +39,14 @@ internal sealed class LoginService(
     {
         if (grant is not { Account: var user, Login: { } own } || user.Identity() is not { } identity)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, "only a user who has logged in over HTTPS has a password");
+            throw Errors.Precondition("only a user who has logged in over HTTPS has a password");
         }
 
         PasswordHash.CheckNew(request.Password);
         if ((request.CurrentPassword is not null || !Stored.MayResetPassword(grant))
             && !await passwords.VerifyAsync(client, user.Name, request.CurrentPassword ?? "", Stored.PasswordOf(user)?.Hash, token))
         {
-            throw new RefusedException(
-                ErrorCode.PermissionDenied, "the current password is wrong", ["a new login link from an admin sets a password without it"]);
+            throw Errors.Denied("the current password is wrong", "a new login link from an admin sets a password without it");
         }
 
         var password = new UserPassword(identity, await passwords.HashAsync(request.Password, token), own.TokenHash);

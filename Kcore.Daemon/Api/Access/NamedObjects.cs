@@ -20,7 +20,7 @@ internal sealed class NamedObjects(LocalNode self, TaskBoard tasks, VmReports re
 
         TaskReport report = await proxy.SendAsync(node, HttpMethod.Get, Routes.Tasks + "?local=true", null, ApiJson.Default.TaskReport, null, token);
         return report.Tasks.FirstOrDefault(t => string.Equals(t.Id, id, StringComparison.OrdinalIgnoreCase))
-            ?? throw new RefusedException(ErrorCode.NotFound, $"task '{id}' does not exist", next: Remedy.ListTasks);
+            ?? throw Errors.NotFound($"task '{id}' does not exist", Remedy.ListTasks);
     }
 
     /// <returns>Null if no single VM has this name.</returns>

@@ -1,5 +1,4 @@
 using System.Net;
-using Kcore.Contracts;
 using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Catalog;
 using Microsoft.Extensions.Logging;
@@ -30,10 +29,9 @@ internal sealed partial class PasswordChecks(TimeProvider time, ILogger logger) 
         {
             if (_limiter.Admit(client, name, time.GetElapsedTime(_start)) is { Ticks: > 0 } wait)
             {
-                throw new RefusedException(
-                    ErrorCode.ResourceExhausted,
+                throw Errors.Exhausted(
                     $"there were too many wrong passwords from {client}",
-                    [$"try again in {(int)Math.Ceiling(wait.TotalSeconds)} s", "a login link works at once"]);
+                    $"try again in {(int)Math.Ceiling(wait.TotalSeconds)} s", "a login link works at once");
             }
         }
 

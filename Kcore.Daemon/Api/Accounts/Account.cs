@@ -94,7 +94,7 @@ internal sealed record Account(
     }
 
     private static RefusedException Invalid(string message) =>
-        new(ErrorCode.InvalidArgument, message, next: Remedy.Declare("kctl create user --help"));
+        Errors.Invalid(message, Remedy.Declare("kctl create user --help"));
 }
 
 /// <param name="Slot">Selects the setting with the <see cref="LoginSession"/>. Slots are reused, so that the catalog does not grow.</param>

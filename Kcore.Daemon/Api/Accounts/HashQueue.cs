@@ -1,4 +1,3 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 
 namespace Kcore.Daemon.Api.Accounts;
@@ -15,7 +14,7 @@ internal sealed class HashQueue : IDisposable
     {
         if (!await _places.WaitAsync(TimeSpan.Zero, token))
         {
-            throw new RefusedException(ErrorCode.Unavailable, "this node is busy with other logins", ["try again, or use another node or a login link"]);
+            throw Errors.Unavailable("this node is busy with other logins", "try again, or use another node or a login link");
         }
 
         try

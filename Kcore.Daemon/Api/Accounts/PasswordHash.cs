@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 
 namespace Kcore.Daemon.Api.Accounts;
@@ -27,7 +26,7 @@ internal sealed record PasswordHash(string Algorithm, int Iterations, string Sal
     {
         if (password.Length > LengthMax || password.EnumerateRunes().Count() < LengthMin)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"a password needs {LengthMin} to {LengthMax} characters");
+            throw Errors.Invalid($"a password needs {LengthMin} to {LengthMax} characters");
         }
     }
 

@@ -71,5 +71,5 @@ internal static class AlertRequest
         && (!text.Contains('@', StringComparison.Ordinal) || MailAddress.TryCreate(text, out _));
 
     private static RefusedException Invalid(string message) =>
-        new(ErrorCode.InvalidArgument, message, next: Remedy.Run("kctl help create alert"));
+        Errors.Invalid(message, Remedy.Run("kctl help create alert"));
 }

@@ -43,15 +43,12 @@ internal sealed class AlertService(
 
         if (present is not null && present.Spec != alert.Spec)
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists, $"alert '{name}' exists already, with other settings",
-                next: Remedy.Run($"kctl delete alert {name}"));
+            throw Errors.Exists($"alert '{name}' exists already, with other settings", Remedy.Run($"kctl delete alert {name}"));
         }
 
         if (present is null && store.Current.Alerts.Length >= AlertsMax)
         {
-            throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"a cluster can have at most {AlertsMax} alerts", next: Remedy.ListAlerts);
+            throw Errors.Exhausted($"a cluster can have at most {AlertsMax} alerts", Remedy.ListAlerts);
         }
 
         if (alert.Spec.Format is not null)
@@ -81,19 +78,16 @@ internal sealed class AlertService(
     {
         if (alert.Spec.Heartbeat is { } url && await webhook.GetAsync(new Uri(url), token) is { } cause)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {self.Name} cannot send the heartbeat to {ShownUrl.OfReceiver(url)}: {cause.ForAdmin}");
+            throw Errors.Precondition($"node {self.Name} cannot send the heartbeat to {ShownUrl.OfReceiver(url)}: {cause.ForAdmin}");
         }
 
         if (await delivery.SendAsync(alert, AlertMessage.Test(alert.Id, alert.Spec.Name, self.Name, time.GetUtcNow()), token) is { } failure)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node {self.Name} cannot send the test message to {ShownUrl.OfReceiver(alert.Spec.To)}: {failure.ForAdmin}",
+                failure.Reason == Sendmail.Missing ? Remedy.Run("apt-get install msmtp-mta") : null,
                 failure.IsAboutContent ? [$"the format was {AlertFormat.Of(alert.Spec).Name}; --format selects another one", "nothing was changed"]
-                    : ["nothing was changed"],
-                failure.Reason == Sendmail.Missing ? Remedy.Run("apt-get install msmtp-mta") : null);
+                    : ["nothing was changed"]);
         }
 
         string to = ShownUrl.OfReceiver(alert.Spec.To);
@@ -112,7 +106,7 @@ internal sealed class AlertService(
 
     private Alert Existing(string name) =>
         Find(name.Trim())
-            ?? throw new RefusedException(ErrorCode.NotFound, $"alert '{name.Trim()}' does not exist", next: Remedy.ListAlerts);
+            ?? throw Errors.NotFound($"alert '{name.Trim()}' does not exist", Remedy.ListAlerts);
 
     private Alert? Find(string name) => store.Current.Alerts.FirstOrDefault(a => a.Spec.Name == name);
 }

@@ -18,11 +18,9 @@ internal static class HostedVms
     public static RefusedException? Refusal(LocalNode self, CatalogSnapshot now)
     {
         ImmutableArray<string> names = NamesOf(self.Id, now.View);
-        return names.IsEmpty ? null : new RefusedException(
-            ErrorCode.FailedPrecondition,
+        return names.IsEmpty ? null : Errors.Precondition(
             $"node {self.Name} hosts {names.Length} VM{(names.Length == 1 ? "" : "s")}",
-            [.. names.Select(n => $"VM {n}"), "--force leaves the VMs without a network"],
-            Removal(self.Id, names[0], now));
+            Removal(self.Id, names[0], now), [.. names.Select(n => $"VM {n}"), "--force leaves the VMs without a network"]);
     }
 
     /// <summary>Returns the next command that is needed to take a VM from its node: stop it, and then move it if its networks exist elsewhere, or delete it.</summary>

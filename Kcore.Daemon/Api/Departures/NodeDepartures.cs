@@ -80,14 +80,14 @@ internal sealed class NodeDepartures(
 
         if (cluster.State.Current.Phase != ClusterPhase.Member)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is in no cluster yet", next: Remedy.ShowStatus);
+            throw Errors.Precondition($"node {self.Name} is in no cluster yet", Remedy.ShowStatus);
         }
 
         if (!catalog.Current.Current.View.Admissions.Any(a => a.Node != self.Id))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} is all there is of its cluster, so there is nobody to leave it to",
-                ["kctl node reset begins a new one; what the cluster knows is lost"], Remedy.Run("kctl node reset"));
+            throw Errors.Precondition(
+                $"node {self.Name} is all there is of its cluster, so there is nobody to leave it to",
+                Remedy.Run("kctl node reset"), "kctl node reset begins a new one; what the cluster knows is lost");
         }
 
         Duty before = identity.Duty;
@@ -114,9 +114,9 @@ internal sealed class NodeDepartures(
         {
             if (!await KernelIsEmptyAsync(token) && !request.Force)
             {
-                throw new RefusedException(
-                    ErrorCode.Unavailable, $"the devices of node {self.Name} could not all be taken away",
-                    [kernel.Status.Current.Error ?? "see kctl plan"], Remedy.Run("kctl plan"));
+                throw Errors.Unavailable(
+                    $"the devices of node {self.Name} could not all be taken away",
+                    Remedy.Run("kctl plan"), kernel.Status.Current.Error ?? "see kctl plan");
             }
 
             identity.AskForReset(request.ForgetKey ? ResetScope.WithKey : ResetScope.KeepKey);
@@ -171,29 +171,29 @@ internal sealed class NodeDepartures(
 
             if (!await TryAsync(t => attachments.Current.WhenAsync(s => s.Records.IsEmpty, t), ReleasePatience, token))
             {
-                throw new RefusedException(
-                    ErrorCode.Unavailable,
+                throw Errors.Unavailable(
                     $"the addresses of node {self.Name} could not be given back yet",
-                    [.. attachments.Current.Current.Records.Values.Select(r => $"NIC {r.Name} on {r.NetworkName}"), "the command can be repeated when the cluster has a quorum"],
-                    Remedy.ShowVoters);
+                    Remedy.ShowVoters,
+                    [
+                        .. attachments.Current.Current.Records.Values.Select(r => $"NIC {r.Name} on {r.NetworkName}"),
+                        "the command can be repeated when the cluster has a quorum",
+                    ]);
             }
 
             if (!await TryAsync(t => catalog.Current.WhenAsync(s => !s.View.Leases.Values.Any(l => l.Node == self.Id && SubnetRules.IsSubnet(l)), t), ReleasePatience, token) && !force)
             {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition, $"containers on node {self.Name} use its subnet of a routed network",
-                    ["stop them first, or repeat the command with --force, which cuts them off"], Remedy.ListNetworks);
+                throw Errors.Precondition(
+                    $"containers on node {self.Name} use its subnet of a routed network",
+                    Remedy.ListNetworks, "stop them first, or repeat the command with --force, which cuts them off");
             }
 
             // If some of the reserve cannot be returned in time, continue: the cluster assigns the rest to nobody, as it does for a node that is gone.
             await TryAsync(t => reserve.Current.WhenAsync(b => b.Rows.IsEmpty, t), ReleasePatience, token);
             if (!await TryAsync(VotesNoMoreAsync, VotePatience, token))
             {
-                throw new RefusedException(
-                    ErrorCode.Unavailable,
+                throw Errors.Unavailable(
                     $"node {self.Name} votes, and no other node can take its place",
-                    ["the command can be repeated when another node is alive and has the Raft log"],
-                    Remedy.ShowVoters);
+                    Remedy.ShowVoters, "the command can be repeated when another node is alive and has the Raft log");
             }
         }
         catch
@@ -229,19 +229,18 @@ internal sealed class NodeDepartures(
         ImmutableArray<string> others = [.. now.View.Admissions.Where(a => a.Node != self.Id).Select(a => $"member {a.Name}").Order(StringComparer.Ordinal)];
         if (!others.IsEmpty)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node {self.Name} is a member of a cluster with {others.Length} other node{(others.Length == 1 ? "" : "s")}",
-                [.. others, $"after kctl node reset --force, the others still need kctl node remove {self.Name}"],
-                Remedy.Run("kctl node leave"));
+                Remedy.Run("kctl node leave"),
+                [.. others, $"after kctl node reset --force, the others still need kctl node remove {self.Name}"]);
         }
 
         ImmutableArray<string> networks = [.. now.View.Networks.Keys.Select(n => $"network {n}")];
         if (!networks.IsEmpty)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} is all there is of its cluster: its networks would be lost",
-                [.. networks, "--force deletes them"], Remedy.Run($"kctl delete network {now.View.Networks.Keys.First()}"));
+            throw Errors.Precondition(
+                $"node {self.Name} is all there is of its cluster: its networks would be lost",
+                Remedy.Run($"kctl delete network {now.View.Networks.Keys.First()}"), [.. networks, "--force deletes them"]);
         }
     }
 
@@ -269,11 +268,13 @@ internal sealed class NodeDepartures(
 
         if (present.Length > 0)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node {self.Name} has {present.Length} NIC{(present.Length == 1 ? "" : "s")}",
-                [.. present.Select(r => $"NIC {r.Name} on network {r.NetworkName}"), "--force detaches them, which cuts their guests off"],
-                Remedy.DetachNic(present[0].Name, present[0].NetworkName));
+                Remedy.DetachNic(present[0].Name, present[0].NetworkName),
+                [
+                    .. present.Select(r => $"NIC {r.Name} on network {r.NetworkName}"),
+                    "--force detaches them, which cuts their guests off",
+                ]);
         }
     }
 
@@ -281,8 +282,7 @@ internal sealed class NodeDepartures(
     {
         if (identity.Departure != Departure.None)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} is out of its cluster", next: Remedy.Run("kctl node reset"));
+            throw Errors.Precondition($"node {self.Name} is out of its cluster", Remedy.Run("kctl node reset"));
         }
     }
 

@@ -24,7 +24,7 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
         {
             return now.View.Removals.Values.FirstOrDefault(r => IsMeant(nameOrId.Trim(), r.Node, r.Name)) is { } gone
                 ? new ChangeReceipt("unchanged", "Node", gone.Name, self.Name)
-                : throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId}' is not known", next: Remedy.ListNodes);
+                : throw Errors.NotFound($"node '{nameOrId}' is not known", Remedy.ListNodes);
         }
 
         string name = now.NameOf(node);
@@ -46,19 +46,16 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
     {
         if (node == self.Id)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node '{name}' is the one that serves this call; it does not remove itself",
-                next: Remedy.Run("kctl node leave"));
+            throw Errors.Precondition(
+                $"node '{name}' is the one that serves this call; it does not remove itself", Remedy.Run("kctl node leave"));
         }
 
         bool isAlive = now.Gossip.Members.Find(node) is { IsActive: true };
         if (isAlive && !force)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node '{name}' is alive",
-                ["--force removes it nevertheless, which cuts its guests off from the others"],
-                Remedy.Run($"kctl node leave {name}"));
+                Remedy.Run($"kctl node leave {name}"), "--force removes it nevertheless, which cuts its guests off from the others");
         }
 
         ImmutableArray<string> nics = NicsOf(node, now);
@@ -66,11 +63,9 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
         if (!(nics.IsEmpty && vms.IsEmpty) && !force)
         {
             var advice = RemovalAdvice.ForRefusal(node, now);
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node '{name}' has {nics.Length} NIC{(nics.Length == 1 ? "" : "s")}{(vms.IsEmpty ? "" : $" and {vms.Length} VM{(vms.Length == 1 ? "" : "s")}")}",
-                [.. vms, .. nics, advice.Text],
-                advice.Next);
+                advice.Next, [.. vms, .. nics, advice.Text]);
         }
 
         // The removed voter stops at once. The remaining voters must form a majority, or the set of voters could not be changed any more.
@@ -78,14 +73,13 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
         int others = voters.Count(v => v != node && now.Gossip.Members.Find(v) is { Status: MemberStatus.Alive });
         if (quorum.Current.HasQuorum && voters.Contains(node) && others <= voters.Length / 2)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node '{name}' votes, and the other voters alone are no quorum ({others} of {voters.Length} are alive)",
+                isAlive ? Remedy.Run($"kctl node leave {name}") : Remedy.ShowVoters,
                 [
                     .. voters.Select(v => $"voter {now.NameOf(v)}: {now.StatusOf(v)}"),
                     isAlive ? "a node that leaves passes its vote on first" : "another voter has to come back first",
-                ],
-                isAlive ? Remedy.Run($"kctl node leave {name}") : Remedy.ShowVoters);
+                ]);
         }
     }
 

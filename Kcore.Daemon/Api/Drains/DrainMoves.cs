@@ -68,11 +68,10 @@ internal sealed class DrainMoves(string node, DrainRequest drain, ImmutableArray
 
         if (left is [var first, ..])
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node {node} {(drain.Undo ? "did not get back" : "still has")} {left.Count} of {wanted.Length} VMs",
-                [.. left.Select(l => TextOf(l.Vm, l.Problem))],
-                first.Problem.Remedy ?? (drain.Undo ? Remedy.MigrateBack(node) : Remedy.MigrateAway(node)));
+                first.Problem.Remedy ?? (drain.Undo ? Remedy.MigrateBack(node) : Remedy.MigrateAway(node)),
+                [.. left.Select(l => TextOf(l.Vm, l.Problem))]);
         }
     }
 

@@ -22,7 +22,7 @@ internal sealed class DrainTasks(
         var plain = new DrainRequest { Undo = request.Undo };
         if (request.Move != true && request with { Move = null } != plain)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "bytesPerSecond and timeoutSeconds limit the moves of VMs, so they need move");
+            throw Errors.Invalid("bytesPerSecond and timeoutSeconds limit the moves of VMs, so they need move");
         }
 
         // Refuses wrong limits before the node is drained.

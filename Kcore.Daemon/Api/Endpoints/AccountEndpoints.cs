@@ -41,7 +41,7 @@ internal sealed class AccountEndpoints(AccountService accounts, LoginService log
     ];
 
     private static Grant GrantOf(ApiCall call) =>
-        call.Caller?.Grant ?? throw new RefusedException(ErrorCode.FailedPrecondition, "the request has no token to revoke");
+        call.Caller?.Grant ?? throw Errors.Precondition("the request has no token to revoke");
 
     private Task<ChangeReceipt> LogoutAsync(Grant grant, CancellationToken token) =>
         grant.Login is { } login ? logins.LogoutAsync(grant.Account, login, token) : accounts.DeleteTokenAsync(grant.Account.Name, token);

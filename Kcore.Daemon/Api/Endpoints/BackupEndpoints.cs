@@ -161,8 +161,6 @@ internal sealed class BackupEndpoints(
     /// <exception cref="RefusedException">PermissionDenied: the daemon would write files as root where another user may not.</exception>
     private static Task OnlyRoot(HttpContext context, RequestDelegate serve) => ApiCaller.Of(context) is { UserId: 0 }
         ? serve(context)
-        : throw new RefusedException(
-            ErrorCode.PermissionDenied,
-            "only root can create a backup schedule, because its files are written as root",
-            ["kctl backup vm works for every user"]);
+        : throw Errors.Denied(
+            "only root can create a backup schedule, because its files are written as root", "kctl backup vm works for every user");
 }

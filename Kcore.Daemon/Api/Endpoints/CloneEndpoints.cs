@@ -35,13 +35,13 @@ internal sealed class CloneEndpoints(
         CreateVmRequest settings = request.Settings ?? new CreateVmRequest { Name = name };
         if (settings.Name?.Trim() != name || settings is not { TargetNode: null, AnyNode: null, Disks: null })
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "the settings of a clone must have its name, and neither a node nor disks");
+            throw Errors.Invalid("the settings of a clone must have its name, and neither a node nor disks");
         }
 
         // The worker of such a caller runs as root.
         if (caller is null && (settings.Isos ?? []).Any(iso => iso.Image?.StartsWith('/') == true))
         {
-            throw new RefusedException(ErrorCode.PermissionDenied, "only root can use a file of another node as the ISO file of a clone");
+            throw Errors.Denied("only root can use a file of another node as the ISO file of a clone");
         }
 
         return GuestPassword.Hashed(settings) with { Name = name, DesiredState = request.Stopped == true ? "stopped" : settings.DesiredState };

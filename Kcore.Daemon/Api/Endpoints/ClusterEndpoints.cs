@@ -45,6 +45,6 @@ internal sealed class ClusterEndpoints(
         { Https: { } port } when request == new ClusterSettingsRequest { Https = port } => https.SetAsync(port, token),
         { Url: { } url } when request == new ClusterSettingsRequest { Url = url } => https.SetUrlAsync(url, token),
         { Address: { } text } when request == new ClusterSettingsRequest { Address = text } => address.SetAsync(text, caller, token),
-        _ => throw new RefusedException(ErrorCode.InvalidArgument, "the request has two settings", ["each setting needs a request of its own"]),
+        _ => throw Errors.Invalid("the request has two settings", "each setting needs a request of its own"),
     };
 }

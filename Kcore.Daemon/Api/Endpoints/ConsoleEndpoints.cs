@@ -44,15 +44,12 @@ internal sealed class ConsoleEndpoints(
     {
         if (context.Features.Get<IHttpUpgradeFeature>() is not { IsUpgradableRequest: true } upgrade || context.Request.Headers.Upgrade != Routes.ConsoleProtocol)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the console needs a connection that changes to '{Routes.ConsoleProtocol}'",
-                next: Remedy.OpenConsole(vm));
+            throw Errors.Invalid($"the console needs a connection that changes to '{Routes.ConsoleProtocol}'", Remedy.OpenConsole(vm));
         }
 
         ConsoleConnection line = consoles.Find(vm)
-            ?? throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm}' does not run, so it has no console",
-                [$"what it wrote before: kctl console vm {vm} --log"], Remedy.Start(vm));
+            ?? throw Errors.Precondition(
+                $"VM '{vm}' does not run, so it has no console", Remedy.Start(vm), $"what it wrote before: kctl console vm {vm} --log");
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
         context.Response.Headers.Upgrade = Routes.ConsoleProtocol;
         await using Stream user = await upgrade.UpgradeAsync();
@@ -65,11 +62,9 @@ internal sealed class ConsoleEndpoints(
     {
         if (vm.Os is null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' has no VNC console, because it was created from the image of a disk",
-                ["it gets one with its first ISO file: kctl set vm --iso"],
-                Remedy.OpenConsole(vm.Name));
+                Remedy.OpenConsole(vm.Name), "it gets one with its first ISO file: kctl set vm --iso");
         }
 
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
@@ -128,11 +123,8 @@ internal sealed class ConsoleEndpoints(
         catch (IOException)
         {
             throw consoles.Find(vm.Name) is null
-                ? new RefusedException(
-                    ErrorCode.FailedPrecondition, $"VM '{vm.Name}' does not run, so its VNC console is off", next: Remedy.Start(vm.Name))
-                : new RefusedException(
-                    ErrorCode.FailedPrecondition, $"VM '{vm.Name}' gets its VNC console when it starts the next time",
-                    next: Remedy.Restart(vm.Name));
+                ? Errors.Precondition($"VM '{vm.Name}' does not run, so its VNC console is off", Remedy.Start(vm.Name))
+                : Errors.Precondition($"VM '{vm.Name}' gets its VNC console when it starts the next time", Remedy.Restart(vm.Name));
         }
     }
 

@@ -38,11 +38,9 @@ internal sealed class DiskEndpoints(VmRoutes vmRoutes, DiskService disks, DiskLi
         if (string.IsNullOrWhiteSpace(node))
         {
             DiskInfo[] found = [.. (await lists.KeptAsync(name, call.Caller, call.Token)).DistinctBy(d => d.Node)];
-            node = found.Length <= 1 ? found.FirstOrDefault()?.Node : throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            node = found.Length <= 1 ? found.FirstOrDefault()?.Node : throw Errors.Precondition(
                 $"{found.Length} nodes have a detached disk '{name}'",
-                [.. found.Select(d => d.Node)],
-                Remedy.Run($"kctl delete disk {name} --target-node {found[0].Node}"));
+                Remedy.Run($"kctl delete disk {name} --target-node {found[0].Node}"), [.. found.Select(d => d.Node)]);
         }
 
         await (target.Other(node) is { } other ? proxy.ForwardAsync(context, other, $"disk '{name}'") : serve(context));

@@ -34,7 +34,7 @@ internal sealed class EventEndpoints(TargetNode target, EventLog events, EventRe
         long since = 0;
         if (!string.IsNullOrEmpty(from) && !long.TryParse(from, NumberStyles.None, CultureInfo.InvariantCulture, out since))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "since is not the sequence number of an event");
+            throw Errors.Invalid("since is not the sequence number of an event");
         }
 
         bool follow = context.Flag("follow");

@@ -51,7 +51,7 @@ internal sealed class NetworkEndpoints(
 
     private ImmutableArray<NetworkSummary> List(bool all, bool specs) => !specs ? reports.List(all)
         : !all ? reports.Specs()
-        : throw new RefusedException(ErrorCode.InvalidArgument, "specs and all exclude each other, because no request creates the network 'default'");
+        : throw Errors.Invalid("specs and all exclude each other, because no request creates the network 'default'");
 
     private async Task<ChangeReceipt> CreateAsync(CreateNetworkRequest request, bool updates, bool dryRun, CancellationToken token) =>
         dryRun ? (await networks.TryAsync([request], updates, token))[0]
@@ -86,11 +86,10 @@ internal sealed class NetworkEndpoints(
         GuestPort[] ports = [.. kernel.Status.Current.GuestPorts.Where(p => p.Bridge == DerivedNames.Bridge(network.Trim()))];
         if (ports is [var first, ..])
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"network '{network.Trim()}' is in use by guests of other programs",
-                [.. ports.Select(p => $"{p.Device} on {p.Bridge}"), "a guest that is shut down leaves the bridge, too"],
-                Remedy.Run($"ip link set {ShellWord.Of(first.Device)} nomaster"));
+                Remedy.Run($"ip link set {ShellWord.Of(first.Device)} nomaster"),
+                [.. ports.Select(p => $"{p.Device} on {p.Bridge}"), "a guest that is shut down leaves the bridge, too"]);
         }
     }
 }

@@ -49,10 +49,8 @@ internal sealed class SnapshotEndpoints(
             task.Keep(new VmProgress { Vm = await snapshots.RollBackAsync(vm, snapshot, force, task.Report, token, daemon.ApplicationStopping) }))
     {
         Events = ["VmRolledBack"],
-        TooLate = () => locals.Find(vm).Phase != VmPhase.RollingBack ? null : new RefusedException(
-            ErrorCode.FailedPrecondition,
+        TooLate = () => locals.Find(vm).Phase != VmPhase.RollingBack ? null : Errors.Precondition(
             $"the disks of VM '{vm}' are already being replaced",
-            ["the present disks become a snapshot, to which the VM can be rolled back"],
-            Remedy.ListSnapshots(vm)),
+            Remedy.ListSnapshots(vm), "the present disks become a snapshot, to which the VM can be rolled back"),
     };
 }

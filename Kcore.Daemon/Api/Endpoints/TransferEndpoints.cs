@@ -50,7 +50,7 @@ internal sealed class TransferEndpoints(
         query["disk"].Count == query["bytes"].Count && query["disk"].Count == query["data"].Count
             ? [.. query["disk"].Zip(query["bytes"], query["data"])
                 .Select(d => new IncomingDisk(d.First ?? "", ApiQuery.Bytes("bytes", d.Second), ApiQuery.Bytes("data", d.Third)))]
-            : throw new RefusedException(ErrorCode.InvalidArgument, "each 'disk' in the query needs one 'bytes' and one 'data'");
+            : throw Errors.Invalid("each 'disk' in the query needs one 'bytes' and one 'data'");
 
     private Task UploadAsync(ApiCall call)
     {

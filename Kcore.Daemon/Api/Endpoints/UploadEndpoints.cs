@@ -58,7 +58,7 @@ internal sealed class UploadEndpoints(
     {
         if (context.Request.ContentLength > FileUploadInfo.PartBytesMax)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"a part has at most {FileUploadInfo.PartBytesMax >> 20} MiB");
+            throw Errors.Invalid($"a part has at most {FileUploadInfo.PartBytesMax >> 20} MiB");
         }
 
         context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = FileUploadInfo.PartBytesMax;

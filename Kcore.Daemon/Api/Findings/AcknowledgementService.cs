@@ -35,20 +35,18 @@ internal sealed class AcknowledgementService(
         if (group.Summary.Category != FindingSummary.Warning)
         {
             string why = group.Summary.Category == FindingSummary.Failure ? "is a failure" : "ends by itself";
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"only a warning can be acknowledged, and '{id}' {why}", next: group.Summary.Action);
+            throw Errors.Precondition($"only a warning can be acknowledged, and '{id}' {why}", group.Summary.Action);
         }
 
         string user = EventActors.Current?.Name ?? "an unknown user";
         string value = new Acknowledgement(id, FindingMarks.Joined(group.Marks), user, Time.GetUtcNow(), self.Name).ToValue();
         if (Encoding.UTF8.GetByteCount(value) > SettingFact.ValueBytesMax)
         {
-            throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"'{id}' has too many findings to be acknowledged", next: group.Summary.Action);
+            throw Errors.Exhausted($"'{id}' has too many findings to be acknowledged", group.Summary.Action);
         }
 
-        string setting = Stored.SettingFor(id) ?? throw new RefusedException(
-            ErrorCode.ResourceExhausted, $"at most {Acknowledgements.Capacity} warnings can be acknowledged", next: Remedy.ShowStatus);
+        string setting = Stored.SettingFor(id) ?? throw Errors.Exhausted(
+            $"at most {Acknowledgements.Capacity} warnings can be acknowledged", Remedy.ShowStatus);
         await ClusterSetting.SetAsync(self, cluster, catalog, setting, value, token);
         events.Add("WarningAcknowledged", $"acknowledged: {group.Summary.Title}", details: [("id", id)]);
         string[] older = [.. catalog.Current.Current.Lacking(Feature.Acknowledgements).Select(node => node.Value.Name)];
@@ -89,5 +87,5 @@ internal sealed class AcknowledgementService(
     }
 
     private FindingGroup Existing(string id) => findings.Read().Groups.FirstOrDefault(group => group.Summary.Id == id)
-        ?? throw new RefusedException(ErrorCode.NotFound, $"there is no finding '{id}'", next: Remedy.ShowStatus);
+        ?? throw Errors.NotFound($"there is no finding '{id}'", Remedy.ShowStatus);
 }

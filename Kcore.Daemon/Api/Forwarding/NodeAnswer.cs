@@ -1,6 +1,5 @@
 using System.Net;
 using Kcore.Client;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 
 namespace Kcore.Daemon.Api.Forwarding;
@@ -58,10 +57,9 @@ internal sealed class NodeAnswer : IAsyncDisposable
     {
         string cause = (e.InnerException ?? e).Message;
         return method == HttpMethod.Get
-            ? new RefusedException(ErrorCode.Unavailable, $"node {node.Name} went away before it had answered", [cause, "the command can be repeated"])
-            : new RefusedException(
-                ErrorCode.Unavailable,
+            ? Errors.Unavailable($"node {node.Name} went away before it had answered", cause, "the command can be repeated")
+            : Errors.Unavailable(
                 $"node {node.Name} went away before it had answered: whether the change was made is not known",
-                [cause, "the command can be repeated: nothing is done twice"]);
+                cause, "the command can be repeated: nothing is done twice");
     }
 }

@@ -110,9 +110,7 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         await using (answer)
         {
             await ReadAsync(answer, ApiJson.Default.ChangeReceipt, token);
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"node {answer.Node.Name} does not use the protocol '{protocol}'",
-                next: Remedy.ShowNode(answer.Node.Name));
+            throw Errors.Unavailable($"node {answer.Node.Name} does not use the protocol '{protocol}'", Remedy.ShowNode(answer.Node.Name));
         }
     }
 
@@ -161,13 +159,11 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         }
         catch (Exception e) when (e is JsonException or IOException or HttpRequestException)
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} cannot be read", [e.Message],
-                Remedy.ShowNode(answer.Node.Name));
+            throw Errors.Unavailable(
+                $"the answer of node {answer.Node.Name} cannot be read", Remedy.ShowNode(answer.Node.Name), e.Message);
         }
 
-        throw new RefusedException(
-            ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} is empty", next: Remedy.ShowNode(answer.Node.Name));
+        throw Errors.Unavailable($"the answer of node {answer.Node.Name} is empty", Remedy.ShowNode(answer.Node.Name));
     }
 
     /// <summary>A newer node can send members that this one does not know. Only <see cref="ApiJson"/> refuses those.</summary>

@@ -140,11 +140,8 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
         {
             // A daemon with feature level 0 closes streams of a kind that it does not know. A newer one closes the stream only when it stops.
             throw node.Software is { } old && old.Level < Feature.Vms.Level
-                ? new RefusedException(
-                    ErrorCode.FailedPrecondition,
-                    $"{Feature.Vms.LackOf(node.Name, old.Version)}; upgrade it",
-                    ["nothing was changed"],
-                    Remedy.ShowNode(node.Name))
+                ? Errors.Precondition(
+                    $"{Feature.Vms.LackOf(node.Name, old.Version)}; upgrade it", Remedy.ShowNode(node.Name), "nothing was changed")
                 : Unreachable(node, "it closed the connection");
         }
 

@@ -25,7 +25,7 @@ internal sealed class TargetNode(CatalogHub catalog, LocalNode self, NodeProxy p
 
         string wanted = target.Trim();
         NodeId node = catalog.Current.Current.FindNode(wanted)
-            ?? throw new RefusedException(ErrorCode.NotFound, $"node '{wanted}' does not exist", next: Remedy.ListNodes);
+            ?? throw Errors.NotFound($"node '{wanted}' does not exist", Remedy.ListNodes);
         return node == self.Id ? null : node;
     }
 }

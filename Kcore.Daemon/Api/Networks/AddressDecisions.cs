@@ -69,23 +69,21 @@ internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, Confi
     {
         if (!Ipv4Text.TryParse(text.Trim(), out IPAddress? address))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "ip is not an IPv4 address");
+            throw Errors.Invalid("ip is not an IPv4 address");
         }
 
         LeaseFact lease = Array.Find(leases, l => l.Address.Equals(address))
-            ?? throw new RefusedException(
-                ErrorCode.NotFound, $"nobody holds {address} on network '{network.Name}'", next: Remedy.ListAddresses(network.Name));
-        return lease.Orphaned ? lease : throw new RefusedException(
-            ErrorCode.FailedPrecondition,
+            ?? throw Errors.NotFound($"nobody holds {address} on network '{network.Name}'", Remedy.ListAddresses(network.Name));
+        return lease.Orphaned ? lease : throw Errors.Precondition(
             $"{address} is held by NIC '{lease.NicName}' on node {now.NameOf(lease.Node)}, not orphaned",
-            next: Remedy.DetachNic(lease.NicName, network.Name));
+            Remedy.DetachNic(lease.NicName, network.Name));
     }
 
     private Network Overlay(string name)
     {
         Network network = catalog.Current.Current.View.Copies(name.Trim(), self.Id)[0];
-        return network.Spec.Type == NetworkType.Vxlan ? network : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"the addresses of the {network.Spec.TypeName} network '{network.Name}' are not the cluster's to give");
+        return network.Spec.Type == NetworkType.Vxlan ? network : throw Errors.Precondition(
+            $"the addresses of the {network.Spec.TypeName} network '{network.Name}' are not the cluster's to give");
     }
 
     private async Task ProposeAsync(LedgerCommand command, string network, CancellationToken token)

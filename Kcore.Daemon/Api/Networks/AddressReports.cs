@@ -30,31 +30,29 @@ internal static class AddressReports
         Network network = Named(networkName, now, self);
         if (network.Fault is { } conflict)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"network '{network.Name}' is in conflict: {conflict}",
-                next: Remedy.ShowNetwork(network.Name));
+            throw Errors.Precondition($"network '{network.Name}' is in conflict: {conflict}", Remedy.ShowNetwork(network.Name));
         }
 
         return network.Spec switch
         {
             { Type: NetworkType.Vxlan } => Overlay(network, now),
             { IsTranslated: true } => Local(network, now),
-            _ => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"guests of the {network.Spec.TypeName} network '{network.Name}' get their addresses from the uplink's network, not from Kcore"),
+            _ => throw Errors.Precondition(
+                $"guests of the {network.Spec.TypeName} network '{network.Name}' get their addresses "
+                    + "from the uplink's network, not from Kcore"),
         };
     }
 
     private static Network Named(string? name, CatalogSnapshot now, NodeId self) => string.IsNullOrWhiteSpace(name)
-        ? throw new RefusedException(ErrorCode.InvalidArgument, "network is required", next: Remedy.ListAllNetworks)
+        ? throw Errors.Invalid("network is required", Remedy.ListAllNetworks)
         : now.View.Copies(name.Trim(), self)[0];
 
     private static NetworkAddresses Overlay(Network network, CatalogSnapshot now)
     {
         if (!now.View.Pools.TryGetValue(network.Uid, out PoolFact? pool))
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters",
-                next: Remedy.ShowStatus);
+            throw Errors.Unavailable(
+                $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters", Remedy.ShowStatus);
         }
 
         LeaseFact[] leases = [.. now.View.LeasesOf(network.Uid)];

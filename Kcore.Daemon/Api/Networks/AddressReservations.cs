@@ -28,10 +28,9 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
         CatalogView view = (await WithPoolAsync(network, token)).View;
         if (view.NicsOf(network.Uid).FirstOrDefault(n => n.Fact.Name == request.Name) is { } present)
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"NIC '{request.Name}' of network '{network.Name}' is attached on node {catalog.Current.Current.NameOf(present.Node)}",
-                next: Remedy.Run($"kctl detach nic {request.Name} --network {network.Name} --keep"));
+                Remedy.Run($"kctl detach nic {request.Name} --network {network.Name} --keep"));
         }
 
         LeaseFact? known = view.ReservationOf(network.Uid, request.Name);
@@ -42,10 +41,9 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
 
         if (known is not null)
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"NIC '{request.Name}' of network '{network.Name}' is reserved with {known.Address} and MAC {DerivedNames.MacText(known.Mac)}",
-                next: Remedy.Run($"kctl unreserve nic {request.Name} --network {network.Name}"));
+                Remedy.Run($"kctl unreserve nic {request.Name} --network {network.Name}"));
         }
 
         var id = new AttachmentId(Uid.NewRandom());
@@ -62,9 +60,8 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
     {
         string name = ObjectName.Check(nicName, "NIC");
         Network network = Overlay(ObjectName.Check(networkName, "network"), next: Remedy.ListNicsOn(networkName.Trim()));
-        LeaseFact lease = catalog.Current.Current.View.ReservationOf(network.Uid, name) ?? throw new RefusedException(
-            ErrorCode.NotFound, $"no address of network '{network.Name}' is reserved for NIC '{name}'",
-            next: Remedy.ListAddresses(network.Name));
+        LeaseFact lease = catalog.Current.Current.View.ReservationOf(network.Uid, name) ?? throw Errors.NotFound(
+            $"no address of network '{network.Name}' is reserved for NIC '{name}'", Remedy.ListAddresses(network.Name));
         await ProposeAsync(new LedgerCommand.Release(lease.AttachmentId, default, network.Uid), network, token);
         _ = await SeenAsync(s => !s.View.Leases.ContainsKey(lease.AttachmentId), token);
         events.Add("AddressReleased", $"{lease.Address} of network {network.Name} is no longer reserved for NIC {name}", self.Id.ToString(), network.Name);
@@ -79,14 +76,11 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
     {
         Network network = catalog.Current.Current.View.Find(name, self.Id);
         return network.Spec.Type != NetworkType.Vxlan
-            ? throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            ? throw Errors.Precondition(
                 $"addresses can be reserved on vxlan networks only; '{network.Name}' is of type {network.Spec.TypeName}",
-                ["on other networks, --ip of kctl attach nic chooses the address"],
-                next)
+                next, "on other networks, --ip of kctl attach nic chooses the address")
             : network.Fault is { } fault
-            ? throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"network '{network.Name}' is in conflict: {fault}", next: Remedy.ShowNetwork(network.Name))
+            ? throw Errors.Precondition($"network '{network.Name}' is in conflict: {fault}", Remedy.ShowNetwork(network.Name))
             : network;
     }
 
@@ -96,9 +90,8 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
         CatalogSnapshot now = await SeenAsync(s => s.View.Pools.ContainsKey(network.Uid), token);
         return now.View.Pools.ContainsKey(network.Uid)
             ? now
-            : throw new RefusedException(
-                ErrorCode.Unavailable, $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters",
-                next: Remedy.ShowStatus);
+            : throw Errors.Unavailable(
+                $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters", Remedy.ShowStatus);
     }
 
     private async Task ProposeAsync(LedgerCommand command, Network network, CancellationToken token)

@@ -39,9 +39,8 @@ internal sealed class ClusterAddressSetting(
         if (address is not null && kernel.Cards().FirstOrDefault(c => c.Subnet.Contains(address)) is { Subnet: var lan }
             && prefixLength is not (null or 32) && prefixLength != lan.PrefixLength)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the LAN of {address} is {lan}, not a /{prefixLength}",
-                next: Remedy.Run($"kctl set cluster --address {address}"));
+            throw Errors.Invalid(
+                $"the LAN of {address} is {lan}, not a /{prefixLength}", Remedy.Run($"kctl set cluster --address {address}"));
         }
 
         IPAddress? before = ClusterAddress.Of(catalog.Current.Current.View);
@@ -58,11 +57,10 @@ internal sealed class ClusterAddressSetting(
 
     private static string TextOf(IPAddress? address) => address?.ToString() ?? ClusterAddress.Off;
 
-    private static RefusedException InUse(IPAddress address, string user) => new(
-        ErrorCode.AlreadyExists,
+    private static RefusedException InUse(IPAddress address, string user) => Errors.Exists(
         $"{address} is in use by {user}",
-        ["the cluster needs an address that no machine has, and that the DHCP server of the LAN does not assign"],
-        Remedy.Run("kctl set cluster --help"));
+        Remedy.Run("kctl set cluster --help"),
+        "the cluster needs an address that no machine has, and that the DHCP server of the LAN does not assign");
 
     private async Task<ChangeReceipt> CheckAndWriteAsync(IPAddress address, IPAddress? before, ApiCaller? caller, CancellationToken token)
     {
@@ -84,10 +82,9 @@ internal sealed class ClusterAddressSetting(
         uint hostBits = ~Ipv4.Mask(card.Subnet.PrefixLength), host = Ipv4.ToNumber(address) & hostBits;
         if (host == 0 || host == hostBits)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"{address} is the {(host == 0 ? "network" : "broadcast")} address of {card.Subnet}",
-                next: Remedy.Run("kctl set cluster --help"));
+                Remedy.Run("kctl set cluster --help"));
         }
 
         if (await kernel.ProbeAsync(card, address, token) is { } mac)
@@ -126,7 +123,7 @@ internal sealed class ClusterAddressSetting(
             }
         }
 
-        throw new RefusedException(ErrorCode.FailedPrecondition, $"{address} is in no LAN of the servers", [.. lans], Remedy.ListNodes);
+        throw Errors.Precondition($"{address} is in no LAN of the servers", Remedy.ListNodes, [.. lans]);
     }
 
     private async Task<ChangeReceipt> WriteAsync(IPAddress? address, IPAddress? before, CancellationToken token)

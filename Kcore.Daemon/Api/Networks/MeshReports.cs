@@ -16,11 +16,9 @@ internal sealed class MeshReports(LocalNode self, MeshKeys keys, Published<MeshS
     {
         if (keys.Current.Current.Key is null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node {self.Name} has no WireGuard key: no network is encrypted",
-                ["a node gets its key with the first network that has --encryption wireguard"],
-                Remedy.ListNetworksWide);
+                Remedy.ListNetworksWide, "a node gets its key with the first network that has --encryption wireguard");
         }
 
         try

@@ -93,9 +93,8 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
         ImmutableArray<Network> copies = now.View.Copies(name.Trim(), self.Id);
         Network network = string.IsNullOrWhiteSpace(targetNode)
             ? copies[0]
-            : OnNode(copies, targetNode.Trim(), now) ?? throw new RefusedException(
-                ErrorCode.NotFound, $"network '{copies[0].Name}' is not on node '{targetNode.Trim()}'",
-                next: Remedy.ShowNetwork(copies[0].Name));
+            : OnNode(copies, targetNode.Trim(), now) ?? throw Errors.NotFound(
+                $"network '{copies[0].Name}' is not on node '{targetNode.Trim()}'", Remedy.ShowNetwork(copies[0].Name));
         NetworkSpec spec = network.Spec;
         bool overlay = spec.Type == NetworkType.Vxlan;
         bool hasDomain = spec is not ({ Type: NetworkType.Bridge, OutboundNat: false } or { IsRouted: true });

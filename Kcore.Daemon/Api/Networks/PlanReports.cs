@@ -19,7 +19,7 @@ internal sealed class PlanReports(DataplaneLoop kernel)
         }
         catch (DataplaneException e)
         {
-            throw new RefusedException(ErrorCode.Unavailable, e.Message, next: Remedy.ShowStatus);
+            throw Errors.Unavailable(e.Message, Remedy.ShowStatus);
         }
     }
 

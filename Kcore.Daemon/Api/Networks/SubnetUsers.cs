@@ -39,9 +39,9 @@ internal sealed class SubnetUsers(CatalogHub catalog, NodeSurvey survey, Network
         string[] users = [.. replies.Where(r => r.Answer?.NodeSubnetUser is not null).Select(r => $"containers on node {r.Node} use {r.Answer!.NodeSubnetUser}")];
         if (users.Length > 0)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"network '{network.Name}' is in use by containers",
-                [.. users, "the command can be repeated when they are gone"], Remedy.ShowNetwork(network.Name));
+            throw Errors.Precondition(
+                $"network '{network.Name}' is in use by containers",
+                Remedy.ShowNetwork(network.Name), [.. users, "the command can be repeated when they are gone"]);
         }
     }
 }

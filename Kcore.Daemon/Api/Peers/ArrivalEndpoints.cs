@@ -92,12 +92,12 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
         NumberOf(context, "bytes"),
         DateTimeOffset.FromUnixTimeMilliseconds(NumberOf(context, "createdAt")),
         context.Request.Query["disks"] is [{ } disks]
-            ? [.. SnapshotList.Parse(disks)?.Disks ?? throw new RefusedException(ErrorCode.InvalidArgument, "'disks' is not a list of disks")]
+            ? [.. SnapshotList.Parse(disks)?.Disks ?? throw Errors.Invalid("'disks' is not a list of disks")]
             : []);
 
     private static long NumberOf(HttpContext context, string name) => long.TryParse(context.Request.Query[name], NumberStyles.None, CultureInfo.InvariantCulture, out long number)
         ? number
-        : throw new RefusedException(ErrorCode.InvalidArgument, $"'{name}' is not a number");
+        : throw Errors.Invalid($"'{name}' is not a number");
 
     private static UInt128? AttemptOf(HttpContext context) =>
         UInt128.TryParse(context.Request.Query["attempt"], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 attempt) ? attempt : null;
@@ -110,7 +110,7 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
         }
         catch (JsonException)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "'copy' is not a list of stamps");
+            throw Errors.Invalid("'copy' is not a list of stamps");
         }
     }
 
@@ -126,9 +126,8 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
             || dataBytes.Length != vm.Disks.Length + 1
             || !Enum.TryParse(query["architecture"], out Architecture architecture))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} cannot read the record of the VM: the nodes run different versions",
-                next: Remedy.ListNodes);
+            throw Errors.Precondition(
+                $"node {self.Name} cannot read the record of the VM: the nodes run different versions", Remedy.ListNodes);
         }
 
         await ReplyAsync(context, "announced", id, await arrivals.AnnounceAsync(from, vm, dataBytes, architecture, context.RequestAborted));

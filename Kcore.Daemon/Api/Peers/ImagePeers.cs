@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
@@ -29,10 +28,10 @@ internal sealed class ImagePeers(LocalNode self, CatalogHub catalog, NodeSurvey 
 
     public async Task ReadAsync(OfferedImage offer, Func<Stream, Task> read, CancellationToken token)
     {
-        NodeId node = catalog.Current.Current.FindNode(offer.Node) ?? throw new RefusedException(ErrorCode.Unavailable, "it has left the cluster");
+        NodeId node = catalog.Current.Current.FindNode(offer.Node) ?? throw Errors.Unavailable("it has left the cluster");
         string path = $"{OfferedImageEndpoints.PathOf(offer.Image.Names[0].Name)}/{offer.Image.Sha256}";
         await using NodeAnswer answer = await proxy.RequestAsync(node, HttpMethod.Get, path, null, null, token);
-        await read(answer.Response.IsSuccessStatusCode ? answer.Body : throw new RefusedException(ErrorCode.Unavailable, "it can no longer send the image"));
+        await read(answer.Response.IsSuccessStatusCode ? answer.Body : throw Errors.Unavailable("it can no longer send the image"));
     }
 }
 
@@ -58,7 +57,7 @@ internal sealed class OfferedImageEndpoints(ImageStore images) : INodeEndpoints
         (OfferedImage offer, string path) = Find(context);
         if (offer.Image.Sha256 != ApiMessage.Value(context, "sha256"))
         {
-            throw new RefusedException(ErrorCode.NotFound, "the image was replaced");
+            throw Errors.NotFound("the image was replaced");
         }
 
         await DiskBlocks.SendAsync(path, context.Response.Body, report: null, context.RequestAborted);

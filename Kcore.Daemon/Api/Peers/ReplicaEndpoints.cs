@@ -79,10 +79,8 @@ internal sealed class ReplicaEndpoints(
         });
 
         // The announcement of older versions. They send no history, so nothing here may be overwritten for them.
-        NodeRoutes.Map(routes.MapPost, Root, Copy, MaxRecord, (_, _) => throw new RefusedException(
-            ErrorCode.Unavailable,
-            $"node {self.Name} keeps the replica only after an upgrade of kcored on the node of the VM",
-            next: Remedy.ListVersions));
+        NodeRoutes.Map(routes.MapPost, Root, Copy, MaxRecord, (_, _) => throw Errors.Unavailable(
+            $"node {self.Name} keeps the replica only after an upgrade of kcored on the node of the VM", Remedy.ListVersions));
     }
 
     /// <summary>For older nodes, which do not know <see cref="ReplicaStreams"/>.</summary>
@@ -94,7 +92,7 @@ internal sealed class ReplicaEndpoints(
     {
         if (!NodeId.TryParse((string?)context.Request.Query["from"], out NodeId from))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "the request does not name the node of the VM");
+            throw Errors.Invalid("the request does not name the node of the VM");
         }
 
         store.StoreFirmware(
@@ -107,9 +105,8 @@ internal sealed class ReplicaEndpoints(
         ReplicaAnnouncement announcement = await ApiMessage.Body(context, ReplicaJson.Default.ReplicaAnnouncement);
         if (VmJson.Read(announcement.Record) is not { } vm || vm.Id != id || !NodeId.TryParse((string?)context.Request.Query["from"], out NodeId from))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} cannot read the record of the VM: the nodes run different versions",
-                next: Remedy.ListNodes);
+            throw Errors.Precondition(
+                $"node {self.Name} cannot read the record of the VM: the nodes run different versions", Remedy.ListNodes);
         }
 
         await ApiMessage.Reply(

@@ -108,8 +108,7 @@ internal sealed class MoveTasks(
             // Reported below, like an answer that ends early.
         }
 
-        throw new RefusedException(
-            ErrorCode.Unavailable, $"node {answer.Node.Name} went away during the move of VM '{vm}'", ["the move may go on"],
-            Remedy.ShowState(vm));
+        throw Errors.Unavailable(
+            $"node {answer.Node.Name} went away during the move of VM '{vm}'", Remedy.ShowState(vm), "the move may go on");
     }
 }

@@ -84,15 +84,14 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
 
         throw refusing.DistinctBy(r => r.Problem.Message).ToArray() is [{ Problem: var only }]
             ? new RefusedException(only)
-            : new RefusedException(
-                ErrorCode.FailedPrecondition,
+            : Errors.Precondition(
                 $"no node can take VM '{vm}'",
+                Remedy.ListNodes,
                 [
                     .. refusing.Select(r => $"node {r.Name}: {r.Problem.Message}"),
                     .. now.View.Nodes.Values.Where(n => n.IsWitness).Select(n => $"node {n.Name} is a witness"),
                     .. report.Missing,
-                ],
-                Remedy.ListNodes);
+                ]);
     }
 
     /// <summary>Refuses if the present node of a VM has an older version, which moves only stopped VMs, and only to a node that the request names.</summary>

@@ -87,14 +87,12 @@ internal sealed class ClusterReports(
         if (request.Node?.Trim() is { Length: > 0 } wanted)
         {
             target = now.FindNode(wanted)
-                ?? throw new RefusedException(ErrorCode.NotFound, $"node '{wanted}' does not exist", next: Remedy.ListNodes);
+                ?? throw Errors.NotFound($"node '{wanted}' does not exist", Remedy.ListNodes);
             if (!route.Voters.Contains(target.Value))
             {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition,
+                throw Errors.Precondition(
                     $"node '{now.NameOf(target.Value)}' does not vote, so it cannot lead",
-                    [$"voters: {string.Join(", ", route.Voters.Select(now.NameOf))}"],
-                    Remedy.ShowVoters);
+                    Remedy.ShowVoters, $"voters: {string.Join(", ", route.Voters.Select(now.NameOf))}");
             }
         }
 
@@ -123,7 +121,7 @@ internal sealed class ClusterReports(
     }
 
     private static RefusedException NotTransferred(string why) =>
-        new(ErrorCode.Unavailable, $"the leader's seat was not handed over: {why}", next: Remedy.ShowVoters);
+        Errors.Unavailable($"the leader's seat was not handed over: {why}", Remedy.ShowVoters);
 
     private Task<LogSummary?> AskAsync(CancellationToken token) => AskAsync<LogSummary>(
         async limit =>

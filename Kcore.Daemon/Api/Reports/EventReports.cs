@@ -31,7 +31,7 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
         int limit = UsualLimit;
         if (!StringValues.IsNullOrEmpty(query["limit"]) && (!int.TryParse(query["limit"], NumberStyles.None, CultureInfo.InvariantCulture, out limit) || limit is 0 or > LimitMax))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"limit is a number from 1 to {LimitMax}");
+            throw Errors.Invalid($"limit is a number from 1 to {LimitMax}");
         }
 
         string? vm = query["vm"] is [{ Length: > 0 } name] ? name : null;

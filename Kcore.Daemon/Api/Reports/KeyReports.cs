@@ -18,16 +18,14 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
         TimeSpan overlap = request.RetireAfterSeconds is { } seconds ? TimeSpan.FromSeconds(seconds) : RingKey.DefaultOverlap;
         if (overlap < RingKey.MinOverlap || overlap > RingKey.MaxOverlap)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"retireAfterSeconds is {request.RetireAfterSeconds}, not {RingKey.MinOverlap.TotalSeconds} to {RingKey.MaxOverlap.TotalSeconds}");
         }
 
         KeyRefusal? refusal = requests.Rotate(overlap);
         return refusal is null
             ? Report()
-            : throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"the key is not rotated: {refusal.Text}", refusal.Details, Remedy.Run("kctl cluster keys"));
+            : throw Errors.Precondition($"the key is not rotated: {refusal.Text}", Remedy.Run("kctl cluster keys"), refusal.Details);
     }
 
     /// <summary>Returns the cluster key as a join token. Every user who may open the API socket may read it.</summary>
@@ -35,7 +33,7 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
     {
         if (cluster.State.Current.Cluster is not { } own)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, "this node is in no cluster yet", next: Remedy.ShowStatus);
+            throw Errors.Precondition("this node is in no cluster yet", Remedy.ShowStatus);
         }
 
         try
@@ -44,7 +42,7 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
         }
         catch (ObjectDisposedException)
         {
-            throw new RefusedException(ErrorCode.Unavailable, "the key has just been rotated", next: Remedy.AddNode);
+            throw Errors.Unavailable("the key has just been rotated", Remedy.AddNode);
         }
     }
 
@@ -52,10 +50,11 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
     {
         if (!JoinToken.TryParse(request.Token ?? "", out JoinToken? joining))
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, "this is no join token, or not all of it",
-                ["kctl cluster token prints one on a member of the cluster", "it is one line that begins with kcore1-"],
-                Remedy.Run("kctl cluster join --help"));
+            throw Errors.Invalid(
+                "this is no join token, or not all of it",
+                Remedy.Run("kctl cluster join --help"),
+                "kctl cluster token prints one on a member of the cluster",
+                "it is one line that begins with kcore1-");
         }
 
         // The rest of the reset may delete the key, although the user was told that the node joins.
@@ -67,11 +66,10 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
 
         bool there = cluster.State.Current.Cluster?.Id == joining.Cluster && keys.Content.Active == joining.Key.Secret.KeyId;
         return requests.Join(joining) is { } refusal
-            ? throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            ? throw Errors.Precondition(
                 $"this node does not take the key of another cluster: {refusal.Text}",
-                refusal.IsAtHome ? [.. refusal.Details, "a node that has forgotten its cluster can join another one"] : refusal.Details,
-                refusal.IsAtHome ? Forgetting() : Remedy.Run("kctl cluster keys"))
+                refusal.IsAtHome ? Forgetting() : Remedy.Run("kctl cluster keys"),
+                refusal.IsAtHome ? [.. refusal.Details, "a node that has forgotten its cluster can join another one"] : refusal.Details)
             : new ChangeReceipt(there ? "unchanged" : "joining", "Cluster", joining.Cluster.ToString("x32"), self.Name);
     }
 

@@ -26,7 +26,7 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
         CatalogSnapshot now = catalog.Current.Current;
         Member member = now.FindNode(nameOrId.Trim()) is { } id && now.MemberOf(id) is { } found
             ? found
-            : throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId}' is not known", next: Remedy.ListNodes);
+            : throw Errors.NotFound($"node '{nameOrId}' is not known", Remedy.ListNodes);
         now.View.Nodes.TryGetValue(member.Id, out NodeFact? fact);
         bool isSelf = member.Id == self.Id;
         HostState host = hosts.Current.Of(member.Id);

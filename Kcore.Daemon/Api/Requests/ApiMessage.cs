@@ -27,7 +27,7 @@ internal static class ApiMessage
         catch (BadHttpRequestException e) when (e.StatusCode == StatusCodes.Status413PayloadTooLarge)
         {
             long? limit = context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize;
-            throw new RefusedException(ErrorCode.InvalidArgument, $"the request is larger than {limit >> 10} KiB");
+            throw Errors.Invalid($"the request is larger than {limit >> 10} KiB");
         }
     }
 
@@ -43,17 +43,17 @@ internal static class ApiMessage
 
         if (!context.Request.HasJsonContentType())
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, "the request body is not declared as JSON", ["the request needs the header Content-Type: application/json"]);
+            throw Errors.Invalid(
+                "the request body is not declared as JSON", "the request needs the header Content-Type: application/json");
         }
 
         try
         {
-            return RequestJson.Parse(body, type) ?? throw new RefusedException(ErrorCode.InvalidArgument, "the request has no body");
+            return RequestJson.Parse(body, type) ?? throw Errors.Invalid("the request has no body");
         }
         catch (FormatException e)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"the request body is not text: {e.Message}");
+            throw Errors.Invalid($"the request body is not text: {e.Message}");
         }
     }
 
@@ -64,7 +64,7 @@ internal static class ApiMessage
             && string.Concat(Encoding.UTF8.GetString(await BytesAsync(context)).Where(c => !char.IsWhiteSpace(c))) is not ("" or "{}" or "null"))
         {
             string takes = route.Query.IsEmpty ? "it has no options" : $"its options are in the query: {string.Join(", ", route.Query.Select(p => p.Name))}";
-            throw new RefusedException(ErrorCode.InvalidArgument, $"{route.Method} {route.Path} takes no request body", [takes, "nothing was changed"]);
+            throw Errors.Invalid($"{route.Method} {route.Path} takes no request body", takes, "nothing was changed");
         }
 
         await serve(context);
@@ -76,7 +76,7 @@ internal static class ApiMessage
     {
         if (context.Features.Get<IHttpUpgradeFeature>() is not { IsUpgradableRequest: true } upgrade || context.Request.Headers.Upgrade != protocol)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"this resource needs a connection that changes to '{protocol}'", next: next);
+            throw Errors.Invalid($"this resource needs a connection that changes to '{protocol}'", next);
         }
 
         context.Response.Headers.Upgrade = protocol;

@@ -73,5 +73,5 @@ internal static class ApiQuery
         context.Request.QueryString = query;
     }
 
-    private static RefusedException Refused(string message, string detail) => new(ErrorCode.InvalidArgument, message, [detail, "nothing was changed"]);
+    private static RefusedException Refused(string message, string detail) => Errors.Invalid(message, detail, "nothing was changed");
 }

@@ -18,9 +18,7 @@ internal static class NodeRoutes
         {
             if (ApiCaller.Of(context)?.ForwardedBy is null)
             {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition, "only other nodes of the cluster may use this resource",
-                    next: Remedy.Run("kctl move vm --help"));
+                throw Errors.Precondition("only other nodes of the cluster may use this resource", Remedy.Run("kctl move vm --help"));
             }
 
             if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
@@ -35,5 +33,5 @@ internal static class NodeRoutes
     public static UInt128 NumberOf(HttpContext context, string name) =>
         UInt128.TryParse(ApiMessage.Value(context, name), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 id)
             ? id
-            : throw new RefusedException(ErrorCode.InvalidArgument, "the id of the VM is not a hexadecimal number");
+            : throw Errors.Invalid("the id of the VM is not a hexadecimal number");
 }

@@ -78,10 +78,9 @@ internal sealed class SocketConnections(int max)
     {
         IGrouping<int?, Place> most = _open.GroupBy(p => p.ProcessId).MaxBy(g => g.Count())!;
         string process = string.Create(CultureInfo.InvariantCulture, $"{most.Key}");
-        return new RefusedException(
-            ErrorCode.Unavailable,
+        return Errors.Unavailable(
             string.Create(CultureInfo.InvariantCulture, $"kcored is already answering {_open.Count} requests; {most.Count()} of these connections belong to process {process}"),
-            next: Remedy.Run($"systemctl status {process}"));
+            Remedy.Run($"systemctl status {process}"));
     }
 
     private sealed class Place(ConnectionContext connection, int? processId)

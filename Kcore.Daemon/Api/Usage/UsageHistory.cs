@@ -65,7 +65,7 @@ internal sealed class UsageHistory(LocalNode self, UsageMeter meter, UsageArchiv
                 null or "" or "HOUR" => new UsageSeries(self.Name, guest, (int)Interval.TotalSeconds, [.. _points.Select(p => PointOf(p, guest))]),
                 "DAY" => Archived(guest, TimeSpan.FromDays(1), UsageArchive.Slot),
                 "WEEK" => Archived(guest, UsageArchive.Retention, TimeSpan.FromHours(1)),
-                _ => throw new RefusedException(ErrorCode.InvalidArgument, $"range '{range}' is not hour, day or week"),
+                _ => throw Errors.Invalid($"range '{range}' is not hour, day or week"),
             };
         }
     }

@@ -34,7 +34,7 @@ internal sealed class HttpsSetting(
     /// <returns>Null for <c>off</c>.</returns>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static int? Parse(string text) => text.Trim().Equals(Off, StringComparison.OrdinalIgnoreCase) ? null : Number(text.Trim())
-        ?? throw new RefusedException(ErrorCode.InvalidArgument, "https must be a port from 1 to 65535, or off", next: Remedy.ServeHttps);
+        ?? throw Errors.Invalid("https must be a port from 1 to 65535, or off", Remedy.ServeHttps);
 
     /// <returns>Null if HTTPS is off.</returns>
     public HttpsInfo? Report() => web.Status.Current is { Port: { } port } now
@@ -117,8 +117,7 @@ internal sealed class HttpsSetting(
         PortChecks.CheckUnpublished(port, catalog.Current.Current);
         if (new HostPorts().HolderOf(TransportProtocol.Tcp, IPAddress.Any, port) is { } holder)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"port {port} of node {self.Name} is in use by {holder}", next: Remedy.Run("ss -ltnp"));
+            throw Errors.Precondition($"port {port} of node {self.Name} is in use by {holder}", Remedy.Run("ss -ltnp"));
         }
     }
 }

@@ -28,10 +28,8 @@ internal static class PublicUrl
             && Uri.TryCreate(text.Contains("://", StringComparison.Ordinal) ? text : $"https://{text}", UriKind.Absolute, out Uri? url)
             && url is { Scheme: "https", UserInfo: "", PathAndQuery: "/", Fragment: "" }
                 ? $"https://{(url.HostNameType == UriHostNameType.Dns ? url.IdnHost : url.Host)}{(url.IsDefaultPort ? "" : $":{url.Port}")}"
-                : throw new RefusedException(
-                    ErrorCode.InvalidArgument,
+                : throw Errors.Invalid(
                     "the URL must have https://, a host and optionally a port, but no path",
-                    ["off removes it"],
-                    Remedy.Run("kctl set cluster --url https://kcore.example.org"));
+                    Remedy.Run("kctl set cluster --url https://kcore.example.org"), "off removes it");
     }
 }

@@ -47,8 +47,7 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
         string name = ObjectName.Check(request.Name, "group");
         if (name.Equals(GroupRule.Anybody, StringComparison.OrdinalIgnoreCase) || IsNobody(name))
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, $"a firewall group cannot be called '{name}', because this word has another meaning in rules");
+            throw Errors.Invalid($"a firewall group cannot be called '{name}', because this word has another meaning in rules");
         }
 
         ImmutableArray<string> members = [.. (request.Members is { IsDefault: false } given ? given : []).Select(Member).Distinct(StringComparer.Ordinal)];
@@ -95,8 +94,8 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
         string start = member.TrimEnd(GuestPattern.Wildcard);
         return member == GuestPattern.Wildcard.ToString() ? member
             : member.Length - start.Length <= 1 && ObjectName.IsValid(start) ? member
-            : throw new RefusedException(
-                ErrorCode.InvalidArgument, $"'{(member.Length <= 64 ? member : member[..64] + "…")}' is not the name of a NIC",
-                ["a name can end with *, which stands for any text"], Remedy.ListNics);
+            : throw Errors.Invalid(
+                $"'{(member.Length <= 64 ? member : member[..64] + "…")}' is not the name of a NIC",
+                Remedy.ListNics, "a name can end with *, which stands for any text");
     }
 }

@@ -92,7 +92,6 @@ internal sealed record GroupRule(string Text, string? Group, IPNetwork? Network,
     }
 
     private static RefusedException Invalid(string text, string problem) =>
-        new(
-            ErrorCode.InvalidArgument, $"the rule '{(text.Length <= 64 ? text : text[..64] + "…")}' {problem}", _examples,
-            Remedy.Run("kctl help create group"));
+        Errors.Invalid(
+            $"the rule '{(text.Length <= 64 ? text : text[..64] + "…")}' {problem}", Remedy.Run("kctl help create group"), _examples);
 }

@@ -21,11 +21,9 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         int bytes = Encoding.UTF8.GetByteCount(wanted.Text);
         if (bytes > SettingFact.ValueBytesMax)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"firewall group '{wanted.Name}' has too many members and rules: {bytes} of {SettingFact.ValueBytesMax} bytes",
-                ["db-* stands for all names that begin with db-"],
-                Remedy.ListGroups);
+                Remedy.ListGroups, "db-* stands for all names that begin with db-");
         }
 
         now.Require(Feature.FirewallGroups);
@@ -42,11 +40,9 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         }
         else if (!updates)
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"firewall group '{wanted.Name}' exists already, with other members or rules",
-                ["kctl apply and kctl set group change it"],
-                Remedy.ShowGroup(wanted.Name));
+                Remedy.ShowGroup(wanted.Name), "kctl apply and kctl set group change it");
         }
 
         if (!isDry)

@@ -22,10 +22,8 @@ internal static class ClusterAddress
         [Off or "none"] => (null, null),
         [var given] when Ipv4Text.TryParse(given, out IPAddress? address) => (address, null),
         [var given, var length] when Ipv4Text.TryParse(given, out IPAddress? address) && byte.TryParse(length, out byte bits) && bits <= 32 => (address, bits),
-        _ => throw new RefusedException(
-            ErrorCode.InvalidArgument,
+        _ => throw Errors.Invalid(
             "address must be a free IPv4 address in the LAN of the hosts, or off",
-            [$"address: {(text.Length <= 64 ? text : text[..64] + "…")}"],
-            Remedy.ListNodes),
+            Remedy.ListNodes, $"address: {(text.Length <= 64 ? text : text[..64] + "…")}"),
     };
 }

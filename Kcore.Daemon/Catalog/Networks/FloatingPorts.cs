@@ -21,20 +21,16 @@ internal static class FloatingPorts
 
             if (!FloatingFact.IsPossible(address, spec))
             {
-                throw new RefusedException(
-                    ErrorCode.InvalidArgument,
+                throw Errors.Invalid(
                     $"{address} is not an address that guests of network '{name}' can have",
-                    [$"publish: {rule}", $"subnet: {spec.Subnet}", $"gateway: {spec.Gateway}"],
-                    Remedy.ListNetworks);
+                    Remedy.ListNetworks, $"publish: {rule}", $"subnet: {spec.Subnet}", $"gateway: {spec.Gateway}");
             }
 
             if (existing is not null && NicWith(address, existing, now) is { } nic)
             {
-                throw new RefusedException(
-                    ErrorCode.InvalidArgument,
+                throw Errors.Invalid(
                     $"{address} is the address of NIC '{nic}', not a floating address",
-                    [$"publish: {rule}"],
-                    Remedy.Run($"kctl publish {rule with { Nic = nic }} --network {name}"));
+                    Remedy.Run($"kctl publish {rule with { Nic = nic }} --network {name}"), $"publish: {rule}");
             }
 
             // Any node can change a network, and an older one would take the address for the name of a NIC.

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
-using Kcore.Contracts;
 using Kcore.Netlink;
 using Kcore.Netlink.Route;
 
@@ -80,7 +79,8 @@ internal static class HostSubnets
         }
         catch (NetlinkException e)
         {
-            throw new RefusedException(ErrorCode.Unavailable, "the kernel did not return this host's addresses and routes", [e.Message, "the command can be repeated"]);
+            throw Errors.Unavailable(
+                "the kernel did not return this host's addresses and routes", e.Message, "the command can be repeated");
         }
     }
 }

@@ -18,11 +18,9 @@ internal static class LanAddresses
     {
         if (network.Spec.AllNodes && (address.Equals(ClusterAddress.Of(view)) ? "the cluster" : NodeWith(address, view)) is { } user)
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"ip {address} is the address of {user}",
-                ["without --ip, the guest asks the DHCP server of the LAN"],
-                Remedy.ShowNetwork(network.Name));
+                Remedy.ShowNetwork(network.Name), "without --ip, the guest asks the DHCP server of the LAN");
         }
     }
 

@@ -75,11 +75,9 @@ internal static class LocalNetworkChecks
         if (Leads(spec) && here.FirstOrDefault(n => Leads(n.Spec) && IsSame(n.Spec)) is { } other)
         {
             string device = spec.UplinkOf(node) ?? (spec.AllNodes ? "the NIC of the host's LAN" : "the gateway interface");
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 spec.VlanId == 0 ? $"{device} is the uplink of network '{other.Name}'" : $"VLAN {spec.VlanId} of {device} belongs to network '{other.Name}'",
-                ["another --uplink or --vlan-id is possible"],
-                Remedy.ShowNetwork(other.Name));
+                Remedy.ShowNetwork(other.Name), "another --uplink or --vlan-id is possible");
         }
     }
 

@@ -25,8 +25,7 @@ internal sealed partial class NetworkService
         // There is only one vxlan network of a name. kctl can name a node of it that has left the cluster.
         NodeId? target = copies[0].Home is null ? null : Target(targetNode, now);
         Network network = copies.FirstOrDefault(n => target is null || n.Home is null || n.Home == target)
-            ?? throw new RefusedException(
-                ErrorCode.NotFound, $"network '{name}' is not on node {now.NameOf(target!.Value)}", next: Remedy.ShowNetwork(name));
+            ?? throw Errors.NotFound($"network '{name}' is not on node {now.NameOf(target!.Value)}", Remedy.ShowNetwork(name));
         NodeId keeper = network.Home ?? network.Creator;
         bool isAble = keeper != self.Id
             && now.Gossip.Members.Find(keeper) is { Status: MemberStatus.Alive }
@@ -53,8 +52,7 @@ internal sealed partial class NetworkService
         IEnumerable<string> added = Rules(request.Publish), removed = Rules(request.Unpublish);
         if (ObjectName.Check(requested, "network") == DefaultName)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, "network 'default' cannot be changed and forwards no ports", next: Remedy.ListNetworks);
+            throw Errors.Invalid("network 'default' cannot be changed and forwards no ports", Remedy.ListNetworks);
         }
 
         Network network = ToChange(requested, targetNode).Network;

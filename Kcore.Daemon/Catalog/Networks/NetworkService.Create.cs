@@ -260,11 +260,15 @@ internal sealed partial class NetworkService
         }
     }
 
-    private static RefusedException Differs(Network network, ImmutableArray<SpecDifference> differences) => new(
-        ErrorCode.InvalidArgument,
+    private static RefusedException Differs(Network network, ImmutableArray<SpecDifference> differences) => Errors.Invalid(
         $"network '{network.Name}' exists with another specification{(differences.All(d => d.IsChangeable) ? "" : ", and these fields are immutable")}",
-        [.. differences.Select(d => d.ToString()), differences.All(d => d.IsChangeable) ? "kctl set network and kctl apply change these fields" : "choose another name, or delete the network first"],
-        Remedy.Run($"kctl get networks {network.Name} -o yaml"));
+        Remedy.Run($"kctl get networks {network.Name} -o yaml"),
+        [
+            .. differences.Select(d => d.ToString()),
+            differences.All(d => d.IsChangeable)
+                ? "kctl set network and kctl apply change these fields"
+                : "choose another name, or delete the network first",
+        ]);
 
     /// <summary>Returns the network that has the name already, or null.</summary>
     /// <exception cref="RefusedException">InvalidArgument: the name differs only in case from that of another network.</exception>
@@ -274,9 +278,8 @@ internal sealed partial class NetworkService
         {
             if (!string.Equals(existing.Name, name, StringComparison.Ordinal))
             {
-                throw new RefusedException(
-                    ErrorCode.InvalidArgument, $"network '{name}' differs only in case from network '{existing.Name}'",
-                    next: Remedy.ShowNetwork(existing.Name));
+                throw Errors.Invalid(
+                    $"network '{name}' differs only in case from network '{existing.Name}'", Remedy.ShowNetwork(existing.Name));
             }
 
             // Two nodes can each have their own network with this name. An overlay exists on all nodes, so it always conflicts.

@@ -31,11 +31,9 @@ internal sealed partial class NetworkService
         // recent enough.
         if (!HasHeardTheOthers(now, self.Id, hasContacts) && !KnowsOthers(now, self.Id))
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable,
+            throw Errors.Unavailable(
                 "this node does not know yet whether its cluster encrypts new vxlan networks: no other node has answered",
-                ["--encryption none and --encryption wireguard do not need an answer"],
-                Remedy.ShowStatus);
+                Remedy.ShowStatus, "--encryption none and --encryption wireguard do not need an answer");
         }
     }
 
@@ -45,9 +43,9 @@ internal sealed partial class NetworkService
     /// </summary>
     private static Encryption EncryptionLeftOpen(string name, CatalogView view) =>
         view.Networks.TryGetValue(name, out Network? existing) ? existing.Spec.Encryption
-        : NetworkSpec.EncryptionOf(view.DefaultEncryption) ?? throw new RefusedException(
-            ErrorCode.FailedPrecondition,
+        : NetworkSpec.EncryptionOf(view.DefaultEncryption) ?? throw Errors.Precondition(
             $"this version of kcored does not know the encryption that new vxlan networks get in this cluster: {view.DefaultEncryption}",
-            ["an upgrade of kcored on this node adds it", "--encryption none and --encryption wireguard work with this version"],
-            Remedy.ListVersions);
+            Remedy.ListVersions,
+            "an upgrade of kcored on this node adds it",
+            "--encryption none and --encryption wireguard work with this version");
 }

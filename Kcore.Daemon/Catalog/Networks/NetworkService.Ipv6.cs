@@ -22,17 +22,14 @@ internal sealed partial class NetworkService
         var prefix = new IPNetwork(first, Ipv6.PrefixLength);
         if (now.View.AllNetworks.FirstOrDefault(n => n.Name != name && n.Prefix6 == prefix) is { } other)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{prefix} is the IPv6 prefix of network '{other.Name}'",
-                next: Remedy.ShowNetwork(other.Name));
+            throw Errors.Precondition($"{prefix} is the IPv6 prefix of network '{other.Name}'", Remedy.ShowNetwork(other.Name));
         }
 
         // Other hosts can have IPv6 even if this one has none.
         if ((home is null || home == self.Id) && HostSubnets.HasIpv6 && HostSubnets.ObstacleTo(prefix) is { } obstacle)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, obstacle, ["the network needs a prefix of its own, which the router sends to the hosts"],
-                Remedy.ListNetworks);
+            throw Errors.Precondition(
+                obstacle, Remedy.ListNetworks, "the network needs a prefix of its own, which the router sends to the hosts");
         }
     }
 

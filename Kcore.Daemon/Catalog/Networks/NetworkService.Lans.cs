@@ -55,7 +55,7 @@ internal sealed partial class NetworkService
         foreach ((string name, string device) in request.NodeUplinks ?? LabelText.None)
         {
             NodeId node = Target(name, now)
-                ?? throw new RefusedException(ErrorCode.InvalidArgument, "nodeUplinks has an empty name", next: Remedy.ListNodes);
+                ?? throw Errors.Invalid("nodeUplinks has an empty name", Remedy.ListNodes);
             Witnesses.Exclude(node, now, "networks", "--target-node");
             uplinks = uplinks.With(node, device.Trim());
         }

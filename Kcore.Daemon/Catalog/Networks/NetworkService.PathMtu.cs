@@ -9,9 +9,8 @@ internal sealed partial class NetworkService
     /// <exception cref="RefusedException">InvalidArgument if the value is no size. FailedPrecondition if a node would ignore it.</exception>
     private Task<ChangeReceipt> SetPathMtuAsync(string text, CancellationToken token)
     {
-        int? bytes = text.Equals(PathMtu.Off, StringComparison.OrdinalIgnoreCase) ? null : PathMtu.Parse(text) ?? throw new RefusedException(
-            ErrorCode.InvalidArgument, $"path-mtu must be a number from {PathMtu.Min} to {PathMtu.Max}, or off",
-            next: Remedy.SetPathMtu("1420"));
+        int? bytes = text.Equals(PathMtu.Off, StringComparison.OrdinalIgnoreCase) ? null : PathMtu.Parse(text) ?? throw Errors.Invalid(
+            $"path-mtu must be a number from {PathMtu.Min} to {PathMtu.Max}, or off", Remedy.SetPathMtu("1420"));
         return SetAsync(
             new Setting(PathMtu.Setting, "PathMtu", PathMtu.TextOf(bytes), "MTU of the paths between the hosts", v => PathMtu.TextOf(PathMtu.Of(v)), Check),
             token);

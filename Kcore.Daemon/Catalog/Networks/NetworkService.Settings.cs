@@ -21,9 +21,8 @@ internal sealed partial class NetworkService
             && NetworkSpec.NameOf(NetworkRequest.EncryptionOf(encryption)) is var value =>
             SetAsync(new Setting(SettingFact.Encryption, "DefaultEncryption", value, "encryption of new vxlan networks", v => v.DefaultEncryption, _ => { }), token),
         (null, { } text) when Given(request.PathMtu) is null && Range(text) is var range => SetAsync(TransitRange(range), token),
-        (null, null) => throw new RefusedException(
-            ErrorCode.InvalidArgument, "the request has no setting", next: Remedy.Run("kctl cluster set --help")),
-        _ => throw new RefusedException(ErrorCode.InvalidArgument, "the request has two settings", ["each setting needs a request of its own"]),
+        (null, null) => throw Errors.Invalid("the request has no setting", Remedy.Run("kctl cluster set --help")),
+        _ => throw Errors.Invalid("the request has two settings", "each setting needs a request of its own"),
     };
 
     /// <summary>
@@ -49,11 +48,10 @@ internal sealed partial class NetworkService
 
     private static IPNetwork Range(string text) => Facts.TransitRange.TryParse(text, out IPNetwork? range)
         ? range.Value
-        : throw new RefusedException(
-            ErrorCode.InvalidArgument,
+        : throw Errors.Invalid(
             $"transit-range must be an IPv4 range of /{Facts.TransitRange.PrefixLength}",
-            [$"transit-range: {(text.Length <= 64 ? text : text[..64] + "…")}"],
-            Remedy.Run($"kctl cluster set transit-range {Facts.TransitRange.Default}"));
+            Remedy.Run($"kctl cluster set transit-range {Facts.TransitRange.Default}"),
+            $"transit-range: {(text.Length <= 64 ? text : text[..64] + "…")}");
 
     /// <exception cref="RefusedException">FailedPrecondition: the range is in use. The error suggests a free one.</exception>
     private static void CheckRange(IPNetwork range, CatalogSnapshot now)
@@ -61,9 +59,9 @@ internal sealed partial class NetworkService
         if (UserOf(range, now) is { } user)
         {
             IPNetwork? free = Facts.TransitRange.Others().Cast<IPNetwork?>().FirstOrDefault(r => UserOf(r!.Value, now) is null);
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{range} overlaps {user.Taken} of {user.Name}",
-                next: free is null ? Remedy.ListAllNetworks : Remedy.Run($"kctl cluster set transit-range {free}"));
+            throw Errors.Precondition(
+                $"{range} overlaps {user.Taken} of {user.Name}",
+                free is null ? Remedy.ListAllNetworks : Remedy.Run($"kctl cluster set transit-range {free}"));
         }
     }
 

@@ -38,7 +38,7 @@ internal sealed partial class NetworkService(
         string name = ObjectName.Check(requested, "network");
         if (string.Equals(name, DefaultName, StringComparison.OrdinalIgnoreCase))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "network 'default' cannot be deleted: every node has its own");
+            throw Errors.Invalid("network 'default' cannot be deleted: every node has its own");
         }
 
         using Turn turn = await Turn.TakeAsync(_turn, token);
@@ -48,11 +48,9 @@ internal sealed partial class NetworkService(
 
         if (network.Spec.AllNodes && target is not null)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"network '{name}' is on all nodes and cannot leave one of them",
-                ["without --target-node, it is deleted everywhere"],
-                Remedy.ShowNetwork(name));
+                Remedy.ShowNetwork(name), "without --target-node, it is deleted everywhere");
         }
 
         // An overlay leaves one node and stays on the others.
@@ -78,11 +76,9 @@ internal sealed partial class NetworkService(
         ImmutableArray<string> users = UsersOf(network, place, now);
         if (!users.IsEmpty)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"network '{network.Name}' is in use by {users.Length} NIC{(users.Length == 1 ? "" : "s")}",
-                [.. users, .. ForeignPorts(network, place, now)],
-                Release(network, place, now));
+                Release(network, place, now), [.. users, .. ForeignPorts(network, place, now)]);
         }
     }
 
@@ -128,31 +124,26 @@ internal sealed partial class NetworkService(
         ImmutableArray<Network> copies = now.View.Copies(name, self.Id);
         if (target is not { } node)
         {
-            return copies is [var only] ? only : throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            return copies is [var only] ? only : throw Errors.Precondition(
                 $"{copies.Length} nodes have a network '{name}' of their own: select one with --target-node",
-                [.. copies.Select(n => $"{n.Spec.TypeName} {n.Spec.Subnet} on node {(n.Home is { } home ? now.NameOf(home) : "all")}")],
-                Remedy.Run($"kctl delete network {name} --target-node {now.NameOf(copies[0].Home ?? self.Id)}"));
+                Remedy.Run($"kctl delete network {name} --target-node {now.NameOf(copies[0].Home ?? self.Id)}"),
+                [.. copies.Select(n => $"{n.Spec.TypeName} {n.Spec.Subnet} on node {(n.Home is { } home ? now.NameOf(home) : "all")}")]);
         }
 
         return copies.FirstOrDefault(n => n.Home is null ? n.Spec.Nodes.Contains(node) : n.Home == node)
-            ?? throw new RefusedException(
-                ErrorCode.NotFound, $"network '{name}' is not on node {now.NameOf(node)}", next: Remedy.ShowNetwork(name));
+            ?? throw Errors.NotFound($"network '{name}' is not on node {now.NameOf(node)}", Remedy.ShowNetwork(name));
     }
 
     private static NodeId? Target(string? target, CatalogSnapshot now) => string.IsNullOrWhiteSpace(target)
         ? null
         : now.FindNode(target.Trim())
-            ?? throw new RefusedException(ErrorCode.NotFound, $"node '{target.Trim()}' is not known", next: Remedy.ListNodes);
+            ?? throw Errors.NotFound($"node '{target.Trim()}' is not known", Remedy.ListNodes);
 
-    private static RefusedException VxlanDisabled(string name, NodeId id) => new(
-        ErrorCode.FailedPrecondition,
+    private static RefusedException VxlanDisabled(string name, NodeId id) => Errors.Precondition(
         $"VXLAN is disabled on node {name} ({id})",
-        [
-            "other nodes can have vxlan networks",
-            $"to enable it on {name}: remove the file /etc/kcore/disable-vxlan and the flag --disable-vxlan, and restart kcored",
-        ],
-        Remedy.ListVersions);
+        Remedy.ListVersions,
+        "other nodes can have vxlan networks",
+        $"to enable it on {name}: remove the file /etc/kcore/disable-vxlan and the flag --disable-vxlan, and restart kcored");
 
     private void CheckOverlay(string name, NetworkSpec spec, CatalogSnapshot now)
     {
@@ -177,8 +168,7 @@ internal sealed partial class NetworkService(
 
         if (now.View.Networks.Count >= MaxOverlays)
         {
-            throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"a cluster has at most {MaxOverlays} vxlan and routed networks", next: Remedy.ListNetworks);
+            throw Errors.Exhausted($"a cluster has at most {MaxOverlays} vxlan and routed networks", Remedy.ListNetworks);
         }
 
         uint vni = DerivedNames.Vni(name);
@@ -246,10 +236,9 @@ internal sealed partial class NetworkService(
         LocalWrite write = FactCodec.Publish(claim);
         if (write.Value.Length > WireLimits.ValueBytes)
         {
-            throw new RefusedException(
-                ErrorCode.ResourceExhausted,
+            throw Errors.Exhausted(
                 $"network '{name}' has too many forwarded ports and excluded addresses: {write.Value.Length} of {WireLimits.ValueBytes} bytes",
-                next: Remedy.ShowNetwork(name));
+                Remedy.ShowNetwork(name));
         }
 
         await cluster.PutAsync([write], token);

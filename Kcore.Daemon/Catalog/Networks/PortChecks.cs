@@ -83,11 +83,9 @@ internal static class PortChecks
         {
             if (network.Spec.Ports.Rules.FirstOrDefault(r => r.Protocol == TransportProtocol.Tcp && r.Port == port) is { } rule)
             {
-                throw new RefusedException(
-                    ErrorCode.AlreadyExists,
+                throw Errors.Exists(
                     $"port {port}/tcp is forwarded by network '{network.Name}'",
-                    [rule.ToString(), "another port is possible"],
-                    Remedy.ShowNetwork(network.Name));
+                    Remedy.ShowNetwork(network.Name), rule.ToString(), "another port is possible");
             }
         }
     }
@@ -119,8 +117,7 @@ internal static class PortChecks
             if (now.FindNode(host) is not { } node)
             {
                 return known
-                    ?? throw new RefusedException(
-                        ErrorCode.NotFound, $"node '{host}' is not known", [$"publish: {rule}"], Remedy.ListNodes);
+                    ?? throw Errors.NotFound($"node '{host}' is not known", Remedy.ListNodes, $"publish: {rule}");
             }
 
             PublishRule settled = rule with { Host = now.NameOf(node), HostId = node };

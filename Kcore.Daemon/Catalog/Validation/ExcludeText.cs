@@ -81,5 +81,5 @@ internal static class ExcludeText
     private static string Shown(string text) => text.Length <= 64 ? text : text[..64] + "…";
 
     private static RefusedException Invalid(string message, string detail, Remedy? next = null) =>
-        new(ErrorCode.InvalidArgument, message, [detail], next);
+        Errors.Invalid(message, next, detail);
 }

@@ -18,19 +18,19 @@ internal static class GuestName
             : null;
         if (GuestPattern.OwnerOf(name).Length < name.Length)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, $"VM name '{name}' is reserved for a NIC of a VM '{GuestPattern.OwnerOf(name)}'", ["another name is possible"]);
+            throw Errors.Invalid(
+                $"VM name '{name}' is reserved for a NIC of a VM '{GuestPattern.OwnerOf(name)}'", "another name is possible");
         }
 
         if (cause is not null)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, $"VM name '{name}' cannot be used as a host name: {cause}",
-                [$"vm-{name.Trim('-', '_')} is possible"], Remedy.Declare("kctl create vm --help"));
+            throw Errors.Invalid(
+                $"VM name '{name}' cannot be used as a host name: {cause}",
+                Remedy.Declare("kctl create vm --help"), $"vm-{name.Trim('-', '_')} is possible");
         }
     }
 
     /// <summary>The error for a name that differs only in case from that of an existing guest.</summary>
-    public static RefusedException Taken(string name, string existing, string where, Remedy next) => new(
-        ErrorCode.AlreadyExists, $"'{name}' differs only in case from '{existing}' {where}, and the DNS ignores case", ["another name is possible"], next);
+    public static RefusedException Taken(string name, string existing, string where, Remedy next) => Errors.Exists(
+        $"'{name}' differs only in case from '{existing}' {where}, and the DNS ignores case", next, "another name is possible");
 }

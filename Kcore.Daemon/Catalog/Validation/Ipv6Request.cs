@@ -49,6 +49,6 @@ internal static class Ipv6Request
     /// <summary>Returns the text of a prefix that the user chose. Null without IPv6, and if the prefix follows from the id of the network.</summary>
     public static string? TextOf(IPAddress? prefix) => prefix is null || prefix.Equals(IPAddress.IPv6Any) ? null : $"{prefix}/{Ipv6.PrefixLength}";
 
-    private static RefusedException Invalid(string message, CreateNetworkRequest instead, string? prefix = null) => new(
-        ErrorCode.InvalidArgument, message, prefix is null ? [] : [$"ipv6-prefix: {(prefix.Length <= 64 ? prefix : prefix[..64] + "…")}"], KctlCommand.Of(instead));
+    private static RefusedException Invalid(string message, CreateNetworkRequest instead, string? prefix = null) => Errors.Invalid(
+        message, KctlCommand.Of(instead), prefix is null ? [] : [$"ipv6-prefix: {(prefix.Length <= 64 ? prefix : prefix[..64] + "…")}"]);
 }

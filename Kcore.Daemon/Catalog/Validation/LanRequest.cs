@@ -68,5 +68,5 @@ internal static class LanRequest
     }
 
     private static RefusedException Invalid(string message, string detail, Remedy? next) =>
-        new(ErrorCode.InvalidArgument, message, [detail], next);
+        Errors.Invalid(message, next, detail);
 }

@@ -247,11 +247,12 @@ internal static class NetworkRequest
             .Count();
         if (spec.EmergencyReserve > size / 2)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"emergency-reserve {spec.EmergencyReserve} for each node is more than half of the {size} addresses guests can get",
-                [$"subnet: {spec.Subnet}", "a larger subnet can have a larger reserve", "the reserves of all nodes together are at most half of the addresses"],
-                KctlCommand.Of(request with { EmergencyReserve = (int)(size / 2) }));
+                KctlCommand.Of(request with { EmergencyReserve = (int)(size / 2) }),
+                $"subnet: {spec.Subnet}",
+                "a larger subnet can have a larger reserve",
+                "the reserves of all nodes together are at most half of the addresses");
         }
     }
 
@@ -352,5 +353,5 @@ internal static class NetworkRequest
     private static string Shown(string text) => text.Length <= 64 ? text : text[..64] + "…";
 
     private static RefusedException Invalid(string message, string? detail = null, Remedy? next = null) =>
-        new(ErrorCode.InvalidArgument, message, detail is null ? [] : [detail], next);
+        Errors.Invalid(message, next, detail is null ? [] : [detail]);
 }

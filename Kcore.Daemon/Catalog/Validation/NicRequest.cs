@@ -137,5 +137,5 @@ internal sealed record NicRequest(string Name, string Network, string? Netns, st
     }
 
     private static RefusedException Invalid(string message, string? detail = null, Remedy? next = null) =>
-        new(ErrorCode.InvalidArgument, message, detail is null ? [] : [detail], next);
+        Errors.Invalid(message, next, detail is null ? [] : [detail]);
 }

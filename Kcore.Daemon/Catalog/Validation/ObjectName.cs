@@ -1,5 +1,3 @@
-using Kcore.Contracts;
-
 namespace Kcore.Daemon.Catalog.Validation;
 
 /// <summary>Rules for the names that users give to networks, NICs and VMs.</summary>
@@ -19,22 +17,21 @@ internal static class ObjectName
         string name = (text ?? "").Trim();
         if (name.Length == 0)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"{what} name is required");
+            throw Errors.Invalid($"{what} name is required");
         }
 
         if (name.Length > MaxLength)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"{what} name is longer than {MaxLength} characters", [$"length: {name.Length}"]);
+            throw Errors.Invalid($"{what} name is longer than {MaxLength} characters", $"length: {name.Length}");
         }
 
         foreach (char c in name)
         {
             if (!IsAllowed(c))
             {
-                throw new RefusedException(
-                    ErrorCode.InvalidArgument,
+                throw Errors.Invalid(
                     $"{what} name may hold only letters, digits, '_' and '-'",
-                    [c switch { ' ' => "found: a space", > ' ' and <= '~' => $"found: '{c}'", _ => $"found: U+{(int)c:X4}" }]);
+                    c switch { ' ' => "found: a space", > ' ' and <= '~' => $"found: '{c}'", _ => $"found: U+{(int)c:X4}" });
             }
         }
 
@@ -45,7 +42,7 @@ internal static class ObjectName
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static string CheckNew(string? text, string what) => Check(text, what) is var name && name[0] != '-'
         ? name
-        : throw new RefusedException(ErrorCode.InvalidArgument, $"{what} name '{name}' begins with '-', so commands would take it for a flag");
+        : throw Errors.Invalid($"{what} name '{name}' begins with '-', so commands would take it for a flag");
 
     private static bool IsAllowed(char c) => char.IsAsciiLetterOrDigit(c) || c is '_' or '-';
 }

@@ -3,6 +3,7 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Gossip.Wire;
+using static Kcore.Daemon.Catalog.Errors;
 
 namespace Kcore.Daemon.Catalog.Validation;
 
@@ -34,11 +35,9 @@ internal static class PublishText
     {
         if (rules.GroupBy(r => (r.Protocol, r.Port)).FirstOrDefault(g => g.Index().Any(r => g.Skip(r.Index + 1).Any(r.Item.Overlaps))) is { } twice)
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"port {twice.Key.Port}/{twice.First().ProtocolName} is forwarded twice",
-                [.. twice.Select(r => r.ToString())],
-                Remedy.Declare("kctl create network --help"));
+                Remedy.Declare("kctl create network --help"), [.. twice.Select(r => r.ToString())]);
         }
 
         return PortRules.Sorted(rules);
@@ -80,6 +79,4 @@ internal static class PublishText
     private static RefusedException Outside(string field, string shown) => Invalid($"{field}: a port is a number from 1 to 65535", Shown(shown));
 
     private static string Shown(string text) => text.Length <= 64 ? text : text[..64] + "…";
-
-    private static RefusedException Invalid(string message, string detail) => new(ErrorCode.InvalidArgument, message, [detail]);
 }

@@ -1,6 +1,7 @@
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
+using static Kcore.Daemon.Catalog.Errors;
 
 namespace Kcore.Daemon.Catalog.Validation;
 
@@ -79,7 +80,4 @@ internal static class RoutedRequest
         Ipv6 = spec.Prefix6 is null ? null : true,
         Ipv6Prefix = Ipv6Request.TextOf(spec.Prefix6),
     };
-
-    private static RefusedException Invalid(string message, Remedy next, params string[] details) =>
-        new(ErrorCode.InvalidArgument, message, [.. details], next);
 }

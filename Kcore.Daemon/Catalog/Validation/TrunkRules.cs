@@ -10,7 +10,7 @@ internal static class TrunkRules
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static VlanList Read(string? text) => VlanList.Read(text) switch
     {
-        (_, { } fault) => throw new RefusedException(ErrorCode.InvalidArgument, $"vlans is not valid: {fault}", ["for example: 10,20-29, all or none"]),
+        (_, { } fault) => throw Errors.Invalid($"vlans is not valid: {fault}", "for example: 10,20-29, all or none"),
         var (list, _) => list,
     };
 
@@ -45,16 +45,13 @@ internal static class TrunkRules
         string message = $"NIC '{nic}' cannot have VLANs, because network '{network.Name}' {cause}";
         if (view.AllNetworks.Where(n => CarriesTrunks(n.Spec)).Select(n => n.Name).Order(StringComparer.Ordinal).FirstOrDefault() is { } lan)
         {
-            return new RefusedException(
-                ErrorCode.FailedPrecondition, message, [$"a NIC on network '{lan}' can have VLANs: use --network {lan}"],
-                Remedy.ShowNetwork(lan));
+            return Errors.Precondition(message, Remedy.ShowNetwork(lan), $"a NIC on network '{lan}' can have VLANs: use --network {lan}");
         }
 
         string free = Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? "lan" : $"lan{i}").First(name => view.AllNetworks.All(n => n.Name != name));
-        return new RefusedException(
-            ErrorCode.FailedPrecondition,
+        return Errors.Precondition(
             message,
-            ["a trunk needs a bridge network on all nodes that is in no VLAN"],
-            Remedy.Declare($"kctl create network {free} --type bridge --all-nodes"));
+            Remedy.Declare($"kctl create network {free} --type bridge --all-nodes"),
+            "a trunk needs a bridge network on all nodes that is in no VLAN");
     }
 }

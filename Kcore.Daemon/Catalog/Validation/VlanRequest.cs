@@ -23,11 +23,9 @@ internal static class VlanRequest
         Remedy? next = KctlCommand.Of(request with { VlanRouter = null });
         IPAddress router = Ipv4Text.TryParse(text, out IPAddress? address)
             ? address
-            : throw new RefusedException(
-                ErrorCode.InvalidArgument, "vlan-router is not an IPv4 address", ["it has no prefix length, such as 192.168.100.1"], next);
+            : throw Errors.Invalid("vlan-router is not an IPv4 address", next, "it has no prefix length, such as 192.168.100.1");
         return ObstacleTo(router, spec) is { } obstacle
-            ? throw new RefusedException(
-                ErrorCode.InvalidArgument, obstacle, ["without vlan-router, guests of a nat network use the default route of the host"], next)
+            ? throw Errors.Invalid(obstacle, next, "without vlan-router, guests of a nat network use the default route of the host")
             : router;
     }
 

@@ -189,15 +189,14 @@ internal sealed record CatalogView
     {
         ImmutableArray<Network> copies = Copies(name);
         return copies.FirstOrDefault(n => n.Home is null || n.Home == seenFrom)
-            ?? throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            ?? throw Errors.Precondition(
                 $"network '{name}' is not on node {NameOf(seenFrom)}",
+                LanAdvice.Concerns(copies[0]) ? KctlCommand.Of(name, copies[0].Spec, NameOf(seenFrom)) : OverlayInstead(name),
                 [
                     .. copies.Select(n => $"it is of type {n.Spec.TypeName}, so it exists only on node {NameOf(n.Home!.Value)}"),
                     $"--target-node {NameOf(copies[0].Home!.Value)} uses it there",
                     LanAdvice.Concerns(copies[0]) ? LanAdvice.Hint : "a vxlan network exists on all nodes",
-                ],
-                LanAdvice.Concerns(copies[0]) ? KctlCommand.Of(name, copies[0].Spec, NameOf(seenFrom)) : OverlayInstead(name));
+                ]);
     }
 
     /// <summary>Returns a command that creates an overlay for guests on several nodes, because a network that exists on one node cannot connect them.</summary>
@@ -220,7 +219,7 @@ internal sealed record CatalogView
     /// <exception cref="RefusedException">NotFound.</exception>
     public Group FindGroup(string name) =>
         Groups.FirstOrDefault(g => g.Name == name)
-            ?? throw new RefusedException(ErrorCode.NotFound, $"firewall group '{name}' does not exist", next: Remedy.ListGroups);
+            ?? throw Errors.NotFound($"firewall group '{name}' does not exist", Remedy.ListGroups);
 
     private bool IsFree(string gateway)
     {
@@ -237,7 +236,7 @@ internal sealed record CatalogView
             .. AllNetworks.Where(n => string.Equals(n.Name, name, StringComparison.Ordinal)).OrderBy(n => n.Home is null || n.Home == first ? 0 : 1),
         ];
         return copies.IsEmpty
-            ? throw new RefusedException(ErrorCode.NotFound, $"network '{name}' does not exist", next: Remedy.ListNetworks)
+            ? throw Errors.NotFound($"network '{name}' does not exist", Remedy.ListNetworks)
             : copies;
     }
 

@@ -44,9 +44,9 @@ internal sealed partial class HostBridgeLoop(
         string name = (request.Name ?? "").Trim();
         if (!string.Equals(request.Type?.Trim(), "bridge", StringComparison.OrdinalIgnoreCase) || request.VlanId != 0 || (request.TargetNode is { Length: > 0 } target && target != self.Name))
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, "--move-host-ip needs --type bridge without a VLAN, on the host whose address moves",
-                ["it moves the address of the host on which it is run"], Remedy.Declare("kctl create network --help"));
+            throw Errors.Invalid(
+                "--move-host-ip needs --type bridge without a VLAN, on the host whose address moves",
+                Remedy.Declare("kctl create network --help"), "it moves the address of the host on which it is run");
         }
 
         // The network that has the address may have been deleted a moment ago.
@@ -54,7 +54,9 @@ internal sealed partial class HostBridgeLoop(
         using Turn turn = await Turn.TakeAsync(_turn, token);
         if (_present is { } other)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"{other.Bridge} has the address of this host already", next: KctlCommand.Of(request with { MoveHostIp = null, Uplink = other.Bridge }));
+            throw Errors.Precondition(
+                $"{other.Bridge} has the address of this host already",
+                KctlCommand.Of(request with { MoveHostIp = null, Uplink = other.Bridge }));
         }
 
         // Check the rest of the request first. The card itself is checked below.
@@ -67,23 +69,21 @@ internal sealed partial class HostBridgeLoop(
         HostCard found = await mover.ReadAsync(bridge, card, token);
         if (!found.IsNameTaken && HostBridgeMover.Find(card) is { Kind: "bridge" })
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"{card} is not a physical NIC that could become a port of {bridge}",
-                ["without --move-host-ip, --uplink uses a bridge that exists"],
-                KctlCommand.Of(request with { MoveHostIp = null, Uplink = card }));
+                KctlCommand.Of(request with { MoveHostIp = null, Uplink = card }),
+                "without --move-host-ip, --uplink uses a bridge that exists");
         }
 
         if ((found.Obstacle(bridge) ?? await firewall.ObstacleAsync(bridge, card, token)) is { } obstacle)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, obstacle.Cause, [obstacle.WayOut], obstacle.Next);
+            throw Errors.Precondition(obstacle.Cause, obstacle.Next, obstacle.WayOut);
         }
 
         if (found.Address is null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{card} has no address to move", ["without --move-host-ip, --uplink uses such a NIC"],
-                Remedy.Run("ip -brief address"));
+            throw Errors.Precondition(
+                $"{card} has no address to move", Remedy.Run("ip -brief address"), "without --move-host-ip, --uplink uses such a NIC");
         }
 
         // The caller may lose its connection now, which must not stop the move.
@@ -93,7 +93,7 @@ internal sealed partial class HostBridgeLoop(
             ?? await script.AwaitLeaseAsync(bridge, card, CancellationToken.None)) is { } failure)
         {
             await BackAsync(moved, CancellationToken.None);
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"the address moved back from {bridge} to {card}, because {failure}");
+            throw Errors.Precondition($"the address moved back from {bridge} to {card}, because {failure}");
         }
 
         Save(moved with { MovedAt = Environment.TickCount64 });
@@ -107,12 +107,12 @@ internal sealed partial class HostBridgeLoop(
         using Turn turn = await Turn.TakeAsync(_turn, token);
         if (_present is not { IsConfirmed: false } waiting)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, "nothing waits for a confirmation on this host");
+            throw Errors.Precondition("nothing waits for a confirmation on this host");
         }
 
         if (script.IsOnTrial(waiting.Bridge) && await script.KeepAsync(waiting.Bridge, waiting.Card, token) is not null)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"the address has moved back to {waiting.Card} already");
+            throw Errors.Precondition($"the address has moved back to {waiting.Card} already");
         }
 
         Save(waiting with { IsConfirmed = true });

@@ -25,8 +25,7 @@ internal sealed class LanBridgeRecords(JsonRecordFile<LanBridge[]> file, LocalNo
         string[] failed = [.. All.Where(b => b.Failure is not null).Select(b => b.Network)];
         if (failed.Length == 0)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"no move of the address of {self.Name} to a bridge has failed", next: Remedy.ShowStatus);
+            throw Errors.Precondition($"no move of the address of {self.Name} to a bridge has failed", Remedy.ShowStatus);
         }
 
         Array.ForEach(failed, Remove);

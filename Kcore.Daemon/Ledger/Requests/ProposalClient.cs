@@ -39,9 +39,7 @@ internal sealed class ProposalClient(ClusterLedger ledger, LeaderRoute route, Qu
                 {
                     sight.Answered();
                     return result is LedgerResult.Refused { IsUpgradeNeeded: true } refused
-                        ? throw new RefusedException(
-                            ErrorCode.FailedPrecondition, refused.Text, ["every node that is named needs the newer package"],
-                            Remedy.ListVersions)
+                        ? throw Errors.Precondition(refused.Text, Remedy.ListVersions, "every node that is named needs the newer package")
                         : result;
                 }
 

@@ -32,13 +32,13 @@ internal sealed record DiskQuery(PointName? Point, string? Moment, string? Disk,
         {
             Sums = read("sums") is null or SumStream.Always or SumStream.Untracked
                 ? read("sums")
-                : throw new RefusedException(ErrorCode.InvalidArgument, $"sums is '{SumStream.Always}' or '{SumStream.Untracked}'"),
+                : throw Errors.Invalid($"sums is '{SumStream.Always}' or '{SumStream.Untracked}'"),
             SumKey = read("sums") is null ? 0
                 : UInt128.TryParse(read("sumKey"), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 key) ? key
-                : throw new RefusedException(ErrorCode.InvalidArgument, "sums needs sumKey, a random number of 32 hexadecimal digits"),
+                : throw Errors.Invalid("sums needs sumKey, a random number of 32 hexadecimal digits"),
             Limit = read("limit") is not { } text ? null
                 : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long limit) && limit >= ByteSize.MiB ? limit
-                : throw new RefusedException(ErrorCode.InvalidArgument, $"limit is a number of bytes per second, and at least {ByteSize.MiB}"),
+                : throw Errors.Invalid($"limit is a number of bytes per second, and at least {ByteSize.MiB}"),
         };
 }
 
@@ -56,7 +56,7 @@ internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection,
     public async Task ServeAsync(string name, Func<Task<Stream>> accept, CancellationToken token, DiskQuery? query = null, SendingPace? pace = null)
     {
         Disk disk = Disks.FirstOrDefault(d => d.Name == name)
-            ?? throw new RefusedException(ErrorCode.NotFound, $"the VM has no disk '{name}'", next: Remedy.ListDisks);
+            ?? throw Errors.NotFound($"the VM has no disk '{name}'", Remedy.ListDisks);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(Ended, token);
         Stream? client = null;
         async Task<Stream> ClientAsync() => client ??= await accept();

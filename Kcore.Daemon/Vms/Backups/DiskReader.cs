@@ -42,11 +42,9 @@ internal sealed class DiskReader(
         SendingPace? pace = (query.Limit is null || limit.BytesPerSecond < query.Limit ? limit : new CopyLimit(query.Limit)).Pace(time);
         if (query.Disk is { } disk)
         {
-            DiskMoment held = _moments.GetValueOrDefault((vm.Id, query.Moment ?? "")) ?? throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            DiskMoment held = _moments.GetValueOrDefault((vm.Id, query.Moment ?? "")) ?? throw Errors.Precondition(
                 $"VM '{vm.Name}' was started, stopped or moved, or has lost a disk, while its disks were read",
-                ["the command can be repeated"],
-                Remedy.ShowState(vm.Name));
+                Remedy.ShowState(vm.Name), "the command can be repeated");
             await CheckedAsync(vm, () => held.ServeAsync(disk, accept, token, query, pace));
             return;
         }
@@ -55,11 +53,9 @@ internal sealed class DiskReader(
         if (!dataDisks.ToHashSet(StringComparer.Ordinal).SetEquals(query.DataDisks))
         {
             string source = snapshot is null ? $"VM '{vm.Name}'" : $"snapshot '{vm.Name}/{snapshot.Name}'";
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"{source} has other data disks than the command expects: {(dataDisks.Length == 0 ? "none" : string.Join(", ", dataDisks))}",
-                ["the disks have just changed, or kctl is older than node " + self.Name],
-                Remedy.Run("kctl version"));
+                Remedy.Run("kctl version"), "the disks have just changed, or kctl is older than node " + self.Name);
         }
 
         await ReadAsync(
@@ -94,10 +90,8 @@ internal sealed class DiskReader(
             DiskSet disks = DisksOf(vm, snapshot);
             if (ShortDisk.Among(disks) is { } found)
             {
-                throw snapshot is null ? found.Refusal(vm, "be backed up or cloned") : new RefusedException(
-                    ErrorCode.FailedPrecondition,
-                    $"snapshot '{vm.Name}/{snapshot.Name}' is damaged: {found.Fault}",
-                    next: Remedy.ListSnapshots(vm.Name));
+                throw snapshot is null ? found.Refusal(vm, "be backed up or cloned") : Errors.Precondition(
+                    $"snapshot '{vm.Name}/{snapshot.Name}' is damaged: {found.Fault}", Remedy.ListSnapshots(vm.Name));
             }
 
             await CheckedAsync(vm, () => snapshot is not null ? use(FilesOf(files, disks, ended.Token))
@@ -119,9 +113,9 @@ internal sealed class DiskReader(
         }
         catch (IOException e) when (!DiskSpace.IsFull(e))
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"the disk of VM '{vm.Name}' on node {self.Name} cannot be read: {e.Message}",
-                ["the command can be repeated"], Remedy.ShowVm(vm.Name));
+            throw Errors.Unavailable(
+                $"the disk of VM '{vm.Name}' on node {self.Name} cannot be read: {e.Message}",
+                Remedy.ShowVm(vm.Name), "the command can be repeated");
         }
     }
 
@@ -136,7 +130,7 @@ internal sealed class DiskReader(
     {
         if (!_moments.TryAdd((vm.Id, name), moment))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"another connection holds the moment '{name}' of VM '{vm.Name}'");
+            throw Errors.Invalid($"another connection holds the moment '{name}' of VM '{vm.Name}'");
         }
 
         try
@@ -165,10 +159,9 @@ internal sealed class DiskReader(
         if (local.Monitor is not QmpMonitor guest)
         {
             throw vm.Hypervisor == HypervisorKind.CloudHypervisor
-                ? new RefusedException(
-                    ErrorCode.FailedPrecondition,
+                ? Errors.Precondition(
                     $"the disk of VM '{vm.Name}' can be read only while the VM is off, because it does not run with QEMU",
-                    next: Remedy.Stop(vm.Name))
+                    Remedy.Stop(vm.Name))
                 : new RefusedException(
                     Problem.Busy(vm.Name, $"the hypervisor of VM '{vm.Name}' has just started", Remedy.ShowState(vm.Name)));
         }

@@ -34,10 +34,9 @@ internal sealed class DiskWriter(
         disks.CheckMounted(table.Current.Current);
         if (table.Current.Current.Find(vm) is not null || OwnFiles.HasData(files))
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"node {self.Name} has {(OwnFiles.HasData(files) ? "a disk" : "a VM")} with the name '{vm}' already",
-                ["another name is possible (--as)"], Remedy.ShowVm(vm));
+                Remedy.ShowVm(vm), "another name is possible (--as)");
         }
 
         VmRequest.CheckDisk(bytes, next: null);
@@ -97,7 +96,7 @@ internal sealed class DiskWriter(
 
         Guid? known = uuid is null ? null
             : Guid.TryParse(uuid, out Guid parsed) ? parsed
-            : throw new RefusedException(ErrorCode.InvalidArgument, $"the UUID '{uuid}' in the backup of VM '{vm}' is damaged");
+            : throw Errors.Invalid($"the UUID '{uuid}' in the backup of VM '{vm}' is damaged");
         if (instance is not null)
         {
             SeedImage.Write(files.Seed, SeedText.For(vm, instance, [], [], null));
@@ -109,7 +108,7 @@ internal sealed class DiskWriter(
         }
         catch (InvalidDataException e)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"the UEFI variables of VM '{vm}' are damaged: {e.Message}");
+            throw Errors.Invalid($"the UEFI variables of VM '{vm}' are damaged: {e.Message}");
         }
 
         (label with { CreatedAt = time.GetUtcNow(), Image = image, IsRestored = true, Uuid = known, Origin = origin }).Write(files.Label);
@@ -178,12 +177,12 @@ internal sealed class DiskWriter(
     private string UnfinishedOf(string vm, VmDisk disk) => _store.Of(vm, disk).Pending;
 
     private RefusedException Missing(string vm) =>
-        new(ErrorCode.NotFound, $"node {self.Name} has received no disk for VM '{vm}' with this id", next: Remedy.ShowState(vm));
+        Errors.NotFound($"node {self.Name} has received no disk for VM '{vm}' with this id", Remedy.ShowState(vm));
 
     private bool IsReceived(string vm, VmFiles files, string id) =>
         table.Current.Current.Find(vm) is null && DiskLabel.Read(files.Label) is { } label && label.IsOf(IdOf(id));
 
     private static UInt128 IdOf(string text) => UInt128.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 id)
         ? id
-        : throw new RefusedException(ErrorCode.InvalidArgument, "the id of the disk is not a hexadecimal number");
+        : throw Errors.Invalid("the id of the disk is not a hexadecimal number");
 }

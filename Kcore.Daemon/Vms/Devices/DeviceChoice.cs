@@ -30,10 +30,9 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
         CheckPossible(vm, device.Device);
         if (inventory.Refusal(device) is { } refusal)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' cannot get device {device.Device.Title}: {refusal}",
-                next: device is { Use: null, Node: null } ? Remedy.RunChecks : Remedy.Run($"kctl get devices --target-node {node}"));
+                device is { Use: null, Node: null } ? Remedy.RunChecks : Remedy.Run($"kctl get devices --target-node {node}"));
         }
 
         // The functions of one card stay in one slot, because drivers of graphics cards expect this.
@@ -57,7 +56,7 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
     /// <summary>Gives a VM the devices of a manifest, and marks its others as leaving.</summary>
     /// <inheritdoc cref="Attach" path="/exception"/>
     public VmRecord Apply(VmRecord vm, ImmutableArray<VmDeviceRequest> wanted) => wanted.Length > RequestsMax
-        ? throw new RefusedException(ErrorCode.InvalidArgument, $"devices has at most {RequestsMax} entries, not {wanted.Length}")
+        ? throw Errors.Invalid($"devices has at most {RequestsMax} entries, not {wanted.Length}")
         : wanted.Aggregate(vm with { Devices = [.. vm.Devices.Select(d => d with { IsLeaving = true })] }, (v, request) => Attach(v, request?.Id).Vm);
 
     private static VmRecord With(VmRecord vm, VmDevice device, bool isLeaving) =>
@@ -68,15 +67,12 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
         string refusal = $"VM '{vm.Name}' cannot get device {device.Title}, because";
         if (vm.Hypervisor == HypervisorKind.CloudHypervisor)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{refusal} it runs with Cloud Hypervisor", next: Remedy.ShowVm(vm.Name));
+            throw Errors.Precondition($"{refusal} it runs with Cloud Hypervisor", Remedy.ShowVm(vm.Name));
         }
 
         if (vm.Protection is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{refusal} it is protected, and no other host has the device",
-                next: Remedy.Unprotect(vm.Name));
+            throw Errors.Precondition($"{refusal} it is protected, and no other host has the device", Remedy.Unprotect(vm.Name));
         }
     }
 
@@ -88,9 +84,8 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
             : device.IsDisk ? (taken.Length < PassedDevices.DisksMax ? [0] : [], $"{PassedDevices.DisksMax} whole disks")
             : taken is [var controller, ..] ? (taken.Length < PassedDevices.UsbMax ? [controller] : [], $"{PassedDevices.UsbMax} USB devices")
             : (vm.FreePorts.Reverse(), $"{VmRecord.Ports} data disks and NICs, and the USB controller counts as one");
-        return free.Select(port => (int?)port).FirstOrDefault() ?? throw new RefusedException(
-            ErrorCode.ResourceExhausted, $"VM '{vm.Name}' cannot get device {device.Title}: a VM has at most {limit}",
-            next: Remedy.ShowVm(vm.Name));
+        return free.Select(port => (int?)port).FirstOrDefault() ?? throw Errors.Exhausted(
+            $"VM '{vm.Name}' cannot get device {device.Title}: a VM has at most {limit}", Remedy.ShowVm(vm.Name));
     }
 
     /// <summary>libvirt and Proxmox also write vendor and product with 0x.</summary>
@@ -117,20 +112,17 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
         return (unassigned, assigned) switch
         {
             ([var first, ..], []) when unassigned.All(inventory.GroupOf(first).Contains) => first,
-            ([], [var (owner, device), ..]) => throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            ([], [var (owner, device), ..]) => throw Errors.Exists(
                 $"device {device.Title} belongs to VM '{owner}'{(device.IsLeaving ? " until that VM stops" : "")}",
-                ["a device can belong to one VM"],
-                device.IsLeaving ? Remedy.Restart(owner) : Remedy.Run($"kctl detach device {owner} {device.Id}")),
+                device.IsLeaving ? Remedy.Restart(owner) : Remedy.Run($"kctl detach device {owner} {device.Id}"),
+                "a device can belong to one VM"),
 
             // A stored PCI address can have another card by now.
             ([var only], _) when assigned.All(a => inventory.Find(a.Device) is null) => only,
             ([], []) => throw (present.FirstOrDefault(d => d.Device.IsDisk && d.Node == text) is { } disk
-                ? new RefusedException(
-                    ErrorCode.InvalidArgument,
+                ? Errors.Invalid(
                     $"{text} can be another disk after a reboot",
-                    [$"at the moment it is {disk.Device.Title}"],
-                    Remedy.Run($"kctl attach device {vm.Name} {disk.Device.Id}"))
+                    Remedy.Run($"kctl attach device {vm.Name} {disk.Device.Id}"), $"at the moment it is {disk.Device.Title}")
                 : Unknown(ErrorCode.NotFound, $"node {node}, which has VM '{vm.Name}', has no device '{text}'")),
             _ => throw Ambiguous(text, [.. unassigned.Select(d => d.Device), .. assigned.Select(a => a.Device)]),
         };

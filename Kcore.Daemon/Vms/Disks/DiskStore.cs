@@ -50,11 +50,9 @@ internal sealed partial class DiskStore(VmDirectories directories)
     /// <summary>Returns all disks of a VM that is to be copied.</summary>
     /// <exception cref="RefusedException">A data disk is missing.</exception>
     public DiskSet AllOf(VmRecord vm) => vm.Disks.Select(d => Of(vm.Name, d)).FirstOrDefault(d => !d.Exists) is not { } lost ? Of(vm)
-        : throw new RefusedException(
-            ErrorCode.FailedPrecondition,
+        : throw Errors.Precondition(
             $"disk '{lost.Name}' of VM '{vm.Name}' is missing: {lost.Path}",
-            ["without this disk, the VM can be cloned"],
-            Remedy.DetachDisk(vm.Name, lost.Name));
+            Remedy.DetachDisk(vm.Name, lost.Name), "without this disk, the VM can be cloned");
 
     /// <summary>Returns the first short disk of a VM. During a creation or a roll back, the record does not describe the files.</summary>
     public ShortDisk? ShortOf(VmRecord vm) =>
@@ -80,10 +78,9 @@ internal sealed partial class DiskStore(VmDirectories directories)
         string[] files = [.. from vm in known.Records.Values where vm.IsHere from disk in vm.Disks where disk.Storage == storage && !disk.IsLeaving select PathOf(vm.Name, disk)];
         if (storage is not null && (!Host.Files.DirectoryExists(root) || (files.Length > 0 && !Array.Exists(files, Host.Files.Exists))))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"{root} {(Host.Files.DirectoryExists(root) ? "has none of the disks" : "does not exist, which is the directory")} of storage '{storage}', so its file system is probably not mounted",
-                next: Remedy.Run($"df {root}"));
+                Remedy.Run($"df {root}"));
         }
     }
 
@@ -195,13 +192,10 @@ internal sealed partial class DiskStore(VmDirectories directories)
     /// <exception cref="RefusedException">NotFound.</exception>
     public string RootOf(string? storage) => storage is null ? directories.Data
         : directories.Storages.TryGetValue(storage, out string? root) ? root
-        : throw new RefusedException(
-            ErrorCode.NotFound,
+        : throw Errors.NotFound(
             $"this node has no storage '{storage}'",
-            [
-                directories.Storages.IsEmpty ? "its configuration names none" : $"known: {string.Join(", ", directories.Storages.Keys)}",
-                "the section storage of /etc/kcore/kcored.yaml gives names to directories, such as fast: /srv/ssd",
-            ]);
+            directories.Storages.IsEmpty ? "its configuration names none" : $"known: {string.Join(", ", directories.Storages.Keys)}",
+            "the section storage of /etc/kcore/kcored.yaml gives names to directories, such as fast: /srv/ssd");
 
     private static string FileNameOf(string disk) => Prefix + disk + Extension;
 

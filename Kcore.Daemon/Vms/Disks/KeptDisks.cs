@@ -33,12 +33,11 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
     public DiskFile Find(string name) => All().Where(k => k.Name == name.Trim()).ToArray() switch
     {
         [var found] => found,
-        [] => throw new RefusedException(ErrorCode.NotFound, $"this node has no detached disk '{name.Trim()}'", next: Remedy.ListDisks),
-        [var first, ..] several => throw new RefusedException(
-            ErrorCode.FailedPrecondition,
+        [] => throw Errors.NotFound($"this node has no detached disk '{name.Trim()}'", Remedy.ListDisks),
+        [var first, ..] several => throw Errors.Precondition(
             $"this node has {several.Length} detached disks '{name.Trim()}'",
-            [.. several.Select(d => d.Path), "another name for one of the files tells them apart"],
-            Remedy.Run($"mv {first.Path} {Path.ChangeExtension(first.Path, null)}-other{DiskStore.Extension}")),
+            Remedy.Run($"mv {first.Path} {Path.ChangeExtension(first.Path, null)}-other{DiskStore.Extension}"),
+            [.. several.Select(d => d.Path), "another name for one of the files tells them apart"]),
     };
 
     /// <summary>Returns the name that a disk of a VM gets when it is kept.</summary>

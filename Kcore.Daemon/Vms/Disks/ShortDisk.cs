@@ -53,9 +53,6 @@ internal sealed record ShortDisk(string Path, long Length, long Bytes)
         vm.Protection?.Peer is null ? Remedy.Run("kctl restore vm --help") : Remedy.FailOver(vm.Name);
 
     /// <param name="verb">Such as <c>move</c>.</param>
-    public RefusedException Refusal(VmRecord vm, string verb) => new(
-        ErrorCode.FailedPrecondition,
-        $"VM '{vm.Name}' cannot {verb}: {Fault}",
-        [vm.Protection?.Peer is null ? Advice : "it can continue with its replica"],
-        NextFor(vm));
+    public RefusedException Refusal(VmRecord vm, string verb) => Errors.Precondition(
+        $"VM '{vm.Name}' cannot {verb}: {Fault}", NextFor(vm), vm.Protection?.Peer is null ? Advice : "it can continue with its replica");
 }

@@ -33,11 +33,11 @@ internal sealed partial class VmDisks(VmDirectories directories)
         VmRecord[] made = [.. known.Records.Values.Where(v => v.Phase is VmPhase.Ready or VmPhase.Leaving)];
         if (made.Length > 0 && Array.TrueForAll(made, v => !Host.Files.Exists(directories.Of(v.Name).Disk)))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"{directories.Data} has none of the disks of this node's VMs, so its file system is probably not mounted",
-                ["the VMs start by themselves when it is mounted", $"if the disks are lost, the VMs can be deleted: {string.Join(", ", made.Select(v => v.Name))}"],
-                Remedy.Run($"df {directories.Data}"));
+                Remedy.Run($"df {directories.Data}"),
+                "the VMs start by themselves when it is mounted",
+                $"if the disks are lost, the VMs can be deleted: {string.Join(", ", made.Select(v => v.Name))}");
         }
 
         CheckReplicasMounted(known);
@@ -52,11 +52,9 @@ internal sealed partial class VmDisks(VmDirectories directories)
     {
         if (known.Records.Values.Any(v => v.Phase == VmPhase.Standby) && !Host.Files.DirectoryExists(directories.OfVms) && !IsMountPoint(directories.Data))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"{directories.Data} has none of this node's replicas, so its file system is probably not mounted",
-                [$"if that file system is gone for good, create the directory {directories.OfVms}"],
-                Remedy.Run($"df {directories.Data}"));
+                Remedy.Run($"df {directories.Data}"), $"if that file system is gone for good, create the directory {directories.OfVms}");
         }
     }
 
@@ -332,9 +330,8 @@ internal sealed partial class VmDisks(VmDirectories directories)
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"a disk of an earlier VM '{vm.Name}' cannot be kept: {e.Message}",
-                ["another name is possible"], Remedy.ListVms);
+            throw Errors.Precondition(
+                $"a disk of an earlier VM '{vm.Name}' cannot be kept: {e.Message}", Remedy.ListVms, "another name is possible");
         }
     }
 

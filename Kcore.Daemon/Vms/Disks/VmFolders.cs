@@ -18,9 +18,8 @@ internal sealed class VmFolders(VmDirectories directories)
         CheckComplete(vm);
         if (_store.FoldersOf(name).FirstOrDefault(f => Host.Files.FilesIn(f) is [_, ..] || Host.Files.DirectoriesIn(f) is [_, ..]) is { } used)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{used} has files of an earlier VM '{name}'", ["another name is possible"],
-                Remedy.Run($"ls -l {used}"));
+            throw Errors.Precondition(
+                $"{used} has files of an earlier VM '{name}'", Remedy.Run($"ls -l {used}"), "another name is possible");
         }
     }
 
@@ -50,10 +49,9 @@ internal sealed class VmFolders(VmDirectories directories)
         IEnumerable<Disk> all = _store.AttachedOf(vm).Concat(SnapshotFiles.Of(directories.Of(vm.Name)).SelectMany(_snapshots.SetOf));
         if (all.FirstOrDefault(disk => !disk.Exists) is { } missing)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"{missing.Path} is missing, so its file system is probably not mounted",
-                next: Remedy.Run($"df {_store.RootOf(missing.Spec.Storage)}"));
+                Remedy.Run($"df {_store.RootOf(missing.Spec.Storage)}"));
         }
     }
 }

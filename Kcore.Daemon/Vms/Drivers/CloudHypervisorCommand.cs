@@ -58,9 +58,7 @@ internal static class CloudHypervisorCommand
         : value.Contains(',', StringComparison.Ordinal) ? $"\"{value}\""
         : value;
 
-    private static RefusedException Refused(VmLaunch launch, string reason) => new(
-        ErrorCode.FailedPrecondition,
+    private static RefusedException Refused(VmLaunch launch, string reason) => Errors.Precondition(
         $"VM '{launch.Name}' cannot start: {reason}",
-        ["a VM that is created with --hypervisor qemu does not need it"],
-        Remedy.ShowVm(launch.Name));
+        Remedy.ShowVm(launch.Name), "a VM that is created with --hypervisor qemu does not need it");
 }

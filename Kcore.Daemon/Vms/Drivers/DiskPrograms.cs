@@ -22,9 +22,8 @@ internal sealed class DiskPrograms(LocalNode self, TimeProvider time) : IDiskPro
 {
     public Task ServeAsync(string disk, string socket, string export, bool isWritable, Func<CancellationToken, Task> use, CancellationToken token)
     {
-        string program = ProgramPath.Find("qemu-nbd") ?? throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"node {self.Name} cannot serve disks of stopped VMs: qemu-nbd is not installed",
-            next: Remedy.Run("apt-get install qemu-utils"));
+        string program = ProgramPath.Find("qemu-nbd") ?? throw Errors.Precondition(
+            $"node {self.Name} cannot serve disks of stopped VMs: qemu-nbd is not installed", Remedy.Run("apt-get install qemu-utils"));
         string[] command =
         [
             "env", .. NbdClient.ServerEnvironment.Select(variable => $"{variable.Key}={variable.Value}"),

@@ -34,20 +34,15 @@ internal static class GuestHardware
     {
         if (hypervisor == HypervisorKind.CloudHypervisor)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"VM '{vm}' can have no VNC console and no CD drives, because Cloud Hypervisor has none",
-                ["QEMU has them"],
-                next);
+            throw Errors.Precondition(
+                $"VM '{vm}' can have no VNC console and no CD drives, because Cloud Hypervisor has none", next, "QEMU has them");
         }
 
         if (host.Architecture != Architecture.X64)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm}' can have a VNC console and CD drives only on a node with x86_64 CPUs",
-                ["--target-node can name another node"],
-                Remedy.ListVersions);
+                Remedy.ListVersions, "--target-node can name another node");
         }
     }
 

@@ -31,15 +31,17 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
                 return WithQemu(host);
             case CloudHypervisor:
                 return CloudHypervisorFault(host) is { } fault
-                    ? throw new RefusedException(
-                        ErrorCode.FailedPrecondition,
+                    ? throw Errors.Precondition(
                         $"Cloud Hypervisor cannot run here: {fault}",
-                        [.. host.Faults, "--hypervisor qemu selects another one", "the section vms of /etc/kcore/kcored.yaml names the programs"],
-                        Remedy.Declare("kctl create vm --help"))
+                        Remedy.Declare("kctl create vm --help"),
+                        [
+                            .. host.Faults,
+                            "--hypervisor qemu selects another one",
+                            "the section vms of /etc/kcore/kcored.yaml names the programs",
+                        ])
                     : WithCloudHypervisor();
             default:
-                throw new RefusedException(
-                    ErrorCode.InvalidArgument, $"unknown hypervisor '{asked}'", [$"known: {CloudHypervisor}, {Qemu}"]);
+                throw Errors.Invalid($"unknown hypervisor '{asked}'", $"known: {CloudHypervisor}, {Qemu}");
         }
     }
 
@@ -65,22 +67,23 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
     {
         if (host.Qemu is null && CloudHypervisorFault(host) is null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 "QEMU is not installed",
-                [.. host.Faults, $"Cloud Hypervisor is experimental in Kcore, so a new VM gets it only with --hypervisor {CloudHypervisor}"],
-                InstallQemu(host.Architecture));
+                InstallQemu(host.Architecture),
+                [
+                    .. host.Faults,
+                    $"Cloud Hypervisor is experimental in Kcore, so a new VM gets it only with --hypervisor {CloudHypervisor}",
+                ]);
         }
 
         if (host.Qemu is null)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, "no hypervisor is installed", [.. host.Faults], InstallQemu(host.Architecture));
+            throw Errors.Precondition("no hypervisor is installed", InstallQemu(host.Architecture), [.. host.Faults]);
         }
 
         if (host.Uefi is null && host.Architecture == Architecture.Arm64)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, "no UEFI firmware for QEMU is installed", [.. host.Faults], InstallQemu(host.Architecture));
+            throw Errors.Precondition("no UEFI firmware for QEMU is installed", InstallQemu(host.Architecture), [.. host.Faults]);
         }
 
         List<string> warnings = [];

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using System.Text.Json.Nodes;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Vms.Files;
@@ -28,15 +27,15 @@ internal static class QemuCommand
     {
         if (host.Qemu is not { } qemu)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{launch.Name}' runs with QEMU, which is not installed", next: HypervisorChoice.InstallQemu(host.Architecture));
+            throw Errors.Precondition(
+                $"VM '{launch.Name}' runs with QEMU, which is not installed", HypervisorChoice.InstallQemu(host.Architecture));
         }
 
         bool isArm = host.Architecture == Architecture.Arm64;
         if (isArm && launch.Firmware is null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{launch.Name}' needs UEFI firmware, which is not installed", next: HypervisorChoice.InstallQemu(host.Architecture));
+            throw Errors.Precondition(
+                $"VM '{launch.Name}' needs UEFI firmware, which is not installed", HypervisorChoice.InstallQemu(host.Architecture));
         }
 
         bool hasKvm = launch.Hypervisor == HypervisorKind.QemuKvm, hasVhost = hasKvm && host.HasVhostNet;

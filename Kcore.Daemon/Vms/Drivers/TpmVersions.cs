@@ -30,14 +30,11 @@ internal static class TpmVersions
         int newest = capabilities.Contains("\"cmdarg-profile\"", StringComparison.Ordinal) ? WithProfiles : WithoutProfiles;
         if (version > newest)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"the TPM state of VM '{vm}' has version {version}, and swtpm on this node reads only versions up to {newest}",
-                [
-                    $"version {WithProfiles} needs a node with swtpm 0.10",
-                    "--file tpm=none (Proxmox: --file tpmstate0=none) gives the VM an empty TPM; BitLocker then asks for its recovery key",
-                ],
-                Remedy.Run("kctl import vm --help"));
+                Remedy.Run("kctl import vm --help"),
+                $"version {WithProfiles} needs a node with swtpm 0.10",
+                "--file tpm=none (Proxmox: --file tpmstate0=none) gives the VM an empty TPM; BitLocker then asks for its recovery key");
         }
     }
 }

@@ -40,13 +40,11 @@ internal static class DiskSpace
     public static bool IsFull(IOException e) => e.HResult is NoSpace or QuotaExceeded;
 
     /// <param name="neededBytes">Null if unknown.</param>
-    public static RefusedException Refusal(string directory, string what, long? neededBytes) => new(
-        ErrorCode.ResourceExhausted,
+    public static RefusedException Refusal(string directory, string what, long? neededBytes) => Errors.Exhausted(
         neededBytes is { } needed
             ? $"not enough disk space for {what}: {Text(needed)} needed, {Text(FreeBytes(directory))} free in {directory}"
             : $"the disk became full while {what} was written: {Text(FreeBytes(directory))} free in {directory}",
-        ["kctl delete image deletes an image that is not needed"],
-        Remedy.ListImages);
+        Remedy.ListImages, "kctl delete image deletes an image that is not needed");
 
     /// <summary>Formats a size for people, such as <c>1.5 GiB</c> or <c>2 GiB</c>.</summary>
     public static string Text(long bytes) => ByteSize.Text(bytes).Replace(".0 ", " ", StringComparison.Ordinal);

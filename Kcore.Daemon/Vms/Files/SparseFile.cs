@@ -65,10 +65,9 @@ internal sealed class SparseFile : IDisposable
     {
         if (bytes < length)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"the disk has {DiskSpace.Text(length)} and can only grow, not shrink to {DiskSpace.Text(bytes)}",
-                next: Remedy.Run("kctl set vm --help"));
+                Remedy.Run("kctl set vm --help"));
         }
     }
 
@@ -84,11 +83,9 @@ internal sealed class SparseFile : IDisposable
         catch (ArgumentException)
         {
             // .NET reports EFBIG of ftruncate(2) as a wrong argument.
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"the file system of this node supports no disk of {DiskSpace.Text(bytes)}",
-                ["ext4 supports up to 16 TiB, and a bare number after --disk is GiB"],
-                Remedy.Declare("kctl create vm --help"));
+                Remedy.Declare("kctl create vm --help"), "ext4 supports up to 16 TiB, and a bare number after --disk is GiB");
         }
     }
 

@@ -120,18 +120,17 @@ internal static class DiskFormats
         string? path = place.StartsWith('/') ? ShellWord.Of(place) : null;
         if (ends.IsEmpty)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"image {image} is empty");
+            throw Errors.Invalid($"image {image} is empty");
         }
 
         foreach ((byte[] magic, string name, Func<string, Remedy> next) in Foreign)
         {
             if (ends.StartsWith(magic))
             {
-                throw new RefusedException(
-                    ErrorCode.InvalidArgument,
+                throw Errors.Invalid(
                     $"image {image} is {name}, which Kcore does not unpack",
-                    [$"the formats are {Known}, also compressed with gzip, xz or zstd, and in a tar archive or OVA"],
-                    path is null ? null : next(path));
+                    path is null ? null : next(path),
+                    $"the formats are {Known}, also compressed with gzip, xz or zstd, and in a tar archive or OVA");
             }
         }
 
@@ -170,30 +169,27 @@ internal static class DiskFormats
         }
 
         (_, string kind, string advice) = Texts.First(t => text.Contains(t.Mark, StringComparison.OrdinalIgnoreCase));
-        throw new RefusedException(ErrorCode.InvalidArgument, $"image {image} is {kind}, not a disk", [advice]);
+        throw Errors.Invalid($"image {image} is {kind}, not a disk", advice);
     }
 
     /// <summary>Whether the file is a raw disk that is followed by the footer of a VHD.</summary>
     public static bool IsFixedVhd(ReadOnlySpan<byte> ends) => !ends.StartsWith(VhdMagic) && HasFooter(ends);
 
     /// <param name="path">The image as a word for a shell. Null if it is no file of this host.</param>
-    public static RefusedException Depends(string image, string what, string? path = null) => new(
-        ErrorCode.InvalidArgument,
+    public static RefusedException Depends(string image, string what, string? path = null) => Errors.Invalid(
         $"image {image} needs {what}; only images that are complete by themselves can be used",
-        ["qemu-img convert makes a complete copy"],
-        path is null ? null : Remedy.Run($"qemu-img convert -O qcow2 {path} {path}.qcow2"));
+        path is null ? null : Remedy.Run($"qemu-img convert -O qcow2 {path} {path}.qcow2"), "qemu-img convert makes a complete copy");
 
     /// <summary>The refusal of a disk with a parent that qemu-img cannot read.</summary>
-    public static RefusedException HasParent(string image) => new(
-        ErrorCode.InvalidArgument,
+    public static RefusedException HasParent(string image) => Errors.Invalid(
         $"image {image} needs {Parent}; only images that are complete by themselves can be used",
-        ["VBoxManage clonemedium makes a complete copy of a disk of VirtualBox, and Convert-VHD one of Hyper-V"]);
+        "VBoxManage clonemedium makes a complete copy of a disk of VirtualBox, and Convert-VHD one of Hyper-V");
 
     public static RefusedException Encrypted(string image) =>
-        new(ErrorCode.InvalidArgument, $"image {image} is encrypted; only images without encryption can be used");
+        Errors.Invalid($"image {image} is encrypted; only images without encryption can be used");
 
     public static RefusedException Damaged(string image, string cause) =>
-        new(ErrorCode.InvalidArgument, $"image {image} is damaged or incomplete: {cause}", ["it may help to copy or download the file again"]);
+        Errors.Invalid($"image {image} is damaged or incomplete: {cause}", "it may help to copy or download the file again");
 
     public static string NameOf(DiskFormat format) => format switch
     {
@@ -276,7 +272,7 @@ internal static class DiskFormats
     {
         if (head.Length < bytes)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"image {image} is damaged: its {NameOf(format)} header is cut off");
+            throw Errors.Invalid($"image {image} is damaged: its {NameOf(format)} header is cut off");
         }
     }
 }

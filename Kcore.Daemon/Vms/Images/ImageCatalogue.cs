@@ -99,5 +99,5 @@ internal sealed class ImageCatalogue(string shipped, string additions) : IFindin
     }
 
     private static void Refuse(string problem) =>
-        throw new RefusedException(ErrorCode.FailedPrecondition, $"the catalogue of images has an error: {problem}", ["the file can be corrected without a restart"]);
+        throw Errors.Precondition($"the catalogue of images has an error: {problem}", "the file can be corrected without a restart");
 }

@@ -47,7 +47,7 @@ internal sealed class ImageDownload(HttpMessageHandler? transport, TimeProvider 
                 content.Write(block, 0, count);
                 if (content.Length > maxBytes)
                 {
-                    throw new RefusedException(ErrorCode.FailedPrecondition, $"{url.AbsoluteUri} is larger than {DiskSpace.Text(maxBytes)}, so it is no checksum file");
+                    throw Errors.Precondition($"{url.AbsoluteUri} is larger than {DiskSpace.Text(maxBytes)}, so it is no checksum file");
                 }
             }
         }
@@ -179,7 +179,7 @@ internal sealed class ImageDownload(HttpMessageHandler? transport, TimeProvider 
                 }
                 catch (HttpRequestException e) when (e.InnerException is AuthenticationException)
                 {
-                    throw new RefusedException(ErrorCode.Unavailable, $"{url.Host} cannot be trusted: {e.InnerException.Message}");
+                    throw Errors.Unavailable($"{url.Host} cannot be trusted: {e.InnerException.Message}");
                 }
                 catch (HttpRequestException e)
                 {
@@ -199,8 +199,9 @@ internal sealed class ImageDownload(HttpMessageHandler? transport, TimeProvider 
 
             if (failures == AttemptsWithoutProgress)
             {
-                throw new RefusedException(
-                    ErrorCode.Unavailable, $"{url.AbsoluteUri} cannot be read: {cause}", [$"{failures} attempts", "the command can be repeated: a download continues where it was interrupted"]);
+                throw Errors.Unavailable(
+                    $"{url.AbsoluteUri} cannot be read: {cause}",
+                    $"{failures} attempts", "the command can be repeated: a download continues where it was interrupted");
             }
 
             await Task.Delay(pause.Next(), time, token);
@@ -238,16 +239,16 @@ internal sealed class ImageDownload(HttpMessageHandler? transport, TimeProvider 
             case >= 200 and < 300:
                 return;
             case >= 300 and < 400:
-                throw new RefusedException(ErrorCode.FailedPrecondition, $"{url.AbsoluteUri} redirects to {response.Headers.Location}, which is not an https address");
+                throw Errors.Precondition($"{url.AbsoluteUri} redirects to {response.Headers.Location}, which is not an https address");
             case >= 400 when answering != url:
                 // The publisher chooses a mirror for each request, and the next one may have the file.
                 throw new HttpRequestException($"it redirects to {answering.Host}, which answers with HTTP status {status}");
             case 404 or 410:
-                throw new RefusedException(ErrorCode.NotFound, $"{url.AbsoluteUri} does not exist (HTTP status {status})");
+                throw Errors.NotFound($"{url.AbsoluteUri} does not exist (HTTP status {status})");
             case 408 or 425 or 429 or >= 500:
                 throw new HttpRequestException($"the server answers with HTTP status {status}");
             default:
-                throw new RefusedException(ErrorCode.FailedPrecondition, $"{url.AbsoluteUri} cannot be read: the server answers with HTTP status {status}");
+                throw Errors.Precondition($"{url.AbsoluteUri} cannot be read: the server answers with HTTP status {status}");
         }
     }
 

@@ -41,14 +41,13 @@ internal sealed class ImageFetch(ImageFolder folder, IImagePeers peers, TimeProv
                 .GroupBy(o => o.Image.Sha256, StringComparer.Ordinal),
         ];
         return versions.Length > 1 && alias is null
-            ? throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            ? throw Errors.Precondition(
                 $"other nodes have {versions.Length} different images with the name {query.Image}",
+                Remedy.ListImages,
                 [
                     .. versions.Select(v => $"SHA-256 {v.Key} on {string.Join(", ", v.Select(o => o.Node))}"),
                     "delete the wrong one, or give the SHA-256 of the right one",
-                ],
-                Remedy.ListImages)
+                ])
             : [.. versions.Take(1).SelectMany(version => version)];
     }
 
@@ -94,8 +93,7 @@ internal sealed class ImageFetch(ImageFolder folder, IImagePeers peers, TimeProv
             part.Delete();
         }
 
-        throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"image {name.Name} cannot be fetched from another node", [.. failures], Remedy.ListImages);
+        throw Errors.Precondition($"image {name.Name} cannot be fetched from another node", Remedy.ListImages, [.. failures]);
     }
 
     /// <summary>Requests with the same key share one fetch and one temporary file.</summary>

@@ -109,9 +109,9 @@ internal sealed class ImagePull(
         {
             string file = Uri.UnescapeDataString(image.Url.Segments[^1]);
             published = ChecksumFile.Find(await download.ReadAsync(image.Checksums!, ChecksumFile.MaxBytes, token), file)
-                ?? throw new RefusedException(
-                    ErrorCode.FailedPrecondition, $"{image.Checksums!.AbsoluteUri} lists no SHA-256 or SHA-512 of {file}",
-                    ["the entry is in a file in /etc/kcore/images.d"], Remedy.ListImages);
+                ?? throw Errors.Precondition(
+                    $"{image.Checksums!.AbsoluteUri} lists no SHA-256 or SHA-512 of {file}",
+                    Remedy.ListImages, "the entry is in a file in /etc/kcore/images.d");
         }
 
         return query.Sha256 is { } given && published.Algorithm == given.Algorithm && published != given ? throw Mismatch(given, published.ToString()) : published;
@@ -213,7 +213,7 @@ internal sealed class ImagePull(
 
             if (layers == LayersMax)
             {
-                throw new RefusedException(ErrorCode.InvalidArgument, $"image {source.Name} is packed more than {LayersMax} times");
+                throw Errors.Invalid($"image {source.Name} is packed more than {LayersMax} times");
             }
 
             string unpacked = _part.After(file);

@@ -18,8 +18,7 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
         string image = request.Image.Trim();
         if (image.Length is 0 or > ImageMax || image.Any(char.IsControl))
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, "the name of the image is empty, too long, or has control characters", next: Remedy.ListImages);
+            throw Errors.Invalid("the name of the image is empty, too long, or has control characters", Remedy.ListImages);
         }
 
         return new ImageQuery(image, Digest(request.Sha256), FormatOf(request.Format));
@@ -66,9 +65,9 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
     {
         if (!Accepts(image))
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, $"image {Image} in the cache has another SHA-256 than was given",
-                [$"given: {Sha256!.Hex}", $"cached: {image.Sha256}"], Remedy.ListImages);
+            throw Errors.Invalid(
+                $"image {Image} in the cache has another SHA-256 than was given",
+                Remedy.ListImages, $"given: {Sha256!.Hex}", $"cached: {image.Sha256}");
         }
     }
 
@@ -77,9 +76,9 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
     {
         if (Format is { } given && given != found)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, $"image {Image} is in the format {DiskFormats.NameOf(found)}, not {DiskFormats.NameOf(given)}",
-                ["the format is detected if it is not given"], Remedy.Declare($"format: {DiskFormats.NameOf(found)}"));
+            throw Errors.Invalid(
+                $"image {Image} is in the format {DiskFormats.NameOf(found)}, not {DiskFormats.NameOf(given)}",
+                Remedy.Declare($"format: {DiskFormats.NameOf(found)}"), "the format is detected if it is not given");
         }
     }
 
@@ -94,19 +93,17 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
         digits = digits.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase) ? digits[Prefix.Length..] : digits;
         return digits.Length == Sha256Digits && ImageDigest.TryParse(digits) is { } digest
             ? digest
-            : throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            : throw Errors.Invalid(
                 $"'{text.Trim()}' is no SHA-256: it has {Sha256Digits} hexadecimal digits",
-                ["the publisher of the image lists it, and sha256sum prints that of a file"],
-                Remedy.Run("kctl pull image --help"));
+                Remedy.Run("kctl pull image --help"), "the publisher of the image lists it, and sha256sum prints that of a file");
     }
 
     private static DiskFormat? FormatOf(string? text) => text?.Trim().ToLowerInvariant() switch
     {
         null or "" => null,
         var name => DiskFormats.Find(name)
-            ?? throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the format '{name}' is not supported",
-                [$"the formats are {DiskFormats.Known}", "the format is detected if it is not given"], Remedy.Declare("format: qcow2")),
+            ?? throw Errors.Invalid(
+                $"the format '{name}' is not supported",
+                Remedy.Declare("format: qcow2"), $"the formats are {DiskFormats.Known}", "the format is detected if it is not given"),
     };
 }

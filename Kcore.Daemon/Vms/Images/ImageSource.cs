@@ -73,10 +73,9 @@ internal abstract record ImageSource
         if (image.StartsWith('/'))
         {
             return caller is null
-                ? throw new RefusedException(
-                    ErrorCode.PermissionDenied,
+                ? throw Errors.Denied(
                     $"{image} is a path of another node, which only root may give",
-                    ["root may use it with sudo", "on the node that has the file every user may use it who can read it"])
+                    "root may use it with sudo", "on the node that has the file every user may use it who can read it")
                 : new HostFile(image, caller);
         }
 
@@ -84,8 +83,7 @@ internal abstract record ImageSource
         {
             return Uri.TryCreate(image, UriKind.Absolute, out Uri? url) && url.Scheme == Uri.UriSchemeHttps && url.Host.Length > 0
                 ? new Download(url, query.Sha256 ?? throw WithoutDigest(image))
-                : throw new RefusedException(
-                    ErrorCode.InvalidArgument,
+                : throw Errors.Invalid(
                     $"image '{image}' is not an address that begins with https://",
                     ShownUrl.Of(image) == image ? [] : ["its credentials are not shown here; in them, write @ as %40 and # as %23"]);
         }
@@ -98,17 +96,16 @@ internal abstract record ImageSource
                 .Take(SimilarMax)
                 .Select(k => k.Name),
         ];
-        throw new RefusedException(
-            ErrorCode.InvalidArgument,
+        throw Errors.Invalid(
             similar.Length == 0 ? $"there is no image '{image}'" : $"there is no image '{image}'; similar: {string.Join(", ", similar)}",
-            ["an image is a name from the list, an https URL, or an absolute path"],
-            Remedy.ListImages);
+            Remedy.ListImages, "an image is a name from the list, an https URL, or an absolute path");
     }
 
-    private static RefusedException WithoutDigest(string image) => new(
-        ErrorCode.InvalidArgument, $"the SHA-256 of {image} is missing",
-        ["publishers list it in a file such as SHA256SUMS", "imageSha256: the 64 hexadecimal digits from there"],
-        Remedy.Run("kctl pull image --help"));
+    private static RefusedException WithoutDigest(string image) => Errors.Invalid(
+        $"the SHA-256 of {image} is missing",
+        Remedy.Run("kctl pull image --help"),
+        "publishers list it in a file such as SHA256SUMS",
+        "imageSha256: the 64 hexadecimal digits from there");
 
     /// <summary>Converts the last part of a path to a name that can be typed and displayed.</summary>
     public static string FileName(string path, string otherwise)

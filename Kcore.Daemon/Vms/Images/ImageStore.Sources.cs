@@ -22,7 +22,7 @@ internal sealed partial class ImageStore
     {
         if (!Directory.Exists(_directory) || Folder().Find(name)?.Image is not { } image || image.NameOf(name) is not { IsOffered: true } offered)
         {
-            throw new RefusedException(ErrorCode.NotFound, $"node {node} offers no image '{name}'");
+            throw Errors.NotFound($"node {node} offers no image '{name}'");
         }
 
         string path = Folder().ToCached(image, offered).Path;

@@ -145,18 +145,16 @@ internal sealed partial class ImageStore(
         string name = nameOrSha.Trim();
         if (_pulls.Running.Any(p => string.Equals(p.Name, name, StringComparison.OrdinalIgnoreCase)))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"image {name} is being pulled", ["it can be deleted when no command waits for it"],
-                Remedy.ListImages);
+            throw Errors.Precondition(
+                $"image {name} is being pulled", Remedy.ListImages, "it can be deleted when no command waits for it");
         }
 
         bool isThere = Directory.Exists(_directory) && (Folder().Remove(name) | Folder().RemoveParts(name));
         if (!isThere)
         {
-            throw new RefusedException(
-                ErrorCode.NotFound,
+            throw Errors.NotFound(
                 IsAlias(name) ? $"image {name} is in the catalogue, but not in the cache of node {node}" : $"there is no image '{name}' on node {node}",
-                next: Remedy.ListImages);
+                Remedy.ListImages);
         }
 
         events.Add("ImageDeleted", $"image {name} was deleted from the cache of node {node}");
@@ -177,7 +175,8 @@ internal sealed partial class ImageStore(
         }
         catch (FileNotFoundException e) when (e.FileName == image.Path)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"image {image.Name} was deleted or replaced on node {node} in this moment", ["the command can be repeated"]);
+            throw Errors.Unavailable(
+                $"image {image.Name} was deleted or replaced on node {node} in this moment", "the command can be repeated");
         }
         catch (IOException e) when (DiskSpace.IsFull(e))
         {
@@ -202,11 +201,9 @@ internal sealed partial class ImageStore(
     {
         if (diskBytes < imageBytes)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"a disk of {DiskSpace.Text(diskBytes.Value)} is smaller than image {image}, which has {DiskSpace.Text(imageBytes)}",
-                [$"the smallest possible size is {(imageBytes + (1L << 30) - 1) >> 30}G"],
-                Remedy.Declare("kctl create vm --help"));
+                Remedy.Declare("kctl create vm --help"), $"the smallest possible size is {(imageBytes + (1L << 30) - 1) >> 30}G");
         }
     }
 
@@ -218,11 +215,8 @@ internal sealed partial class ImageStore(
             ? [Folder().Find(query.Image)?.Image, query.Sha256 is { } digest ? Folder().Find(digest) : null]
             : [];
         return named.Any(image => image?.Names.Any(n => n.IsOffered) == false)
-            ? throw new RefusedException(
-                ErrorCode.InvalidArgument,
-                $"there is no image '{query.Image}' for operators",
-                ["an admin can offer one with kctl pull image"],
-                Remedy.ListImages)
+            ? throw Errors.Invalid(
+                $"there is no image '{query.Image}' for operators", Remedy.ListImages, "an admin can offer one with kctl pull image")
             : query;
     }
 
@@ -253,7 +247,7 @@ internal sealed partial class ImageStore(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"the image cache {directory} cannot be used: {e.Message}");
+            throw Errors.Precondition($"the image cache {directory} cannot be used: {e.Message}");
         }
     }
 

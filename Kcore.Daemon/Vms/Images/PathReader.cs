@@ -63,7 +63,7 @@ internal sealed class PathReader(TimeProvider time)
             token);
         if (file.Length != length)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"{path} changed while it was read", ["the command can be repeated when nothing writes to the file"]);
+            throw Errors.Precondition($"{path} changed while it was read", "the command can be repeated when nothing writes to the file");
         }
 
         file.Flush();
@@ -149,17 +149,17 @@ internal sealed class PathReader(TimeProvider time)
 
     private static RefusedException Refusal(string path, PathCaller caller, ProgramEnd end) => end switch
     {
-        { Code: NotRegular } => new RefusedException(ErrorCode.InvalidArgument, $"{path} is not a regular file", next: Remedy.ListImages),
-        { Code: InUse } => new RefusedException(
-            ErrorCode.FailedPrecondition, $"{path} is the disk of a running VM, so a copy of it could be damaged",
-            ["it can be used while the VM is stopped"], Remedy.ListVms),
-        _ when end.Error.Contains("Permission denied", StringComparison.Ordinal) => new RefusedException(
-            ErrorCode.PermissionDenied,
+        { Code: NotRegular } => Errors.Invalid($"{path} is not a regular file", Remedy.ListImages),
+        { Code: InUse } => Errors.Precondition(
+            $"{path} is the disk of a running VM, so a copy of it could be damaged",
+            Remedy.ListVms, "it can be used while the VM is stopped"),
+        _ when end.Error.Contains("Permission denied", StringComparison.Ordinal) => Errors.Denied(
             $"the user with id {caller.UserId} may not read {path}",
-            ["the user needs permission to read the file and to enter its directories", "root may read it with sudo"],
-            Remedy.Run($"ls -l {ShellWord.Of(path)}")),
+            Remedy.Run($"ls -l {ShellWord.Of(path)}"),
+            "the user needs permission to read the file and to enter its directories",
+            "root may read it with sudo"),
         _ when end.Error.Contains("No such file", StringComparison.Ordinal) =>
-            new RefusedException(ErrorCode.NotFound, $"{path} does not exist on the node that needs it", next: Remedy.ListImages),
-        _ => new RefusedException(ErrorCode.FailedPrecondition, $"{path} cannot be read: {end.Cause}", next: Remedy.ListImages),
+            Errors.NotFound($"{path} does not exist on the node that needs it", Remedy.ListImages),
+        _ => Errors.Precondition($"{path} cannot be read: {end.Cause}", Remedy.ListImages),
     };
 }

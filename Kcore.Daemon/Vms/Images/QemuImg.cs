@@ -39,9 +39,8 @@ internal sealed class QemuImg(TimeProvider time)
     /// <returns>Path of the program.</returns>
     /// <exception cref="RefusedException">FailedPrecondition: qemu-img is not installed.</exception>
     public static string Find() => ProgramPath.Find("qemu-img")
-        ?? throw new RefusedException(
-            ErrorCode.FailedPrecondition, "this node can only read raw images: qemu-img is not installed",
-            next: Remedy.Run("apt-get install qemu-utils"));
+        ?? throw Errors.Precondition(
+            "this node can only read raw images: qemu-img is not installed", Remedy.Run("apt-get install qemu-utils"));
 
     /// <exception cref="RefusedException">The image refers to other files, is encrypted, damaged or incomplete, or qemu-img is missing.</exception>
     public async Task<DiskContent> InspectAsync(string path, DiskFormat format, string image, CancellationToken token)
@@ -183,8 +182,9 @@ internal sealed class QemuImg(TimeProvider time)
 
         // qemu-img reads no vhdx files with a parent, and gives no other reason for this error.
         var error when format == DiskFormat.Vhdx && error.Contains("Operation not supported", StringComparison.Ordinal) => DiskFormats.HasParent(image),
-        var error when error.Contains("log that needs to be replayed", StringComparison.Ordinal) => new RefusedException(
-            ErrorCode.InvalidArgument, $"image {image} was copied while its VM was running, so a part of its data is still in its log", ["qemu-img check -f vhdx -r all repairs the file"]),
+        var error when error.Contains("log that needs to be replayed", StringComparison.Ordinal) => Errors.Invalid(
+            $"image {image} was copied while its VM was running, so a part of its data is still in its log",
+            "qemu-img check -f vhdx -r all repairs the file"),
         var error when error.Contains("Permission denied", StringComparison.Ordinal) => new IOException($"the user {HypervisorUser.Name} cannot reach it: {end.Cause}"),
         _ => DiskFormats.Damaged(image, end.Cause),
     };

@@ -115,15 +115,18 @@ internal sealed class Unpacker(TimeProvider time)
         ArchivedFile[] disks = [.. files.Where(f => IsDisk(f.Name))];
         return disks is [var only]
             ? only
-            : throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            : throw Errors.Invalid(
                 disks.Length == 0 ? $"the archive {image} has no disk" : $"the archive {image} has {disks.Length} disks, and a VM starts from one",
-                [.. (disks.Length == 0 ? files.AsEnumerable() : disks).Take(NamesMax).Select(f => f.Name[..Math.Min(f.Name.Length, NameMax)]), "each disk can be used as an image after the archive is unpacked"],
-                place.StartsWith('/') ? Remedy.Run($"tar -xf {ShellWord.Of(place)}") : null);
+                place.StartsWith('/') ? Remedy.Run($"tar -xf {ShellWord.Of(place)}") : null,
+                [
+                    .. (disks.Length == 0 ? files.AsEnumerable() : disks).Take(NamesMax)
+                        .Select(f => f.Name[..Math.Min(f.Name.Length, NameMax)]),
+                    "each disk can be used as an image after the archive is unpacked",
+                ]);
     }
 
     private static RefusedException Missing(string program, Remedy next) =>
-        new(ErrorCode.FailedPrecondition, $"this node cannot read images that are compressed with {program}: the program is not installed", next: next);
+        Errors.Precondition($"this node cannot read images that are compressed with {program}: the program is not installed", next);
 
     /// <summary>Writes what is unpacked, and stops before it fills the disk.</summary>
     private sealed class Writer(SparseFile output, string directory, string image, Action<long> report)
@@ -178,8 +181,9 @@ internal sealed class Unpacker(TimeProvider time)
         {
             if (bytes > SizeMax)
             {
-                throw new RefusedException(
-                    ErrorCode.InvalidArgument, $"image {image} is larger than {DiskSpace.Text(SizeMax)} when it is unpacked", ["larger disks can be used if they are neither compressed nor in an archive"]);
+                throw Errors.Invalid(
+                    $"image {image} is larger than {DiskSpace.Text(SizeMax)} when it is unpacked",
+                    "larger disks can be used if they are neither compressed nor in an archive");
             }
         }
     }

@@ -1,5 +1,4 @@
 using System.Text;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Transfers.Formats;
 
@@ -48,9 +47,8 @@ internal static class UploadKinds
 
         // A raw disk may begin with any bytes, but it consists of sectors.
         DiskFormats.CheckNotText(head, name);
-        return size % Sector == 0 ? (Disk, format) : throw new RefusedException(
-            ErrorCode.InvalidArgument,
+        return size % Sector == 0 ? (Disk, format) : throw Errors.Invalid(
             $"{name} is no ISO file, disk image, OVA file or backup of Proxmox",
-            [$"the formats of disk images are {DiskFormats.Known}, also compressed with gzip, xz or zstd"]);
+            $"the formats of disk images are {DiskFormats.Known}, also compressed with gzip, xz or zstd");
     }
 }

@@ -50,8 +50,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
         byte[] head = Base64.IsValid(request.Head) ? Convert.FromBase64String(request.Head) : [];
         if (request.SizeBytes is < 0 or > SizeMax || head.Length != Math.Min(request.SizeBytes, CreateFileUploadRequest.HeadBytes))
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"a file has at most {DiskSpace.Text(SizeMax)}, and 'head' must have its first {CreateFileUploadRequest.HeadBytes} bytes in Base64");
         }
 
@@ -81,7 +80,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
         (Entry upload, UploadRecord record) = (claim.Upload, claim.Upload.Record);
         if (offset != record.ReceivedBytes)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"the upload of {record.Name} continues at offset {record.ReceivedBytes}, not {offset}");
+            throw Errors.Precondition($"the upload of {record.Name} continues at offset {record.ReceivedBytes}, not {offset}");
         }
 
         using var silence = new TimeLimit(SilenceMax, time, token);
@@ -97,7 +96,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"no data of {record.Name} has arrived for {SilenceMax.TotalSeconds:0} s");
+            throw Errors.Unavailable($"no data of {record.Name} has arrived for {SilenceMax.TotalSeconds:0} s");
         }
     }
 
@@ -109,8 +108,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
         (Entry upload, UploadRecord record) = (claim.Upload, claim.Upload.Record);
         if (record.ReceivedBytes < record.SizeBytes)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"only {record.ReceivedBytes} of the {record.SizeBytes} bytes of {record.Name} have arrived");
+            throw Errors.Precondition($"only {record.ReceivedBytes} of the {record.SizeBytes} bytes of {record.Name} have arrived");
         }
 
         try
@@ -145,7 +143,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
     public string WaitingFile(string id) => EntryOf(id) switch
     {
         { Record.IsWaiting: true } upload => upload.Part.Path,
-        var upload => throw new RefusedException(ErrorCode.FailedPrecondition, $"{upload.Record.Name} is no complete OVA file or backup of Proxmox"),
+        var upload => throw Errors.Precondition($"{upload.Record.Name} is no complete OVA file or backup of Proxmox"),
     };
 
     /// <summary>Keeps a file while it is imported, and deletes it if the import succeeds.</summary>
@@ -203,7 +201,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
         {
             if (file.Length + count > record.SizeBytes)
             {
-                throw new RefusedException(ErrorCode.InvalidArgument, $"the part ends after the {record.SizeBytes} bytes of {record.Name}");
+                throw Errors.Invalid($"the part ends after the {record.SizeBytes} bytes of {record.Name}");
             }
 
             file.Write(block.AsSpan(0, count));
@@ -231,9 +229,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
         string[] holders = [.. images.List().Where(i => string.Equals(i.Name, name, StringComparison.OrdinalIgnoreCase)).Select(i => i.Node), .. others];
         if (holders is [var first, ..])
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists, $"node {first} has an image {name} already", ["delete it first, or choose another name"],
-                Remedy.ListImages);
+            throw Errors.Exists($"node {first} has an image {name} already", Remedy.ListImages, "delete it first, or choose another name");
         }
     }
 
@@ -286,7 +282,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
         lock (_lock)
         {
             return Uploads().GetValueOrDefault(KeyIn(id))
-                ?? throw new RefusedException(ErrorCode.NotFound, $"node {node} has no such upload", ["it was completed or deleted, or has expired"]);
+                ?? throw Errors.NotFound($"node {node} has no such upload", "it was completed or deleted, or has expired");
         }
     }
 
@@ -306,7 +302,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
                 }
 
                 released = upload.IsBusy
-                    ? throw new RefusedException(ErrorCode.FailedPrecondition, $"a task uses {upload.Record.Name}", next: Remedy.ListTasks)
+                    ? throw Errors.Precondition($"a task uses {upload.Record.Name}", Remedy.ListTasks)
                     : upload.Released.Task;
             }
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Drivers;
 
@@ -15,7 +14,8 @@ internal sealed partial record PointName(string Id, string? Since)
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static PointName? Of(string? id, string? since) => id is null ? null
         : Form().IsMatch(id) && (since is null || Form().IsMatch(since)) && id != since ? new PointName(id, since)
-        : throw new RefusedException(ErrorCode.InvalidArgument, "the name of a moment consists of two hexadecimal numbers with a dot between them, and each moment has another name");
+        : throw Errors.Invalid(
+            "the name of a moment consists of two hexadecimal numbers with a dot between them, and each moment has another name");
 
     public bool IsOfSeries(string id) => id.Split('.')[0] == Id.Split('.')[0];
 

@@ -177,7 +177,7 @@ internal sealed class GuestReceiver(
 
     private Task<QmpMonitor> ConnectAsync(VmRecord vm, CancellationToken token) => locals.Of(vm).ConnectQemuAsync(directories.Of(vm.Name), token);
 
-    private RefusedException Refused(VmRecord vm, string cause) => new(
-        ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot continue on node {self.Name}: {cause}",
-        ["--offline stops the VM first and starts it there"], Remedy.MigrateOffline(vm.Name, self.Name));
+    private RefusedException Refused(VmRecord vm, string cause) => Errors.Precondition(
+        $"VM '{vm.Name}' cannot continue on node {self.Name}: {cause}",
+        Remedy.MigrateOffline(vm.Name, self.Name), "--offline stops the VM first and starts it there");
 }

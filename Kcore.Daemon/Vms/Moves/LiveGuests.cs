@@ -53,11 +53,9 @@ internal static partial class LiveGuests
             : null;
         if (obstacle is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' cannot be live-migrated to node {node}: {obstacle}",
-                ["--to can name another node", "--offline stops the VM first and starts it there"],
-                Remedy.MigrateOffline(vm.Name, node));
+                Remedy.MigrateOffline(vm.Name, node), "--to can name another node", "--offline stops the VM first and starts it there");
         }
     }
 

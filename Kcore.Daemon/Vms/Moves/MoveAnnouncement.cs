@@ -84,20 +84,16 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
     {
         if (vm.Disks.FirstOrDefault(d => !devices.Contains(d.Id)) is { } waiting)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' cannot be live-migrated: its guest gets the disk '{waiting.Name}' only at its next start",
-                ["--offline stops the VM first and starts it there"],
-                Remedy.MigrateOffline(vm.Name, NameOf(move)));
+                Remedy.MigrateOffline(vm.Name, NameOf(move)), "--offline stops the VM first and starts it there");
         }
 
         if (vm.Nics.FirstOrDefault(n => n.Stage == VmNicStage.Leaving && devices.Contains(HotPlug.NicPrefix + n.Key)) is { } leaving)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' cannot be live-migrated: its guest has not released the NIC on network '{leaving.Network}' yet",
-                ["the command can be repeated then", "--offline stops the VM first and starts it there"],
-                Remedy.ShowVm(vm.Name));
+                Remedy.ShowVm(vm.Name), "the command can be repeated then", "--offline stops the VM first and starts it there");
         }
     }
 

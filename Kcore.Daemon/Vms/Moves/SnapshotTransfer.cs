@@ -26,11 +26,9 @@ internal sealed class SnapshotTransfer(VmDirectories directories)
     {
         ImmutableArray<VmDisk> disks = SnapshotDisks.Of(snapshot);
         return disks.Select(d => _copies.PathOf(snapshot, d)).FirstOrDefault(path => !Host.Files.Exists(path)) is { } missing
-            ? throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            ? throw Errors.Precondition(
                 $"a disk of snapshot '{snapshot.Vm.Name}/{snapshot.Name}' is missing: {missing}",
-                ["its file system may not be mounted", "without this snapshot, the VM can move"],
-                Remedy.ListSnapshots(snapshot.Vm.Name))
+                Remedy.ListSnapshots(snapshot.Vm.Name), "its file system may not be mounted", "without this snapshot, the VM can move")
             : new MovingSnapshot(snapshot.Name, Host.Files.LengthOf(snapshot.Disk), new DateTimeOffset(Host.Files.LastWriteOf(snapshot.Disk)), disks);
     }
 

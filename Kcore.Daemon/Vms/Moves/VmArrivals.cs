@@ -54,30 +54,24 @@ internal sealed class VmArrivals(
         Witnesses.Exclude(self, "VMs");
         if (identity.Duty != Duty.Serving || identity.Departure != Departure.None)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node {self.Name} is in maintenance mode and takes no VMs",
-                ["--to can name another node"],
-                Remedy.EndMaintenance(self.Name));
+                Remedy.EndMaintenance(self.Name), "--to can name another node");
         }
 
         if (table.Current.Current.Find(vm.Id) is { } former && former.Name != vm.Name)
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable,
+            throw Errors.Unavailable(
                 $"node {self.Name} still has files of VM '{vm.Name}' under its former name '{former.Name}'",
-                ["the command can be repeated when the node has removed them"],
-                Remedy.ShowStatus);
+                Remedy.ShowStatus, "the command can be repeated when the node has removed them");
         }
 
         HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware);
         if (host.Architecture != architecture)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' is made for {architecture} CPUs, and node {self.Name} has {host.Architecture}",
-                ["--to can name another node"],
-                Remedy.ListNodes);
+                Remedy.ListNodes, "--to can name another node");
         }
 
         HypervisorKind kind = CheckHardware(vm, hasTpm, host);
@@ -112,12 +106,10 @@ internal sealed class VmArrivals(
         HypervisorKind kind = await CheckAsync(vm, vm.Move is { HasTpm: true }, architecture, token);
         if (Host.Current.AvailableMemory is var memory && memory < vm.Spec.MemoryBytes)
         {
-            throw new RefusedException(
-                ErrorCode.ResourceExhausted,
+            throw Errors.Exhausted(
                 $"VM '{vm.Name}' has {DiskSpace.Text(vm.Spec.MemoryBytes)} of memory, "
                     + $"and node {self.Name} has {DiskSpace.Text(memory)} free",
-                ["--to can name another node", "kctl set vm --memory makes the VM smaller"],
-                Remedy.ShowNodeUsage);
+                Remedy.ShowNodeUsage, "--to can name another node", "kctl set vm --memory makes the VM smaller");
         }
 
         ImmutableArray<VmDisk> placed = [.. vm.Disks.Select(_store.Place)];
@@ -136,9 +128,8 @@ internal sealed class VmArrivals(
             }
             else if (present.Id != vm.Id || !MayReplace(present))
             {
-                throw new RefusedException(
-                    ErrorCode.AlreadyExists, $"node {self.Name} has another VM '{vm.Name}'", ["--to can name another node"],
-                    Remedy.ShowVm($"{vm.Name}@{self.Name}"));
+                throw Errors.Exists(
+                    $"node {self.Name} has another VM '{vm.Name}'", Remedy.ShowVm($"{vm.Name}@{self.Name}"), "--to can name another node");
             }
             else if (present.Phase == VmPhase.Standby)
             {
@@ -170,8 +161,7 @@ internal sealed class VmArrivals(
         VmRecord vm = Announced(id);
         if (!MayReplace(vm))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} has VM '{vm.Name}' already", next: Remedy.ShowState(vm.Name));
+            throw Errors.Precondition($"node {self.Name} has VM '{vm.Name}' already", Remedy.ShowState(vm.Name));
         }
 
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Receive, token);
@@ -185,15 +175,12 @@ internal sealed class VmArrivals(
         }
         catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"node {self.Name} could not receive the disk of VM '{vm.Name}'", [e.Message],
-                Remedy.Migrate(vm.Name, self.Name));
+            throw Errors.Unavailable(
+                $"node {self.Name} could not receive the disk of VM '{vm.Name}'", Remedy.Migrate(vm.Name, self.Name), e.Message);
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"another transfer of VM '{vm.Name}' to node {self.Name} has begun",
-                next: Remedy.ShowState(vm.Name));
+            throw Errors.Unavailable($"another transfer of VM '{vm.Name}' to node {self.Name} has begun", Remedy.ShowState(vm.Name));
         }
         finally
         {
@@ -242,9 +229,7 @@ internal sealed class VmArrivals(
         }
         catch (IOException e)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"no hypervisor on node {self.Name} waits for VM '{vm.Name}'", [e.Message],
-                Remedy.ShowState(vm.Name));
+            throw Errors.Precondition($"no hypervisor on node {self.Name} waits for VM '{vm.Name}'", Remedy.ShowState(vm.Name), e.Message);
         }
     }
 
@@ -290,9 +275,7 @@ internal sealed class VmArrivals(
 
         if (attempt is not null && attempt != vm.Move?.Attempt)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"a later move of VM '{vm.Name}' to node {self.Name} has begun",
-                next: Remedy.ShowState(vm.Name));
+            throw Errors.Precondition($"a later move of VM '{vm.Name}' to node {self.Name} has begun", Remedy.ShowState(vm.Name));
         }
 
         if (vm.Move is { IsLive: true, IsReceived: false })
@@ -441,5 +424,5 @@ internal sealed class VmArrivals(
     private VmRecord Find(UInt128 id) => table.Current.Current.Find(id) ?? throw Missing(id);
 
     private RefusedException Missing(UInt128 id) =>
-        new(ErrorCode.NotFound, $"node {self.Name} has received no VM with the id {id:x32}", next: Remedy.ListVms);
+        Errors.NotFound($"node {self.Name} has received no VM with the id {id:x32}", Remedy.ListVms);
 }

@@ -135,7 +135,7 @@ internal sealed class VmDeparture(
             }
 
             Remedy next = vm.Protection?.Peer is null ? Remedy.ShowVm(vm.Name) : Remedy.FailOver(vm.Name);
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move: {fault}", next: next);
+            throw Errors.Precondition($"VM '{vm.Name}' cannot move: {fault}", next);
         }
     }
 
@@ -251,20 +251,19 @@ internal sealed class VmDeparture(
         {
             if (await transfer.SendMemoryAsync(passes, p => Report(local, p), token) is { } failure)
             {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition,
+                throw Errors.Precondition(
                     $"the move of VM '{vm.Name}' was undone: {failure}",
-                    ["--timeout lets a busy guest try for longer", "--offline stops the VM first and starts it there"],
-                    Remedy.MigrateOffline(vm.Name, NameOf(move)));
+                    Remedy.MigrateOffline(vm.Name, NameOf(move)),
+                    "--timeout lets a busy guest try for longer",
+                    "--offline stops the VM first and starts it there");
             }
 
             // QEMU has sent zeros for what a file has lost meanwhile.
             _store.CheckSizes(vm, "move");
             if ((await log.ReadAsync(ConfirmedCatalog.Patience, token)).Doubt is { } doubt)
             {
-                throw new RefusedException(
-                    ErrorCode.Unavailable, $"the Raft log decides which node runs VM '{vm.Name}', and it does not answer", [doubt],
-                    Remedy.ShowVoters);
+                throw Errors.Unavailable(
+                    $"the Raft log decides which node runs VM '{vm.Name}', and it does not answer", Remedy.ShowVoters, doubt);
             }
         }
         catch
@@ -399,8 +398,7 @@ internal sealed class VmDeparture(
         }
         else
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"node {now.NameOf(other.Node)} may have VM '{vm.Name}'", next: Remedy.ListNodes);
+            throw Errors.Unavailable($"node {now.NameOf(other.Node)} may have VM '{vm.Name}'", Remedy.ListNodes);
         }
     }
 

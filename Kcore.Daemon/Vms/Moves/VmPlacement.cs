@@ -62,9 +62,9 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
     {
         if (vm.Disks.FirstOrDefault(d => d.IsLeaving) is { } leaving)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move while its disk '{leaving.Name}' is being detached",
-                ["the VM loses the disk when it stops, at the latest"], Remedy.ListDisksOf(vm.Name));
+            throw Errors.Precondition(
+                $"VM '{vm.Name}' cannot move while its disk '{leaving.Name}' is being detached",
+                Remedy.ListDisksOf(vm.Name), "the VM loses the disk when it stops, at the latest");
         }
 
         VmDisk.CheckWritable(vm, "move");
@@ -83,31 +83,27 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
 
         if (!vm.Isos.IsEmpty)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' cannot move, because its CD drives have ISO files that are only on node {now.NameOf(self)}",
-                ["the target node can get them again"], Remedy.Eject(vm.Name));
+                Remedy.Eject(vm.Name), "the target node can get them again");
         }
 
         foreach (VmNic nic in vm.Nics)
         {
             if (nic.Stage == VmNicStage.Joining)
             {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition,
+                throw Errors.Precondition(
                     $"VM '{vm.Name}' cannot move before its NIC on network '{nic.Network}' is attached",
-                    ["the command can be repeated then"],
-                    Remedy.ShowVm(vm.Name));
+                    Remedy.ShowVm(vm.Name), "the command can be repeated then");
             }
 
             HostedNic attached = MoveCheck.Find(nic.NameIn(vm.Name), nic.Network, now, self);
             if (now.View.NetworksByUid[attached.Fact.Network] is { Spec.Type: NetworkType.Nat } network)
             {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition,
+                throw Errors.Precondition(
                     $"VM '{vm.Name}' cannot move: its network '{network.Name}' is of type nat and belongs to node {now.NameOf(self)} alone",
-                    ["VMs on vxlan and bridge networks can move"],
-                    now.View.OverlayFor(network.Name, vm.Name, vm.Nics.Select(n => n.Network)));
+                    now.View.OverlayFor(network.Name, vm.Name, vm.Nics.Select(n => n.Network)),
+                    "VMs on vxlan and bridge networks can move");
             }
 
             MoveCheck.Check(attached, to, leadsIntoNamespace: false, force: false, now);
@@ -128,13 +124,12 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
     /// <summary>Returns the error if no node can take the VM. It has the reason of each node.</summary>
     public static RefusedException Refusal(VmRecord vm, ImmutableArray<RefusingNode> refusing) => refusing.DistinctBy(r => r.Problem.Message).ToArray() switch
     {
-        [] => new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move, because the cluster has no other node", next: Remedy.ListNodes),
+        [] => Errors.Precondition($"VM '{vm.Name}' cannot move, because the cluster has no other node", Remedy.ListNodes),
 
         // The reason is the VM itself, or there is only one other node.
         [{ Problem: var only }] => new RefusedException(only),
-        [{ Problem.Remedy: var next }, ..] => new RefusedException(
-            ErrorCode.FailedPrecondition, $"no node can take VM '{vm.Name}'", [.. refusing.Select(ReasonOf)], next),
+        [{ Problem.Remedy: var next }, ..] =>
+            Errors.Precondition($"no node can take VM '{vm.Name}'", next, [.. refusing.Select(ReasonOf)]),
     };
 
     /// <summary>Adds the name of the node to a message that lacks it.</summary>

@@ -32,11 +32,10 @@ internal static class AbandonRules
             orderby RowOf(vm, now)!.ChangedIndex descending
             select vm;
         return listed.Length > 1
-            ? throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{name}' exists on {listed.Length} nodes", [.. listed.Select(v => now.NameOf(v.Node))],
-                Remedy.ListVms)
+            ? throw Errors.Precondition(
+                $"VM '{name}' exists on {listed.Length} nodes", Remedy.ListVms, [.. listed.Select(v => now.NameOf(v.Node))])
             : listed.Concat(hidden).FirstOrDefault()
-                ?? throw new RefusedException(ErrorCode.NotFound, $"no dead node has a VM '{text}'", next: Remedy.ListVms);
+                ?? throw Errors.NotFound($"no dead node has a VM '{text}'", Remedy.ListVms);
     }
 
     /// <summary>Returns the nodes that the row of a VM names, and that may be able to run it.</summary>
@@ -70,12 +69,8 @@ internal static class AbandonRules
         : now.Gossip.Members.Members.FirstOrDefault(m => m.Id != self && m.IsActive && now.View.Admissions.Any(a => a.Node == m.Id))?.Id ?? self;
 
     private static RefusedException NotDead(HostedVm vm, CatalogSnapshot now) => now.MemberOf(vm.Node) is { Status: MemberStatus.Alive }
-        ? new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Fact.Name}' is on node {now.NameOf(vm.Node)}, which is not off",
-            next: Remedy.ShowVm(vm.Fact.Name))
-        : new RefusedException(
-            ErrorCode.FailedPrecondition,
+        ? Errors.Precondition($"VM '{vm.Fact.Name}' is on node {now.NameOf(vm.Node)}, which is not off", Remedy.ShowVm(vm.Fact.Name))
+        : Errors.Precondition(
             $"VM '{vm.Fact.Name}' is on node {now.NameOf(vm.Node)}, which has been silent only for a moment",
-            ["the command can be repeated in some seconds, when the node counts as dead"],
-            Remedy.ListNodes);
+            Remedy.ListNodes, "the command can be repeated in some seconds, when the node counts as dead");
 }

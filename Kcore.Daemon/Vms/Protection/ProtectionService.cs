@@ -55,9 +55,9 @@ internal sealed class ProtectionService(
         vm,
         () =>
         {
-            locals.Edit(vm, v => v.Protection is not { IsAlone: false } ? change(v) : throw new RefusedException(
-                ErrorCode.Unavailable, $"another command has changed the disks of VM '{vm.Name}' meanwhile",
-                ["the command can be repeated"], Remedy.ListDisksOf(vm.Name)));
+            locals.Edit(vm, v => v.Protection is not { IsAlone: false } ? change(v) : throw Errors.Unavailable(
+                $"another command has changed the disks of VM '{vm.Name}' meanwhile",
+                Remedy.ListDisksOf(vm.Name), "the command can be repeated"));
             return tell();
         },
         token);
@@ -104,11 +104,9 @@ internal sealed class ProtectionService(
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Change, token);
         if (!await TimeLimit.TryAsync(t => ReleasedAsync(vm, vms.Of(vm), t), Timeout, time, token))
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable,
+            throw Errors.Unavailable(
                 $"VM '{vm.Name}' is protected, and the Raft log does not confirm that it may change its disk without the replica",
-                ["nothing was changed"],
-                Remedy.ShowVoters);
+                Remedy.ShowVoters, "nothing was changed");
         }
 
         await change();
@@ -192,10 +190,8 @@ internal sealed class ProtectionService(
     {
         NodeId node = MoveCheck.FindNode(copyOn, now);
         Witnesses.Exclude(node, now, "replicas", "--copy-on");
-        return node != self.Id ? node : throw new RefusedException(
-            ErrorCode.InvalidArgument,
+        return node != self.Id ? node : throw Errors.Invalid(
             $"VM '{vm}' is on node {self.Name} itself, so its replica has to be on another one",
-            ["without --copy-on, Kcore chooses the node"],
-            Remedy.ListNodes);
+            Remedy.ListNodes, "without --copy-on, Kcore chooses the node");
     }
 }

@@ -39,9 +39,9 @@ internal sealed class ReplicaIntake(
         if (catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id) is not { } row || row.Owner != from || row.Copy != self.Id
             || vm.Protection is null || isClosed || (row.IsComplete && announcement.History is not null))
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"node {self.Name} is not ready for the replica of VM '{vm.Name}' yet", ["the command can be repeated"],
-                Remedy.ShowVm(vm.Name));
+            throw Errors.Unavailable(
+                $"node {self.Name} is not ready for the replica of VM '{vm.Name}' yet",
+                Remedy.ShowVm(vm.Name), "the command can be repeated");
         }
 
         VmRecord copy = vm with
@@ -80,8 +80,7 @@ internal sealed class ReplicaIntake(
     {
         if (present is not { Phase: VmPhase.Standby } || present.Id != copy.Id || !HasSameDisks(present, copy))
         {
-            throw new RefusedException(
-                ErrorCode.NotFound, $"node {self.Name} does not have this replica of VM '{copy.Name}'", next: Remedy.ShowVm(copy.Name));
+            throw Errors.NotFound($"node {self.Name} does not have this replica of VM '{copy.Name}'", Remedy.ShowVm(copy.Name));
         }
 
         FirmwareContent.Unpack(uefiVariables, directories.Of(copy.Name).FirmwareVariables);
@@ -96,9 +95,9 @@ internal sealed class ReplicaIntake(
         VmRecord? present = now.Find(copy.Name);
         if (present is not null && (present.Id != copy.Id || present.Phase != VmPhase.Standby))
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists, $"node {self.Name} has another VM '{copy.Name}'", ["--copy-on can name another node"],
-                Remedy.ShowVm($"{copy.Name}@{self.Name}"));
+            throw Errors.Exists(
+                $"node {self.Name} has another VM '{copy.Name}'",
+                Remedy.ShowVm($"{copy.Name}@{self.Name}"), "--copy-on can name another node");
         }
 
         CheckConnections(now, present, copy);
@@ -163,12 +162,10 @@ internal sealed class ReplicaIntake(
         int limit = catalog.Current.Current.Lacks(from, Feature.ReplicaFlushes) ? DisksOfOlderNode : DisksOfOneNode;
         if (copy.AllDisks.Length > Math.Max(had, limit - others))
         {
-            throw new RefusedException(
-                ErrorCode.ResourceExhausted,
+            throw Errors.Exhausted(
                 $"node {self.Name} cannot replicate the {copy.AllDisks.Length} disks of VM '{copy.Name}': "
                     + $"it has replicas of {others} other disks of node {catalog.Current.Current.NameOf(from)}, and the limit is {limit}",
-                ["--copy-on can name another node"],
-                Remedy.ShowVm(copy.Name));
+                Remedy.ShowVm(copy.Name), "--copy-on can name another node");
         }
     }
 
@@ -221,11 +218,10 @@ internal sealed class ReplicaIntake(
             return false;
         }
 
-        throw new RefusedException(
-            ErrorCode.FailedPrecondition,
+        throw Errors.Precondition(
             $"the replica of disk '{disk.Name}' is missing on node {self.Name}, so the file system of its storage '{disk.Storage}' is probably not mounted",
-            ["if the replica is lost, the VM gets a new one when you turn its high availability off and on again"],
-            Remedy.Unprotect(present.Name));
+            Remedy.Unprotect(present.Name),
+            "if the replica is lost, the VM gets a new one when you turn its high availability off and on again");
     }
 
     private static bool HasSameDisks(VmRecord present, VmRecord copy) =>

@@ -24,22 +24,19 @@ internal static class ReplicaPlacement
         int nodes = now.View.Admissions.Length;
         if (nodes < MinNodes)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm}' cannot be protected: the cluster has {(nodes == 1 ? "one node" : $"{nodes} nodes")}, "
                     + $"and only a quorum of {MinNodes} nodes can decide where the VM runs when one fails",
-                [
-                    "two servers and a witness are enough; a witness is a small host that only votes: kctl node install --ssh root@HOST --witness",
-                    "backups also work with fewer nodes: kctl backup vm --help",
-                ],
-                Remedy.AddNode);
+                Remedy.AddNode,
+                "two servers and a witness are enough; a witness is a small host that only votes: "
+                    + "kctl node install --ssh root@HOST --witness",
+                "backups also work with fewer nodes: kctl backup vm --help");
         }
 
         if (now.View.Admissions.All(a => a.Node == self || now.IsWitness(a.Node)))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm}' cannot be protected: all other nodes are witnesses, which keep no replicas",
-                next: Remedy.ListNodes);
+            throw Errors.Precondition(
+                $"VM '{vm}' cannot be protected: all other nodes are witnesses, which keep no replicas", Remedy.ListNodes);
         }
 
         CheckVersions(vm, now);
@@ -48,11 +45,14 @@ internal static class ReplicaPlacement
             bool isElsewhere = network.Home is null || now.View.LocalNetworks.Any(n => n.Name == network.Name && n.Home != self && n.Spec.Type == NetworkType.Bridge);
             if (network.Spec.Type == NetworkType.Nat || !isElsewhere)
             {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition,
+                throw Errors.Precondition(
                     $"VM '{vm}' cannot be protected: its network '{network.Name}' exists on node {now.NameOf(self)} only",
-                    LanAdvice.Concerns(network) ? [LanAdvice.Hint] : ["networks of type vxlan, and of type bridge with --all-nodes, are on all nodes"],
-                    LanAdvice.Concerns(network) ? LanAdvice.NextFor(network, vm, networks, now) : now.View.OverlayFor(network.Name, vm, networks));
+                    LanAdvice.Concerns(network)
+                        ? LanAdvice.NextFor(network, vm, networks, now)
+                        : now.View.OverlayFor(network.Name, vm, networks),
+                    LanAdvice.Concerns(network)
+                        ? [LanAdvice.Hint]
+                        : ["networks of type vxlan, and of type bridge with --all-nodes, are on all nodes"]);
             }
         }
     }
@@ -86,11 +86,10 @@ internal static class ReplicaPlacement
         return able.Contains(vm.Protection?.Peer ?? self)
             ? vm.Protection!.Peer!.Value
             : able.OrderBy(n => now.View.Protections.Values.Count(p => p.Copy == n)).ThenBy(now.NameOf, StringComparer.Ordinal).Select(n => (NodeId?)n).FirstOrDefault()
-                ?? throw new RefusedException(
-                    ErrorCode.FailedPrecondition,
+                ?? throw Errors.Precondition(
                     $"no node can keep a replica of the disk of VM '{vm.Name}'",
-                    ["a node for it has the networks of the VM, answers, and is neither in maintenance mode nor a witness"],
-                    Remedy.ListNodes);
+                    Remedy.ListNodes,
+                    "a node for it has the networks of the VM, answers, and is neither in maintenance mode nor a witness");
     }
 
     /// <summary>Whether the node with the copy is being emptied for maintenance, and another node can keep the copy.</summary>

@@ -183,8 +183,7 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
 
         if (_firmware.TryGetValue(id, out var last) && (last.From, last.Boot) == (from, update.Boot) && last.ReadAt > update.ReadAt)
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"node {self.Name} has a later state of VM '{vm.Name}'", next: Remedy.ShowVm(vm.Name));
+            throw Errors.Unavailable($"node {self.Name} has a later state of VM '{vm.Name}'", Remedy.ShowVm(vm.Name));
         }
 
         _firmware[id] = (from, update.Boot, update.ReadAt);
@@ -209,10 +208,8 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
             : _accesses.GetValueOrDefault(vm.Id)?.AreUsed(names) == true;
         if (!isWhole)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"the replica of VM '{vm.Name}' on node {self.Name} has lost its connection",
-                next: Remedy.ShowVm(vm.Name));
+            throw Errors.Precondition(
+                $"the replica of VM '{vm.Name}' on node {self.Name} has lost its connection", Remedy.ShowVm(vm.Name));
         }
 
         DiskHistory history = IsIntact(vm, label) && report.History is { } sent ? sent : throw Missing(vm.Id);
@@ -371,10 +368,9 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id && v.Phase == VmPhase.Standby && v.Protection?.Copy == copy) ?? throw Missing(id);
 
     private RefusedException Unwritable(VmRecord vm, Exception cause) =>
-        new(
-            ErrorCode.FailedPrecondition, $"node {self.Name} cannot write the replica of VM '{vm.Name}': {cause.Message}",
-            next: Remedy.Run($"df {directories.Data}"));
+        Errors.Precondition(
+            $"node {self.Name} cannot write the replica of VM '{vm.Name}': {cause.Message}", Remedy.Run($"df {directories.Data}"));
 
-    private RefusedException Missing(UInt128 id) => new(
-        ErrorCode.NotFound, $"node {self.Name} does not have this replica of the VM with the id {id:x32}", next: Remedy.ListVms);
+    private RefusedException Missing(UInt128 id) =>
+        Errors.NotFound($"node {self.Name} does not have this replica of the VM with the id {id:x32}", Remedy.ListVms);
 }

@@ -38,7 +38,7 @@ internal sealed class VmOwnership(
     {
         if (await proposals.ProposeAsync(command, Timeout, token) is LedgerResult.Refused refused)
         {
-            throw new RefusedException(ErrorCode.Unavailable, refused.Text, next: Remedy.ShowVoters);
+            throw Errors.Unavailable(refused.Text, Remedy.ShowVoters);
         }
     }
 
@@ -136,8 +136,7 @@ internal sealed class VmOwnership(
                 new LedgerCommand.PutProtection(row with { Owner = to, Copy = row.Copy == to ? from : row.Copy }, row.ChangedIndex), Timeout, token);
             if ((await ReadAsync(token)).View.Protections.GetValueOrDefault(vm.Id)?.Owner == from)
             {
-                throw new RefusedException(
-                    ErrorCode.Unavailable, $"the Raft log has not given VM '{vm.Name}' to its new node yet", next: Remedy.ShowVoters);
+                throw Errors.Unavailable($"the Raft log has not given VM '{vm.Name}' to its new node yet", Remedy.ShowVoters);
             }
         }
     }
@@ -223,12 +222,10 @@ internal sealed class VmOwnership(
 
     private async Task<ConfirmedView> ConfirmAsync(CancellationToken token) => await log.ReadAsync(ConfirmedCatalog.Patience, token) switch
     {
-        { Doubt: { } doubt } => throw new RefusedException(ErrorCode.Unavailable, doubt, next: Remedy.ShowVoters),
+        { Doubt: { } doubt } => throw Errors.Unavailable(doubt, Remedy.ShowVoters),
         var confirmed => confirmed,
     };
 
     private static RefusedException NotOwner(VmRecord vm, ProtectionFact row, CatalogSnapshot now) =>
-        new(
-            ErrorCode.FailedPrecondition, $"the Raft log names node {now.NameOf(row.Owner)} as the owner of VM '{vm.Name}'",
-            next: Remedy.ListNodes);
+        Errors.Precondition($"the Raft log names node {now.NameOf(row.Owner)} as the owner of VM '{vm.Name}'", Remedy.ListNodes);
 }

@@ -19,8 +19,8 @@ internal sealed record MoveLimits(long? BytesPerSecond, int? Seconds)
     public static MoveLimits? Of(MoveVmRequest request) => request switch
     {
         { BytesPerSecond: null, TimeoutSeconds: null } => null,
-        { BytesPerSecond: < ByteSize.MiB or > Unlimited } => throw new RefusedException(ErrorCode.InvalidArgument, "the bandwidth must be 1 MiB/s to 1 TiB/s"),
-        { TimeoutSeconds: < 1 or > MostSeconds } => throw new RefusedException(ErrorCode.InvalidArgument, "the time-out must be 1 second to 7 days"),
+        { BytesPerSecond: < ByteSize.MiB or > Unlimited } => throw Errors.Invalid("the bandwidth must be 1 MiB/s to 1 TiB/s"),
+        { TimeoutSeconds: < 1 or > MostSeconds } => throw Errors.Invalid("the time-out must be 1 second to 7 days"),
         _ => new MoveLimits(request.BytesPerSecond, request.TimeoutSeconds),
     };
 

@@ -61,11 +61,10 @@ internal sealed record VmDevice(string Kind, string Id, string Name, string Plac
         if (vm.Devices is [var first, ..])
         {
             VmDevice? staying = vm.Devices.FirstOrDefault(d => !d.IsLeaving);
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' cannot {verb}, because it has the device {(staying ?? first).Title} of its host",
-                [.. vm.Devices.Remove(staying ?? first).Select(d => $"it also has {d.Title}")],
-                staying is null ? Remedy.Restart(vm.Name) : Remedy.Run($"kctl detach device {vm.Name} {staying.Id}"));
+                staying is null ? Remedy.Restart(vm.Name) : Remedy.Run($"kctl detach device {vm.Name} {staying.Id}"),
+                [.. vm.Devices.Remove(staying ?? first).Select(d => $"it also has {d.Title}")]);
         }
     }
 

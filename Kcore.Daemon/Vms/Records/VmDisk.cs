@@ -82,20 +82,18 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
         string chosen = string.IsNullOrWhiteSpace(name) ? Enumerable.Range(1, int.MaxValue).Select(i => $"disk{i}").First(n => present.All(d => d.Name != n)) : ObjectName.CheckNew(name, "disk");
         if (chosen.Length > MaxName)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"disk name '{chosen}' is longer than {MaxName} characters", ["guests see at most so many characters of the name"]);
+            throw Errors.Invalid(
+                $"disk name '{chosen}' is longer than {MaxName} characters", "guests see at most so many characters of the name");
         }
 
         if (chosen == Boot || present.Any(d => d.Name == chosen))
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists, $"VM '{vm}' has a disk '{chosen}' already", ["another name is possible (--name)"],
-                Remedy.ListDisksOf(vm));
+            throw Errors.Exists($"VM '{vm}' has a disk '{chosen}' already", Remedy.ListDisksOf(vm), "another name is possible (--name)");
         }
 
         int[] free = [.. Enumerable.Range(0, VmRecord.Ports).Except(present.Select(d => d.Port)).Except(otherPorts)];
-        return free is [var port, ..] ? new VmDisk(chosen, bytes, port) { Storage = storage } : throw new RefusedException(
-            ErrorCode.ResourceExhausted, $"VM '{vm}' has {VmRecord.Ports} data disks and NICs already, which is the limit",
-            next: Remedy.ListDisksOf(vm));
+        return free is [var port, ..] ? new VmDisk(chosen, bytes, port) { Storage = storage } : throw Errors.Exhausted(
+            $"VM '{vm}' has {VmRecord.Ports} data disks and NICs already, which is the limit", Remedy.ListDisksOf(vm));
     }
 
     /// <summary>Whether a VM can have data disks. <see cref="CheckPossible"/> has the reasons.</summary>
@@ -107,11 +105,9 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     {
         if (vm.Protection is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' is protected, so it can have no read-only disk",
-                ["another VM can have the disk (--attach-to)"],
-                Remedy.ListVms);
+                Remedy.ListVms, "another VM can have the disk (--attach-to)");
         }
     }
 
@@ -122,10 +118,8 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     {
         if (vm.Disks.FirstOrDefault(d => d.IsReadOnly) is { } disk)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"VM '{vm.Name}' cannot {verb} while it has the read-only disk '{disk.Name}'",
-                next: Remedy.DetachDisk(vm.Name, disk.Name));
+            throw Errors.Precondition(
+                $"VM '{vm.Name}' cannot {verb} while it has the read-only disk '{disk.Name}'", Remedy.DetachDisk(vm.Name, disk.Name));
         }
     }
 
@@ -135,9 +129,9 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     {
         if (vm.Hypervisor == HypervisorKind.CloudHypervisor)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' can have no data disks, because it runs with Cloud Hypervisor",
-                ["a VM that was created with --hypervisor qemu can have them"], Remedy.ShowVm(vm.Name));
+            throw Errors.Precondition(
+                $"VM '{vm.Name}' can have no data disks, because it runs with Cloud Hypervisor",
+                Remedy.ShowVm(vm.Name), "a VM that was created with --hypervisor qemu can have them");
         }
     }
 }

@@ -19,9 +19,7 @@ internal static class HardwareChanges
     {
         if (request is { ForDisk: not null, Controller: null })
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, "forDisk only selects the disk whose controller changes",
-                next: Remedy.Run("kctl set vm --help"));
+            throw Errors.Invalid("forDisk only selects the disk whose controller changes", Remedy.Run("kctl set vm --help"));
         }
 
         if (request is { Controller: null, BootDisk: null, Tpm: null, NicModel: null })
@@ -29,11 +27,9 @@ internal static class HardwareChanges
             return null;
         }
 
-        VmHardware hardware = vm.Hardware ?? throw new RefusedException(
-            ErrorCode.FailedPrecondition,
+        VmHardware hardware = vm.Hardware ?? throw Errors.Precondition(
             $"the disk controller, boot disk, NIC model and TPM of VM '{vm.Name}' cannot change, because it was not imported",
-            ["Kcore has chosen its hardware for its operating system"],
-            Remedy.ShowVm(vm.Name));
+            Remedy.ShowVm(vm.Name), "Kcore has chosen its hardware for its operating system");
         hardware = VmRequest.Word(request.Tpm, "tpm", "none", "tis", "crb", "new") switch
         {
             null => hardware,
@@ -78,13 +74,12 @@ internal static class HardwareChanges
         if ((disk, controller) != BootOf(present) && !BootControllers.Boots(firmware, controller))
         {
             string[] possible = [.. DeviceModels.Controllers.Select(c => c.Name).Where(c => BootControllers.Boots(firmware, c))];
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"VM '{wanted.Name}' would not boot, because its firmware has no driver for {controller}, the controller of its boot disk {disk}",
-                [$"{firmware} boots from {string.Join(", ", possible)}"],
                 disk == BootOf(present).Disk
                     ? Remedy.ShowVm(wanted.Name)
-                    : Remedy.Run($"kctl set vm {wanted.Name} --boot-disk {disk} --controller {DeviceModels.Ahci}"));
+                    : Remedy.Run($"kctl set vm {wanted.Name} --boot-disk {disk} --controller {DeviceModels.Ahci}"),
+                $"{firmware} boots from {string.Join(", ", possible)}");
         }
     }
 
@@ -92,8 +87,7 @@ internal static class HardwareChanges
     /// <exception cref="RefusedException">NotFound.</exception>
     public static string CheckPresent(VmRecord vm, string name) => vm.AllDisks.Any(d => d is { IsLeaving: false, IsReadOnly: false } && d.Name == name)
         ? name
-        : throw new RefusedException(
-            ErrorCode.NotFound, $"VM '{vm.Name}' has no writable disk '{name}'", next: Remedy.ListDisksOf(vm.Name));
+        : throw Errors.NotFound($"VM '{vm.Name}' has no writable disk '{name}'", Remedy.ListDisksOf(vm.Name));
 
     private static (string Disk, string Controller) BootOf(VmRecord vm)
     {
@@ -140,8 +134,6 @@ internal static class HardwareChanges
             .OrderBy(candidate => LayoutOf(candidate).OwnBridge != before.OwnBridge)
             .ThenBy(candidate => LayoutOf(candidate).Screen != before.Screen)
             .FirstOrDefault()
-            ?? throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has no free place for disk '{name}' on {model.Name}",
-                next: Remedy.ShowVm(vm.Name));
+            ?? throw Errors.Exhausted($"VM '{vm.Name}' has no free place for disk '{name}' on {model.Name}", Remedy.ShowVm(vm.Name));
     }
 }

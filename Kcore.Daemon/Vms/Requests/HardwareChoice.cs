@@ -31,9 +31,7 @@ internal static class HardwareChoice
 
         if (request.Hardware?.Fixed.Tpm is not null && host.Tpm is null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{request.Name}' has a TPM, but swtpm is not installed",
-                next: Remedy.Run("apt-get install swtpm"));
+            throw Errors.Precondition($"VM '{request.Name}' has a TPM, but swtpm is not installed", Remedy.Run("apt-get install swtpm"));
         }
 
         string? obstacle = request.Firmware switch
@@ -47,13 +45,12 @@ internal static class HardwareChoice
         };
         if (obstacle is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{request.Name}' cannot boot by {WordFor(request.Firmware!.Value)}: {obstacle}",
-                [.. host.Faults],
                 request.Firmware != VmFirmware.Bios
                     ? HypervisorChoice.InstallQemu(host.Architecture)
-                    : Remedy.Declare("kctl create vm --help"));
+                    : Remedy.Declare("kctl create vm --help"),
+                [.. host.Faults]);
         }
     }
 
@@ -75,11 +72,10 @@ internal static class HardwareChoice
             : null;
         if (missing is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' cannot run on node {node}, which has no {missing}",
-                [$"the command installs it on node {node}", "another node may have it", .. host.Faults],
-                missing == "swtpm" ? Remedy.Run("apt-get install swtpm") : HypervisorChoice.InstallQemu(host.Architecture));
+                missing == "swtpm" ? Remedy.Run("apt-get install swtpm") : HypervisorChoice.InstallQemu(host.Architecture),
+                [$"the command installs it on node {node}", "another node may have it", .. host.Faults]);
         }
     }
 
@@ -91,19 +87,18 @@ internal static class HardwareChoice
         bool needsUefi = vm.Hypervisor == HypervisorKind.CloudHypervisor || host.Architecture == Architecture.Arm64;
         return disk switch
         {
-            BootWays.Bios when needsUefi => throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            BootWays.Bios when needsUefi => throw Errors.Precondition(
                 $"image {image} boots only by BIOS, because it has no EFI partition",
+                host.Architecture == Architecture.Arm64
+                    ? null
+                    : KctlCommand.Of(VmRequest.Of(vm, "") with { TargetNode = null, Hypervisor = HypervisorChoice.Qemu }),
                 [host.Architecture == Architecture.Arm64
                     ? "this node has arm64 CPUs, which boot by UEFI"
-                    : "Cloud Hypervisor boots by UEFI, and QEMU by both"],
-                host.Architecture == Architecture.Arm64 ? null : KctlCommand.Of(VmRequest.Of(vm, "") with { TargetNode = null, Hypervisor = HypervisorChoice.Qemu })),
+                    : "Cloud Hypervisor boots by UEFI, and QEMU by both"]),
             BootWays.Bios => VmFirmware.Bios,
-            BootWays.Uefi when !needsUefi && host.Uefi is null => throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            BootWays.Uefi when !needsUefi && host.Uefi is null => throw Errors.Precondition(
                 $"image {image} boots only by UEFI, and this node has no UEFI firmware",
-                [.. host.Faults],
-                HypervisorChoice.InstallQemu(host.Architecture)),
+                HypervisorChoice.InstallQemu(host.Architecture), [.. host.Faults]),
             _ => !needsUefi && host.Uefi is null ? VmFirmware.Bios : vm.Os == GuestSystem.Windows && host.SecureUefi is not null ? VmFirmware.SecureUefi : VmFirmware.Uefi,
         };
     }
@@ -124,15 +119,16 @@ internal static class HardwareChoice
         string name = asked.Trim().ToLowerInvariant();
         if (host.Machines is not { } machines)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, "this node has no QEMU that lists its machine types", [.. host.Faults], HypervisorChoice.InstallQemu(host.Architecture));
+            throw Errors.Precondition(
+                "this node has no QEMU that lists its machine types", HypervisorChoice.InstallQemu(host.Architecture), [.. host.Faults]);
         }
 
         ImmutableArray<string> similar = machines.Similar;
         return name == Newest ? machines.Newest
             : similar.Contains(name) ? name
-            : throw new RefusedException(
-                ErrorCode.InvalidArgument, $"QEMU on this node has no machine type '{asked.Trim()}' for VM '{vm}'",
-                [$"known: {string.Join(", ", similar)}"], Remedy.SetMachine(vm, Newest));
+            : throw Errors.Invalid(
+                $"QEMU on this node has no machine type '{asked.Trim()}' for VM '{vm}'",
+                Remedy.SetMachine(vm, Newest), $"known: {string.Join(", ", similar)}");
     }
 
     /// <summary>Refuses a VM whose hardware the installed QEMU cannot provide.</summary>
@@ -142,11 +138,9 @@ internal static class HardwareChoice
     {
         if (vm is { Machine: { } machine, Hypervisor: not HypervisorKind.CloudHypervisor } && host.Machines is { } machines && !machines.Known.Contains(machine))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' has the machine type {machine}, which QEMU {host.Qemu?.Version} does not provide",
-                ["with another type, the guest finds other hardware at its next start"],
-                next);
+                next, "with another type, the guest finds other hardware at its next start");
         }
     }
 }

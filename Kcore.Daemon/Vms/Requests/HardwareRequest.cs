@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Records;
+using static Kcore.Daemon.Catalog.Errors;
 
 namespace Kcore.Daemon.Vms.Requests;
 
@@ -184,8 +185,6 @@ internal sealed partial record HardwareRequest(VmHardware Fixed, string? Machine
         : throw Invalid($"{field} must be a UUID, not '{text}'");
 
     private static string? Given(string? text) => string.IsNullOrWhiteSpace(text) ? null : text.Trim();
-
-    private static RefusedException Invalid(string message) => new(ErrorCode.InvalidArgument, message);
 
     [GeneratedRegex("^(pc|i440fx|q35|pc-(i440fx|q35)-[a-z0-9.+-]{1,32})$", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex MachineType();

@@ -19,14 +19,13 @@ internal static class ImportedVmRules
 
         if (vm.Spec is not { SshKeys.IsEmpty: true, PasswordHash: null, UserData: null })
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"VM '{vm.Name}' can get no SSH keys, password or user data, because an imported VM has no cloud-init seed",
-                ["they can be changed in the guest"]);
+                "they can be changed in the guest");
         }
 
         return FaultOf(vm, hardware) is { } fault
-            ? throw new RefusedException(ErrorCode.InvalidArgument, $"the hardware of VM '{vm.Name}' is not possible: {fault}")
+            ? throw Errors.Invalid($"the hardware of VM '{vm.Name}' is not possible: {fault}")
             : vm;
     }
 

@@ -23,16 +23,15 @@ internal sealed class NicChoice(VmRecord vm, ImmutableArray<NicInfo?> attached)
             : null;
         return twice is null
             ? earlier.Add(nic with { Number = others.Length })
-            : throw new RefusedException(ErrorCode.InvalidArgument, $"{twice} is given twice on network '{nic.Network}'");
+            : throw Errors.Invalid($"{twice} is given twice on network '{nic.Network}'");
     });
 
     /// <returns>The same record.</returns>
     /// <exception cref="RefusedException">FailedPrecondition: the hypervisor cannot unplug a cable.</exception>
     public static VmRecord CheckLinks(VmRecord vm) => vm.Hypervisor != HypervisorKind.CloudHypervisor || vm.Nics.All(n => n.IsLinkDown != true) ? vm
-        : throw new RefusedException(
-            ErrorCode.FailedPrecondition,
+        : throw Errors.Precondition(
             $"VM '{vm.Name}' can have no link that is down, because it runs with Cloud Hypervisor",
-            ["a VM that was created with --hypervisor qemu can have one"]);
+            "a VM that was created with --hypervisor qemu can have one");
 
     /// <summary>Returns the NICs that a request changes.</summary>
     /// <param name="key">As <see cref="VmNic.Key"/>. Null means all.</param>
@@ -40,8 +39,7 @@ internal sealed class NicChoice(VmRecord vm, ImmutableArray<NicInfo?> attached)
     public static VmNic[] WithKey(VmRecord vm, string? key) =>
         vm.Nics.Where(n => key is null || n.Key == key).ToArray() is var nics && (nics.Length > 0 || key is null)
             ? nics
-            : throw new RefusedException(
-                ErrorCode.NotFound, $"VM '{vm.Name}' has no NIC on network '{key}'", next: Remedy.ShowVm(vm.Name));
+            : throw Errors.NotFound($"VM '{vm.Name}' has no NIC on network '{key}'", Remedy.ShowVm(vm.Name));
 
     /// <summary>Returns the NIC with this network, MAC address, IP address or device. Null if there is none.</summary>
     /// <exception cref="RefusedException">InvalidArgument: the VM has several NICs on this network.</exception>
@@ -51,11 +49,9 @@ internal sealed class NicChoice(VmRecord vm, ImmutableArray<NicInfo?> attached)
         [] => vm.Nics.FirstOrDefault(n => n.Numbered == text || (n.Number > 0 && n.NameIn(vm.Name) == text)
             || string.Equals(MacOf(n), text, StringComparison.OrdinalIgnoreCase)
             || (InfoOf(n) is { } info && (info.Device == text || info.Address?.Split('/')[0] == text))),
-        var several => throw new RefusedException(
-            ErrorCode.InvalidArgument,
+        var several => throw Errors.Invalid(
             $"VM '{vm.Name}' has {several.Length} NICs on network '{text}'",
-            [$"instead of the network, one of these selects a NIC: {string.Join(", ", several.Select(Selectors))}"],
-            Remedy.ShowVm(vm.Name)),
+            Remedy.ShowVm(vm.Name), $"instead of the network, one of these selects a NIC: {string.Join(", ", several.Select(Selectors))}"),
     };
 
     /// <summary>

@@ -42,11 +42,11 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
         if (vm.Spec.Processor is { IsRequested: true, Model: not VmProcessor.OfHost and var model }
             && host.Processors is { } known && known.Find(model) is null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node {node} cannot run the CPU type '{model}' of VM '{vm.Name}'",
-                [$"--cpu-type can be {string.Join(", ", [VmProcessor.Common, VmProcessor.OfHost, .. known.Ranked.DistinctBy(ProcessorModels.GenerationOf)])}"],
-                Remedy.Run("kctl set vm --help"));
+                Remedy.Run("kctl set vm --help"),
+                "--cpu-type can be "
+                + string.Join(", ", [VmProcessor.Common, VmProcessor.OfHost, .. known.Ranked.DistinctBy(ProcessorModels.GenerationOf)]));
         }
     }
 
@@ -60,9 +60,9 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
         {
             null or VmProcessor.Common => Common(vm, host),
             VmProcessor.OfHost => new VmProcessor(VmProcessor.OfHost, IsRequested: true),
-            _ when vm.Hypervisor == HypervisorKind.CloudHypervisor || (host.HasKvm && host.Processors is null) => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot have the CPU type '{word}': named types need QEMU on x86_64",
-                next: Remedy.RunChecks),
+            _ when vm.Hypervisor == HypervisorKind.CloudHypervisor || (host.HasKvm && host.Processors is null) =>
+                throw Errors.Precondition(
+                $"VM '{vm.Name}' cannot have the CPU type '{word}': named types need QEMU on x86_64", Remedy.RunChecks),
             _ => new VmProcessor(host.Processors?.Find(word) ?? word, IsRequested: true),
         };
         CheckUsable(vm with { Spec = vm.Spec with { Processor = chosen } }, node, host);

@@ -15,10 +15,9 @@ internal static class StartOrders
         string? vm = after is null ? present?.Vm : string.IsNullOrWhiteSpace(after) ? null : ObjectName.Check(after, "VM");
         if (seconds is < 1 or > StartOrder.MaxSeconds || (seconds is not null && vm is null))
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"the time to wait for another VM must be 1 to {StartOrder.MaxSeconds} seconds, and needs the name of that VM",
-                next: Remedy.Run("kctl set vm --help"));
+                Remedy.Run("kctl set vm --help"));
         }
 
         return vm is null ? null : new StartOrder(vm, seconds ?? present?.Seconds ?? StartOrder.UsualSeconds);
@@ -38,10 +37,9 @@ internal static class StartOrders
 
         if (link == vm)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"VM '{vm}' would wait for itself: {string.Join(" after ", chain)} after {vm}",
-                next: chain.Count > 1 ? Remedy.StartAtOnce(chain[^1]) : Remedy.ListVms);
+                chain.Count > 1 ? Remedy.StartAtOnce(chain[^1]) : Remedy.ListVms);
         }
     }
 }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using static Kcore.Daemon.Catalog.Errors;
 
 namespace Kcore.Daemon.Vms.Requests;
 
@@ -35,6 +36,4 @@ internal static class VmNotes
 
     /// <summary>Returns labels as the API has them. Null if there are none.</summary>
     public static ImmutableSortedDictionary<string, string>? LabelsIn(string? text) => text is null ? null : LabelText.Parse(text);
-
-    private static RefusedException Invalid(string message) => new(ErrorCode.InvalidArgument, message);
 }

@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Records;
+using static Kcore.Daemon.Catalog.Errors;
 
 namespace Kcore.Daemon.Vms.Requests;
 
@@ -346,8 +347,8 @@ internal sealed record VmRequest
 
     private static ImmutableArray<VmDisk> CheckDataDisks(string vm, ImmutableArray<VmDiskRequest> asked) => asked.Aggregate(
         ImmutableArray<VmDisk>.Empty,
-        (disks, d) => d.Image is not null || d.Sha256 is not null || d.Format is not null ? throw Invalid("a VM boots from one disk, so only the first one has an image", null, "a data disk has a size: {name: data, sizeBytes: 100G}")
-            : CheckDisk(d.SizeBytes, next: null) is not { } bytes ? throw Invalid("a data disk needs a size", null, "for example: {name: data, sizeBytes: 100G}")
+        (disks, d) => d.Image is not null || d.Sha256 is not null || d.Format is not null ? throw Invalid("a VM boots from one disk, so only the first one has an image", "a data disk has a size: {name: data, sizeBytes: 100G}")
+            : CheckDisk(d.SizeBytes, next: null) is not { } bytes ? throw Invalid("a data disk needs a size", "for example: {name: data, sizeBytes: 100G}")
             : disks.Add(VmDisk.New(vm, disks, d.Name, bytes, string.IsNullOrWhiteSpace(d.StorageName) ? null : d.StorageName.Trim().ToLowerInvariant())));
 
     /// <summary>Validates a keyword and returns it in lower case; null if none was given.</summary>
@@ -361,7 +362,4 @@ internal sealed record VmRequest
         string word = text.Trim().ToLowerInvariant();
         return known.Contains(word) ? word : throw Invalid($"{field} must be {string.Join(" or ", known.ToArray())}, not '{text.Trim()}'");
     }
-
-    private static RefusedException Invalid(string message, Remedy? next = null, params ImmutableArray<string> details) =>
-        new(ErrorCode.InvalidArgument, message, details, next);
 }

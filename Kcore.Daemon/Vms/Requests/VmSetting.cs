@@ -122,10 +122,9 @@ internal sealed record VmSetting(
     {
         StopVmRequest.UsualSeconds => null,
         >= 1 and <= StopVmRequest.LongestSeconds => seconds,
-        _ => throw new RefusedException(
-            ErrorCode.InvalidArgument,
+        _ => throw Errors.Invalid(
             $"shutdownTimeoutSeconds must be 1 to {StopVmRequest.LongestSeconds} seconds, not {seconds}",
-            ["systemd ends the shutdown of a host after 30 minutes"]),
+            "systemd ends the shutdown of a host after 30 minutes"),
     };
 
     private static int? RevisionOf(VmSpec spec) => spec.SshKeysRevision == 0 ? null : spec.SshKeysRevision;

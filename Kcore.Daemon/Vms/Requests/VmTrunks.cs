@@ -27,11 +27,10 @@ internal static class VmTrunks
         VmNic[] able = [.. named.Where(n => view.AllNetworks.Any(lan => lan.Name == n.Network && TrunkRules.CarriesTrunks(lan.Spec)))];
         return vlans.IsEmpty ? [.. named.Select(n => n with { Vlans = vlans })]
             : able.Length <= 1 ? [(able.FirstOrDefault() ?? named[0]) with { Vlans = vlans }]
-            : throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            : throw Errors.Invalid(
                 $"several NICs of VM '{vm.Name}' can have VLANs: those on {string.Join(" and ", able.Select(n => NicChoice.LabelOf(vm, n)))}",
-                ["--network selects one"],
-                Remedy.Run($"kctl set vm {vm.Name} --vlans {vlans.Text} --network {NicChoice.LabelOf(vm, able[0])}"));
+                Remedy.Run($"kctl set vm {vm.Name} --vlans {vlans.Text} --network {NicChoice.LabelOf(vm, able[0])}"),
+                "--network selects one");
     }
 
     /// <summary>Returns the record with the VLANs of these NICs. Other NICs keep theirs.</summary>

@@ -40,16 +40,15 @@ internal sealed class IsoDrives(VmDirectories directories, ImageStore images)
     }
 
     /// <summary>The refusal of another file in a drive.</summary>
-    public static RefusedException NoIso(VmImage file, string vm) => new(
-        ErrorCode.InvalidArgument, $"{file.Asked} is no ISO file, so it does not fit into the CD drive of VM '{vm}'",
-        ["--image starts a VM from the image of a disk"], Remedy.Declare("kctl create vm --help"));
+    public static RefusedException NoIso(VmImage file, string vm) => Errors.Invalid(
+        $"{file.Asked} is no ISO file, so it does not fit into the CD drive of VM '{vm}'",
+        Remedy.Declare("kctl create vm --help"), "--image starts a VM from the image of a disk");
 
     /// <summary>The refusal of an ISO file as the image of a disk. People who give one want to install from it.</summary>
-    public static RefusedException NoDisk(VmImage iso, CreateVmRequest asked) => new(
-        ErrorCode.InvalidArgument,
+    public static RefusedException NoDisk(VmImage iso, CreateVmRequest asked) => Errors.Invalid(
         $"image {iso.Asked} is an ISO file, from which a system is installed on a disk",
-        ["--disk sets the size of this disk"],
-        KctlCommand.Of(asked with { Disks = null, Isos = asked.Disks, Hypervisor = null, TargetNode = null }));
+        KctlCommand.Of(asked with { Disks = null, Isos = asked.Disks, Hypervisor = null, TargetNode = null }),
+        "--disk sets the size of this disk");
 
     /// <summary>
     /// Finds a requested file among those that a VM has already. They need not be read again: the original may be deleted, or this user may be unable to read it.

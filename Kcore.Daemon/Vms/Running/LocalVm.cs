@@ -143,11 +143,9 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable,
+            throw Errors.Unavailable(
                 $"VM '{first.Name}' is still {Status.Current.State} after {timeout.TotalSeconds:0} s; it goes on by itself",
-                Status.Current.Reason is { } reason ? [reason] : [],
-                Remedy.ShowVm(first.Name));
+                Remedy.ShowVm(first.Name), Status.Current.Reason is { } reason ? [reason] : []);
         }
     }
 

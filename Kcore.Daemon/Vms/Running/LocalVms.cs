@@ -71,20 +71,18 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
     /// <inheritdoc cref="FindReady"/>
     public VmRecord CheckReady(VmRecord vm) => CheckStays(vm).Phase == VmPhase.Ready
         ? vm
-        : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is not ready: {Of(vm).Status.Current.State}",
-            ["the command can be repeated when it is"], Remedy.ShowVm(vm.Name));
+        : throw Errors.Precondition(
+            $"VM '{vm.Name}' is not ready: {Of(vm).Status.Current.State}",
+            Remedy.ShowVm(vm.Name), "the command can be repeated when it is");
 
     /// <summary>Refuses to change a VM that is moving, because the change would be lost, or whose files have two names.</summary>
     public VmRecord CheckStays(VmRecord vm) => vm is { Phase: VmPhase.Leaving, Move: { } move }
-        ? throw new RefusedException(
-            ErrorCode.FailedPrecondition,
+        ? throw Errors.Precondition(
             $"VM '{vm.Name}' is being moved to node {catalog.Current.Current.NameOf(move.Peer)}",
-            ["the command can be repeated after the move", $"kctl move vm {vm.Name} --to {self.Name} cancels it"],
-            Remedy.ShowVm(vm.Name))
-        : vm.Phase == VmPhase.Renaming ? throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is being renamed to {vm.NewName}", next: Remedy.ShowVm(vm.Name))
+            Remedy.ShowVm(vm.Name), "the command can be repeated after the move", $"kctl move vm {vm.Name} --to {self.Name} cancels it")
+        : vm.Phase == VmPhase.Renaming ? throw Errors.Precondition(
+            $"VM '{vm.Name}' is being renamed to {vm.NewName}", Remedy.ShowVm(vm.Name))
         : vm;
 
-    private static RefusedException Gone(string name) => new(ErrorCode.NotFound, $"VM '{name}' does not exist", next: Remedy.ListVms);
+    private static RefusedException Gone(string name) => Errors.NotFound($"VM '{name}' does not exist", Remedy.ListVms);
 }

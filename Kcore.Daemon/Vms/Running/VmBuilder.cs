@@ -137,8 +137,11 @@ internal sealed class VmBuilder(
         SeedImage.Write(
             files.Seed,
             SeedText.For(vm.Name, instance, [.. ordered.Select(NicOf)], vm.Spec.SshKeys, vm.Spec.UserData, GuestLogin.ScriptFor(vm)));
-        UefiFirmware? uefi = vm.Hypervisor == HypervisorKind.CloudHypervisor || vm.Firmware == VmFirmware.Bios ? null : (vm.Firmware == VmFirmware.SecureUefi ? host.SecureUefi : host.Uefi) ?? throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' boots by UEFI, and its firmware is not installed", [.. host.Faults], HypervisorChoice.InstallQemu(host.Architecture));
+        UefiFirmware? uefi = vm.Hypervisor == HypervisorKind.CloudHypervisor || vm.Firmware == VmFirmware.Bios
+            ? null
+            : (vm.Firmware == VmFirmware.SecureUefi ? host.SecureUefi : host.Uefi) ?? throw Errors.Precondition(
+            $"VM '{vm.Name}' boots by UEFI, and its firmware is not installed",
+            HypervisorChoice.InstallQemu(host.Architecture), [.. host.Faults]);
         if (uefi is not null)
         {
             vm = await WithVariablesAsync(vm, files, uefi, host.IsSmall(uefi), token);
@@ -146,9 +149,7 @@ internal sealed class VmBuilder(
 
         if (host.Tpm is null && (files.Firmware.HasTpm || GuestHardware.HasTpm(vm, host)))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has a TPM, but swtpm is not installed",
-                next: Remedy.Run("apt-get install swtpm"));
+            throw Errors.Precondition($"VM '{vm.Name}' has a TPM, but swtpm is not installed", Remedy.Run("apt-get install swtpm"));
         }
 
         var launch = new VmLaunch(
@@ -208,10 +209,8 @@ internal sealed class VmBuilder(
         bool converts = UefiVariables.AreSmaller(files.FirmwareVariables, uefi.Variables);
         if (converts && await RunningMachineAsync(vm, files, token) is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"the UEFI variables of VM '{vm.Name}' are converted for the 4 MB firmware when it has stopped",
-                next: Remedy.Restart(vm.Name));
+            throw Errors.Precondition(
+                $"the UEFI variables of VM '{vm.Name}' are converted for the 4 MB firmware when it has stopped", Remedy.Restart(vm.Name));
         }
 
         // Store the layout first, so that no node starts the 2 MB firmware with converted variables.
@@ -299,11 +298,10 @@ internal sealed class VmBuilder(
     {
         if (bytes < vm.DiskBytes)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"the disk of VM '{vm.Name}' has {ByteSize.Text(vm.DiskBytes.Value)} and can only grow, "
                     + $"not shrink to {ByteSize.Text(bytes.Value)}",
-                next: Remedy.ShowVm(vm.Name));
+                Remedy.ShowVm(vm.Name));
         }
     }
 

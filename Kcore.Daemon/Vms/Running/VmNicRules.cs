@@ -22,9 +22,7 @@ internal static class VmNicRules
     {
         if (vm.Nics.Length >= VmRequest.MaxNics)
         {
-            throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has {VmRequest.MaxNics} NICs already, which is the limit",
-                next: Remedy.ShowVm(vm.Name));
+            throw Errors.Exhausted($"VM '{vm.Name}' has {VmRequest.MaxNics} NICs already, which is the limit", Remedy.ShowVm(vm.Name));
         }
 
         VmNic added = Placed(vm, nic) with { Stage = VmNicStage.Joining };
@@ -41,11 +39,9 @@ internal static class VmNicRules
             Nics = [.. vm.Nics.Select(n => n.Key == key ? n with { Stage = VmNicStage.Leaving } : n)],
             InstanceId = vm.Nics[0].Key == key ? vm.InstanceId ?? instanceId : vm.InstanceId,
         }
-        : throw new RefusedException(
-            ErrorCode.FailedPrecondition,
+        : throw Errors.Precondition(
             $"VM '{vm.Name}' needs a NIC, and has only the one on network '{key.Split('.')[0]}'",
-            ["kctl attach nic --vm first gives it another one"],
-            Remedy.ListNetworks);
+            Remedy.ListNetworks, "kctl attach nic --vm first gives it another one");
 
     /// <summary>Whether a VM has the requested NIC already. What the request omits does not count as different.</summary>
     public static bool IsSame(VmNic present, VmNic asked) =>

@@ -40,11 +40,10 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
     {
         if ((await LookAsync(vm, files, token)).Process is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"a VM '{vm.Name}' runs on this node already, although it is in no list",
-                ["after it was stopped, a new VM with this name and image continues with its disk"],
-                Remedy.Run($"systemctl stop {VmUnits.NameOf(vm.Name)}"));
+                Remedy.Run($"systemctl stop {VmUnits.NameOf(vm.Name)}"),
+                "after it was stopped, a new VM with this name and image continues with its disk");
         }
     }
 

@@ -20,12 +20,12 @@ internal sealed class BackupRestore(CatalogHub catalog, TaskBoard tasks, Transfe
         string? backup = Name(request.Backup, "backup"), clone = Name(request.As, "VM"), disk = Name(request.Disk, "disk");
         string? node = Text(request.TargetNode), network = Text(request.Network), attachTo = Name(request.AttachTo, "VM");
         long? limit = Text(request.Limit) is not { } text ? null : TransferRate.Read(text) is >= ByteSize.MiB and var rate ? rate
-            : throw new RefusedException(ErrorCode.InvalidArgument, $"the limit '{text}' is not a rate of at least 1 MiB/s", [TransferRate.Examples]);
+            : throw Errors.Invalid($"the limit '{text}' is not a rate of at least 1 MiB/s", TransferRate.Examples);
         bool?[] flags = [request.Stopped, request.Replace, request.Force, request.OtherMachine, request.OwnerIsOff];
         if (disk is null ? attachTo is not null : (clone ?? node ?? network) is not null || flags.Contains(true))
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, disk is null ? "attachTo needs a disk" : "the restore of a single disk has only backup, attachTo and limit");
+            throw Errors.Invalid(
+                disk is null ? "attachTo needs a disk" : "the restore of a single disk has only backup, attachTo and limit");
         }
 
         return disk is not null

@@ -64,18 +64,15 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
 
         if (present is not null && !updates)
         {
-            throw new RefusedException(
-                ErrorCode.AlreadyExists,
+            throw Errors.Exists(
                 $"schedule '{spec.Name}' exists already, with other settings",
-                ["kctl apply and kctl set schedule change it"],
-                Remedy.ShowSchedule(spec.Name));
+                Remedy.ShowSchedule(spec.Name), "kctl apply and kctl set schedule change it");
         }
 
         string? lack = spec.CopyTo is not null && secret is null ? $"schedule '{spec.Name}' needs the password of {spec.CopyTo}" : null;
         if (lack is not null && !updates)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, lack, ["--password-file names a file that has it"], Remedy.Run("kctl help create schedule"));
+            throw Errors.Invalid(lack, Remedy.Run("kctl help create schedule"), "--password-file names a file that has it");
         }
 
         if (!isDry)
@@ -129,10 +126,9 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
     {
         BackupSchedule schedule = Find(name);
         CatalogSnapshot now = catalog.Current.Current;
-        string node = schedule.Nodes.FirstOrDefault(Live(now).Contains) ?? throw new RefusedException(
-            ErrorCode.Unavailable,
+        string node = schedule.Nodes.FirstOrDefault(Live(now).Contains) ?? throw Errors.Unavailable(
             $"no node of schedule '{schedule.Name}' is up: {string.Join(", ", schedule.Nodes)}",
-            next: Remedy.Run($"kctl set schedule {schedule.Name} --node {self.Name}"));
+            Remedy.Run($"kctl set schedule {schedule.Name} --node {self.Name}"));
         IEnumerable<string> vms = request.Vms is { IsDefaultOrEmpty: false } given
             ? [.. given.Select(vm => ScheduleRequest.CheckVm(vm, now, mayMiss: false))]
             : new Machines(now.View).Names.Where(schedule.Covers);
@@ -194,7 +190,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
     private Task SetAsync(string setting, string value, CancellationToken token) => ClusterSetting.SetAsync(self, cluster, catalog, setting, value, token);
 
     private BackupSchedule Find(string name) => BackupSchedule.Find(catalog.Current.Current.View, name.Trim())
-        ?? throw new RefusedException(ErrorCode.NotFound, $"schedule '{name.Trim()}' does not exist", next: Remedy.ListSchedules);
+        ?? throw Errors.NotFound($"schedule '{name.Trim()}' does not exist", Remedy.ListSchedules);
 
     private ChangeReceipt Receipt(string verb, string name) => new(verb, "Backup", name, self.Name);
 }

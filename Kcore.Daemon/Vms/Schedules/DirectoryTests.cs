@@ -21,7 +21,7 @@ internal sealed class DirectoryTests(TransferWorkers workers, TimeProvider time)
     {
         if (request.To?.Trim() is not ['/', ..] to || to.Any(char.IsControl))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "the directory for the backups must begin with '/', and have no control characters");
+            throw Errors.Invalid("the directory for the backups must begin with '/', and have no control characters");
         }
 
         string? address = ScheduleRequest.RepositoryOf(new CreateBackupRequest { Name = "", CopyTo = request.CopyTo, CopySecret = request.CopySecret });
@@ -30,7 +30,7 @@ internal sealed class DirectoryTests(TransferWorkers workers, TimeProvider time)
             Creates = request.Create == true,
             AllowsSystemDisk = request.AllowSystemDisk == true,
             Repository = address is null ? null : new ResticRepository(
-                address, request.CopySecret ?? throw new RefusedException(ErrorCode.InvalidArgument, $"the test of {address} needs its password")),
+                address, request.CopySecret ?? throw Errors.Invalid($"the test of {address} needs its password")),
         };
     }
 
@@ -46,7 +46,7 @@ internal sealed class DirectoryTests(TransferWorkers workers, TimeProvider time)
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
             string place = job.Repository is null ? job.To : $"{job.To} or {job.Repository.Address}";
-            throw new RefusedException(ErrorCode.Unavailable, $"{place} has not answered within {most.TotalSeconds:0} s", ["its server may be down"]);
+            throw Errors.Unavailable($"{place} has not answered within {most.TotalSeconds:0} s", "its server may be down");
         }
     }
 }

@@ -26,21 +26,20 @@ internal static class ScheduleRequest
         string name = ObjectName.CheckNew(request.Name, "schedule");
         if (request.To?.Trim() is not ['/', ..] to)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 request.To is null ? "a directory for the backups is required" : $"the directory for the backups must begin with '/': {request.To}",
-                next: Remedy.Declare($"kctl create schedule {name} --to /mnt/backup"));
+                Remedy.Declare($"kctl create schedule {name} --to /mnt/backup"));
         }
 
         if (request is { KeepDaily: < 0 } or { KeepWeekly: < 0 } or { KeepMonthly: < 0 } or { KeepLast: < 0 } or { CopyKeepDays: < 0 })
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "the number of backups to keep must not be negative");
+            throw Errors.Invalid("the number of backups to keep must not be negative");
         }
 
         string? limit = string.IsNullOrWhiteSpace(request.Limit) ? null : request.Limit.Trim();
         if (limit is not null && TransferRate.Read(limit) is not >= ByteSize.MiB)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"the limit '{limit}' is not a rate of at least 1 MiB/s", [TransferRate.Examples]);
+            throw Errors.Invalid($"the limit '{limit}' is not a rate of at least 1 MiB/s", TransferRate.Examples);
         }
 
         ImmutableArray<string> nodes = request.Nodes is { IsDefaultOrEmpty: false } given
@@ -75,11 +74,9 @@ internal static class ScheduleRequest
         int bytes = Encoding.UTF8.GetByteCount((schedule with { Since = DateTimeOffset.MaxValue, Owed = DateTimeOffset.MaxValue }).Text);
         if (bytes > SettingFact.ValueBytesMax)
         {
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
+            throw Errors.Invalid(
                 $"schedule '{schedule.Name}' has too many names of VMs and nodes: {bytes} of {SettingFact.ValueBytesMax} bytes",
-                ["without names of VMs, all are backed up", "two schedules can share a directory"],
-                Remedy.ListSchedules);
+                Remedy.ListSchedules, "without names of VMs, all are backed up", "two schedules can share a directory");
         }
     }
 
@@ -88,7 +85,7 @@ internal static class ScheduleRequest
         string vm = ObjectName.Check(text, "VM");
         return mayMiss || now.View.Vms.Any(v => v.Fact.Name == vm)
             ? vm
-            : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm}' does not exist", next: Remedy.ListVms);
+            : throw Errors.NotFound($"VM '{vm}' does not exist", Remedy.ListVms);
     }
 
     private static IEnumerable<NodeId> Lacking(Feature feature, ImmutableArray<string> nodes, CatalogSnapshot now) =>
@@ -106,11 +103,9 @@ internal static class ScheduleRequest
 
         if (spec.Boot == true && now.View.Nodes.Values.FirstOrDefault(n => n.IsWitness && nodes.Contains(n.Name)) is { } witness)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
+            throw Errors.Precondition(
                 $"node {witness.Name} is a witness, and cannot start a backup to check it",
-                ["--check reads the backups without starting them", "--node chooses other nodes"],
-                Remedy.ListNodes);
+                Remedy.ListNodes, "--check reads the backups without starting them", "--node chooses other nodes");
         }
     }
 
@@ -120,21 +115,19 @@ internal static class ScheduleRequest
         string[] times = [.. given.DefaultIfEmpty("01:00").Select(TimeOf).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)];
         return times.Length <= TimesMax
             ? string.Join(',', times)
-            : throw new RefusedException(ErrorCode.InvalidArgument, $"a schedule has at most {TimesMax} times a day, not {times.Length}");
+            : throw Errors.Invalid($"a schedule has at most {TimesMax} times a day, not {times.Length}");
 
         string TimeOf(string at) => TimeOnly.TryParse(at, CultureInfo.InvariantCulture, out TimeOnly time)
             ? time.ToString(BackupSchedule.TimeFormat, CultureInfo.InvariantCulture)
-            : throw new RefusedException(
-                ErrorCode.InvalidArgument, $"'{at}' is not a time of day",
-                next: Remedy.Declare($"kctl create schedule {name} --to {ShellWord.Of(to)} --at 01:00"));
+            : throw Errors.Invalid(
+                $"'{at}' is not a time of day", Remedy.Declare($"kctl create schedule {name} --to {ShellWord.Of(to)} --at 01:00"));
     }
 
     /// <summary>Only the list of all zones finds a name in another letter case.</summary>
     private static string ZoneOf(string name) => HostZone.Find(name)?.Id
         ?? TimeZoneInfo.GetSystemTimeZones(skipSorting: true).FirstOrDefault(zone => zone.Id.Equals(name, StringComparison.OrdinalIgnoreCase))?.Id
-        ?? throw new RefusedException(
-            ErrorCode.InvalidArgument, $"'{name}' is not a time zone", ["a zone has a name such as Europe/Berlin or UTC"],
-            Remedy.Run("timedatectl list-timezones"));
+        ?? throw Errors.Invalid(
+            $"'{name}' is not a time zone", Remedy.Run("timedatectl list-timezones"), "a zone has a name such as Europe/Berlin or UTC");
 
     public static string? RepositoryOf(CreateBackupRequest request)
     {
@@ -142,7 +135,7 @@ internal static class ScheduleRequest
         {
             return request is { CopySecret: null, CopyKeepDays: null or 0 }
                 ? null
-                : throw new RefusedException(ErrorCode.InvalidArgument, "a password and a retention for offsite copies need a repository (--copy-to)");
+                : throw Errors.Invalid("a password and a retention for offsite copies need a repository (--copy-to)");
         }
 
         try
@@ -158,5 +151,5 @@ internal static class ScheduleRequest
 
     public static string NodeOf(string name, CatalogSnapshot now) => now.FindNode(name.Trim()) is { } node
         ? now.NameOf(node)
-        : throw new RefusedException(ErrorCode.NotFound, $"node '{name.Trim()}' does not exist", next: Remedy.ListNodes);
+        : throw Errors.NotFound($"node '{name.Trim()}' does not exist", Remedy.ListNodes);
 }

@@ -80,9 +80,8 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
 
         if (failures.Count > 0)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{failures.Count} of {tried.Count} VMs have no new backup", [.. failures],
-                Remedy.ShowSchedule(name));
+            throw Errors.Precondition(
+                $"{failures.Count} of {tried.Count} VMs have no new backup", Remedy.ShowSchedule(name), [.. failures]);
         }
     }
 

@@ -35,7 +35,7 @@ internal sealed class ScheduledCopies(
         {
             string message = $"the backups of {failed.Length} of {due.Length} VMs were not copied to {schedule.Spec.CopyTo}: {first}";
             events.Add("BackupCopyFailed", $"schedule '{name}': {message}", self.Id.ToString(), name);
-            throw new RefusedException(ErrorCode.FailedPrecondition, message, next: Remedy.ShowSchedule(name));
+            throw Errors.Precondition(message, Remedy.ShowSchedule(name));
         }
 
         events.Add("BackupCopied", $"schedule '{name}': the backups of {due.Length} VMs were copied to {schedule.Spec.CopyTo}", self.Id.ToString(), name);

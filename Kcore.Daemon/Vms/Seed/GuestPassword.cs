@@ -5,6 +5,7 @@ using System.Text.RegularExpressions;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
+using static Kcore.Daemon.Catalog.Errors;
 
 namespace Kcore.Daemon.Vms.Seed;
 
@@ -46,8 +47,7 @@ internal static partial class GuestPassword
     {
         null or "" => null,
         var hash when hash == Removed || HashForm().IsMatch(hash) => hash,
-        _ => throw new RefusedException(
-            ErrorCode.InvalidArgument, "passwordHash is not the hash of a password", ["openssl passwd -6 prints such a hash"]),
+        _ => throw Errors.Invalid("passwordHash is not the hash of a password", "openssl passwd -6 prints such a hash"),
     };
 
     /// <param name="setting">Method and salt. A complete hash stands for its own.</param>
@@ -57,10 +57,8 @@ internal static partial class GuestPassword
         byte[] work = GC.AllocateArray<byte>(WorkBytes, pinned: true);
         string? hash = Marshal.PtrToStringUTF8(Crypt(Encoding.UTF8.GetBytes(password + '\0'), Encoding.UTF8.GetBytes(setting + '\0'), work, work.Length));
         GC.KeepAlive(work);
-        return hash ?? throw new RefusedException(ErrorCode.FailedPrecondition, "libcrypt of this host cannot hash a password with SHA-512");
+        return hash ?? throw Errors.Precondition("libcrypt of this host cannot hash a password with SHA-512");
     }
-
-    private static RefusedException Invalid(string message) => new(ErrorCode.InvalidArgument, message);
 
     [GeneratedRegex(@"^\$[0-9a-z]{1,8}\$[./0-9A-Za-z$=,]{20,370}\z", RegexOptions.None, matchTimeoutMilliseconds: 1000)]
     private static partial Regex HashForm();

@@ -47,11 +47,11 @@ internal static partial class SshKeys
 
             if (Fault(line, out string? blob) is { } fault)
             {
-                throw new RefusedException(
-                    ErrorCode.InvalidArgument,
+                throw Errors.Invalid(
                     $"{source}, line {i + 1}: {fault}",
-                    ["a public key is in a file that ends in .pub, such as ~/.ssh/id_ed25519.pub", "ssh-keygen -t ed25519 makes a new pair"],
-                    Remedy.Run("ls ~/.ssh"));
+                    Remedy.Run("ls ~/.ssh"),
+                    "a public key is in a file that ends in .pub, such as ~/.ssh/id_ed25519.pub",
+                    "ssh-keygen -t ed25519 makes a new pair");
             }
 
             if (seen.Add(blob!))
@@ -74,9 +74,8 @@ internal static partial class SshKeys
         }
         catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{path} cannot be read: {e.Message}", ["--ssh-key names other keys"],
-                Remedy.Declare("kctl create vm --help"));
+            throw Errors.Precondition(
+                $"{path} cannot be read: {e.Message}", Remedy.Declare("kctl create vm --help"), "--ssh-key names other keys");
         }
     }
 

@@ -73,7 +73,7 @@ internal static class UserData
     }
 
     private static RefusedException Refused(string reason, string detail) =>
-        new(ErrorCode.InvalidArgument, $"the user data cannot be used: {reason}", [detail], Remedy.Declare("kctl create vm --help"));
+        Errors.Invalid($"the user data cannot be used: {reason}", Remedy.Declare("kctl create vm --help"), detail);
 
     /// <summary>Detects gzip by its magic bytes 1f 8b, or by their Base64 form. The second byte is not valid UTF-8 and may have been replaced.</summary>
     private static bool IsCompressed(string data) =>

@@ -156,9 +156,8 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
             await ended.CancelAsync();
-            throw await shortage ?? new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was started, or has lost a disk, meanwhile",
-                ["the command can be repeated"], Remedy.ShowState(vm.Name));
+            throw await shortage ?? Errors.Precondition(
+                $"VM '{vm.Name}' was started, or has lost a disk, meanwhile", Remedy.ShowState(vm.Name), "the command can be repeated");
         }
         finally
         {

@@ -270,7 +270,8 @@ public sealed class AlertRulesTests
         Pass(60, TunnelTo("n3"));
         Assert.Equal("solved: the tunnel from node n1 to node n2 loses packets", Titles.Last());
 
-        static FindingInfo TunnelTo(string peer) => new("paths", "failure", peer) { Node = "n1", Kind = "broken", Object = $"node/{peer}" };
+        static FindingInfo TunnelTo(string peer) =>
+            new("paths", "failure", peer) { Node = "n1", Kind = "broken", Object = $"node/{peer}" };
     }
 
     [Fact]
