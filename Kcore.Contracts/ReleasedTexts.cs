@@ -30,13 +30,16 @@ public static partial class ReleasedTexts
     private static readonly Func<string, string, Remedy>[] WithTwoNames =
         [ShowNic, Restore, Migrate, MigrateOffline, DetachDisk, AttachNic, SetMachine];
 
+    private static readonly ILookup<string, Func<string, string, Remedy>> ByVerb = WithName
+        .Select(make => new Func<string, string, Remedy>((_, last) => make(last))).Concat(WithTwoNames)
+        .ToLookup(make => VerbOf(make("a", "b").Command), StringComparer.Ordinal);
+
     /// <summary>Finds the remedy that is written exactly as a command. Any other command gets no button.</summary>
     public static Remedy RemedyOf(string command)
     {
         string[] words = command.Split(' '), names = [.. words.Skip(3).Where(word => !word.StartsWith('-')).Take(2)];
-        IEnumerable<Remedy> candidates = Constant
-            .Concat(from make in WithName from name in names select make(name))
-            .Concat(names is [var first, var second] ? WithTwoNames.Select(make => make(first, second)) : []);
+        IEnumerable<Remedy> candidates =
+            Constant.Concat(names is [] ? [] : ByVerb[VerbOf(command)].Select(make => make(names[0], names[^1])));
         return candidates.FirstOrDefault(remedy => remedy.Command == command) ?? words switch
         {
             ["kctl", "create", ..] or [[.., ':'], ..] => Declare(command),
@@ -75,6 +78,8 @@ public static partial class ReleasedTexts
 
     /// <summary>For the findings of builds that had no keys.</summary>
     public static bool IsDeathOf(string node, FindingInfo finding) => finding.Text == $"node {node} is dead";
+
+    private static string VerbOf(string command) => string.Join(' ', command.Split(' ', 4).Take(3));
 
     [GeneratedRegex(@"(^(?<network>network)|VM) '(?<name>[\w-]{1,64})'", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: -1)]
     private static partial Regex Named();

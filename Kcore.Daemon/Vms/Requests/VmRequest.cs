@@ -347,8 +347,11 @@ internal sealed record VmRequest
 
     private static ImmutableArray<VmDisk> CheckDataDisks(string vm, ImmutableArray<VmDiskRequest> asked) => asked.Aggregate(
         ImmutableArray<VmDisk>.Empty,
-        (disks, d) => d.Image is not null || d.Sha256 is not null || d.Format is not null ? throw Invalid("a VM boots from one disk, so only the first one has an image", "a data disk has a size: {name: data, sizeBytes: 100G}")
-            : CheckDisk(d.SizeBytes, next: null) is not { } bytes ? throw Invalid("a data disk needs a size", "for example: {name: data, sizeBytes: 100G}")
+        (disks, d) => d.Image is not null || d.Sha256 is not null || d.Format is not null
+            ? throw Invalid(
+                "a VM boots from one disk, so only the first one has an image", "a data disk has a size: {name: data, sizeBytes: 100G}")
+            : CheckDisk(d.SizeBytes, next: null) is not { } bytes
+                ? throw Invalid("a data disk needs a size", "for example: {name: data, sizeBytes: 100G}")
             : disks.Add(VmDisk.New(vm, disks, d.Name, bytes, string.IsNullOrWhiteSpace(d.StorageName) ? null : d.StorageName.Trim().ToLowerInvariant())));
 
     /// <summary>Validates a keyword and returns it in lower case; null if none was given.</summary>
