@@ -41,6 +41,7 @@ internal static class Program
             return 64;
         }
 
+        FillCastCache();
         long start = Stopwatch.GetTimestamp();
         FuzzResult[] results = Run(targets, options);
         Print(results, options, Stopwatch.GetElapsedTime(start));
@@ -50,6 +51,16 @@ internal static class Program
         }
 
         return results.Any(result => result.Failure is not null) ? 1 : 0;
+    }
+
+    /// <summary>
+    /// The runtime's cache of casts grows to 96 KiB at a moment that depends on the addresses of types. That would count as an allocation
+    /// of the current case.
+    /// </summary>
+    private static void FillCastCache()
+    {
+        Type[] types = [.. typeof(object).Assembly.ExportedTypes.Take(200)];
+        _ = types.Sum(type => types.Count(type.IsAssignableFrom));
     }
 
     private static FuzzResult[] Run(FuzzTarget[] targets, FuzzOptions options)
