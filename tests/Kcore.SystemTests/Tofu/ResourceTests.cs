@@ -32,6 +32,7 @@ public sealed class ResourceTests(ITestOutputHelper output)
         await tofu.ApplyAsync();
         VmDetail after = await cluster.C.VmAsync("db");
         Assert.Equal((before.InstanceId, cluster.B.Name, 2, null), (after.InstanceId, after.Summary.Node, after.Summary.Cpu, after.Summary.Description));
+        Assert.Equal((600, null), (before.Spec.ShutdownTimeoutSeconds, after.Spec!.ShutdownTimeoutSeconds));
         Assert.Equal(("prod", "!", 2), (after.Summary.Labels!["env"], after.Spec!.PasswordHash, after.Nics.Length));
         Assert.Equal([("disk0", 2 * ByteSize.GiB), ("logs", ByteSize.GiB)], after.Disks.Select(disk => (disk.Name!, disk.SizeBytes)));
         Assert.Equal(("5353:db:53/udp", "any:22"), (Assert.Single(after.Published!.Value).Rule, Assert.Single(after.Groups!.Value[0].Allow!.Value)));
@@ -203,6 +204,8 @@ public sealed class ResourceTests(ITestOutputHelper output)
           nics = concat(
             [{ network = kcore_network.shop.name, publish = [local.changed ? "5353:53/udp" : "8080:80"] }],
             [for network in ["{{ProtectedCluster.Network}}"] : { network = network, publish = null } if local.changed])
+
+          shutdown_timeout_seconds = local.changed ? null : 600
         }
 
         resource "kcore_backup_schedule" "nightly" {
