@@ -31,7 +31,7 @@ public static partial class ReleasedTexts
         [ShowNic, Restore, Migrate, MigrateOffline, DetachDisk, AttachNic, SetMachine];
 
     private static readonly ILookup<string, Func<string, string, Remedy>> ByVerb = WithName
-        .Select(make => new Func<string, string, Remedy>((_, last) => make(last))).Concat(WithTwoNames)
+        .Select(make => new Func<string, string, Remedy>((name, _) => make(name))).Concat(WithTwoNames)
         .ToLookup(make => VerbOf(make("a", "b").Command), StringComparer.Ordinal);
 
     /// <summary>Finds the remedy that is written exactly as a command. Any other command gets no button.</summary>
@@ -39,7 +39,7 @@ public static partial class ReleasedTexts
     {
         string[] words = command.Split(' '), names = [.. words.Skip(3).Where(word => !word.StartsWith('-')).Take(2)];
         IEnumerable<Remedy> candidates =
-            Constant.Concat(names is [] ? [] : ByVerb[VerbOf(command)].Select(make => make(names[0], names[^1])));
+            Constant.Concat(from make in ByVerb[VerbOf(command)] from name in names select make(name, names[^1]));
         return candidates.FirstOrDefault(remedy => remedy.Command == command) ?? words switch
         {
             ["kctl", "create", ..] or [[.., ':'], ..] => Declare(command),
