@@ -71,6 +71,12 @@ export function useDirectoryTest(to: string, nodes: string[]) {
       const run = () => each(where.map(name => ({ name })), ({ name: node }) => call("testBackupDirectory", {}, { to, node, ...remedy?.consent }));
       if (where.length > 0) throw new Obstacle({ message: `${to} ${says} on ${listOf(where)}`, details, next }, remedy && { label: remedy.label, run });
     }
+
+    const [first, ...others] = [...results].filter(([, result]) => result.id);
+    for (const [node, result] of others.filter(([, { id }]) => id !== first?.[1].id)) {
+      results.set(node, { ...result, reason: `it is not the same directory as on ${first?.[0]}, so each node has only its own backups` });
+    }
+    show();
     return [...results].filter(([, result]) => result.reason).map(([node, result]) => `${node}: ${textOf(result)}`);
   }
 

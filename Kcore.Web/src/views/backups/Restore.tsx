@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { follow, type Refusal, type Report } from "../../api/client";
 import { networks, servers, vms } from "../../api/cluster";
+import { useQuery } from "../../api/query";
 import type { Schema, Vm } from "../../api/types";
 import { may } from "../../api/user";
 import { Dialog, openDialog, useClose } from "../../kit/Dialog";
@@ -14,11 +15,15 @@ import { href } from "../../kit/route";
 import { CLONE_ADDRESSES } from "../vms/CloneVm";
 import { failOver } from "../vms/HighAvailability";
 import { useNodeChoices } from "../vms/nodeChoices";
+import { seriesOf, type LatestBackup } from "../vms/vm";
 import { useBackups } from "./useBackups";
 
 type Request = Schema<"RestoreBackupRequest">;
 
 const labelOf = ({ time, bytes, damage }: Schema<"SingleBackup">) => `${moment(time)} · ${size(bytes)}${damage ? " · damaged" : ""}`;
+
+const choiceOf = ({ schedule: { name }, latest }: LatestBackup) =>
+  ({ value: name, label: `${name} · ${latest ? moment(latest) : "unreachable"}` });
 
 /** The ways to restore a VM. The first one is preselected, and never overwrites a disk. */
 function waysOf(vm: Vm | undefined, hasDisks: boolean) {
@@ -41,7 +46,10 @@ function commandOf(schedule: string, request: Request) {
     request.force && "--force", request.otherMachine && "--other-machine", request.ownerIsOff && "--owner-is-off");
 }
 
-function Restore({ schedule, name, backup: preselected }: { schedule: string; name: string; backup: string }) {
+function Restore({ schedule: first, name, backup: preselected }: { schedule: string; name: string; backup: string }) {
+  const { values: { schedule }, field: source } = useForm({ schedule: first });
+  const all = seriesOf(useQuery("listSchedules", {}).value ?? [], name).filter(series => series.latest ?? series.unreachable);
+
   // The restore itself changes the list of VMs, which must not change the form.
   const [vm] = useState(() => vms.value.find(one => one.name === name)), { value: backups, error } = useBackups(schedule, name), close = useClose();
   const initial = {
@@ -74,6 +82,7 @@ function Restore({ schedule, name, backup: preselected }: { schedule: string; na
   return (
     <Dialog title={`Restore ${name}`} submit="Restore" isDanger={how === "replace"} disabled={!backups && !error} onSubmit={restore} remedy={remedy}
       command={commandOf(schedule, request)}>
+      {all.some(series => series.schedule.name !== first) && <Select label="Schedule" options={all.map(choiceOf)} {...source("schedule")} />}
       {error ? <Warning>The backups cannot be listed, so you can only try the latest one: {error.message}</Warning> : (
         <Select label="Backup" {...field("backup")} value={backup?.name ?? ""} hint={backup?.damage ?? `From the backup schedule “${schedule}”`}
           options={backups?.map(one => ({ value: one.name, label: labelOf(one) })) ?? [{ value: "", label: "Loading…" }]} />

@@ -4,7 +4,7 @@ import { call } from "../../api/client";
 import type { Schema } from "../../api/types";
 import { Badge, State } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
-import { age } from "../../kit/format";
+import { age, momentInText } from "../../kit/format";
 import { notify } from "../../kit/notices";
 import { restoreVm } from "./Restore";
 import type { Series } from "./schedule";
@@ -20,13 +20,17 @@ export async function backUp(schedule: string, vm?: string) {
 
 /** The state of a schedule, or of one of its VMs. */
 export const BackupState = ({ of }: { of: string }) =>
-  of === "Running" ? <Badge tone="busy">Backing up</Badge> : of === "Failed" ? <Badge tone="warn">Failed</Badge> : <State of={of} />;
+  of === "Running" ? <Badge tone="busy">Backing up</Badge>
+    : of === "Failed" || of === "Unreachable" ? <Badge tone="warn">{of}</Badge> : <State of={of} />;
 
 const Reason = ({ what, of }: { what: string; of: Schema<"BackupFailure"> | undefined }) => !of ? null : (
   <small class="backup-failure">{what} failed on {of.node}, {age(of.time)} ago: {of.reason}{of.next && <code class="sentence">{of.next}</code>}</small>
 );
 
-export const Failures = ({ of }: { of: Series }) => <><Reason what="The backup" of={of.failure} /><Reason what="The offsite copy" of={of.copyFailure} /></>;
+export const Failures = ({ of }: { of: Series }) => <>
+  <Reason what="The backup" of={of.failure} /><Reason what="The offsite copy" of={of.copyFailure} />
+  {of.unreachable && <small class="backup-failure">No live node finds the backup of {momentInText(of.unreachable)}.</small>}
+</>;
 
 export const BackUpButton = ({ schedule, series: { vm, state } }: Props) => state === "Deleted" ? null
   : <Button needs="runSchedule" label={`Back up now: ${vm}`} onClick={() => backUp(schedule, vm)}>Back up now</Button>;

@@ -10,19 +10,14 @@ import { Warning } from "../../kit/Failure";
 import { count, moment, size } from "../../kit/format";
 import { Card, Empty, Loaded, Time } from "../../kit/Layout";
 import { Table } from "../../kit/Table";
-import { lacksBackup, type LatestBackup } from "../vms/vm";
+import { lacksBackup, seriesOf, type LatestBackup } from "../vms/vm";
 import { editSchedule } from "./EditSchedule";
 import { restoreVm } from "./Restore";
-import { hasFailed, timesOf, type Schedule } from "./schedule";
+import { hasFailed, timesOf } from "./schedule";
 import { BackUpButton, BackupState, Failures, RestoreButton } from "./Series";
 import { useBackups } from "./useBackups";
 
 const MARKS = 14, ROWS = 30;
-
-/** Returns the backups of a VM by each schedule. The one with the latest backup comes first. */
-const seriesOf = (schedules: Schedule[], name: string) => schedules
-  .flatMap(schedule => schedule.vms.filter(series => series.vm === name).map((series): LatestBackup => ({ ...series, schedule })))
-  .sort((a, b) => Date.parse(b.latest ?? "1970") - Date.parse(a.latest ?? "1970"));
 
 const AddSchedule = () => <Button needs="createSchedule" onClick={() => editSchedule()}>Add schedule</Button>;
 
@@ -35,8 +30,8 @@ function SeriesCard({ of: series }: { of: LatestBackup }) {
         {answer.error && <RestoreButton schedule={schedule.name} series={series} />}
       </>}>
       <p class="series-times">{timesOf(schedule)}, to {schedule.spec.to}. {copied && <>The offsite copy has the backup of <Time of={copied} />.</>}</p>
-      {(series.failure ?? series.copyFailure) && <Warning><Failures of={series} /></Warning>}
-      {!latest ? <Empty title="No backups yet">The next run is {moment(schedule.next)}.</Empty> : (
+      {(series.failure ?? series.copyFailure ?? series.unreachable) && <Warning><Failures of={series} /></Warning>}
+      {!latest ? !series.unreachable && <Empty title="No backups yet">The next run is {moment(schedule.next)}.</Empty> : (
         <Loaded answer={answer}>
           {backups => <>
             <Table label={`Backups by ${schedule.name}`} rows={isAll ? backups : backups.slice(0, ROWS)} keyOf={backup => backup.name}

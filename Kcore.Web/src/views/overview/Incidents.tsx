@@ -30,7 +30,8 @@ function Fates({ fates, next }: { fates: Affected[]; next: Affected | undefined 
   const [isOpen, setOpen] = useState(false), schedules = useQuery("listSchedules", {}).value, backups = latestBackups(schedules);
   const backupOf = (name: string) => {
     const latest = backups.get(name)?.latest;
-    return latest ? `Last backup: ${momentInText(latest)}. It lacks all later changes.` : schedules && "No backup schedule has a backup of it.";
+    return latest ? `Last backup: ${momentInText(latest)}. It lacks all later changes.`
+      : backups.get(name)?.unreachable ? "No live node finds its backups." : schedules && "No backup schedule has a backup of it.";
   };
   return (
     <ul>

@@ -32,7 +32,7 @@ function Backup({ of }: { of: LatestBackup | undefined }) {
   if (of?.latest && !of.failure && !lacksBackup(of)) return <span class="inline"><Check /><Time of={of.latest} /></span>;
   return (
     <>
-      <span class="inline warn"><TriangleAlert />{of?.latest ? <Time of={of.latest} /> : "Never"}</span>
+      <span class="inline warn"><TriangleAlert />{of?.latest ? <Time of={of.latest} /> : of?.unreachable ? "Unreachable" : "Never"}</span>
       <small>{!of ? "No schedule" : of.failure && "Last run failed"}</small>
     </>
   );

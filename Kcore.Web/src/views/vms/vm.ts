@@ -25,11 +25,19 @@ export const capacityOf = (vm: Vm) => vm.untilRestart ?? vm;
 
 export const sizeLine = ({ cpu, memoryBytes }: Schema<"VmSize">) => `${cpu} vCPU · ${size(memoryBytes)}`;
 
-/** Returns for each VM the schedule with its latest backup. */
-export function latestBackups(schedules: Schema<"BackupSummary">[] = []) {
-  const all = schedules.flatMap(schedule => schedule.vms.map((backups): LatestBackup => ({ ...backups, schedule })));
-  return new Map(all.sort((a, b) => Date.parse(a.latest ?? "1970") - Date.parse(b.latest ?? "1970")).map(backups => [backups.vm, backups]));
-}
+/** A date in the future comes from a wrong clock, so every other backup is preferred. */
+const rankOf = ({ latest }: LatestBackup) => !latest ? 0 : Date.parse(latest) > Date.now() + RECENT ? 1 : Date.parse(latest);
+
+const allSeries = (schedules: Schema<"BackupSummary">[]) =>
+  schedules.flatMap(schedule => schedule.vms.map((backups): LatestBackup => ({ ...backups, schedule })));
+
+/** Returns the backups of a VM by each schedule. The one with the latest reachable backup comes first. */
+export const seriesOf = (schedules: Schema<"BackupSummary">[], name: string) =>
+  allSeries(schedules).filter(series => series.vm === name).sort((a, b) => rankOf(b) - rankOf(a));
+
+/** Returns for each VM the schedule with its latest reachable backup. */
+export const latestBackups = (schedules: Schema<"BackupSummary">[] = []) =>
+  new Map(allSeries(schedules).sort((a, b) => rankOf(a) - rankOf(b)).map(backups => [backups.vm, backups]));
 
 export const lacksBackup = (backups: LatestBackup | undefined) => !backups?.latest || Date.now() - Date.parse(backups.latest) > RECENT;
 
