@@ -76,6 +76,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature HostDevices = new(Version020, "does not know devices");
 
     public static readonly Feature DhcpIdentity = new(Unreleased, "chooses no DHCP client id for VMs");
+    public static readonly Feature KeptBlocks = new(Unreleased, "cannot save the blocks that a comparison overwrites");
     public static readonly Feature Acknowledgements = new(Unreleased, "does not know acknowledged warnings");
     public static readonly Feature ShutdownTimeout = new(Unreleased, "does not know shutdown timeouts");
 

@@ -81,6 +81,18 @@ internal sealed class CopyClient
         return asked.Reply;
     }
 
+    /// <summary>Returns when the other node has durably saved what its copy has in these blocks.</summary>
+    public async Task KeepAsync(DiskRange[] blocks, CancellationToken token)
+    {
+        foreach (DiskRange block in blocks)
+        {
+            ushort flags = block == blocks[^1] ? CopyRequest.Flushes : default;
+            await SendAsync(CopyCommand.Keep, block.From, (uint)block.Bytes, default, token, flags);
+        }
+
+        await SettleAsync(token);
+    }
+
     /// <summary>Returns when the copy has everything that was sent, and it survives a power failure.</summary>
     /// <param name="state">Names the content of the copy in its label.</param>
     public async Task CheckpointAsync(string state, CancellationToken token)
@@ -100,14 +112,15 @@ internal sealed class CopyClient
         }
     }
 
-    private async Task SendAsync(CopyCommand command, long at, uint length, ReadOnlyMemory<byte> data, CancellationToken token)
+    private async Task SendAsync(
+        CopyCommand command, long at, uint length, ReadOnlyMemory<byte> data, CancellationToken token, ushort flags = 0)
     {
         if (_sent - _answered == AheadMax)
         {
             await AnswerAsync(token);
         }
 
-        new CopyRequest(command, 0, ++_sent, (ulong)at, length).Write(_header);
+        new CopyRequest(command, flags, ++_sent, (ulong)at, length).Write(_header);
         await _server.WriteAsync(_header, token);
         await _server.WriteAsync(data, token);
         await _server.FlushAsync(token);

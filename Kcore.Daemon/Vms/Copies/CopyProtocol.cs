@@ -22,6 +22,9 @@ internal enum CopyCommand : ushort
     /// Not part of NBD. The request has a key. The reply has the <see cref="BlockSum"/> of each block, counted from the start of the range.
     /// </summary>
     Sums = 0x4b53,
+
+    /// <summary>Not part of NBD. Saves one block (<see cref="KeptBlocks"/>). Only for the connection of a comparison.</summary>
+    Keep = 0x4b4b,
 }
 
 /// <summary>The header of a request. The data of a write follows it.</summary>
@@ -29,6 +32,9 @@ internal enum CopyCommand : ushort
 internal readonly record struct CopyRequest(CopyCommand Command, ushort Flags, ulong Cookie, ulong At, uint Length)
 {
     public const int HeaderBytes = 28;
+
+    /// <summary>NBD_CMD_FLAG_FUA, for <see cref="CopyCommand.Keep"/>.</summary>
+    public const ushort Flushes = 1;
 
     private const uint Magic = 0x25609513;
 

@@ -62,6 +62,9 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     /// <summary>Whether the client may only ask for checksums.</summary>
     public bool IsReadOnly { get; init; }
 
+    /// <summary>As <see cref="KeptBlocks.Add"/>. Null if the client may not ask for that.</summary>
+    public Action<ReadOnlySpan<byte>, long, bool>? Keep { get; init; }
+
     /// <summary>
     /// Called before a client can write. The argument is true if it begins to make the copy equal to the disk. Until that is done, the copy may mix
     /// several times.
@@ -120,6 +123,14 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         ReadOnlyMemory<byte> rest = received;
         while (_requests.TryRead(ref rest, out RequestPiece piece))
         {
+            if (piece.Request is { Command: CopyCommand.Keep, Length: <= BlockSum.BlockBytes } kept && Keep is not null)
+            {
+                // Not in Use: a copy that has failed is overwritten, together with the block that could not be saved.
+                Keep(ReadBlock((long)kept.At, kept.Length), (long)kept.At, kept.Flags == CopyRequest.Flushes);
+                new CopyReply(0, kept.Cookie).Write(_replies);
+                continue;
+            }
+
             if (IsReadOnly && piece.Request.Command != CopyCommand.Sums)
             {
                 throw new InvalidDataException("the connection is only for checksums");
@@ -189,24 +200,24 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
             // After a failed flush, the page cache shows data that the disk does not have.
             disk.Sync(isDataOnly: true);
             disk.Uncache();
-            _block = new byte[BlockSum.BlockBytes];
         }
 
         using var sum = new BlockSum(key);
         byte[] sums = new byte[SumBytesOf(request.Length)];
         for (int done = 0; done < request.Length; done += BlockSum.BlockBytes)
         {
-            Span<byte> block = _block.AsSpan(0, (int)Math.Min(BlockSum.BlockBytes, request.Length - done));
-            if (disk.ReadAt(block, (long)request.At + done) != block.Length)
-            {
-                throw new IOException("the file of the copy is too short");
-            }
-
+            Span<byte> block = ReadBlock((long)request.At + done, Math.Min(BlockSum.BlockBytes, request.Length - done));
             BinaryPrimitives.WriteUInt128BigEndian(sums.AsSpan(SumBytesOf(done)), sum.Of(block));
         }
 
         disk.NoteCopied(request.Length);
         return sums;
+    }
+
+    private Span<byte> ReadBlock(long at, long length)
+    {
+        Span<byte> block = (_block ??= new byte[BlockSum.BlockBytes]).AsSpan(0, (int)length);
+        return disk.ReadAt(block, at) == length ? block : throw new IOException("the file of the copy is too short");
     }
 
     private void Write(ReadOnlySpan<byte> data, long at)

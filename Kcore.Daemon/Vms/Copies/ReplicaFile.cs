@@ -13,8 +13,8 @@ internal sealed class ReplicaFile(Disk disk, Action<Func<DiskLabel, DiskLabel>> 
     /// <summary>As for <see cref="CopyServer"/>.</summary>
     public bool IsSound { get; init; }
 
-    /// <inheritdoc cref="CopyServer.IsReadOnly"/>
-    public bool IsReadOnly { get; init; }
+    /// <summary>Null unless the connection is that of a comparison, which cannot write the replica.</summary>
+    public KeptBlocks? Kept { get; init; }
 
     /// <summary>Whether the file stops growing when only the space for guests is left (<see cref="DiskSpace.ForGuests"/>).</summary>
     public bool LeavesSpace { get; init; }
@@ -27,7 +27,8 @@ internal sealed class ReplicaFile(Disk disk, Action<Func<DiskLabel, DiskLabel>> 
         _usedBytes = Host.Files.UsedBytes(disk.Path);
         var server = new CopyServer(file, file.Length, IsSound)
         {
-            IsReadOnly = IsReadOnly,
+            IsReadOnly = Kept is not null,
+            Keep = Kept is null ? null : Kept.Add,
             BeforeWrites = isUpdate =>
             {
                 Open(isUpdate);

@@ -71,6 +71,21 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
         return free;
     }
 
+    /// <summary>Creates an empty kept disk with the size and the storage of a disk. The caller flushes its content.</summary>
+    public DiskFile Create(VmDisk like, string name, KeptNote note)
+    {
+        string folder = KeptIn(like.Storage);
+        Host.Files.CreateDirectory(folder, Owner);
+        Host.Files.FlushDirectory(Path.GetDirectoryName(folder)!);
+        var kept = new DiskFile(name, like.Storage, Path.Combine(folder, name + DiskStore.Extension));
+        FormerVm.Write(kept, note.Vm);
+        note.Write(kept);
+        using HostFile file = Host.Files.Open(kept.Path, OpenMode.New);
+        file.SetLength(like.Bytes);
+        Host.Files.FlushDirectory(folder);
+        return kept;
+    }
+
     /// <summary>Keeps all data disks of a VM that is deleted.</summary>
     public void KeepAll(string vm)
     {

@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Copies;
@@ -23,7 +24,7 @@ internal sealed record ComparisonRules(TimeSpan Interval, long BytesPerSecond)
 /// <summary>Compares the replicas of this node's VMs with their disks, slowly and one VM at a time. It finds damage that no label shows.</summary>
 internal sealed class ComparisonLoop(
     VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, IReplicaHost replicas, ComparisonRules rules,
-    TimeProvider time, ILogger logger)
+    ICatalog catalog, TimeProvider time, ILogger logger)
     : Upkeep<VmRecord>("the comparison of replicas", time, logger)
 {
     private static readonly TimeSpan Look = TimeSpan.FromMinutes(1);
@@ -37,7 +38,8 @@ internal sealed class ComparisonLoop(
         read.Within(rules.Interval < Look ? rules.Interval : Look);
         return table.Current.Current.Records.Values.Where(vm => vm is { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: not null } }
             && vms.Of(vm) is { Loss: null, DiskFault: null } known && Host.Uptime - known.Confirmation.At < ProtectionVerdict.Recent
-            && Time.GetUtcNow() - known.ComparedAt >= rules.Interval);
+            && known.SinceComparison(Time.GetUtcNow(), Host.Uptime) >= rules.Interval
+            && catalog.Current.Current.Has(vm.Protection.Peer.Value, Feature.KeptBlocks));
     }
 
     protected override async Task<StepFailure?> DoAsync(VmRecord step, CancellationToken token)
@@ -67,18 +69,18 @@ internal sealed class ComparisonLoop(
         }
 
         int? repaired = 0;
-        foreach ((Disk disk, MirrorRelay? relay) in all.TakeWhile(_ => repaired is not null))
+        foreach ((Disk disk, MirrorRelay? relay) in all)
         {
             await using PeerConnection connection = await replicas.ConnectAsync(peer, vm, disk.Name, isComparison: true, token);
             (DiskGraph, MirrorRelay)? running = relay is null ? null : (mirror!.Guest.Graph, relay);
-            var pace = new SendingPace(rules.BytesPerSecond, Time);
+            SendingPace? pace = repaired is null ? null : new SendingPace(rules.BytesPerSecond, Time);
             repaired += await new ReplicaComparison(disk, await CopyClient.ConnectAsync(connection.Stream, token), running, pace, Time).RunAsync(token);
         }
 
         token.ThrowIfCancellationRequested();
         await replicas.ReportAsync(
             peer, vm, ReplicaSource.ReportOf(vm, repaired is null ? ReplicaNews.Damaged : ReplicaNews.Compared, null, null), token);
-        known.NoteComparison(Time.GetUtcNow());
+        known.NoteComparison(Host.Uptime);
         if (repaired is null)
         {
             known.Lose(ReplicaChecks.Differs);

@@ -24,6 +24,8 @@ internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstac
 /// <param name="inDoubtUntil">Until when a VM that is alone waits for the log before its guest starts.</param>
 internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 {
+    private TimeSpan? _comparedAtUptime;
+
     private static readonly TimeSpan FlushInterval = TimeSpan.FromMinutes(1);
 
     private TimeSpan _inDoubtUntil = inDoubtUntil;
@@ -149,7 +151,11 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     public void Confirm(Confirmation asked, ReplicaAnswer answer) =>
         (Confirmation, ComparedAt) = (asked with { Obstacle = answer.Obstacle }, answer.ComparedAt);
 
-    public void NoteComparison(DateTimeOffset at) => ComparedAt = at;
+    public void NoteComparison(TimeSpan uptime) => _comparedAtUptime = uptime;
+
+    /// <summary>The date is from the clock of another node, so it counts only until this daemon has compared the replica itself.</summary>
+    /// <returns>Null if the other node has not answered yet. A date in the future counts like one in the past.</returns>
+    public TimeSpan? SinceComparison(DateTimeOffset now, TimeSpan uptime) => (uptime - _comparedAtUptime) ?? (now - ComparedAt)?.Duration();
 
     /// <summary>Whether the node with the replica has the configuration of this record.</summary>
     public bool IsAnnounced(VmRecord vm)

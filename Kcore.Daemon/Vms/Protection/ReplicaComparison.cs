@@ -12,6 +12,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <summary>
 /// Compares one disk with its replica by checksums, while the replica counts. Single blocks of a running guest can differ without any damage, because a guest
 /// may change a buffer while both nodes write it. They are sent again through the relay, so the VM stays protected.
+/// The other node first saves each block that differs, because the damage can be on this side.
 /// </summary>
 /// <param name="replica">A connection only for checksums.</param>
 /// <param name="mirror">Null if the VM is off.</param>
@@ -38,18 +39,27 @@ internal sealed class ReplicaComparison(Disk disk, CopyClient replica, (DiskGrap
     {
         await using HostFile file = Host.Files.Open(disk.Path, OpenMode.Read, followsLinks: true);
         using var sum = new BlockSum(_key);
-        int repaired = 0;
+        int? repaired = 0;
         for (long at = 0; at < replica.Bytes; at += _piece.Length)
         {
             var range = new DiskRange(at, Math.Min(at + _piece.Length, replica.Bytes));
-            if ((await DifferencesAsync(range)).Length > 0 && (mirror is not { } running || (repaired += await RepairAsync(range, running)) > RepairsMax))
+            if (await DifferencesAsync(range) is [_, ..] found)
             {
-                return null;
+                // The update of a damaged replica overwrites all that differs, so the rest is compared too, and without pauses.
+                if (repaired is null || mirror is not { } running)
+                {
+                    await KeepAsync(found, token);
+                    repaired = null;
+                }
+                else if ((repaired += await RepairAsync(range, running)) > RepairsMax)
+                {
+                    repaired = null;
+                }
             }
 
             file.NoteCopied(range.Bytes);
             bool isHole = !_piece.AsSpan(0, (int)range.Bytes).ContainsAnyExcept((byte)0);
-            await (pace?.WaitAsync(range.Bytes / (isHole ? HoleSpeedup : 1), token) ?? Task.CompletedTask);
+            await ((repaired is null ? null : pace)?.WaitAsync(range.Bytes / (isHole ? HoleSpeedup : 1), token) ?? Task.CompletedTask);
         }
 
         file.Uncache();
@@ -72,9 +82,10 @@ internal sealed class ReplicaComparison(Disk disk, CopyClient replica, (DiskGrap
 
             // A write that began after the first drain can be on the disk before it reaches the relay.
             await running.Graph.DrainAsync(disk, token);
-            int wrong = differing.Count(running.Relay.Lacks);
+            DiskRange[] wrong = [.. differing.Where(running.Relay.Lacks)];
+            await KeepAsync(wrong, token);
             await running.Relay.FillAsync(file, _ => { }, token);
-            return wrong;
+            return wrong.Length;
         }
 
         async Task<DiskRange[]> DifferencesAsync(DiskRange range)
@@ -96,6 +107,22 @@ internal sealed class ReplicaComparison(Disk disk, CopyClient replica, (DiskGrap
                    where sum.Of(_piece.AsSpan(offset, length)) != BinaryPrimitives.ReadUInt128BigEndian(sums.AsSpan(i * BlockSum.Bytes))
                    select new DiskRange(range.From + offset, range.From + offset + length),
             ];
+        }
+    }
+
+    private async Task KeepAsync(DiskRange[] blocks, CancellationToken token)
+    {
+        try
+        {
+            if (!await TimeLimit.TryAsync(t => replica.KeepAsync(blocks, t), Timeout, time, token))
+            {
+                throw new IOException("no answer");
+            }
+        }
+        catch (IOException e)
+        {
+            throw new IOException(
+                $"{disk.Path} differs from its replica, whose node cannot save the differing blocks and may lack disk space", e);
         }
     }
 }

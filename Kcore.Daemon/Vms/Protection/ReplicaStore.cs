@@ -101,10 +101,11 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         async Task UseAsync(CancellationToken ended)
         {
             VmRecord vm = Find(request.Vm, request.Copy);
-            var file = new ReplicaFile(DisksOf(vm).GetValueOrDefault(request.Disk) ?? throw Missing(vm.Id), change => Relabel(vm, change))
+            Disk disk = DisksOf(vm).GetValueOrDefault(request.Disk) ?? throw Missing(vm.Id);
+            var file = new ReplicaFile(disk, change => Relabel(vm, change))
             {
                 IsSound = SoundLabel(vm) is { } label && !IsAtRest(label) && IsOfThisBoot(vm),
-                IsReadOnly = request.IsComparison,
+                Kept = request.IsComparison ? new KeptBlocks(_store.Kept, vm.Name, disk) : null,
                 LeavesSpace = true,
             };
             await using Stream client = await accept();

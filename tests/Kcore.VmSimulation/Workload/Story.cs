@@ -141,6 +141,12 @@ internal sealed class Story : IDisposable
                 Scheduler.Fail($"no comparison repairs the replica ({vm.Name} on {peer.Name})");
             }
 
+            if (peer.Machine.Find($"{Machine.Directories.Kept}/{vm.Name}-disk0-blocks.raw")?.Flushed.Pages.Values
+                    .Any(page => page is [1, ..]) != true)
+            {
+                Scheduler.Fail($"a comparison does not keep what it overwrites ({vm.Name} on {peer.Name})");
+            }
+
             Coverage.Note(Situation.SpoiledReplicaIsRepaired);
         }
     }

@@ -159,13 +159,13 @@ internal sealed class CopyNode : IAsyncDisposable
 
     /// <summary>Opens a connection to the copy of a disk.</summary>
     /// <returns>The side of node B, and a task that ends with the side of this node.</returns>
-    public async Task<(Stream Stream, Task Serving)> ConnectAsync(string name, bool isMove = false)
+    public async Task<(Stream Stream, Task Serving)> ConnectAsync(string name, bool isMove = false, bool isComparison = false)
     {
         (Socket near, Socket far) = await SocketPair.OpenAsync(_directory, default);
         Stream client = new NetworkStream(near, ownsSocket: true), server = new EagerSocket(far);
         Task serving = isMove
             ? Arrivals.ServeAsync(Vm.Id, PeerConnection.Copy + name, () => Task.FromResult(server), default)
-            : Store.ServeAsync(new ReplicaRequest(Vm.Id, 1, name), () => Task.FromResult(server), default);
+            : Store.ServeAsync(new ReplicaRequest(Vm.Id, 1, name, isComparison), () => Task.FromResult(server), default);
         if (serving.IsFaulted)
         {
             await client.DisposeAsync();

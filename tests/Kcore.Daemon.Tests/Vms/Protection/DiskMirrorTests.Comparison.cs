@@ -15,7 +15,8 @@ public sealed partial class DiskMirrorTests
     [InlineData(1, 1)]
     [InlineData(ReplicaComparison.RepairsMax, ReplicaComparison.RepairsMax)]
     [InlineData(ReplicaComparison.RepairsMax + 1, null)]
-    public async Task A_comparison_repairs_a_few_changed_blocks_and_gives_up_at_more(int changed, int? repaired)
+    [InlineData(2 * ReplicaComparison.RepairsMax, null)]
+    public async Task A_comparison_keeps_all_changed_blocks_repairs_a_few_and_gives_up_at_more(int changed, int? repaired)
     {
         WrittenDisk disk = await DiskAsync(1);
         await disk.WriteAsync(30);
@@ -31,6 +32,8 @@ public sealed partial class DiskMirrorTests
 
         Assert.Equal(repaired, await CompareAsync());
 
+        Assert.Equal(Enumerable.Range(0, changed).Select(i => 3L * i * BlockSum.BlockBytes), _copy.Kept.Keys);
+        Assert.All(_copy.Kept.Values, block => Assert.Equal(0xEE, block[1000]));
         if (repaired is not null)
         {
             AssertEqual(disk, "repaired");

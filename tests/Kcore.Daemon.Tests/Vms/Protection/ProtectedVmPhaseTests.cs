@@ -11,6 +11,20 @@ public sealed class ProtectedVmPhaseTests
 
     private Synchronization Attempts => _vm.Synchronization;
 
+    [Theory]
+    [InlineData(400)]
+    [InlineData(-400)]
+    public void A_wrong_clock_of_the_other_node_neither_suspends_nor_repeats_the_comparison(int days)
+    {
+        var answer = new ReplicaAnswer(null, DateTimeOffset.UnixEpoch.AddDays(days));
+        _vm.Confirm(_vm.Confirmation, answer);
+        Assert.Equal(TimeSpan.FromDays(400), _vm.SinceComparison(DateTimeOffset.UnixEpoch, TimeSpan.Zero));
+
+        _vm.NoteComparison(TimeSpan.FromHours(1));
+        _vm.Confirm(_vm.Confirmation, answer);
+        Assert.Equal(TimeSpan.FromHours(2), _vm.SinceComparison(DateTimeOffset.UnixEpoch, TimeSpan.FromHours(3)));
+    }
+
     [Fact]
     public void Only_failures_after_a_node_has_accepted_the_replica_count_against_it()
     {

@@ -31,6 +31,9 @@ internal sealed class ServedCopy : IAsyncDisposable
     /// <summary>Called before each read of the file, with its position.</summary>
     public Action<long>? BeforeRead { get; set; }
 
+    /// <summary>The blocks that a comparison has saved, by their positions.</summary>
+    public Dictionary<long, byte[]> Kept { get; private init; } = [];
+
     public bool IsReachable { get; set; } = true;
 
     /// <summary>Whether all writes to the copy fail.</summary>
@@ -48,7 +51,7 @@ internal sealed class ServedCopy : IAsyncDisposable
     public long Received => Interlocked.Read(ref _received) + (_connection?.Received ?? 0);
 
     /// <summary>Returns a second server of the same file, as for a comparison.</summary>
-    public ServedCopy ForChecksums() => new(Path);
+    public ServedCopy ForChecksums() => new(Path) { Kept = Kept };
 
     public async Task<PeerConnection> ConnectAsync(CancellationToken token)
     {
@@ -110,7 +113,12 @@ internal sealed class ServedCopy : IAsyncDisposable
             try
             {
                 var file = new WatchedFile(new LinuxFile(disk), this);
-                var server = new CopyServer(file, file.Length, IsSound) { AfterFlush = state => Base = state, IsReadOnly = _isReadOnly };
+                var server = new CopyServer(file, file.Length, IsSound)
+                {
+                    AfterFlush = state => Base = state,
+                    IsReadOnly = _isReadOnly,
+                    Keep = (block, at, _) => Kept.Add(at, block.ToArray()),
+                };
                 await server.ServeAsync(connection, token);
             }
             catch (Exception e) when (e is IOException or OperationCanceledException)

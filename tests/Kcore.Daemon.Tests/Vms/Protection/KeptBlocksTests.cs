@@ -1,0 +1,68 @@
+using Kcore.Daemon.Vms.Copies;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.TestKit.Processes;
+
+namespace Kcore.Daemon.Tests.Vms.Protection;
+
+/// <summary>The disk of the owner is damaged, and a comparison finds that the replica differs.</summary>
+public sealed class KeptBlocksTests : IAsyncLifetime
+{
+    private readonly CopyNode _node = new();
+
+    private string Disk => Path.Combine(_node.Directories.Data, "disk-of-the-owner");
+
+    private KeptDisks Kept => new DiskStore(_node.Directories).Kept;
+
+    public Task InitializeAsync() => _node.CopyAsync("boot", "data1", "log");
+
+    public async Task DisposeAsync() => await _node.DisposeAsync();
+
+    [Fact]
+    public async Task An_equal_replica_leaves_nothing()
+    {
+        Assert.Equal(0, await CompareAsync("boot"));
+        Assert.Empty(Kept.All());
+    }
+
+    [Fact]
+    public async Task The_kept_blocks_have_a_note_and_repair_the_disk()
+    {
+        Assert.Null(await CompareAsync("b\0\0t"));
+
+        DiskFile kept = Assert.Single(Kept.All());
+        Assert.Equal(($"{CopyNode.Vm.Name}-disk0-blocks", CopyNode.Vm.Name), (kept.Name, KeptNote.Read(kept)?.Vm));
+        await Command.OutputAsync("dd", $"if={kept.Path}", $"of={Disk}", "bs=64K", "conv=sparse,notrunc");
+        Assert.Equal("boot", await File.ReadAllTextAsync(Disk));
+    }
+
+    [Fact]
+    public async Task Blocks_that_cannot_be_kept_are_not_given_up()
+    {
+        Directory.Delete(_node.Directories.Kept);
+        await File.WriteAllTextAsync(_node.Directories.Kept, "no directory");
+
+        IOException failure = await Assert.ThrowsAsync<IOException>(() => CompareAsync("b\0\0t"));
+
+        Assert.Contains("differs from its replica", failure.Message, StringComparison.Ordinal);
+        Assert.True(_node.IsSound);
+    }
+
+    private async Task<int?> CompareAsync(string content)
+    {
+        await File.WriteAllTextAsync(Disk, content);
+        (Stream stream, Task serving) = await _node.ConnectAsync("disk0", isComparison: true);
+        try
+        {
+            CopyClient replica = await CopyClient.ConnectAsync(stream, default);
+            var disk = new Disk(CopyNode.Vm.AllDisks[0], Disk);
+            return await new ReplicaComparison(disk, replica, null, null, TimeProvider.System).RunAsync(default);
+        }
+        finally
+        {
+            await stream.DisposeAsync();
+            await serving;
+        }
+    }
+}
