@@ -17,6 +17,7 @@ using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Hosting;
@@ -118,6 +119,8 @@ internal static class ApiRoom
         .AddSingleton<UsageReports>()
         .AddSingleton<EventReports>()
         .AddSingleton<UsageArchive>()
+        .AddSingleton<CheckedClock>()
+        .AddUpkeep<ClockCheck>()
         .AddUpkeep<GuestMemory>()
         .AddUpkeep<UsageHistory>()
         .AddLoop<FindingEvents>((events, token) => events.RunAsync(token))

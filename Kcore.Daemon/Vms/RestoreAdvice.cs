@@ -17,9 +17,9 @@ internal static class RestoreAdvice
     public static Remedy? ScheduleCommandFor(VmFact vm, CatalogView view) =>
         ScheduleOf(vm, view) is { } schedule ? Remedy.Restore(vm.Name, schedule.Name) : null;
 
-    private static BackupSchedule? ScheduleOf(VmFact vm, CatalogView view) => (
+    private static BackupSchedule? ScheduleOf(VmFact vm, CatalogView view) => BackupOrder.Latest(
         from backup in view.Backups
-        where backup.Made is not null && (backup.Instance is null || vm.Instance is null ? backup.Vm == vm.Name : backup.Instance == vm.Instance)
-        orderby backup.Made descending
-        select BackupSchedule.Find(view, backup.Schedule)).FirstOrDefault(schedule => schedule?.Spec.To is not null);
+        where backup.Instance is null || vm.Instance is null ? backup.Vm == vm.Name : backup.Instance == vm.Instance
+        where BackupSchedule.Find(view, backup.Schedule) is not null
+        select backup) is { } latest ? BackupSchedule.Find(view, latest.Schedule) : null;
 }

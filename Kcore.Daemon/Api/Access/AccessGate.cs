@@ -3,6 +3,7 @@ using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Tasks;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -13,7 +14,8 @@ namespace Kcore.Daemon.Api.Access;
 /// Checks each request that has a token or comes from the web process. The node that receives a request decides before it forwards anything, and filters the
 /// answer. Other nodes trust it, because a node has the cluster key anyway.
 /// </summary>
-internal sealed class AccessGate(CatalogHub catalog, LoginService logins, NamedObjects objects, DiskLists disks, TransferWorkers workers, TimeProvider time)
+internal sealed class AccessGate(
+    CatalogHub catalog, LoginService logins, NamedObjects objects, DiskLists disks, TransferWorkers workers, CheckedClock time)
 {
     private const string Scheme = "Bearer";
     private const int LoginBytes = 1024;

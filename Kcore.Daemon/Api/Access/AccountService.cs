@@ -6,6 +6,7 @@ using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage.Events;
@@ -20,7 +21,8 @@ internal enum AccountKind
 }
 
 /// <summary>Creates and deletes users and tokens. None of this needs a quorum.</summary>
-internal sealed class AccountService(LocalNode self, ClusterLoop cluster, CatalogHub catalog, EventLog events, TimeProvider time) : IDisposable
+internal sealed class AccountService(LocalNode self, ClusterLoop cluster, CatalogHub catalog, EventLog events, CheckedClock time)
+    : IDisposable
 {
     private static readonly TimeSpan LinkLife = TimeSpan.FromDays(1), TokenLife = TimeSpan.FromDays(90);
 

@@ -5,6 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
@@ -13,7 +14,8 @@ namespace Kcore.Daemon.Api.Access;
 
 /// <summary>Logs users in and out, and sets their passwords. Logins are settings of the cluster, so they are valid on all nodes and need no quorum.</summary>
 internal sealed class LoginService(
-    LocalNode self, ClusterLoop cluster, CatalogHub catalog, NodeProxy proxy, PasswordChecks passwords, EventLog events, TimeProvider time) : IDisposable
+    LocalNode self, ClusterLoop cluster, CatalogHub catalog, NodeProxy proxy, PasswordChecks passwords, EventLog events,
+    CheckedClock time) : IDisposable
 {
     private static readonly TimeSpan LoginLife = TimeSpan.FromDays(30), ExtensionInterval = TimeSpan.FromDays(1);
 

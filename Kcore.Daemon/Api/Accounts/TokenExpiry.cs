@@ -2,12 +2,13 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Api.Accounts;
 
 /// <summary>Finds tokens that end soon or have just ended. The programs that use them would fail without notice.</summary>
-internal sealed class TokenExpiry(ICatalog catalog, TimeProvider time) : IFindingSource
+internal sealed class TokenExpiry(ICatalog catalog, CheckedClock time) : IFindingSource
 {
     private static readonly TimeSpan Notice = TimeSpan.FromDays(7);
 

@@ -93,6 +93,8 @@ internal static class FindingKinds
         new("catalog", "not-stored", "the catalog cannot be stored", FullDisk),
         new("keys", "not-stored", "the cluster keys cannot be stored", FullDisk),
         new("catalog", "differs", "the catalog of {nodes} differs from that of {peers}", Link),
+        new("clock", "wrong", "the clock of {nodes} is wrong"),
+        new("clock", "differs", "the clock of {nodes} differs from that of other nodes"),
         new("disk", "nearly-full", "the storage of VMs is nearly full"),
         new("vms", "unprotected", "VM {name} is not protected", Link | Quorum),
         new("backups", "failed", "a backup of schedule {name} has failed"),

@@ -17,6 +17,9 @@ internal static class RemoteFindings
     /// <summary>The last findings of the dead nodes.</summary>
     public static IEnumerable<FindingInfo> OfDead(CatalogSnapshot now) => Of(now, now.Members.Where(m => m.Status == MemberStatus.Dead));
 
+    /// <summary>Uses the address of the node, because its name need not be in DNS.</summary>
+    public static Remedy On(Member node, Remedy local) => Remedy.Run($"ssh root@{node.Endpoint.Address} {ShellWord.Of(local.Command)}");
+
     private static IEnumerable<FindingInfo> Of(CatalogSnapshot now, IEnumerable<Member> members) =>
         from member in members
         where now.View.Nodes.ContainsKey(member.Id)
@@ -40,10 +43,9 @@ internal static class RemoteFindings
     private static string TextOf(FindingFact fact, Member node) =>
         FindingKinds.Find(fact.Check, fact.Kind) is { NamesItsNode: true } ? fact.Text : $"node {node.Name}: {fact.Text}";
 
-    /// <summary>Uses the address of the node, because its name need not be in DNS.</summary>
     private static Remedy? NextOf(FindingFact fact, Member node) => fact.ReadRemedy() switch
     {
-        { RunsAnywhere: false } local => Remedy.Run($"ssh root@{node.Endpoint.Address} {ShellWord.Of(local.Command)}"),
+        { RunsAnywhere: false } local => On(node, local),
         var next => next,
     };
 }

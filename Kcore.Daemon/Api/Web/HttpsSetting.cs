@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Dataplane.ClusterAddresses;
@@ -16,7 +17,8 @@ namespace Kcore.Daemon.Api.Web;
 
 /// <summary>The port on which all nodes serve HTTPS, and the URL at which users reach it.</summary>
 internal sealed class HttpsSetting(
-    LocalNode self, ClusterLoop cluster, CatalogHub catalog, WebLoop web, OwnKeys keys, Published<Underlay> underlay, EventLog events, TimeProvider time)
+    LocalNode self, ClusterLoop cluster, CatalogHub catalog, WebLoop web, OwnKeys keys, Published<Underlay> underlay, EventLog events,
+    CheckedClock time)
 {
     private const string Name = SettingFact.Https, Off = "off";
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(45);

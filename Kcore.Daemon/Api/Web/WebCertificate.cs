@@ -28,6 +28,8 @@ internal sealed record WebCertificate(string Pem, string Pin, DateTimeOffset Exp
     /// <summary>True if it comes from the <see cref="Setting"/>.</summary>
     public bool IsShared { get; init; }
 
+    private DateTimeOffset Begins { get; init; }
+
     /// <exception cref="IOException">The file cannot be read, or has no certificate with its key.</exception>
     public static WebCertificate Read(string path)
     {
@@ -52,7 +54,7 @@ internal sealed record WebCertificate(string Pem, string Pin, DateTimeOffset Exp
         string inputs = $"node {node} at {string.Join<IPAddress>(" and ", addresses)}, cluster key {secret.KeyId:x8}\n";
         string privateKey = key.ExportPkcs8PrivateKeyPem();
         if (File.Exists(kept) && File.ReadAllText(kept) is var text && text.StartsWith(inputs, StringComparison.Ordinal)
-            && Of(text + privateKey, Cluster) is var known && known.Expires > now.AddYears(1))
+            && Of(text + privateKey, Cluster) is var known && known.IsUsableAt(now))
         {
             return known;
         }
@@ -74,7 +76,7 @@ internal sealed record WebCertificate(string Pem, string Pin, DateTimeOffset Exp
         try
         {
             WebCertificate shared = Of(stored + key.ExportPkcs8PrivateKeyPem(), Cluster);
-            return shared.Expires > now.AddYears(1) ? shared with { IsShared = true } : null;
+            return shared.IsUsableAt(now) ? shared with { IsShared = true } : null;
         }
         catch (Exception e) when (e is CryptographicException or ArgumentException)
         {
@@ -104,6 +106,9 @@ internal sealed record WebCertificate(string Pem, string Pin, DateTimeOffset Exp
     /// <summary>Keeps the private key out of logs.</summary>
     public override string ToString() => Pin;
 
+    /// <summary>A certificate that was made while the clock was ahead is not valid yet.</summary>
+    private bool IsUsableAt(DateTimeOffset now) => Begins <= now && Expires > now.AddYears(1);
+
     private static ECDsa KeyOf(ClusterSecret secret) => ClusterCertificates.DeriveKey(secret, "kcore-https-v1"u8);
 
     private static string Sign(ECDsa key, string subject, string[] nodes, IPAddress[] addresses, DateTimeOffset now)
@@ -124,6 +129,7 @@ internal sealed record WebCertificate(string Pem, string Pin, DateTimeOffset Exp
         using var certificate = X509Certificate2.CreateFromPem(pem, pem);
         return new WebCertificate(pem, CertificatePin.Of(certificate), new DateTimeOffset(certificate.NotAfter), source)
         {
+            Begins = new DateTimeOffset(certificate.NotBefore),
             Fingerprint = string.Join(':', certificate.GetCertHashString(HashAlgorithmName.SHA256).Chunk(2).Select(pair => new string(pair))),
         };
     }

@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
@@ -34,7 +35,7 @@ internal sealed record WebStatus(int? Port, WebCertificate? Certificate, string?
 /// </summary>
 internal sealed class WebLoop(
     DaemonOptions options, LocalNode self, CatalogHub catalog, OwnKeys keys, Published<Underlay> underlay, IProgramSupervisor supervisor,
-    WebRequests requests, TimeProvider time, ILogger logger) : HostUpkeep("HTTPS", time, logger)
+    WebRequests requests, CheckedClock time, ILogger logger) : HostUpkeep("HTTPS", time, logger)
 {
     private const UnixFileMode GroupReads = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
 

@@ -33,6 +33,15 @@ internal sealed record BackupFact(string Schedule, string Vm, string Node)
     /// <summary>When a user has cancelled the backup. No node makes it up.</summary>
     public DateTimeOffset? Cancelled { get; init; }
 
+    /// <summary>Orders the backup, the request and the cancellation among those of all nodes, without a clock. 0 if unknown.</summary>
+    public ulong MadeSerial { get; init; }
+
+    /// <inheritdoc cref="MadeSerial"/>
+    public ulong RequestSerial { get; init; }
+
+    /// <inheritdoc cref="MadeSerial"/>
+    public ulong CancelSerial { get; init; }
+
     /// <summary>The <see cref="Made"/> of the latest backup that this node has copied to another site.</summary>
     public DateTimeOffset? Copied { get; init; }
 

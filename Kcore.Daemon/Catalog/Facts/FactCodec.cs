@@ -220,6 +220,9 @@ internal static partial class FactCodec
         Repository = f.OptionalText(15, v?.Repository),
         CopyFailed = Time(ref f, 16, v?.CopyFailed),
         CopyFailure = f.OptionalText(17, v?.CopyFailure),
+        MadeSerial = f.OptionalNumber(18, v?.MadeSerial),
+        RequestSerial = f.OptionalNumber(19, v?.RequestSerial),
+        CancelSerial = f.OptionalNumber(20, v?.CancelSerial),
     };
 
     private static HostBridgeFact HostBridge(ref MapFields f, HostBridgeFact? v) => new(f.Flag(1, v?.IsMoving));

@@ -70,7 +70,9 @@ internal sealed record BackupSchedule(CreateBackupRequest Spec, DateTimeOffset S
     }
 
     /// <summary>Returns the latest time for which the schedule wants backups. Null if none has passed since it was created.</summary>
-    public DateTimeOffset? DueAt(DateTimeOffset now, TimeZoneInfo host) => Around(now, host).Last is var last && last > Since ? last : Owed;
+    /// <remarks>A change that is dated in the future has happened nevertheless.</remarks>
+    public DateTimeOffset? DueAt(DateTimeOffset now, TimeZoneInfo host) =>
+        Around(now, host).Last is var last && (last > Since || ClockSkew.IsFuture(Since, now)) ? last : Owed;
 
     /// <returns>Null if the schedule was deleted, or if a newer version has written it in another way.</returns>
     internal static BackupSchedule? Parse(string text)

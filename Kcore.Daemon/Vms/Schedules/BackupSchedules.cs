@@ -20,6 +20,8 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
 
     public ImmutableArray<ScheduleState> Current => StatesOf(catalog.Current.Current);
 
+    public ulong NextSerial => BackupOrder.NextSerial(catalog.Current.Current.View);
+
     /// <summary>The time zone of this host.</summary>
     public TimeZoneInfo Zone => _zone.Current;
 
@@ -132,11 +134,11 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         IEnumerable<string> vms = request.Vms is { IsDefaultOrEmpty: false } given
             ? [.. given.Select(vm => ScheduleRequest.CheckVm(vm, now, mayMiss: false))]
             : new Machines(now.View).Names.Where(schedule.Covers);
-        DateTimeOffset requested = time.GetUtcNow();
+        (DateTimeOffset requested, ulong serial) = (time.GetUtcNow(), NextSerial);
         await UpdateAsync(schedule.Name, vms.Distinct(StringComparer.Ordinal).Select(vm => new VmIdentity(vm, null)), Request, token);
         return new ChangeReceipt("requested", "Backup", schedule.Name, node);
 
-        BackupFact Request(BackupFact fact) => fact with { Requested = requested };
+        BackupFact Request(BackupFact fact) => fact with { Requested = requested, RequestSerial = serial };
     }
 
     /// <summary>Changes what this node publishes about the backups of some VMs. Returns when the catalog shows it.</summary>

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 
@@ -10,9 +11,6 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
 {
     /// <summary>After a failure, the other nodes of the schedule have a turn. The node tries again after this time.</summary>
     public static readonly TimeSpan Retry = TimeSpan.FromHours(1);
-
-    /// <summary>A time of a node that is further ahead than this comes from a wrong clock.</summary>
-    private static readonly TimeSpan ClockError = TimeSpan.FromDays(1);
 
     /// <summary>For this long, the last backup of a VM is still copied after the VM was deleted. Later, a user may have removed its folder.</summary>
     private static readonly TimeSpan CopyAfterDeletion = TimeSpan.FromDays(1);
@@ -43,10 +41,11 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
             select (Name: name, Fact: fact)).ToLookup(f => f.Name, f => f.Fact, StringComparer.Ordinal);
         HashSet<string> scheduled = [.. schedule.Spec.Vms ?? machines.Names.Where(schedule.Covers)];
         DateTimeOffset? last = schedule.DueAt(now, zone);
+        DateTimeOffset since = ClockSkew.IsFuture(schedule.Since, now) ? DateTimeOffset.MinValue : schedule.Since;
         ImmutableArray<VmBackupState> vms = [.. scheduled.Union(byVm.Select(b => b.Key)).Order(StringComparer.Ordinal).Select(StateOf)];
         Dictionary<string, DateTimeOffset?> byNode = byVm.SelectMany(facts => facts)
             .GroupBy(f => f.Node, StringComparer.Ordinal)
-            .ToDictionary(n => n.Key, n => n.Max(f => f.Made), StringComparer.Ordinal);
+            .ToDictionary(n => n.Key, n => BackupOrder.Latest(n, now)?.Made, StringComparer.Ordinal);
         return new ScheduleState(
             schedule,
             schedule.Around(now, zone).Next,
@@ -55,7 +54,8 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
                 .. from vm in vms
                    from fact in byVm[vm.Vm]
                    where fact.Failed is not null && vm.Exists && schedule.Nodes.Contains(fact.Node)
-                   where !(fact.Failed <= vm.Latest?.Made && fact.Failed <= byNode[fact.Node])
+                   where !BackupOrder.IsSince(vm.Latest?.Made, fact.Failed, now)
+                       || !BackupOrder.IsSince(byNode[fact.Node], fact.Failed, now)
                    select fact with { Vm = vm.Vm },
             ])
         {
@@ -64,36 +64,34 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
 
         VmBackupState StateOf(string vm)
         {
-            // Until a wrong clock is right again, its backups would count as newer than all that are due.
-            BackupFact? made = byVm[vm].Where(b => b.Made is not null).MaxBy(b => (b.Made <= now + ClockError, b.Made));
+            BackupFact? made = BackupOrder.Latest(byVm[vm], now);
             if (machines.Find(vm) is not { } machine)
             {
                 return new VmBackupState(vm, Exists: false, made, null, null) { Instance = made?.Instance, Copy = CopyOf(vm, made, null) };
             }
 
             DateTimeOffset creation = DateTimeOffset.FromUnixTimeMilliseconds(machine.CreatedAt);
-            DateTimeOffset? regular = scheduled.Contains(vm) && last > creation ? last : null;
-
-            // A request from a node whose clock is ahead waits. Otherwise each backup would be older than the request, and would be repeated.
-            DateTimeOffset? due = byVm[vm].Select(b => b.Requested).Where(r => r <= now).Append(regular).Max();
-            bool IsMissing(DateTimeOffset? time) => time is not null && !(time <= made?.Made && made?.Made <= now + ClockError);
-            bool HasFailed(string node) => byVm[vm].Any(b => b.Node == node && b.Failed >= due && (now - b.Failed)?.Duration() < Retry);
-            bool isWanted = IsMissing(due) && !byVm[vm].Any(b => b.Cancelled >= due && b.Cancelled <= now + ClockError);
-            string? worker = isWanted ? schedule.Nodes.FirstOrDefault(node => live.Contains(node) && !HasFailed(node)) : null;
-            return new VmBackupState(vm, Exists: true, made, isWanted ? due : null, worker)
+            bool isOverdue = scheduled.Contains(vm) && last is not null
+                && !BackupOrder.IsSince(creation, last, now) && !BackupOrder.IsSince(made?.Made, last, now);
+            DateTimeOffset? regular = isOverdue && !byVm[vm].Any(b => BackupOrder.IsSince(b.Cancelled, last, now)) ? last : null;
+            DateTimeOffset? due = BackupOrder.OpenRequests([.. byVm[vm]], now).Append(regular).Max();
+            bool HasFailed(string node) =>
+                byVm[vm].Any(b => b.Node == node && (b.Failed >= due || due > now) && (now - b.Failed)?.Duration() < Retry);
+            string? worker = due is null ? null : schedule.Nodes.FirstOrDefault(node => live.Contains(node) && !HasFailed(node));
+            return new VmBackupState(vm, Exists: true, made, due, worker)
             {
                 Instance = machine.Instance,
                 IsScheduled = scheduled.Contains(vm),
-                IsByHand = isWanted && !IsMissing(regular),
-                Overdue = IsMissing(regular) ? FirstAfter(made?.Made ?? creation, regular!.Value) : null,
+                IsByHand = due is not null && !isOverdue,
+                Overdue = isOverdue ? FirstAfter(made?.Made ?? creation, last!.Value) : null,
                 Copy = CopyOf(vm, made, creation),
             };
         }
 
         // Returns the first time after a moment for which the schedule has wanted a backup. The present times say nothing about those before a change.
-        DateTimeOffset FirstAfter(DateTimeOffset moment, DateTimeOffset atMost) => moment < schedule.Owed
+        DateTimeOffset FirstAfter(DateTimeOffset moment, DateTimeOffset atMost) => moment < schedule.Owed && schedule.Owed <= now
             ? schedule.Owed.Value
-            : schedule.Around(moment > schedule.Since ? moment : schedule.Since, zone).Next is var next && next < atMost ? next : atMost;
+            : schedule.Around(moment > since ? moment : since, zone).Next is var next && next < atMost ? next : atMost;
 
         // Facts have whole milliseconds. A time in the future comes from a wrong clock.
         bool IsAfter(DateTimeOffset failed, DateTimeOffset change) => change.ToUnixTimeMilliseconds() > failed.ToUnixTimeMilliseconds() && change <= now;
@@ -101,9 +99,13 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
         VmCopyState CopyOf(string vm, BackupFact? made, DateTimeOffset? creation)
         {
             BackupFact[] facts = [.. byVm[vm].Where(f => f.Repository is not null && f.Repository == schedule.Repository)];
-            BackupFact? copy = facts.Where(f => f.Copied is not null).MaxBy(f => f.Copied);
-            creation ??= made?.Made > schedule.Since && now - made.Made < CopyAfterDeletion ? made.Made : null;
-            if (schedule.Repository is null || creation is null || made?.Made is not { } time || time <= copy?.Copied)
+            BackupFact? copy = facts.Where(f => f.Copied is not null)
+                .MaxBy(f => (f.Copied == made?.Made, !ClockSkew.IsFuture(f.Copied, now), f.Copied));
+            creation ??= made?.Made > since && now - made.Made < CopyAfterDeletion ? made.Made : null;
+
+            // A backup with a serial number is the latest one for certain, so a copy with a later date is that of an earlier backup.
+            bool isCopied = made?.Made == copy?.Copied || (made?.MadeSerial == 0 && BackupOrder.IsSince(copy?.Copied, made.Made, now));
+            if (schedule.Repository is null || creation is null || made?.Made is not { } time || isCopied)
             {
                 return new VmCopyState(copy, null, null, null);
             }
@@ -112,7 +114,7 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
             BackupFact? failure = facts.Where(f => f.CopyFailed is not null && schedule.Nodes.Contains(f.Node)).MaxBy(f => f.CopyFailed);
             bool rests = failure?.CopyFailed is { } failed && (now - failed).Duration() < Retry && !IsAfter(failed, schedule.Since) && !IsAfter(failed, time);
             string? node = rests ? null : schedule.Nodes.Where(live.Contains).OrderBy(n => n != made.Node).FirstOrDefault();
-            return new VmCopyState(copy, FirstAfter(copy?.Copied ?? creation.Value, time > schedule.Since ? time : schedule.Since), node, failure);
+            return new VmCopyState(copy, FirstAfter(copy?.Copied ?? creation.Value, time > since ? time : since), node, failure);
         }
     }
 }

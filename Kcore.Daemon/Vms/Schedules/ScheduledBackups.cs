@@ -88,8 +88,9 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
     /// <summary>Records that a user does not want the backups that are due. Otherwise they would begin again at once.</summary>
     public Task SkipAsync(string name, CancellationToken token)
     {
-        DateTimeOffset now = time.GetUtcNow();
-        return schedules.UpdateAsync(name, Due(schedules.StateOf(name)).Select(IdentityOf), fact => fact with { Cancelled = now }, token);
+        (DateTimeOffset now, ulong serial) = (time.GetUtcNow(), schedules.NextSerial);
+        return schedules.UpdateAsync(
+            name, Due(schedules.StateOf(name)).Select(IdentityOf), fact => fact with { Cancelled = now, CancelSerial = serial }, token);
     }
 
     private static VmIdentity IdentityOf(VmBackupState vm) => new(vm.Vm, vm.Instance);
@@ -100,7 +101,7 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
 
     private async Task BackUpAsync(BackupSchedule schedule, VmBackupState vm, DaemonTask task, CancellationToken token)
     {
-        DateTimeOffset begun = time.GetUtcNow();
+        (DateTimeOffset begun, ulong serial) = (time.GetUtcNow(), schedules.NextSerial);
         MadeBackup made = (await workers.RunAsync(new WorkerOrder { Backup = JobOf(schedule, vm) }, JobGrant.OfDaemon, task, token)).Backup!;
         VmIdentity identity = IdentityOf(vm);
         Problem? failedCheck = null;
@@ -119,7 +120,8 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
             failedCheck = e.Problem;
         }
 
-        await schedules.UpdateAsync(schedule.Name, [identity], Made(made, begun, time.GetUtcNow(), failedCheck), token);
+        Func<BackupFact, BackupFact> change = Made(made, begun, time.GetUtcNow(), failedCheck);
+        await schedules.UpdateAsync(schedule.Name, [identity], fact => change(fact) with { MadeSerial = serial }, token);
         Event("VmBackedUp", vm.Vm, $"was backed up to {schedule.Spec.To}");
     }
 

@@ -61,6 +61,16 @@ public sealed class WebSettingsTests : IDisposable
         Assert.Equal(made.Pin, WebCertificate.Read(_file).Pin);
     }
 
+    [Fact]
+    public void A_certificate_that_is_not_valid_yet_is_replaced()
+    {
+        DateTimeOffset now = DateTimeOffset.UnixEpoch, ahead = now.AddYears(1);
+        WebCertificate early = WebCertificate.OfCluster(_secret, "node-a", [IPAddress.Loopback], _file, ahead);
+
+        Assert.NotEqual(early.Fingerprint, Make(_secret, "node-a").Fingerprint);
+        Assert.Null(WebCertificate.OfSetting(_secret, WebCertificate.ForSetting(_secret, null, ["node-a"], [], ahead), now));
+    }
+
     private WebCertificate Make(ClusterSecret secret, string node) =>
         WebCertificate.OfCluster(secret, node, [IPAddress.Loopback], _file, DateTimeOffset.UnixEpoch);
 

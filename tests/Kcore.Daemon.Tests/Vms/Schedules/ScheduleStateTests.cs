@@ -103,6 +103,61 @@ public sealed class ScheduleStateTests
         Assert.Null(NodeFor(_start.AddMinutes(6), request, new BackupFact("nightly", "web-01", "node-a") { Made = _start.AddMinutes(5) }));
     }
 
+    [Theory]
+    [InlineData(400, 0)]
+    [InlineData(0, 400)]
+    [InlineData(400, 400)]
+    public void A_schedule_or_VM_that_is_dated_in_the_future_gets_one_backup_each_night(int scheduleDays, int vmDays)
+    {
+        BackupSchedule schedule = _nightly with { Since = _start.AddDays(scheduleDays), Owed = _start.AddDays(scheduleDays - 1) };
+        var made = new BackupFact("nightly", "web-01", "node-a") { Made = _start.AddHours(1) };
+        VmBackupState At(int hour, params BackupFact[] facts) =>
+            ScheduleState.Of(schedule, ViewOf(_start.AddDays(vmDays), facts), _live, _start.AddHours(hour), TimeZoneInfo.Utc).Vms.Single();
+
+        Assert.Equal(("node-a", null, "node-a"), (At(1).Node, At(24, made).Node, At(25, made).Node));
+        Assert.Equal(_start.AddHours(25), At(90, made).Overdue);
+    }
+
+    [Theory]
+    [InlineData(400)]
+    [InlineData(-400)]
+    public void A_request_is_served_at_once_and_once_whatever_its_date_is(int days)
+    {
+        DateTimeOffset now = _start.AddHours(5);
+        var made = new BackupFact("nightly", "web-01", "node-a") { Made = _start.AddHours(1), MadeSerial = 1 };
+        var request = new BackupFact("nightly", "web-01", "node-c") { Requested = now.AddDays(days), RequestSerial = 2 };
+        ulong next = BackupOrder.NextSerial(ViewOf(_start, made, request));
+
+        Assert.Equal("node-a", NodeFor(now, made, request));
+        Assert.Equal("node-b", NodeFor(now, made with { Failed = now }, request));
+        Assert.Null(NodeFor(now, made with { Made = now, MadeSerial = next }, request));
+        Assert.Null(NodeFor(now, made with { Cancelled = now, CancelSerial = next }, request));
+    }
+
+    [Theory]
+    [InlineData(400, 0)]
+    [InlineData(0, -400)]
+    public void The_backup_that_was_made_last_is_the_latest_and_is_copied_whatever_the_dates_are(int firstDays, int lastDays)
+    {
+        BackupSchedule copied = _nightly with { Spec = _nightly.Spec with { CopyTo = "local:/far" } };
+        var first = new BackupFact("nightly", "web-01", "node-a") { Made = _start.AddDays(firstDays), Repository = copied.Repository };
+        BackupFact last = first with { Node = "node-b", Made = _start.AddDays(lastDays), MadeSerial = 2 };
+        first = first with { Copied = first.Made, MadeSerial = 1 };
+
+        VmBackupState vm = StateOf(copied, _start, first, last).Vms.Single();
+
+        Assert.Equal(("node-b", "node-b"), (vm.Latest?.Node, vm.Copy.Node));
+        Assert.Null(StateOf(copied, _start, first, last with { Copied = last.Made }).Vms.Single().Copy.Node);
+    }
+
+    [Fact]
+    public void A_backup_that_is_dated_in_the_future_hides_no_failure()
+    {
+        var fact = new BackupFact("nightly", "web-01", "node-a") { Made = _start.AddYears(1), Failed = _start.AddHours(1) };
+
+        Assert.Single(StateOf(_nightly, _start.AddHours(1), fact).Failures);
+    }
+
     /// <summary>Nodes fail and end at random for 20 days. The one that is responsible makes the backup, or fails.</summary>
     [Trait("Category", "long")]
     [Fact]
