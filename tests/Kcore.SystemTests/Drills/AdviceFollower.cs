@@ -18,6 +18,11 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
     /// <summary>The commands other than views that have run, also refused ones, in order.</summary>
     public IReadOnlyList<string> Changes => _changes;
 
+    /// <summary>The operator goes away instead of running a command that begins with this text.</summary>
+    public string? StopBefore { get; init; }
+
+    public bool HasStopped { get; private set; }
+
     /// <summary>Reads the status of a node once, and follows its advice to the end.</summary>
     /// <returns>Null if the status is ok. Otherwise, what the operator has seen last.</returns>
     /// <exception cref="BadAdviceException">A command was refused without a way on, or the advice leads back to a command on the way to it.</exception>
@@ -29,8 +34,16 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
             : $"the status of {node} has no advice: {status}";
     }
 
-    private async Task<string> FollowAsync(string node, string command, string[] path)
+    /// <summary>Runs a command, and follows its advice to the end.</summary>
+    /// <param name="path">The commands that have led to this one.</param>
+    public async Task<string> FollowAsync(string node, string command, params string[] path)
     {
+        if (StopBefore is not null && command.StartsWith(StopBefore, StringComparison.Ordinal))
+        {
+            HasStopped = true;
+            return $"the operator stops before '{command}'";
+        }
+
         if (path.Contains(command, StringComparer.Ordinal))
         {
             throw new BadAdviceException($"the advice leads in a circle: {string.Join(" → ", path)} → {command}");
@@ -53,8 +66,8 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
             string remedy = NextIn(result) ?? throw new BadAdviceException($"'{command}' is refused without advice: {result}");
             string outcome = await FollowAsync(node, remedy, [.. path, command]);
 
-            // The same command with more options replaces the refused one. Any other remedy removes an obstacle.
-            if (remedy.StartsWith(command + " ", StringComparison.Ordinal))
+            // Any other remedy removes an obstacle.
+            if (HasStopped || Replaces(remedy, command))
             {
                 return outcome;
             }
@@ -68,6 +81,13 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
 
         return NextIn(result) is { } next ? await FollowAsync(node, next, [.. path, command]) : $"the advice ends with '{command}'";
     }
+
+    /// <summary>Whether the remedy is the same command with more options, or another way to bring the same VM back.</summary>
+    private static bool Replaces(string remedy, string command) =>
+        remedy.StartsWith(command + " ", StringComparison.Ordinal) || (RevivedBy(command) is { } vm && RevivedBy(remedy) == vm);
+
+    private static string? RevivedBy(string command) =>
+        command.Split(' ') is ["kctl", "start" or "failover" or "restore", "vm", var vm, ..] ? vm : null;
 
     private static bool IsView(string command) => _views.Any(view => command.Contains(view, StringComparison.Ordinal));
 

@@ -10,23 +10,10 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Drills;
 
-/// <summary>Only a backup is left of a VM.</summary>
+/// <summary>Only the offsite copy is left of a cluster.</summary>
 public sealed class BackupDrills(ITestOutputHelper output)
 {
     private const string Network = "private", Schedule = "nightly";
-
-    [Trait(Drill.Procedure, "A host")]
-    [SkippableFact]
-    public Task The_host_that_runs_a_VM_and_makes_its_backups_dies() => Drill.RunAsync(3, output, async drill =>
-    {
-        await drill.CreateGuestAsync(drill.A);
-        await drill.BackUpAsync(drill.A, drill.B);
-        await drill.CutPowerAsync(drill.A);
-
-        IReadOnlyList<string> commands = await drill.FollowAdviceAsync();
-        Assert.StartsWith($"kctl restore vm {Drill.Vm} ", commands[0], StringComparison.Ordinal);
-        Assert.Contains(commands, command => command.EndsWith(" --owner-is-off", StringComparison.Ordinal));
-    });
 
     [Trait(Drill.Procedure, "All hosts")]
     [SkippableFact]

@@ -13,7 +13,7 @@ public sealed class ClusterAddressDrills(ITestOutputHelper output)
     [Trait("Category", "slow")]
     [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public Task The_host_with_the_address_and_the_VM_loses_its_power() => Drill.RunAsync(3, output, async drill =>
+    public Task The_host_with_the_address_and_the_VM_loses_its_power() => Drill.RunAsync(new(3), output, async drill =>
     {
         const string Guest = $"http://{ClusterAddress}:8080/";
         (await drill.A.KctlAsync(["set", "cluster", "--address", ClusterAddress, "--https", HttpsPort], _patience)).OrThrow();
@@ -23,7 +23,7 @@ public sealed class ClusterAddressDrills(ITestOutputHelper output)
         await Until.SeenAsync(_patience, "the first node has the address", async () =>
             (await drill.A.ClusterAsync()).Address is var address && address?.Node == drill.A.Name ? null : $"{address}");
         await Task.WhenAll(drill.Lan.Nodes.Skip(1).Select(async node => (await node.KctlAsync("node", "drain", node.Name, "--undo")).OrThrow()));
-        await drill.CreateGuestAsync(drill.A, replica: drill.B);
+        using ServingGuest guest = await ServingGuest.CreateAsync(drill, drill.A, replica: drill.B);
         (await drill.A.KctlAsync("publish", $"8080:{Drill.Vm}:80")).OrThrow();
         LanClient client = await AddAsync(drill.Lan);
         await client.GetsWebUiAsync();
@@ -36,7 +36,9 @@ public sealed class ClusterAddressDrills(ITestOutputHelper output)
         output.Took("address-moved", await answered);
         await client.GetsAsync(Guest, _patience);
 
-        Assert.Equal([$"kctl node remove {drill.A.Name}"], await drill.FollowAdviceAsync());
+        await drill.ReportsFailureAsync(drill.C);
+        Assert.Equal([$"kctl node remove {drill.A.Name}"], await drill.FollowAdviceAsync(drill.C));
+        await guest.HasItsDataAsync();
         Assert.Equal(1, await client.CountOwnersAsync());
         await client.GetsAsync(Guest, _patience);
     });

@@ -1,21 +1,29 @@
-using Kcore.Contracts;
+using System.Globalization;
 using Kcore.SystemTests.Documentation;
 using Kcore.SystemTests.Lab;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
-using Kcore.TestKit.Processes;
-using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Drills;
 
-/// <summary>
-/// A cluster with one guest that writes and flushes numbered records. A drill causes a failure, and then calls <see cref="FollowAdviceAsync"/>. The guest is
-/// observed from the last host, so this host must survive or boot again.
-/// </summary>
-internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output) : IAsyncDisposable
+/// <summary>The hosts of a drill.</summary>
+internal sealed record DrillSite(int Hosts)
+{
+    /// <summary>Whether the third host is a witness.</summary>
+    public bool HasWitness { get; init; }
+
+    /// <summary>Whether the LAN has one more host, for <see cref="Drill.RebuildAsync"/>.</summary>
+    public bool HasSpare { get; init; }
+
+    /// <summary>Whether the hosts obey <see cref="WrongClock"/>.</summary>
+    public bool MovesClocks { get; init; }
+}
+
+/// <summary>A cluster and its operator. A drill causes a failure, and then calls <see cref="FollowAdviceAsync"/>.</summary>
+internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper output) : IAsyncDisposable
 {
     public const string Vm = "db";
 
@@ -25,20 +33,18 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
     /// <summary>The name of a trait. Its value is the heading of the procedure that a drill tries.</summary>
     public const string Procedure = "Procedure";
 
-    private const string Network = "private";
+    public const string Network = "private";
+
     private const int DiskMebibytes = 4096;
 
     /// <summary>The limit for all commands of the advice together.</summary>
-    private static readonly TimeSpan _wholeAdvice = TimeSpan.FromMinutes(8);
+    private static readonly TimeSpan _wholeAdvice = TimeSpan.FromMinutes(4);
+
+    /// <summary>The pause before each look at the status.</summary>
+    private static readonly TimeSpan _reading = TimeSpan.FromSeconds(2);
 
     private readonly List<PowerCutHost> _hosts = [];
     private readonly DrillShell _shell = new(lan, output);
-    private Func<string, Task<CommandResult>>? _askGuest;
-    private GuestWatch? _watch;
-    private string? _bootId;
-
-    /// <summary>The last record that the guest had flushed before its backup. Null if it has none.</summary>
-    private long? _backedUp;
 
     public static TimeSpan Patience { get; } = TimeSpan.FromMinutes(3);
 
@@ -51,43 +57,29 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
 
     public LanNode C => lan.Nodes[2];
 
-    private string Share => Path.Combine(lan.Directory, "share");
+    public string Share => Path.Combine(lan.Directory, "share");
 
-    private LanNode[] Survivors => [.. lan.Nodes.Where(n => n.IsRunning)];
+    public LanNode[] Survivors => [.. lan.Nodes.Where(n => n.IsRunning)];
 
-    public static async Task RunAsync(int hosts, ITestOutputHelper output, Func<Drill, Task> test)
+    public static Task RunAsync(DrillSite site, ITestOutputHelper output, Func<Drill, Task> test)
     {
-        string image = await RequiresVms.TinyAsync();
-        await OwnLan.OnAsync(hosts, output, async lan =>
+        RequiresVms.Hypervisor();
+        Skip.If(site.MovesClocks && WrongClock.Library is null, "needs the package libfaketime (./dev setup slow installs it)");
+        return OwnLan.OnAsync(site.Hosts + (site.HasSpare ? 1 : 0), output, async lan =>
         {
-            await using var drill = new Drill(lan, image, output);
+            await using var drill = new Drill(lan, site, output);
             await drill.StartAsync();
             await test(drill);
         });
     }
 
-    /// <summary>Creates the guest, and waits until it writes.</summary>
-    /// <param name="replica">Protects the VM with a replica on this node.</param>
-    public async Task CreateGuestAsync(LanNode node, LanNode? replica = null)
+    /// <summary>Creates a schedule that is not due during the drill. The first of its nodes makes the backups.</summary>
+    public Task CreateScheduleAsync(string name, string directory, params LanNode[] nodes)
     {
-        Guest observer = await AttachAsync(lan.Nodes[^1], "observer");
-        TestVm vm = await TestVm.CreateAsync(node, Vm, Network, image, replica is null ? [] : ["--copy-on", replica.Name]);
-        await vm.ServesAsync(observer, Patience);
-        await (replica is null ? Task.CompletedTask : ProtectedCluster.ProtectedAsync(node, Vm));
-        _askGuest = path => vm.GetAsync(observer, path, TimeSpan.FromSeconds(20));
-        _watch = await GuestWatch.StartAsync(observer.Namespace, vm.Address);
-        _bootId = (await _watch.AskAsync()).BootId;
-    }
-
-    /// <summary>Creates a schedule for a share, and lets the first of its nodes back up the guest. Later records may be lost.</summary>
-    public async Task BackUpAsync(params LanNode[] nodes)
-    {
-        Directory.CreateDirectory(Share);
-        string[] makers = [.. nodes.SelectMany(node => (string[])["--node", node.Name])];
-        (await nodes[0].KctlAsync(["create", "schedule", "nightly", "--to", Share, "--new", .. makers])).OrThrow();
-        _backedUp = _watch?.Record;
-        (await nodes[0].KctlAsync(["backup", "vm", Vm, "--schedule", "nightly", "--wait"], Patience)).OrThrow();
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        Directory.CreateDirectory(directory);
+        string at = DateTime.UtcNow.AddHours(12).ToString("HH:mm", CultureInfo.InvariantCulture);
+        string makers = string.Join(' ', nodes.Select(node => $"--node {node.Name}"));
+        return TypeAsync(nodes[0], $"kctl create schedule {name} --to {directory} --new --at {at} --time-zone UTC {makers}");
     }
 
     /// <summary>Returns the commands of a procedure in the manual, with the names of this drill.</summary>
@@ -108,9 +100,6 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
             (await _shell.RunAsync(node.Name, command)).OrThrow();
         }
     }
-
-    /// <summary>Returns what the web server of the guest answers. Empty if it does not.</summary>
-    public async Task<string> AskGuestAsync(string path) => (await _askGuest!(path)).Stdout;
 
     public Task<Guest> AttachAsync(LanNode node, string name) => lan.AttachAsync(node, Network, name);
 
@@ -133,29 +122,44 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
             node.Start();
         }
 
-        await Task.WhenAll(nodes.Select(n => n.AnswersAsync(Patience)));
+        // A host that was removed answers, but not as a member.
+        await Until.SeenAsync(Patience, "the daemons answer", async () =>
+        {
+            await Task.WhenAll(nodes.Select(node => node.StatusAsync()));
+            return null;
+        });
     }
 
-    /// <summary>
-    /// Waits until Kcore reports the failure, and follows its advice until all survivors are healthy. Then checks that the guest answers with all that it had
-    /// flushed, that the dead nodes are removed, and that a new NIC gets an address.
-    /// </summary>
-    /// <returns>See <see cref="AdviceFollower.Changes"/>.</returns>
-    public async Task<IReadOnlyList<string>> FollowAdviceAsync()
+    /// <summary>Installs the spare host. It knows of no failure, so the operator begins with the command of the manual.</summary>
+    public async Task RebuildAsync(LanNode spare)
     {
-        LanNode[] survivors = Survivors;
-        var follower = new AdviceFollower(_shell.RunAsync);
+        await AddHostAsync(spare, VmNodes.BiosSettings with { SharedKey = false });
+        await spare.AnswersAsync(Patience);
+        await new AdviceFollower(_shell.RunAsync).FollowAsync(spare.Name, Commands("All hosts")[0]);
+    }
 
-        // After a boot, a missing quorum is reported before a missing node, and it ends by itself.
-        await Until.SeenAsync(Patience, "the survivors report the failure", async () =>
-            (await survivors[^1].StatusAsync()).Findings?.Any(f => f is { Severity: "failure", Check: not "quorum" }) == true ? null : "they do not");
+    /// <summary>After a boot, a missing quorum is reported before a missing node, and it ends by itself.</summary>
+    public Task ReportsFailureAsync(LanNode node) => Until.SeenAsync(Patience, $"{node.Name} reports the failure", async () =>
+        (await node.StatusAsync()).Findings?.Any(f => f is { Severity: "failure", Check: not "quorum" }) == true
+            ? null
+            : $"{await _shell.RunAsync(node.Name, "kctl status")}");
+
+    /// <summary>Follows the advice until all hosts that run are healthy, and list no other host.</summary>
+    /// <param name="first">The operator goes to the other hosts when this one is healthy.</param>
+    /// <param name="stopBefore">See <see cref="AdviceFollower.StopBefore"/>.</param>
+    /// <returns>See <see cref="AdviceFollower.Changes"/>.</returns>
+    public async Task<IReadOnlyList<string>> FollowAdviceAsync(LanNode first, string? stopBefore = null)
+    {
+        LanNode[] survivors = [.. Survivors.OrderBy(node => node != first)];
+        var follower = new AdviceFollower(_shell.RunAsync) { StopBefore = stopBefore };
         await Until.SeenAsync(_wholeAdvice, "the advice leads to a healthy cluster", async () =>
         {
-            foreach (LanNode node in survivors.Reverse())
+            await Task.Delay(_reading);
+            foreach (LanNode node in survivors)
             {
                 if (await follower.StepAsync(node.Name) is { } seen)
                 {
-                    return seen;
+                    return follower.HasStopped ? null : seen;
                 }
 
                 // A daemon that has just started reports a missing node only after some seconds.
@@ -168,35 +172,12 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
             return null;
         });
 
-        await GuestHasItsDataAsync();
-        Guest added = await AttachAsync(survivors[0], "added");
-        await added.PingAsync((await GuestAsync()).Address!);
+        Assert.True(stopBefore is null || follower.HasStopped, $"the advice never came to '{stopBefore}'");
         return follower.Changes;
-    }
-
-    public async Task<VmSummary> GuestAsync() => Assert.Single(await Survivors[^1].VmsAsync());
-
-    public async Task GuestHasItsDataAsync()
-    {
-        GuestWatch watch = _watch ?? throw new InvalidOperationException("the drill has no guest");
-
-        // A guest that has booted writes again only after it was asked.
-        long flushed = _backedUp ?? watch.Record;
-        GuestAnswer? answer = null;
-        await Until.SeenAsync(Patience, "the guest answers", async () =>
-        {
-            answer = await watch.AskAsync();
-            return null;
-        });
-        await watch.ReportsAsync(Patience);
-        Assert.True(
-            answer!.BootId == _bootId ? watch.FailedWrites == 0 : answer.IsWhole && answer.Record >= flushed,
-            $"the guest had flushed record {flushed}, {watch.FailedWrites} writes have failed, and it answers {answer}");
     }
 
     public async ValueTask DisposeAsync()
     {
-        _watch?.Dispose();
         foreach (PowerCutHost host in _hosts)
         {
             await host.DisposeAsync();
@@ -206,22 +187,24 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
     private async Task StartAsync()
     {
         // A cluster that has a network is never dissolved into that of a later node, so the first node stays a voter.
-        await AddHostAsync(A);
+        await AddHostAsync(A, VmNodes.BiosSettings);
         await A.AnswersAsync(Patience);
         (await A.KctlAsync("create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.94.0.1", "--wait")).OrThrow();
-        foreach (LanNode node in lan.Nodes.Skip(1))
+        foreach (LanNode node in lan.Nodes.Take(1..site.Hosts))
         {
-            await AddHostAsync(node);
+            await AddHostAsync(node, VmNodes.BiosSettings with { Extra = site.HasWitness && node == C ? ["--witness"] : [] });
         }
 
-        await FaultCourse.VotersAsync(lan, lan.Nodes.Count < 3 ? 1 : 3);
+        await (site.Hosts == 3 ? FaultCourse.VotersAsync(lan, 3) : Task.CompletedTask);
         await Until.SeenAsync(Patience, "all nodes have the log", async () =>
-            await A.ClusterAsync() is var log && log.Voters.Concat(log.Learners).Count(m => m.State == "ok") == lan.Nodes.Count ? null : "not yet");
+            await A.ClusterAsync() is var log && log.Voters.Concat(log.Learners).Count(m => m.State == "ok") == site.Hosts
+                ? null
+                : "not yet");
     }
 
-    private async Task AddHostAsync(LanNode node)
+    private async Task AddHostAsync(LanNode node, DaemonSettings settings)
     {
         _hosts.Add(await PowerCutHost.CreateAsync(node, DiskMebibytes));
-        _hosts[^1].Start(Binaries.Daemon, VmNodes.BiosSettings);
+        _hosts[^1].Start(Binaries.Daemon, site.MovesClocks ? settings with { Variables = WrongClock.Prepare(node) } : settings);
     }
 }

@@ -1,3 +1,4 @@
+using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Xunit.Abstractions;
@@ -34,7 +35,7 @@ internal sealed class DrillShell(NodeLan lan, ITestOutputHelper output)
         switch (words)
         {
             case ["kctl", .. var arguments]:
-                return (await node.KctlAsync(arguments, _patience)).Command;
+                return (await node.KctlOnHostAsync(arguments)).Command;
             case ["kcored", .. var arguments]:
                 // An installed host has this directory in its configuration file.
                 string[] directory = arguments.Contains("--data-dir", StringComparer.Ordinal) ? [] : ["--data-dir", node.DataDirectory];
@@ -50,6 +51,9 @@ internal sealed class DrillShell(NodeLan lan, ITestOutputHelper output)
             case ["systemctl", "start", "kcored"]:
                 node.Start();
                 return new CommandResult(string.Join(' ', words), 0, "", "", await node.AnswersAsync(_patience));
+            case ["timedatectl", "set-ntp", "true"]:
+                WrongClock.Set(node, TimeSpan.Zero);
+                return new CommandResult(string.Join(' ', words), 0, "", "", TimeSpan.Zero);
             default:
                 throw new BadAdviceException($"'{string.Join(' ', words)}' cannot run on {node.Name}");
         }

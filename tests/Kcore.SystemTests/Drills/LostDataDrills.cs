@@ -12,29 +12,31 @@ public sealed class LostDataDrills(ITestOutputHelper output)
     [Trait(Drill.Procedure, OneFile)]
     [Trait(Drill.Procedure, WholeVm)]
     [SkippableFact]
-    public Task A_file_is_overwritten_and_the_VM_is_deleted() => Drill.RunAsync(1, output, async drill =>
+    public Task A_file_is_overwritten_and_the_VM_is_deleted() => Drill.RunAsync(new(1), output, async drill =>
     {
-        await drill.CreateGuestAsync(drill.A);
+        using ServingGuest guest = await ServingGuest.CreateAsync(drill, drill.A);
         (await drill.A.KctlAsync("attach", "disk", Drill.Vm, "--name", "data", "--size", "16M")).OrThrow();
-        await ReadsAsync(drill, "data=monday", "monday");
-        await drill.BackUpAsync(drill.A);
-        await ReadsAsync(drill, "data=tuesday", "tuesday");
+        await ReadsAsync(guest, "data=monday", "monday");
+        await drill.CreateScheduleAsync("nightly", drill.Share, drill.A);
+        await drill.TypeAsync(drill.A, $"kctl backup vm {Drill.Vm} --schedule nightly --wait");
+        await ReadsAsync(guest, "data=tuesday", "tuesday");
 
         string[] file = drill.Commands(OneFile), vm = drill.Commands(WholeVm);
         await drill.TypeAsync(drill.A, file[0], file[1] + " --disk data");
-        await ReadsAsync(drill, "restored", "monday");
+        await ReadsAsync(guest, "restored", "monday");
         await drill.TypeAsync(drill.A, file[2..]);
-        await ReadsAsync(drill, "data", "tuesday");
+        await ReadsAsync(guest, "data", "tuesday");
 
         await drill.TypeAsync(drill.A, vm[0]);
-        await ReadsAsync(drill, "data", "monday");
-        await ReadsAsync(drill, "data=wednesday", "wednesday");
+        await ReadsAsync(guest, "data", "monday");
+        await ReadsAsync(guest, "data=wednesday", "wednesday");
 
         await drill.TypeAsync(drill.A, $"kctl delete vm {Drill.Vm} --force", vm[1]);
-        await ReadsAsync(drill, "data", "monday");
+        await ReadsAsync(guest, "data", "monday");
     });
 
     /// <param name="query">The name of a disk. With <c>=TEXT</c>, the guest writes this text first.</param>
-    private static Task<TimeSpan> ReadsAsync(Drill drill, string query, string text) => Until.SeenAsync(Drill.Patience, $"the guest reads {text}", async () =>
-        await drill.AskGuestAsync($"cgi-bin/disk?{query}") is var answer && answer.Trim() == $"16 MiB: {text}" ? null : answer);
+    private static Task<TimeSpan> ReadsAsync(ServingGuest guest, string query, string text) =>
+        Until.SeenAsync(Drill.Patience, $"the guest reads {text}", async () =>
+            await guest.AskAsync($"cgi-bin/disk?{query}") is var answer && answer.Trim() == $"16 MiB: {text}" ? null : answer);
 }

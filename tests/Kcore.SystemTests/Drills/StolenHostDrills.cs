@@ -12,12 +12,13 @@ public sealed class StolenHostDrills(ITestOutputHelper output)
     [Trait("Category", "slow")]
     [Trait(Drill.Procedure, Procedure)]
     [SkippableFact]
-    public Task The_remaining_hosts_get_a_new_key_and_forget_the_stolen_one() => Drill.RunAsync(3, output, async drill =>
+    public Task The_remaining_hosts_get_a_new_key_and_forget_the_stolen_one() => Drill.RunAsync(new(3), output, async drill =>
     {
-        await drill.CreateGuestAsync(drill.B, replica: drill.C);
+        using ServingGuest guest = await ServingGuest.CreateAsync(drill, drill.B, replica: drill.C);
         string stolen = await KeyAsync(drill.A);
         await drill.CutPowerAsync(drill.A);
-        await drill.FollowAdviceAsync();
+        await drill.ReportsFailureAsync(drill.C);
+        await drill.FollowAdviceAsync(drill.C);
 
         string[] commands = drill.Commands(Procedure, ("node-b", drill.C.Name));
         await drill.TypeAsync(drill.B, commands[0]);
@@ -26,7 +27,7 @@ public sealed class StolenHostDrills(ITestOutputHelper output)
         await drill.TypeAsync(drill.C, commands[^1]);
 
         await NodeLan.OneClusterAsync([drill.B, drill.C], Drill.Patience);
-        await drill.GuestHasItsDataAsync();
+        await guest.HasItsDataAsync();
         await drill.AttachAsync(drill.C, "later");
         Assert.NotEqual(stolen, await KeyAsync(drill.B), StringComparer.Ordinal);
         Assert.Equal(await KeyAsync(drill.B), await KeyAsync(drill.C));

@@ -3,6 +3,7 @@ using Kcore.SystemTests.Consensus;
 using Kcore.SystemTests.Containers;
 using Kcore.SystemTests.Documentation;
 using Kcore.SystemTests.Drills;
+using Kcore.SystemTests.Drills.Generated;
 using Kcore.SystemTests.Seeing;
 using Kcore.SystemTests.Systemd;
 using Kcore.SystemTests.Tofu;
@@ -22,12 +23,14 @@ public sealed class LongestFirst : ITestCollectionOrderer
     private static readonly string[] _first =
     [
         nameof(DocumentationTests), VmNodes.Name, ThreeNodes.Name, nameof(OrdinaryLifeTests), nameof(DiskSafetyTests), nameof(HostBridgeTests),
+        nameof(MainDrills),
         nameof(BackupDrills), nameof(ProtectedVmServiceTests), nameof(DockerTests), nameof(BookwormPodmanTests), nameof(PageTests), nameof(AppearanceTests),
         nameof(BackupPowerCutTests), nameof(AlertTests), OverlayNodes.Name, SharedHosts.Name, PageNodes.Name, DepartingNodes.Name, DisturbedNodes.Name,
-        nameof(HttpsTests), nameof(HostFirewallTests), nameof(LostQuorumDrills), nameof(PowerCutTests), nameof(FullDiskTests), nameof(VmPageTests),
+        nameof(HttpsTests), nameof(HostFirewallTests), nameof(PowerCutTests), nameof(FullDiskTests), nameof(VmPageTests),
         nameof(UpgradeRepairTests), nameof(TpmTests), nameof(GuideExampleTests),
 
         // These are long only in the layer slow.
+        nameof(HostDiesDrills), nameof(TwoHostsDieDrills), nameof(PowerCutDrills), nameof(DisksLostDrills), nameof(LearnerDiesDrills),
         nameof(WeekTests), nameof(LanHostTests), nameof(VmServiceTests), nameof(TrixieTests), nameof(VmShutdownTests), nameof(RotationTests),
         nameof(RecoveryTests), nameof(VoterTests),
     ];

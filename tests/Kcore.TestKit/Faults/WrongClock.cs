@@ -1,0 +1,37 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using Kcore.TestKit.Lan;
+
+namespace Kcore.TestKit.Faults;
+
+/// <summary>Moves the calendar of one node with libfaketime. Monotonic clocks and the times of files stay true.</summary>
+public static class WrongClock
+{
+    /// <summary>Null if Debian's package libfaketime is not installed.</summary>
+    public static string? Library { get; } = Directory.GetDirectories("/usr/lib", "*-linux-gnu")
+        .Select(directory => Path.Combine(directory, "faketime", "libfaketimeMT.so.1")).FirstOrDefault(File.Exists);
+
+    /// <summary>Returns the <see cref="DaemonSettings.Variables"/> for a node whose clock can be moved. It is right at first.</summary>
+    public static ImmutableDictionary<string, string> Prepare(LanNode node)
+    {
+        Set(node, TimeSpan.Zero);
+        return new Dictionary<string, string>(StringComparer.Ordinal)
+        {
+            ["LD_PRELOAD"] = Library ?? throw new InvalidOperationException("libfaketime is not installed"),
+            ["FAKETIME_TIMESTAMP_FILE"] = OffsetOf(node),
+            ["FAKETIME_NO_CACHE"] = "1",
+            ["FAKETIME_ONLY_CMDS"] = "kcored,kctl",
+            ["FAKETIME_DONT_FAKE_MONOTONIC"] = "1",
+            ["FAKETIME_FORCE_MONOTONIC_FIX"] = "0",
+            ["NO_FAKE_STAT"] = "1",
+        }.ToImmutableDictionary(StringComparer.Ordinal);
+    }
+
+    public static void Set(LanNode node, TimeSpan offset)
+    {
+        File.WriteAllText(OffsetOf(node) + ".new", offset.TotalSeconds.ToString("+0;-0", CultureInfo.InvariantCulture) + "\n");
+        File.Move(OffsetOf(node) + ".new", OffsetOf(node), overwrite: true);
+    }
+
+    private static string OffsetOf(LanNode node) => Path.Combine(node.Directory, "clock-offset");
+}
