@@ -52,7 +52,8 @@ internal sealed class VmSnapshots(
 
         return await AloneAsync(vm, async (local, ended) =>
         {
-            await copy.TakeAsync(vm, local, snapshot, report, ended);
+            // The job may have waited for a resize.
+            await copy.TakeAsync(table.Current.Current.Find(vm.Id) ?? vm, local, snapshot, report, ended);
             Commit(vm, local, snapshot, now);
             return _snapshots.Describe(snapshot, self.Name);
         }, token);
@@ -144,7 +145,7 @@ internal sealed class VmSnapshots(
     /// <summary>Changes the snapshots of a VM, unless this is done already. The work is cancelled if the VM is moved or deleted.</summary>
     public async Task<T> AloneAsync<T>(VmRecord vm, Func<LocalVm, CancellationToken, Task<T>> work, CancellationToken token)
     {
-        using RunningJob job = jobs.Begin(vm.Name, Job.Snapshot, token);
+        using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Snapshot, token);
 
         try
         {

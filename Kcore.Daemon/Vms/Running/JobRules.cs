@@ -72,6 +72,9 @@ internal static class JobRules
 
         // QEMU aborts if a disk grows while a backup exports its dirty bitmap.
         (Job.Read or Job.Resize, Job.Read or Job.Resize) => Overlap.Wait,
+
+        // A snapshot gives its files their sizes before it reads the disks.
+        (Job.Snapshot, Job.Resize) or (Job.Resize, Job.Snapshot) => Overlap.Wait,
         (Job.ServeFile, Job.ServeFile) or (Job.Change, Job.Change) => Overlap.Queue,
         (Job.Snapshot, Job.Snapshot) or (Job.Restore, Job.Restore) => Overlap.Refuse,
 
