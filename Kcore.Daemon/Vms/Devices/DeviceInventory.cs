@@ -43,7 +43,8 @@ internal sealed record DeviceInventory(ImmutableArray<HostDevice> Present, Immut
         from member in GroupOf(device)
         from assigned in Assigned
         where Find(assigned.Device)?.Overlaps(member) == true
-        select $"VM '{assigned.Vm}' has {assigned.Device.Id}, which is connected to it").FirstOrDefault();
+        select $"VM '{assigned.Vm}' has {assigned.Device.Id}, which is connected to it").FirstOrDefault()
+        ?? Present.FirstOrDefault(disk => disk.PlannedUse is not null && GroupOf(device).Any(disk.Overlaps))?.PlannedUse;
 
     /// <summary>Returns why the host cannot do without a device, or cannot pass it through. Null if it can.</summary>
     public string? Obstacle(HostDevice device) => device.Use ?? device.Fault ?? GroupOf(device).Where(member => (member.Use ?? member.Fault) is not null)

@@ -22,6 +22,9 @@ internal sealed record HostDevice(VmDevice Device, ImmutableArray<string> Paths)
     /// <summary>What the host does with the device. Null if it does not use the device.</summary>
     public string? Use { get; init; }
 
+    /// <summary>Why the host may need a disk later. No VM gets such a disk, but one that has it already still starts.</summary>
+    public string? PlannedUse { get; init; }
+
     /// <summary>Why no VM could get the device even if the host did not use it.</summary>
     public string? Fault { get; init; }
 

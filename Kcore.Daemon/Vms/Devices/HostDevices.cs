@@ -170,6 +170,7 @@ internal sealed class HostDevices(KernelFiles files, bool hasUnits)
                 Links = names,
                 SizeBytes = size * SizeUnit,
                 Use = uses.OfDisk(directory),
+                PlannedUse = uses.PlanForDisk(directory),
                 Fault = names.IsEmpty ? $"it has no name in {ById}, so it cannot be recognised after a reboot" : UnitsFault,
             };
         }

@@ -8,13 +8,22 @@ internal sealed class HostUses(KernelFiles files)
 
     private readonly string[][] _swaps = [.. files.Lines("/proc/swaps").Select(Words)];
 
+    private readonly string[][] _planned = [.. files.Lines("/etc/fstab").Select(Words).Where(words => words.Length > 1)];
+
     /// <summary>Returns the first use of a disk or of one of its partitions, or null.</summary>
     /// <param name="directory">That of the disk in <c>/sys/devices</c>.</param>
-    public string? OfDisk(string directory) => files.Names(directory).Select(name => $"{directory}/{name}")
-        .Where(path => files.Exists($"{path}/partition"))
-        .Prepend(directory)
-        .Select(OfBlockDevice)
-        .FirstOrDefault(use => use is not null);
+    public string? OfDisk(string directory) => WithPartitions(directory).Select(OfBlockDevice).FirstOrDefault(use => use is not null);
+
+    /// <summary>Returns what <c>/etc/fstab</c> plans for a disk or for one of its partitions, or null.</summary>
+    /// <param name="directory">That of the disk in <c>/sys/devices</c>.</param>
+    public string? PlanForDisk(string directory) => (
+        from part in WithPartitions(directory)
+        let name = Path.GetFileName(part)
+        let udev = files.Lines($"/run/udev/data/b{files.Text($"{part}/dev")}")
+        let paths = udev.Where(line => line is ['S', ':', ..]).Select(link => link[2..]).Append(name).Select(path => $"/dev/{path}")
+        from entry in _planned
+        where paths.Contains(PathOf(entry[0]), StringComparer.Ordinal)
+        select $"/etc/fstab of the host has {name} for {entry[1]}").FirstOrDefault();
 
     /// <summary>Returns the directory of each network interface that the host uses, with the use.</summary>
     public IEnumerable<(string Directory, string Use)> OfInterfaces()
@@ -39,6 +48,14 @@ internal sealed class HostUses(KernelFiles files)
     /// <summary>The fields are in proc_pid_mountinfo(5). A file system of several devices has a number of its own, and may list them in its source.</summary>
     private static bool IsMountOf(string[] mount, string name, string? number) => mount.Length > 4
         && (mount[2] == number || mount.SkipWhile(word => word != "-").ElementAtOrDefault(2)?.Split(':').Contains($"/dev/{name}") == true);
+
+    /// <summary>Turns a source of fstab(5), such as <c>LABEL="my\040disk"</c>, into the link that udev creates for it.</summary>
+    private static string PathOf(string source) => source.Split('=', 2) is [var tag and not ['/', ..], var value]
+        ? $"/dev/disk/by-{tag.ToLowerInvariant()}/{value.Trim('"').Replace(@"\040", @"\x20", StringComparison.Ordinal)}"
+        : source;
+
+    private IEnumerable<string> WithPartitions(string disk) =>
+        files.Names(disk).Select(name => $"{disk}/{name}").Where(path => files.Exists($"{path}/partition")).Prepend(disk);
 
     private string? OfBlockDevice(string directory)
     {

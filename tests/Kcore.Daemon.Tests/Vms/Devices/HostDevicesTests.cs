@@ -31,10 +31,14 @@ public sealed class HostDevicesTests : IDisposable
     [InlineData("DISK/sda1/holders/md0", "", "the host uses sda1 for md0 (LVM, RAID or encryption)")]
     [InlineData("/sys/fs/btrfs/1234/devices/sda", "", "the host uses sda for btrfs")]
     [InlineData("/proc/spl/kstat/zfs/tank/state", "ONLINE", "the host uses sda1 for the ZFS pool tank")]
+    [InlineData("/etc/fstab", "#UUID=12-ab /old ext4\n\nUUID=12-ab\t/backup ext4 noauto", "/etc/fstab of the host has sda1 for /backup")]
+    [InlineData("/etc/fstab", "LABEL=\"my\\040disk\" /backup ext4", "/etc/fstab of the host has sda1 for /backup")]
+    [InlineData("/etc/fstab", "/dev/sda\n/dev/sda /backup ext4", "/etc/fstab of the host has sda for /backup")]
     public void A_disk_that_the_host_uses_is_refused_and_so_is_its_controller(string file, string text, string use)
     {
         string disk = _host.Disk("sda", _host.Card(Sata, "0106", "8086:a352", group: 1), "S1", "ata-Disk_S1");
-        _host.Put("/run/udev/data", ("b101:1", "E:ID_FS_TYPE=zfs_member\nE:ID_FS_LABEL=tank"));
+        const string Links = "S:disk/by-uuid/12-ab\nS:disk/by-label/my\\x20disk\n";
+        _host.Put("/run/udev/data", ("b101:1", Links + "E:ID_FS_TYPE=zfs_member\nE:ID_FS_LABEL=tank"));
         Assert.All(List(), device => Assert.Equal(DeviceInfo.Free, device.State));
 
         _host.Put("", (file.Replace("DISK", disk, StringComparison.Ordinal), text));
