@@ -43,6 +43,8 @@ internal sealed class DaemonTask(TaskInfo begun, Func<CancellationToken, Task> c
         },
     };
 
+    public IEnumerable<string> Warnings => _course.Current.Kept.Select(line => line.Warning).OfType<string>();
+
     public bool IsCancelled => Volatile.Read(ref _cancellations) > 0;
 
     /// <summary>Reports progress. Clients may miss the line if another one follows soon.</summary>

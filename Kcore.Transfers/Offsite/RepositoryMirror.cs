@@ -1,33 +1,34 @@
 using Kcore.Client;
-using Kcore.Contracts;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Offsite;
 
 /// <summary>
-/// A temporary directory of backups with the latest copy of each VM in a repository. It has all manifests, and empty files in place of the disks. The disks of
-/// one VM at a time are downloaded, so the host needs space only for the largest one.
+/// A temporary directory of backups with a <see cref="MirroredFolder"/> for each machine in a repository. The disks of one copy at a time
+/// are downloaded, so the host needs space only for the largest one.
 /// </summary>
 internal sealed class RepositoryMirror : IDisposable
 {
     private const string Prefix = "kcore-restore-";
 
     /// <summary>No folder of a VM begins with a dot.</summary>
-    private const string Incoming = ".incoming", Lock = ".lock";
+    private const string Lock = ".lock";
 
-    private readonly Restic _restic;
     private readonly FileStream _lock;
-    private readonly Dictionary<string, (ResticSnapshot Snapshot, ResticFile[] Disks)> _folders = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, MirroredFolder> _folders = new(StringComparer.Ordinal);
 
     /// <exception cref="ProblemException">The repository cannot be read, or has no backups.</exception>
     /// <exception cref="IOException">The temporary directory cannot be written.</exception>
     public RepositoryMirror(TransferContext context, ResticRepository repository)
     {
-        _restic = new Restic(context, repository);
-        _restic.Open(creates: false);
-        ResticSnapshot[] snapshots = [.. _restic.Latest().Where(snapshot => snapshot.Folder is [not '.', ..])];
-        ResticMatches[] disks = snapshots.Length > 0 ? _restic.Disks(snapshots) : throw ProblemException.Invalid($"{repository} has no backups");
+        var restic = new Restic(context, repository);
+        restic.Open(creates: false);
+        IGrouping<string, StoredCopy>[] machines = [.. CopiesIn(context, restic).GroupBy(c => c.Snapshot.Tags[0], StringComparer.Ordinal)];
+        if (machines is [])
+        {
+            throw ProblemException.Invalid($"{repository} has no backups");
+        }
 
         // /tmp is often in memory.
         string parent = Environment.GetEnvironmentVariable("TMPDIR") is ['/', ..] chosen ? chosen : "/var/tmp";
@@ -36,15 +37,18 @@ internal sealed class RepositoryMirror : IDisposable
         _lock = File.Open($"{Path}/{Lock}", FileMode.CreateNew, FileAccess.Write, FileShare.None);
         try
         {
-            foreach (ResticSnapshot snapshot in snapshots)
+            foreach (IGrouping<string, StoredCopy> copies in machines)
             {
                 // The newest machine of a name gets the folder, as in the directory from which they come.
-                string name = snapshot.Folder;
-                name = _folders.ContainsKey(name) ? BackupDirectory.Aside(new VmIdentity(name, snapshot.Tags[0].Split('-', 2)[^1])) : name;
-                _folders[name] = (snapshot, [.. disks.Where(found => found.Snapshot == snapshot.Id).SelectMany(found => found.Matches)]);
-                context.Report.Activity($"reading {repository}: VM {_folders.Count} of {snapshots.Length}");
-                Download(name, "*.yaml", null);
-                LeaveOutDisks(name);
+                var vm = new VmIdentity(copies.First().Snapshot.Folder, copies.Key.Split('-', 2)[^1]);
+                string name = _folders.ContainsKey(vm.Name) ? BackupDirectory.Aside(vm) : vm.Name;
+                _folders[name] = new MirroredFolder(context, restic, $"{Path}/{name}", [.. copies]);
+                context.Report.Activity($"reading {repository}: VM {_folders.Count} of {machines.Length}");
+                _folders[name].Open();
+                if (name != vm.Name && (ClusterOf(vm.Name), ClusterOf(name)) is ({ } first, { } other) && first != other)
+                {
+                    context.Report.Warn($"in {repository}, '{vm.Name}' is the VM of cluster {first}, and '{name}' that of {other}");
+                }
             }
         }
         catch
@@ -56,29 +60,30 @@ internal sealed class RepositoryMirror : IDisposable
 
     public string Path { get; }
 
-    /// <summary>Downloads the disks of a folder. They stay until the result is disposed.</summary>
-    /// <exception cref="ProblemException">The repository cannot be read, or the host lacks the space.</exception>
-    public IDisposable Fetch(string folder)
-    {
-        long bytes = _folders[folder].Disks.Sum(disk => disk.Size), free = new DriveInfo(Path).AvailableFreeSpace;
-        if (bytes > free)
-        {
-            string parent = System.IO.Path.GetDirectoryName(Path)!;
-            throw new ProblemException(new Problem(
-                ErrorCode.ResourceExhausted,
-                $"the backups of VM '{folder}' have {ByteSize.Text(bytes)}, and {parent} has only {ByteSize.Text(free)} free for their download",
-                ["the variable TMPDIR names another directory"],
-                Remedy.Run($"df -h {parent}")));
-        }
-
-        Download(folder, only: null, bytes);
-        return new Fetched(this, folder);
-    }
+    public MirroredFolder this[string folder] => _folders[folder];
 
     public void Dispose()
     {
         _lock.Dispose();
         Directory.Delete(Path, recursive: true);
+    }
+
+    /// <summary>Returns the copies that have a backup, the newest first.</summary>
+    private static IEnumerable<StoredCopy> CopiesIn(TransferContext context, Restic restic)
+    {
+        DateTimeOffset now = context.Time.GetUtcNow();
+        StoredCopy[] copies = restic.Contents(CopyOrder.NewestFirst(restic.Snapshots(), now));
+        WarnOf(copy => copy.Backups is [], "have no backup that can be read, and are left out");
+        WarnOf(copy => CopyOrder.IsDoubtful(copy.Snapshot, now), "are dated in the future, and count as the oldest");
+        return copies.Where(copy => copy.Backups is not []);
+
+        void WarnOf(Func<StoredCopy, bool> applies, string text)
+        {
+            foreach (ResticSnapshot last in copies.Where(applies).Select(copy => copy.Snapshot).DistinctBy(snapshot => snapshot.Folder))
+            {
+                context.Report.Warn($"offsite copies of VM '{last.Folder}' {text}; the latest of them is snapshot {last.ShortId}");
+            }
+        }
     }
 
     /// <summary>A job that was killed has left its download, which can be as large as a VM.</summary>
@@ -98,41 +103,5 @@ internal sealed class RepositoryMirror : IDisposable
         }
     }
 
-    private void Download(string folder, string? only, long? bytes)
-    {
-        (string incoming, string own, ResticSnapshot snapshot) = ($"{Path}/{Incoming}", $"{Path}/{folder}", _folders[folder].Snapshot);
-        try
-        {
-            Directory.CreateDirectory($"{incoming}/{snapshot.Folder}");
-            _restic.Fetch(snapshot, incoming, only, bytes);
-            if (Directory.Exists(own))
-            {
-                Directory.Delete(own, recursive: true);
-            }
-
-            Directory.Move($"{incoming}/{snapshot.Folder}", own);
-        }
-        finally
-        {
-            Directory.Delete(incoming, recursive: true);
-        }
-    }
-
-    /// <summary>Replaces each disk by a hole of its size.</summary>
-    private void LeaveOutDisks(string folder)
-    {
-        foreach (ResticFile disk in _folders[folder].Disks.Where(disk => !disk.Path.Split('/').Contains("..", StringComparer.Ordinal)))
-        {
-            string file = $"{Path}/{folder}/{disk.Path.TrimStart('/').Split('/', 2)[^1]}";
-            Directory.CreateDirectory(System.IO.Path.GetDirectoryName(file)!);
-            File.Delete(file);
-            using FileStream hole = PrivateFiles.Create(file);
-            hole.SetLength(disk.Size);
-        }
-    }
-
-    private sealed class Fetched(RepositoryMirror mirror, string folder) : IDisposable
-    {
-        public void Dispose() => mirror.LeaveOutDisks(folder);
-    }
+    private string? ClusterOf(string folder) => BackupDirectory.OwnerOf(Path, folder)?.Cluster;
 }

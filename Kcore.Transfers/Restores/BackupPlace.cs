@@ -109,7 +109,8 @@ internal sealed class BackupPlace : IDisposable
     /// <param name="name">As <see cref="SingleBackup.Name"/>. Null means the latest one.</param>
     /// <exception cref="ProblemException">There is no such backup.</exception>
     public string Choose(string folder, string? name) =>
-        Of(folder).LastOrDefault(backup => name is null || System.IO.Path.GetFileNameWithoutExtension(backup) == name.Split('.')[0])
+        (name is null ? null : Readable(() => MirrorOf(folder)?.Select(name.Split('.')[0])))
+        ?? Of(folder).LastOrDefault(backup => name is null || System.IO.Path.GetFileNameWithoutExtension(backup) == name.Split('.')[0])
         ?? throw new ProblemException(new Problem(
             ErrorCode.NotFound,
             $"{Name} has no backup {name} of VM '{folder}'",
@@ -117,6 +118,9 @@ internal sealed class BackupPlace : IDisposable
             _schedule is null
                 ? Remedy.Run($"kctl backup list {folder} --from {From}")
                 : Remedy.Run($"kctl backup list {folder} --schedule {_schedule}")));
+
+    /// <summary>Returns all offsite copies of a folder, of which <see cref="Of"/> has only one. Null for a directory.</summary>
+    public MirroredFolder? MirrorOf(string folder) => _mirror?[folder];
 
     public string DirectoryOf(string folder) => _folder ?? System.IO.Path.Combine(Path, folder);
 
@@ -130,7 +134,8 @@ internal sealed class BackupPlace : IDisposable
     /// <summary>
     /// Makes the disks of a folder readable: downloads them, or keeps merges away. Choose the backup afterwards, because this call may wait for a merge.
     /// </summary>
-    public IDisposable? Hold(string folder) => _mirror is null ? BackupLocks.ForReading(_context, DirectoryOf(folder)) : Readable(() => _mirror.Fetch(folder));
+    public IDisposable? Hold(string folder) =>
+        _mirror is null ? BackupLocks.ForReading(_context, DirectoryOf(folder)) : Readable(() => _mirror[folder].Fetch());
 
     /// <summary>Returns the present name of the machine that a backup belongs to, as far as its folder knows it.</summary>
     public string? NameOf(string backup) => Readable(() =>

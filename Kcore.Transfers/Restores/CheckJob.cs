@@ -59,7 +59,9 @@ public sealed record CheckJob(BackupOrigin Origin, ImmutableArray<VmIdentity> Vm
         SingleBackup[] backups = [.. place.Of(folder).Select(file => ListJob.Describe(context, vm, file, () => BackupContent.Check(context, file, known)))];
         if (backups.Where(b => b.Damage is not null).ToArray() is [var first, ..] damaged)
         {
-            string good = backups.LastOrDefault(b => b.Damage is null) is { } whole ? $"the latest intact one is {whole.Name}" : "none is intact";
+            string? whole = backups.LastOrDefault(b => b.Damage is null)?.File
+                ?? place.Readable(() => place.MirrorOf(folder)?.LatestIntact());
+            string good = whole is null ? "none is intact" : $"the latest intact one is {Path.GetFileNameWithoutExtension(whole)}";
             faults.Add($"{damaged.Length} of {backups.Length} backups of VM '{vm}' are damaged, and {good}: {first.Damage}");
         }
 

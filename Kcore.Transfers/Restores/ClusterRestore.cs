@@ -77,7 +77,7 @@ internal sealed class ClusterRestore
         new ScheduleReturn(_context, _notes, _status.Node, nodes, _job.Origin.Repository).Create(_newest!, WantsSchedules);
     }
 
-    private static string TextOf(DateTimeOffset time) => $"{time.UtcDateTime:yyyy-MM-dd HH:mm} UTC";
+    public static string TextOf(DateTimeOffset time) => $"{time.UtcDateTime:yyyy-MM-dd HH:mm} UTC";
 
     /// <returns>Null if the description is damaged. The restore of its VM reports this.</returns>
     private static StoredVm? TryRead(string backup)
@@ -167,6 +167,12 @@ internal sealed class ClusterRestore
         {
             _notes.Warn($"VM '{deleted.Identity.Name}' was deleted after its backup of {TextOf(deleted.Time)}, and is not restored; "
                 + $"to restore it: kctl restore vm {deleted.Folder} --from {_place.From}");
+        }
+
+        foreach ((string name, LatestBackup backup, _) in _state.Namesakes)
+        {
+            _notes.Warn($"VM '{name}' of cluster {backup.Record.Cluster} is not restored, because that of another cluster gets the name; "
+                + $"to restore it: kctl restore vm {backup.Folder} --from {_place.From} --as {name}-2");
         }
 
         // The directory of one VM is not expected to have the others.

@@ -29,6 +29,9 @@ public sealed record DiskRestoreJob(BackupOrigin Origin, string? Vm)
         string name = Vm ?? (place.HasOneVm ? place.Folders()[0] : throw ProblemException.Invalid("name is required", Remedy.ListVms));
         VmIdentity[] present = [.. context.Client.ListVms().Value.Select(vm => new VmIdentity(vm.Name, vm.InstanceId))];
         string folder = place.Find(Array.Find(present, vm => vm.Name == name) ?? new VmIdentity(name, null));
+
+        // The choice decides which offsite copy is downloaded.
+        _ = place.Choose(folder, Backup);
         using IDisposable? held = place.Hold(folder);
         var stored =
             StoredVm.Open(place, folder, place.Choose(folder, Backup), from => Remedy.Declare($"kctl restore disk {name} {from}"));

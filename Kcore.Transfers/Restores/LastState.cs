@@ -24,6 +24,9 @@ internal sealed record LastState(ImmutableArray<LastVm> Vms, ImmutableArray<Late
     /// <summary>A weekly backup is never older.</summary>
     private static readonly TimeSpan Stale = TimeSpan.FromDays(8);
 
+    /// <summary>VMs that still existed, but whose name a VM of another cluster gets: of the present cluster, or else the newest.</summary>
+    public ImmutableArray<LastVm> Namesakes { get; private init; } = [];
+
     /// <param name="cluster">The id of the cluster that gets the VMs.</param>
     public static LastState Of(IEnumerable<LatestBackup> folders, string? cluster)
     {
@@ -31,12 +34,17 @@ internal sealed record LastState(ImmutableArray<LastVm> Vms, ImmutableArray<Late
         LatestBackup[] machines = [.. folders.OrderByDescending(b => b.Rank).DistinctBy(b => b.Record.Instance ?? $"/{b.Folder}")];
         LatestBackup[] lists = [.. machines.Where(b => b.Record.ClusterVms is not null).DistinctBy(b => b.Record.Cluster)];
         LatestBackup? newest = Array.Find(machines, b => b.Record.Consistency is not null);
-        LastVm[] vms = [.. machines.Select(Last).OfType<LastVm>().DistinctBy(vm => vm.Name.ToUpperInvariant()).OrderBy(vm => vm.Name, StringComparer.Ordinal)];
+        LastVm[] living = [.. machines.Select(Last).OfType<LastVm>().OrderBy(vm => vm.Backup.Record.Cluster != cluster)];
+        LastVm[] vms = [.. living.DistinctBy(vm => vm.Name.ToUpperInvariant()).OrderBy(vm => vm.Name, StringComparer.Ordinal)];
+        LastVm[] namesakes = [.. living.Except(vms).Where(vm => vm.Backup.Record.ClusterVms is not null)];
         return new LastState(
             [.. vms],
-            [.. machines.Except(vms.Select(vm => vm.Backup)).OrderBy(b => b.Folder, StringComparer.Ordinal)],
+            [.. machines.Except(vms.Concat(namesakes).Select(vm => vm.Backup)).OrderBy(b => b.Folder, StringComparer.Ordinal)],
             [.. (newest?.Record.ClusterVms ?? []).Select(vm => vm.Name).Except(vms.Select(vm => vm.Name), StringComparer.Ordinal)],
-            newest);
+            newest)
+        {
+            Namesakes = [.. namesakes],
+        };
 
         LastVm? Last(LatestBackup machine) => Array.Find(lists, list => list.Rank > machine.Rank && Decides(list, machine)) is not { } later
             ? new LastVm(machine.Identity.Name, machine, machine.Record.ClusterVms is null && newest?.Time - machine.Time > Stale)

@@ -17,8 +17,10 @@ public sealed record ListJob(BackupOrigin Origin, ImmutableArray<VmIdentity> Vms
         return
         [
             .. from vm in Chosen(place, Vms)
-               from backup in place.Of(vm.Folder)
-               select Describe(context, vm.Name, backup, () => place.IsRemote ? null : damage.OfBackup(backup)),
+               let present = place.Of(vm.Folder)
+                   .Select(backup => Describe(context, vm.Name, backup, () => place.IsRemote ? null : damage.OfBackup(backup)))
+               from backup in (place.MirrorOf(vm.Folder)?.Earlier(vm.Name) ?? []).Concat(present)
+               select backup,
         ];
     }
 

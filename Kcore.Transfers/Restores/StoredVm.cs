@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Manifests;
+using Kcore.Transfers.Offsite;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;
@@ -94,13 +95,15 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
         try
         {
             var damage = new BackupDamage();
-            if (damage.OfBackup(backup) is { } found)
+            MirroredFolder? mirror = place.MirrorOf(folder);
+            if ((mirror is null ? damage.OfBackup(backup) : mirror.Verify(backup)) is { } found)
             {
-                string? whole = BackupFolder.All(own, "").Values.LastOrDefault(other => damage.OfBackup(other) is null);
+                string? whole = mirror is not null ? mirror.LatestIntact()
+                    : BackupFolder.All(own, "").Values.LastOrDefault(other => damage.OfBackup(other) is null);
                 throw new ProblemException(new Problem(
                     ErrorCode.FailedPrecondition,
                     $"the backup of VM '{folder}' is damaged: {found}",
-                    [whole is null ? "the directory has no intact backup" : $"the latest intact backup is {Path.GetFileName(whole)}"],
+                    [whole is null ? "the VM has no intact backup there" : $"the latest intact backup is {Path.GetFileName(whole)}"],
                     whole is not null ? instead(place.SourceOf(whole)) : place.IsRemote ? null : Remedy.Run($"ls -lR {own}")));
             }
         }

@@ -48,6 +48,11 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
         using IDisposable? held = place.Hold(folder);
         var stored = StoredVm.Open(
             place, folder, place.Choose(folder, job.Backup), from => Remedy.Declare($"kctl restore vm {typed} {from}{job.Options()}"));
+        if (plan is null && (BackupFolder.TimeOf(stored.Record.Clock ?? "") ?? BackupFolder.TimeOf(stored.Backup)) is { } made)
+        {
+            notes.Note($"restoring VM '{machine.Name}' from its backup of {ClusterRestore.TextOf(made)}");
+        }
+
         stored = (plan?.Newest is { } newest ? stored.In(newest) : stored) with { Request = stored.Request with { Name = machine.Name } };
         return replaces
             ? notes.AddTo(replacement.Run(stored, present!.Name), verb: "restored")

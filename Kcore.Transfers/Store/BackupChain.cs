@@ -218,6 +218,11 @@ internal sealed class BackupChain : IDisposable
         // The checksums no longer describe the file once it changes. Their space may be needed.
         File.Delete(BackupFolder.SumsOf(layer.Path));
         File.Delete(BackupFolder.NoteOf(layer.Path));
+        if (Path.GetDirectoryName(layer.Path) == _own)
+        {
+            PrunedBackups.Add(layer.Path);
+        }
+
         if (successor is null)
         {
             File.Delete(layer.Path);

@@ -65,18 +65,12 @@ public sealed partial class BackupCommandTests
     [SkippableFact]
     public async Task Old_copies_are_pruned_only_when_asked_and_only_by_their_own_series_and_directory()
     {
-        _beforeProgram = start =>
-        {
-            if (JobRecorder.ProgramOf(start) == "restic" && start.ArgumentList.IndexOf("backup") is > 0 and var verb)
-            {
-                start.ArgumentList.Insert(verb + 1, "--time=2020-01-01 00:00:00");
-            }
-        };
+        DateCopies(-7 * 365);
         BackUp(0, CopyOptions());
         BackUp(0.5, [.. CopyOptions(), "--series", "monthly"]);
         string archive = _root.CreateSubdirectory("archive").FullName;
         Assert.Equal(ExitCode.Done, Run(0.6, ["backup", "vm", Vm, "--to", archive, "--new", .. CopyOptions()]).Item1);
-        _beforeProgram = null;
+        DateCopies(1);
 
         BackUp(1, CopyOptions());
         Assert.Equal(4, await CountAsync());

@@ -30,6 +30,11 @@ internal sealed class ScheduledCopies(
         // A failure counts from the beginning, so that a change of the schedule during the attempt causes another one.
         DateTimeOffset begun = time.GetUtcNow();
         Dictionary<string, string?> failures = await CopyAsync(schedule, due, task, token);
+        foreach (string warning in task.Warnings)
+        {
+            events.Add("BackupCopyWarning", $"schedule '{name}': {warning}", self.Id.ToString(), name);
+        }
+
         await RecordAsync(schedule, due, failures, begun, token);
         if (failures.Values.OfType<string>().ToArray() is [var first, ..] failed)
         {
@@ -71,6 +76,8 @@ internal sealed class ScheduledCopies(
         {
             KeepDays = schedule.Spec.CopyKeepDays,
             Series = schedule.Name,
+            Checks = schedule.Spec.Check == true,
+            Continues = due.Any(vm => vm.Copy.Copied is not null),
         };
         try
         {

@@ -63,8 +63,16 @@ public sealed class ReleasedBackupTests
 
         // The series of the released snapshot is not known, so it stays.
         string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.WriteAsync(Vm, "continued");
         await bench.RunAsync($"backup vm {Vm} --to {share} --new --copy-to {offsite} --copy-keep-days 1");
         Assert.Equal(2, Directory.GetFiles(bench.PathOf("offsite/snapshots")).Length);
+
+        SingleBackup[] all = await ReadAsync(bench, $"list --from {offsite}");
+        Assert.Equal(4, all.Length);
+        await bench.RunAsync($"restore vm {Vm} --from {offsite} --as latest");
+        Assert.Equal(await ContentAsync(bench, Vm), await ContentAsync(bench, "latest"));
+        await bench.RunAsync($"restore vm {Vm} --from {offsite} --backup {all[0].Name} --as oldest");
+        Assert.Equal([DiskWith(), DiskWith("FIRST")], await ContentAsync(bench, "oldest"));
     }
 
     /// <summary>Returns the checksum of a disk that has each word in the block with the number of its length.</summary>
