@@ -9,7 +9,7 @@ import { may } from "../../api/user";
 import { Dialog, openDialog, useClose } from "../../kit/Dialog";
 import { Warning } from "../../kit/Failure";
 import { Checkbox, More, Radios, Row, Select, TextField, useForm } from "../../kit/Form";
-import { age, command, moment, size } from "../../kit/format";
+import { ago, command, moment, size } from "../../kit/format";
 import { notify } from "../../kit/notices";
 import { href } from "../../kit/route";
 import { CLONE_ADDRESSES } from "../vms/CloneVm";
@@ -59,7 +59,7 @@ function Restore({ schedule: first, name, backup: preselected }: { schedule: str
   const { values, field } = useForm(initial);
   const backup = backups?.find(one => one.name === values.backup) ?? backups?.find(one => !one.damage) ?? backups?.[0], disks = backup?.disks ?? [];
   const { how } = values, disk = disks.includes(values.disk) ? values.disk : disks[0], creates = how === "new" || how === "lost", nodes = useNodeChoices();
-  const since = backup ? `${moment(backup.time)}, ${age(backup.time)} ago` : "its latest backup";
+  const since = backup ? `${moment(backup.time)}, ${ago(backup.time)}` : "its latest backup";
 
   const common = { vm: name, backup: backup?.name, limit: values.limit || undefined }, stopped = values.stopped || undefined;
   const placed = { ...common, stopped, targetNode: values.targetNode || undefined, network: values.network || undefined };

@@ -4,7 +4,7 @@ import { call } from "../../api/client";
 import type { Schema } from "../../api/types";
 import { Badge, State } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
-import { age, momentInText } from "../../kit/format";
+import { ago, momentInText } from "../../kit/format";
 import { notify } from "../../kit/notices";
 import { restoreVm } from "./Restore";
 import type { Series } from "./schedule";
@@ -24,7 +24,7 @@ export const BackupState = ({ of }: { of: string }) =>
     : of === "Failed" || of === "Unreachable" ? <Badge tone="warn">{of}</Badge> : <State of={of} />;
 
 const Reason = ({ what, of }: { what: string; of: Schema<"BackupFailure"> | undefined }) => !of ? null : (
-  <small class="backup-failure">{what} failed on {of.node}, {age(of.time)} ago: {of.reason}{of.next && <code class="sentence">{of.next}</code>}</small>
+  <small class="backup-failure">{what} failed on {of.node}, {ago(of.time)}: {of.reason}{of.next && <code class="sentence">{of.next}</code>}</small>
 );
 
 export const Failures = ({ of }: { of: Series }) => <>
