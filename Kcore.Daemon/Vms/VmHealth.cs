@@ -1,21 +1,26 @@
 using System.Globalization;
 using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Finds VMs of this node that do not run as wanted, and resources of the host that are not sufficient for its VMs.</summary>
-internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories directories, TimeProvider time) : IFindingSource
+internal sealed class VmHealth(
+    VmTable table, LocalVms locals, ProtectedVms protectedVms, ICatalog catalog, VmDirectories directories, TimeProvider time)
+    : IFindingSource
 {
     private const int FullPercent = 90, LastPercent = 97;
 
     private readonly DiskStore _disks = new(directories);
+    private readonly VmDisks _files = new(directories);
 
     /// <summary>The longest time that a start usually takes. The hypervisor and the networks of the VM must be ready by then.</summary>
     private static readonly TimeSpan _usualStart = TimeSpan.FromMinutes(1);
@@ -28,7 +33,7 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
             DateTimeOffset now = time.GetUtcNow();
             return
             [
-                .. vms.Select(v => Trouble(v.Vm, v.Status, now)).OfType<Finding>(),
+                .. vms.Select(v => DiskTrouble(v.Vm, v.Status) ?? Trouble(v.Vm, v.Status, now)).OfType<Finding>(),
                 .. from storage in directories.Storages.Keys.Prepend<string?>(null)
                    let space = Space(storage, vms)
                    where space is not null
@@ -61,13 +66,6 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
     /// <summary>Returns why a VM does not run as wanted, or may not do so after a reboot. Null if all is well, or if it is being created, started, stopped or moved.</summary>
     internal static Finding? Trouble(VmRecord vm, VmStatus status, DateTimeOffset now)
     {
-        // ProtectionService names the way to a replica.
-        if (status.ShortDisk is { } disk && vm.Protection?.Peer is null)
-        {
-            string damage = $"VM {vm.Name}: {disk.Fault}; {disk.Advice}";
-            return new Finding(FindingKey.OfVm("disk-failing", vm.Name), Severity.Failure, damage, ShortDisk.NextFor(vm));
-        }
-
         bool isLate = vm is { IsWanted: true, IsRestarting: false, Phase: VmPhase.Ready }
             && status.State is VmState.Starting or VmState.Stopped
             && now - status.Since >= _usualStart;
@@ -85,6 +83,28 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
         string text = $"{vm.Name} is {status.State}: {status.Reason ?? "it should run"}";
         return new Finding(FindingKey.OfVm("not-running", vm.Name), Severity.Failure, $"VM {text}", Remedy.ShowVm(vm.Name))
         { TextInCheck = text };
+    }
+
+    /// <summary>Reports a disk that is lost or unreadable. It looks at the files again, because late advice could undo a repair.</summary>
+    private Finding? DiskTrouble(VmRecord vm, VmStatus status)
+    {
+        if (vm.Phase != VmPhase.Ready)
+        {
+            return null;
+        }
+
+        ProtectedVm? known = vm.Protection?.Peer is null ? null : protectedVms.Of(vm);
+        string? fault = status.LacksDisk || status.ShortDisk is not null || known?.DiskFault is not null ? _files.FaultOf(vm) : null;
+        fault ??= known?.Failures is { Count: > 0 and var count, Hypervisor.IsAlive: true }
+            ? $"{count} requests of its guest to its disks have failed"
+            : null;
+        if (fault is null)
+        {
+            return null;
+        }
+
+        (string advice, Remedy? next) = DiskAdvice.Of(vm, _files, table.Current.Current, catalog.Current.Current);
+        return new Finding(FindingKey.OfVm("disk-failing", vm.Name), Severity.Failure, $"VM {vm.Name}: {fault}; {advice}", next);
     }
 
     /// <summary>Warns if the disks of the VMs may soon fill a disk of the host.</summary>

@@ -17,6 +17,7 @@ internal sealed class VmSnapshots(
     LocalNode self, VmJobs jobs, VmTable table, LocalVms locals, VmPower vms, VmDirectories directories, SnapshotCopy copy, TimeProvider time)
 {
     private readonly DiskStore _files = new(directories);
+    private readonly VmDisks _disks = new(directories);
     private readonly SnapshotDisks _snapshots = new(directories);
 
     /// <summary>Deletes what a crash of the daemon has left. Call this before the first change.</summary>
@@ -98,21 +99,15 @@ internal sealed class VmSnapshots(
                 Remedy.Run($"kctl rollback vm {name}/{snapshot} --force"), "--force stops it first and starts it again afterwards");
         }
 
-        if (!Host.Files.Exists(files.Disk))
-        {
-            // The roll back could never end, because it makes the present disk a snapshot.
-            throw Errors.Precondition(
-                $"the disk of VM '{name}' is missing: {files.Disk}",
-                Remedy.Declare($"kctl create vm {name}-2 --from {name}/{snapshot}"), "another VM can have the disks of the snapshot");
-        }
-
         (string before, ImmutableArray<string> warnings) = await AloneAsync(vm, async (local, ended) =>
         {
             // A disk that was missing may be back, for example with its file system. It must not be taken for one of the snapshot.
             VmRecord present = locals.Edit(vm, _files.WithUnknown);
             ImmutableArray<VmDisk> dataDisks = SnapshotDisks.Of(wanted);
             var disks = RollbackDisks.Of(present, dataDisks, d => _files.Kept.NameFor(name, d.Name));
-            ImmutableArray<string> boot = RollbackDisks.Shrinking(VmDisk.Boot, Host.Files.LengthOf(files.Disk), Host.Files.LengthOf(wanted.Disk));
+            ImmutableArray<string> boot = Host.Files.Exists(files.Disk) && Host.Files.LengthOf(files.Disk) is > 0 and var bytes
+                ? RollbackDisks.Shrinking(VmDisk.Boot, bytes, Host.Files.LengthOf(wanted.Disk))
+                : [$"disk '{VmDisk.Boot}' was lost, so it is empty in the snapshot of the previous state"];
             await copy.PrepareRollbackAsync(wanted, report, ended);
             SnapshotFiles kept = SnapshotFiles.New(files, "before-rollback-", time.GetUtcNow());
             if (!dataDisks.IsEmpty)
@@ -123,9 +118,9 @@ internal sealed class VmSnapshots(
                 _snapshots.Write(kept, new SnapshotList([.. left], [.. disks.Next]));
             }
 
-            if (_files.ShortOf(present) is not null)
+            if (_files.ShortOf(present) is not null || _files.MissingOf(present).Any())
             {
-                // The supervision may not have noticed it yet.
+                // The replica may have what these disks have lost.
                 new DiskLabels(directories).ForgetHistory(present);
             }
 
@@ -146,6 +141,10 @@ internal sealed class VmSnapshots(
     public async Task<T> AloneAsync<T>(VmRecord vm, Func<LocalVm, CancellationToken, Task<T>> work, CancellationToken token)
     {
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Snapshot, token);
+        if (_disks.UnmountedOf(vm, table.Current.Current) is { } refusal)
+        {
+            throw refusal;
+        }
 
         try
         {

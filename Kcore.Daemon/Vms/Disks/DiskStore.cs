@@ -58,6 +58,8 @@ internal sealed partial class DiskStore(VmDirectories directories)
     public ShortDisk? ShortOf(VmRecord vm) =>
         vm.Phase is VmPhase.Creating or VmPhase.RollingBack ? null : ShortDisk.Among(Of(vm).Attached.Reachable);
 
+    public IEnumerable<Disk> MissingOf(VmRecord vm) => Of(vm).Attached.Reachable.Where(d => !d.Exists);
+
     /// <summary>Refuses work that would take a short disk for the newest state of its VM.</summary>
     /// <inheritdoc cref="ShortDisk.Refusal"/>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
@@ -75,14 +77,42 @@ internal sealed partial class DiskStore(VmDirectories directories)
     public void CheckStorage(string? storage, VmSet known)
     {
         string root = RootOf(storage);
-        string[] files = [.. from vm in known.Records.Values where vm.IsHere from disk in vm.Disks where disk.Storage == storage && !disk.IsLeaving select PathOf(vm.Name, disk)];
-        if (storage is not null && (!Host.Files.DirectoryExists(root) || (files.Length > 0 && !Array.Exists(files, Host.Files.Exists))))
+        if (storage is not null && (!Host.Files.DirectoryExists(root) || SeemsUnmounted(storage, known)))
         {
             throw Errors.Precondition(
                 $"{root} {(Host.Files.DirectoryExists(root) ? "has none of the disks" : "does not exist, which is the directory")} of storage '{storage}', so its file system is probably not mounted",
                 Remedy.Run($"df {root}"));
         }
     }
+
+    /// <summary>Whether a storage shows no trace of the VMs that have disks in it. An empty mounted file system is a new drive.</summary>
+    /// <remarks>Only the labels of boot disks count, because <see cref="MakeFolders"/> lets others get below a mount point.</remarks>
+    public bool SeemsUnmounted(string? storage, VmSet known)
+    {
+        (VmRecord Vm, VmDisk Disk)[] expected =
+        [
+            .. from vm in known.Records.Values
+               where storage is null ? vm.Phase is VmPhase.Ready or VmPhase.Leaving : vm.IsHere
+               from disk in vm.AllDisks
+               where disk.Storage == storage && !disk.IsLeaving
+               select (vm, disk),
+        ];
+        try
+        {
+            return expected.Length > 0
+                && !Array.Exists(expected, e => Of(e.Vm.Name, e.Disk).Exists || (e.Disk.IsBoot && IsClaimed(e.Vm, e.Disk)))
+                && !IsMountPoint(RootOf(storage));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The drive has failed, or was unplugged.
+            return true;
+        }
+    }
+
+    public static bool IsMountPoint(string directory) => Host.Files.DirectoryExists(directory)
+        && Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(directory)) is { } parent
+        && Host.Files.FileSystemOf(directory) != Host.Files.FileSystemOf(parent);
 
     /// <summary>Creates the directories in which a running hypervisor finds disks that are attached later. Skips storages that are not there.</summary>
     public void MakeFolders(string vm)

@@ -48,11 +48,8 @@ internal sealed record ShortDisk(string Path, long Length, long Bytes)
         }
     }
 
-    /// <summary>Returns the command that leads to the newest intact data of a VM with a short disk.</summary>
-    public static Remedy NextFor(VmRecord vm) =>
-        vm.Protection?.Peer is null ? Remedy.Run("kctl restore vm --help") : Remedy.FailOver(vm.Name);
-
     /// <param name="verb">Such as <c>move</c>.</param>
-    public RefusedException Refusal(VmRecord vm, string verb) => Errors.Precondition(
-        $"VM '{vm.Name}' cannot {verb}: {Fault}", NextFor(vm), vm.Protection?.Peer is null ? Advice : "it can continue with its replica");
+    public RefusedException Refusal(VmRecord vm, string verb) => vm.Protection?.Peer is null
+        ? Errors.Precondition($"VM '{vm.Name}' cannot {verb}: {Fault}", Remedy.ShowStatus, Advice)
+        : Errors.Precondition($"VM '{vm.Name}' cannot {verb}: {Fault}", Remedy.FailOver(vm.Name), "an intact replica can replace it");
 }

@@ -138,6 +138,14 @@ internal sealed class SnapshotDisks(VmDirectories directories)
 
         if (!Host.Files.Exists(before.Disk))
         {
+            if (!Host.Files.Exists(files.Disk) || Host.Files.LengthOf(files.Disk) == 0)
+            {
+                // The snapshot keeps the other disks and the TPM, and needs a boot disk for that.
+                Host.Files.Open(files.Disk, OpenMode.Create).Dispose();
+                HypervisorUser.Give(files.Disk);
+                DiskStore.Grow(files.Disk, Host.Files.LengthOf(Disk.PendingOf(files.Disk)));
+            }
+
             files.Firmware.CopyTo(before.Firmware);
             SnapshotFiles.Date(files.Disk, now);
             Host.Files.Move(files.Disk, before.Disk);

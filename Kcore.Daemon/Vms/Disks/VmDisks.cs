@@ -30,14 +30,13 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public void CheckMounted(VmSet known)
     {
-        VmRecord[] made = [.. known.Records.Values.Where(v => v.Phase is VmPhase.Ready or VmPhase.Leaving)];
-        if (made.Length > 0 && Array.TrueForAll(made, v => !Host.Files.Exists(directories.Of(v.Name).Disk)))
+        if (_store.SeemsUnmounted(storage: null, known))
         {
             throw Errors.Precondition(
                 $"{directories.Data} has none of the disks of this node's VMs, so its file system is probably not mounted",
                 Remedy.Run($"df {directories.Data}"),
                 "the VMs start by themselves when it is mounted",
-                $"if the disks are lost, the VMs can be deleted: {string.Join(", ", made.Select(v => v.Name))}");
+                "if the disks are lost, kctl status says how to restore the VMs; they can also be deleted");
         }
 
         CheckReplicasMounted(known);
@@ -50,13 +49,25 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public void CheckReplicasMounted(VmSet known)
     {
-        if (known.Records.Values.Any(v => v.Phase == VmPhase.Standby) && !Host.Files.DirectoryExists(directories.OfVms) && !IsMountPoint(directories.Data))
+        if (known.Records.Values.Any(v => v.Phase == VmPhase.Standby) && !Host.Files.DirectoryExists(directories.OfVms)
+            && !DiskStore.IsMountPoint(directories.Data))
         {
             throw Errors.Precondition(
                 $"{directories.Data} has none of this node's replicas, so its file system is probably not mounted",
                 Remedy.Run($"df {directories.Data}"), $"if that file system is gone for good, create the directory {directories.OfVms}");
         }
     }
+
+    /// <summary>Returns why a missing disk must not be replaced: it may return with its file system, and hide the new one.</summary>
+    public RefusedException? UnmountedOf(VmRecord vm, VmSet known) => (
+        from disk in _store.MissingOf(vm)
+        where _store.SeemsUnmounted(disk.Spec.Storage, known)
+        let root = _store.RootOf(disk.Spec.Storage)
+        select Errors.Precondition(
+            $"the file system of {root} is probably not mounted",
+            Remedy.Run($"df {ShellWord.Of(root)}"),
+            "if it is lost for good, mount a new one there, or allow a restore into the present directory: "
+                + $"mkdir -p {ShellWord.Of(disk.Folder)} && touch {ShellWord.Of(disk.Path)}")).FirstOrDefault();
 
     /// <summary>Whether the disk in the directory of the VM is its own. True if there is none.</summary>
     public bool Owns(VmRecord vm) => OwnFiles.Owns(directories.Of(vm.Name), vm.Id);
@@ -309,10 +320,6 @@ internal sealed partial class VmDisks(VmDirectories directories)
         using HostFile? disk = Host.Files.TryOpen(path, OpenMode.Read);
         return disk is null ? $"its disk {path} is missing" : null;
     }
-
-    private static bool IsMountPoint(string directory) => Host.Files.DirectoryExists(directory)
-        && Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(directory)) is { } parent
-        && Host.Files.FileSystemOf(directory) != Host.Files.FileSystemOf(parent);
 
     private static VmDisk ExistingOf(DiskFile file) => new(file.Name, Host.Files.LengthOf(file.Path), Port: 0) { Storage = file.Storage };
 

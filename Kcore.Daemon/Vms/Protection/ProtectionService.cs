@@ -27,7 +27,7 @@ internal sealed class ProtectionService(
 
     public IEnumerable<Finding> Findings => table.Current.Current.Records.Values
         .Where(vm => vm is { IsHere: true, Protection: not null, Phase: not (VmPhase.Creating or VmPhase.Deleting) })
-        .SelectMany(vm => new[] { DiskFinding(vm), ReplicaFinding(vm), DelayFinding(vm) })
+        .SelectMany(vm => new[] { ReplicaFinding(vm), DelayFinding(vm) })
         .OfType<Finding>();
 
     /// <summary>Returns what the record of a new VM needs. Null if the VM is not to be protected.</summary>
@@ -172,19 +172,6 @@ internal sealed class ProtectionService(
             Severity.Warning,
             $"VM {vm.Name} is slowed down: its writes wait more than {Slow.TotalSeconds:0} s for the replica on node {catalog.Current.Current.NameOf(peer)}",
             Remedy.ShowNodeUsage);
-
-    /// <summary>Names the way to the copy if a disk of this node is lost or unreadable.</summary>
-    private Finding? DiskFinding(VmRecord vm)
-    {
-        ProtectedVm known = vms.Of(vm);
-        bool isFailing = known.Failures is { Count: > 0, Hypervisor.IsAlive: true };
-        string? fault = known.DiskFault ?? (isFailing ? $"{known.Failures.Count} requests of its guest to its disks have failed" : null);
-        return fault is null || vm.Protection?.Peer is not { } peer ? null : new Finding(
-            FindingKey.OfVm("disk-failing", vm.Name),
-            Severity.Failure,
-            $"VM {vm.Name}: {fault}; it can continue with its replica on node {catalog.Current.Current.NameOf(peer)} (kctl failover vm {vm.Name})",
-            Remedy.FailOver(vm.Name));
-    }
 
     private NodeId NodeFor(string vm, string copyOn, CatalogSnapshot now)
     {

@@ -34,7 +34,8 @@ internal sealed class ShortDiskWatch(LocalVm local, VmDirectories directories)
             // The file system is read-only or broken. The next turn tries again.
         }
 
-        local.Report(s => s with { ShortDisk = found });
+        bool lacksDisk = _store.MissingOf(vm).Any();
+        local.Report(s => s with { ShortDisk = found, LacksDisk = lacksDisk });
     }
 
     /// <summary>Pauses a guest whose disk has shrunk. A guest that an earlier version has started with the short file runs on.</summary>

@@ -29,6 +29,9 @@ internal sealed record VmStatus(VmState State, string? Reason = null)
     /// <summary>Null unless the file of a disk was too short at the last look.</summary>
     public ShortDisk? ShortDisk { get; init; }
 
+    /// <summary>Whether the file of a disk is missing. A guest that has it open runs on, because its data is intact.</summary>
+    public bool LacksDisk { get; init; }
+
     /// <summary>Why the creation was refused. The record of the VM is being deleted.</summary>
     public Problem? Refusal { get; init; }
 

@@ -68,6 +68,11 @@ public sealed class VmDisksTests : IDisposable
         // If one disk is there, its file system is mounted.
         Make(_db);
         _disks.CheckMounted(other);
+
+        // A label proves it too, and an empty file system that is mounted is a new drive.
+        File.Delete(Files.Disk);
+        _disks.CheckMounted(other);
+        Assert.Null(new VmDisks(new VmDirectories("/proc", _directories.Runtime)).UnmountedOf(_db, one));
     }
 
     [Fact]

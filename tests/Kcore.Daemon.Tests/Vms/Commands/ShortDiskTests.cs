@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using Kcore.Daemon.Tests.Vms.Protection;
 using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
@@ -11,7 +12,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
-/// <summary>A file that is shorter than its disk is a lost disk.</summary>
+/// <summary>A file that is missing or shorter than its disk is a lost disk.</summary>
 [Trait("Category", "long")]
 public sealed class ShortDiskTests
 {
@@ -23,12 +24,7 @@ public sealed class ShortDiskTests
     public async Task A_short_disk_neither_starts_nor_replaces_a_backup_and_the_backup_repairs_it(string disk)
     {
         await using VmBench bench = await VmBench.StartAsync();
-        string folder = bench.PathOf("backups"), backup = $"backup vm db --to {folder} --new --keep-last 1";
-        await bench.CreateAsync("db", "--stopped");
-        await bench.RunAsync("attach disk db --size 8M --name data");
-        await bench.WriteAsync("db", "books");
-        Directory.CreateDirectory(folder);
-        await bench.RunAsync(backup);
+        string restore = await CreateWithBackupAsync(bench), backup = $"backup vm db --to {bench.PathOf("backups")} --keep-last 1";
 
         await ResizeFileAsync(bench, disk, "1M");
 
@@ -39,8 +35,63 @@ public sealed class ShortDiskTests
             Assert.Contains(Short, (await bench.TryAsync(command)).Stderr, StringComparison.Ordinal);
         }
 
-        await bench.RunAsync($"restore vm db --from {folder} --replace");
+        await bench.RunAsync(restore);
         await bench.IsAsync("db", "Running");
+        Assert.Equal(["data books", "disk0 books"], await bench.TextsAsync("db"));
+    }
+
+    [SkippableTheory]
+    [InlineData("disk0", "data")]
+    [InlineData("data", "disk0")]
+    public async Task A_backup_replaces_a_missing_disk_and_the_other_disk_is_kept(string lost, string other)
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        string restore = await CreateWithBackupAsync(bench);
+        await bench.WriteAsync("db", "later");
+        string path = (await bench.DisksAsync("db")).Single(d => d.Name == lost).Path;
+
+        File.Delete(path);
+
+        Assert.Contains($"{path} is missing", (await bench.TryAsync("start vm db")).Stderr, StringComparison.Ordinal);
+        await StatusSaysAsync(bench, $"{path} is missing; a backup");
+        await bench.RunAsync(restore);
+        await bench.IsAsync("db", "Running");
+        Assert.Equal(["data books", "disk0 books"], await bench.TextsAsync("db"));
+        await bench.RunAsync("stop vm db --force");
+        await bench.RunAsync($"rollback vm db/{Assert.Single(SnapshotFiles.Of(bench.Directories.Of("db"))).Name}");
+        Assert.Contains($"{other} later", await bench.TextsAsync("db"), StringComparer.Ordinal);
+    }
+
+    [SkippableFact]
+    public async Task Nothing_is_restored_below_a_mount_point_until_the_user_gives_the_file_system_up()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        string restore = await CreateWithBackupAsync(bench);
+        VmFiles files = bench.Directories.Of("db");
+        string advice = $"mkdir -p {files.Directory} && touch {files.Disk}";
+
+        Directory.Move(bench.Directories.OfVms, bench.PathOf("unmounted"));
+
+        await StatusSaysAsync(bench, advice);
+        Assert.Contains("probably not mounted", (await bench.TryAsync(restore)).Stderr, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(bench.Directories.OfVms));
+        await Command.OutputAsync("sh", "-c", advice);
+        await bench.RunAsync(restore);
+        await bench.RunAsync("start vm db");
+        Assert.Equal(["data books", "disk0 books"], await bench.TextsAsync("db"));
+    }
+
+    [SkippableFact]
+    public async Task A_backup_is_restored_onto_a_drive_that_has_nothing_of_the_VM()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        string restore = await CreateWithBackupAsync(bench);
+        await bench.CreateAsync("web", "--stopped");
+
+        Directory.Move(bench.Directories.Of("db").Directory, bench.PathOf("lost"));
+
+        await bench.RunAsync(restore);
+        await bench.RunAsync("start vm db");
         Assert.Equal(["data books", "disk0 books"], await bench.TextsAsync("db"));
     }
 
@@ -55,8 +106,7 @@ public sealed class ShortDiskTests
 
         await bench.IsAsync("db", "Paused");
         string advice = $"truncate -s '>{VmBench.DiskBytes}' {bench.Directories.Of("db").Disk}";
-        await Until.SeenAsync("the status has the advice", async () =>
-            (await bench.TryAsync("status")).Stdout is var status && status.Contains(advice, StringComparison.Ordinal) ? null : status);
+        await StatusSaysAsync(bench, advice);
         await Command.OutputAsync("sh", "-c", advice);
         await Until.SeenAsync("the guest waits for its restart", async () => (await bench.DescribeAsync("db")).Summary is var now
             && now is { State: "Paused", Reason: { } why }
@@ -107,6 +157,20 @@ public sealed class ShortDiskTests
         await bench.IsAsync("db", "Running");
         Assert.DoesNotContain(Short, (await bench.RunAsync("get events")).Stdout, StringComparison.Ordinal);
     }
+
+    /// <returns>The command that restores the backup.</returns>
+    private static async Task<string> CreateWithBackupAsync(VmBench bench)
+    {
+        string folder = Directory.CreateDirectory(bench.PathOf("backups")).FullName;
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        await bench.WriteAsync("db", "books");
+        await bench.RunAsync($"backup vm db --to {folder} --new");
+        return $"restore vm db --from {folder} --replace";
+    }
+
+    private static async Task StatusSaysAsync(VmBench bench, string text) => await Until.SeenAsync($"the status says '{text}'", async () =>
+        (await bench.TryAsync("status")).Stdout is var status && status.Contains(text, StringComparison.Ordinal) ? null : status);
 
     private static async Task ResizeFileAsync(VmBench bench, string disk, string size) =>
         await Command.OutputAsync("truncate", "-s", size, (await bench.DisksAsync("db")).Single(d => d.Name == disk).Path);

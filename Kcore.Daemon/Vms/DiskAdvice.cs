@@ -1,0 +1,41 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms;
+
+/// <summary>The way to the newest data of a VM whose disk has failed on a node that still works.</summary>
+internal sealed record DiskAdvice(string Text, Remedy? Next)
+{
+    /// <summary>Prefers the replica. Only its node knows whether an outdated one is usable, and the failover asks that node.</summary>
+    public static DiskAdvice Of(VmRecord vm, VmDisks disks, VmSet known, CatalogSnapshot now)
+    {
+        if (vm.Protection?.Peer is not { } peer || now.View.Removals.ContainsKey(peer))
+        {
+            return WithoutReplica(vm, disks, known, now);
+        }
+
+        Remedy failover = Remedy.FailOver(vm.Name);
+        string text = vm.Protection.IsAlone
+            ? $"its replica on node {now.NameOf(peer)} is not current; a failover first says whether it is usable, or else names a backup"
+            : $"it can continue with its replica on node {now.NameOf(peer)}";
+        return new DiskAdvice($"{text} ({failover.Command})", failover);
+    }
+
+    /// <remarks>The restore lacks <c>--force</c>, so it does not end a guest that runs.</remarks>
+    public static DiskAdvice WithoutReplica(VmRecord vm, VmDisks disks, VmSet known, CatalogSnapshot now)
+    {
+        if (disks.UnmountedOf(vm, known) is { Problem: var problem })
+        {
+            return new DiskAdvice(string.Join("; ", problem.Details.Prepend(problem.Message)), problem.Remedy);
+        }
+
+        Remedy? restore = now.View.Vms.FirstOrDefault(v => v.Fact.Id == vm.Id) is { } hosted
+            ? RestoreAdvice.ScheduleCommandFor(hosted.Fact, now.View)
+            : null;
+        return new DiskAdvice(
+            disks.ShortOf(vm)?.Advice ?? "a backup or a snapshot can replace it; if the guest still runs, save its newer data first",
+            restore is null ? Remedy.Run("kctl restore vm --help") : Remedy.Run($"{restore.Command} --replace"));
+    }
+}
