@@ -31,7 +31,11 @@ internal sealed record RealImage(string Directory)
     private static readonly Dictionary<DebianRelease, string[]> _packages = new()
     {
         [DebianRelease.Bookworm] = _common,
-        [DebianRelease.Trixie] = [.. _common, "nfs-kernel-server", "containerd", "containernetworking-plugins", "conntrack", "iptables", "busybox-static"],
+        [DebianRelease.Trixie] =
+        [
+            .. _common, "nfs-kernel-server", "samba", "cifs-utils",
+            "containerd", "containernetworking-plugins", "conntrack", "iptables", "busybox-static",
+        ],
     };
 
     /// <summary>A small initial RAM disk boots faster. The configuration must exist before the kernel is installed.</summary>
@@ -62,6 +66,7 @@ internal sealed record RealImage(string Directory)
         truncate -s 0 etc/machine-id etc/resolv.conf
         rm -f etc/hostname
         for unit in containerd.service nfs-server.service nfs-client.target nfs-blkmap.service rpcbind.service rpcbind.socket cron.service \
+          smbd.service nmbd.service samba-ad-dc.service \
           e2scrub_reap.service apt-daily.timer apt-daily-upgrade.timer e2scrub_all.timer fstrim.timer dpkg-db-backup.timer logrotate.timer; do
           systemctl --quiet --root=. disable "$unit" 2> /dev/null || true
         done

@@ -1,0 +1,149 @@
+using System.Globalization;
+using System.Text;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Programs;
+
+namespace Kcore.Transfers.Shares;
+
+/// <summary>
+/// Lets systemd mount a share until this process ends, also by a kill. Between jobs nothing is mounted, so nothing can hang or be stale.
+/// The sandbox of the daemon cannot load a file system or mount for others, but it receives the mounts of the host.
+/// </summary>
+public static class ShareMount
+{
+    private const string Units = "/run/systemd/system";
+
+    /// <summary>Returns the full path of a directory on this host. If it is a share, mounts it.</summary>
+    /// <param name="place">A path, or a <see cref="ShareAddress"/>.</param>
+    /// <exception cref="ProblemException">The share cannot be mounted.</exception>
+    public static string PathOf(TransferContext context, string place)
+    {
+        if (ShareAddress.Parse(place) is not { } share)
+        {
+            return Path.GetFullPath(place);
+        }
+
+        // This service needs the mount, and ends with this process.
+        Start(context, new ShareUnit(share, share.MountPoint), "systemd-run", [
+            "--quiet", "--collect", $"--unit=kcore-share-{Guid.NewGuid():n}", $"--description=Kcore uses {share}",
+            $"--property=RequiresMountsFor=\"{share.MountPoint}\"",
+            "tail", "--follow", "--pid", Environment.ProcessId.ToString(CultureInfo.InvariantCulture), "/dev/null",
+        ]);
+        Verify(share.MountPoint);
+        return share.MountPoint;
+    }
+
+    /// <summary>Returns a context that also knows the password of a share.</summary>
+    /// <param name="password">Null changes nothing.</param>
+    public static TransferContext WithPassword(this TransferContext context, string place, string? password) => password is null
+        ? context
+        : context with { SharePasswords = context.SharePasswords.SetItem(ShareAddress.Parse(place)!.Login, password) };
+
+    /// <summary>Returns the words after <c>--to</c> or <c>--from</c> that name a path in a suggested command.</summary>
+    public static string WordsOf(string path, string? passwordFile = null) => ShellWord.Of(ShareAddress.UrlOf(path))
+        + (ShareAddress.Parse(path)?.User is null ? "" : $" {SharePassword.Flag} {ShellWord.Of(passwordFile ?? "FILE")}");
+
+    /// <summary>Returns a command of the shell for a path. Null on a share, which is no longer mounted when the user reads it.</summary>
+    internal static Remedy? UnlessOnShare(this Remedy remedy, string path) => IsOnShare(path) ? null : remedy;
+
+    /// <summary>Logs in to the server, also if the share is mounted.</summary>
+    /// <inheritdoc cref="PathOf" path="/exception"/>
+    internal static void TestPassword(TransferContext context, ShareAddress share)
+    {
+        var unit = ShareUnit.ForTest(share);
+        Start(context, unit, "systemctl", ["--quiet", "restart", unit.Name]);
+    }
+
+    /// <summary>Checks a result of <see cref="PathOf"/>. Without its share, files there would exist only in memory.</summary>
+    /// <exception cref="ProblemException">The share is not mounted.</exception>
+    internal static void Verify(string directory)
+    {
+        // The fifth field is the mount point (proc_pid_mountinfo(5)).
+        string field = directory.Replace(" ", "\\040", StringComparison.Ordinal);
+        if (IsOnShare(directory) && !File.ReadLines("/proc/self/mountinfo").Any(line => line.Split(' ')[4] == field))
+        {
+            throw Failure(ErrorCode.Unavailable, $"{ShareAddress.UrlOf(directory)} is not mounted at {directory}", null);
+        }
+    }
+
+    private static bool IsOnShare(string path) => path.StartsWith(ShareAddress.Root, StringComparison.Ordinal);
+
+    /// <summary>Writes a unit, and runs a program that starts it.</summary>
+    private static void Start(TransferContext context, ShareUnit unit, string program, string[] arguments)
+    {
+        byte[]? credentials = CredentialsOf(context, unit.Share);
+        CheckHost(unit);
+        context.Report.Activity($"mounting {unit.Share}");
+        try
+        {
+            // systemd reads a new unit when it is first needed, without a reload.
+            string draft = Path.Combine(PrivateFiles.CreateDirectory(ShareAddress.Root), Path.GetRandomFileName());
+            File.WriteAllText(draft, unit.Text);
+            File.Move(draft, Path.Combine(Units, unit.Name), overwrite: true);
+            using FileStream? login = credentials is null ? null
+                : FileLock.Wait(context, $"another command mounts {unit.Share}", () => FileLock.Exclusive(unit.CredentialsFile));
+            try
+            {
+                Fill(login, credentials);
+                ChildProgram.Run(context, program, arguments);
+            }
+            finally
+            {
+                Fill(login, []);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            string cause = !File.Exists(unit.ErrorFile) ? e.Message
+                : File.ReadLines(unit.ErrorFile).FirstOrDefault() ?? $"the server has not answered within {ShareUnit.TimeoutSeconds} s";
+            throw Failure(ErrorCode.Unavailable, $"{unit.Share} cannot be mounted: {cause}", null, HintFor(unit.Share));
+        }
+    }
+
+    private static void Fill(FileStream? file, ReadOnlySpan<byte> content)
+    {
+        file?.SetLength(0);
+        file?.Write(content);
+        file?.Flush();
+    }
+
+    private static byte[]? CredentialsOf(TransferContext context, ShareAddress share) => share.User is not { } user ? null
+        : context.SharePasswords.TryGetValue(share.Login, out string? password)
+            ? Encoding.UTF8.GetBytes(SharePassword.Credentials(user, password))
+        : throw ProblemException.Invalid(
+            $"{share} needs its password ({SharePassword.Flag})", null, "with --schedule, a command uses the password of that schedule");
+
+    private static void CheckHost(ShareUnit unit)
+    {
+        if (!Environment.IsPrivilegedProcess)
+        {
+            throw Failure(
+                ErrorCode.PermissionDenied, $"only root can mount {unit.Share}", Remedy.ListSchedules, "with --schedule, a node mounts it");
+        }
+
+        if (!Directory.Exists(Units))
+        {
+            throw Failure(
+                ErrorCode.FailedPrecondition, $"{unit.Share} cannot be mounted without systemd", null, "mount it, and name its directory");
+        }
+
+        // mount(8) looks for its helpers there, whatever PATH is.
+        if (ProgramPath.Find($"mount.{unit.Type}", "/sbin") is null)
+        {
+            throw Failure(
+                ErrorCode.FailedPrecondition,
+                $"{unit.Share} cannot be mounted without the package {unit.Package}",
+                Remedy.Run($"apt-get install {unit.Package}"));
+        }
+    }
+
+    private static string HintFor(ShareAddress share) =>
+        !share.IsSmb ? "the server must be up, and export this directory to the address of each node; give its whole path on the server"
+        : share.User is null ? $"the server must be up, have this share, and admit guests; or use smb://USER@{share.Login}{share.Path}"
+        : "the server must be up, have this directory, and accept the user and the password";
+
+    private static ProblemException Failure(ErrorCode code, string message, Remedy? next, params string[] details) =>
+        new(new Problem(code, message, [.. details], next));
+}

@@ -1,0 +1,77 @@
+using System.Globalization;
+using System.Text;
+
+namespace Kcore.Transfers.Shares;
+
+/// <summary>The unit that mounts a share (systemd.mount(5)). No boot wants it, and it stops when no job needs it. Pure.</summary>
+/// <param name="Point">The mount point.</param>
+internal sealed record ShareUnit(ShareAddress Share, string Point)
+{
+    /// <summary>For a mount, and for an unmount.</summary>
+    public const int TimeoutSeconds = 20;
+
+    private const int NameMax = 255;
+
+    /// <summary>
+    /// With <c>soft</c>, a dead server fails a request after 90 s. That loses no data silently, because each file is flushed and each flush
+    /// is checked. Missing files are not cached, because another node may create them.
+    /// </summary>
+    private const string NfsOptions = "soft,timeo=300,retrans=2,retry=0,lookupcache=positive";
+
+    /// <summary>A deferred close would keep the locks of a file, and prevent renames.</summary>
+    private const string SmbOptions = "soft,echo_interval=30,closetimeo=0,iocharset=utf8,file_mode=0600,dir_mode=0700";
+
+    /// <summary>systemd derives the name from the mount point (systemd.unit(5), "String Escaping").</summary>
+    public string Name => string.Concat(Encoding.UTF8.GetBytes(Point[1..]).Select(Escaped)) + ".mount";
+
+    /// <summary>Has the password only while the unit starts. No mount point ends with two plus signs and a word.</summary>
+    public string CredentialsFile => Point + "++login";
+
+    /// <summary>Has the complaint of the last mount.</summary>
+    public string ErrorFile => Point + "++error";
+
+    /// <summary>The default dependencies would wait for network-online.target, which some hosts never reach.</summary>
+    public string Text => string.Create(CultureInfo.InvariantCulture, $"""
+        # Written by Kcore.
+        [Unit]
+        Description=Kcore backups on {Share}
+        DefaultDependencies=no
+        After=network.target
+        Before=umount.target
+        Conflicts=umount.target
+        StopWhenUnneeded=yes
+        StartLimitIntervalSec=0
+        CollectMode=inactive-or-failed
+
+        [Mount]
+        What={Source}
+        Where={Point}
+        Type={Type}
+        Options=nosuid,nodev,noexec,{Options}{(Share.Port is null ? "" : ",port=")}{Share.Port}
+        TimeoutSec={TimeoutSeconds}
+        LazyUnmount=yes
+        StandardError=truncate:{ErrorFile}
+
+        """);
+
+    public string Type => Share.IsSmb ? "cifs" : "nfs";
+
+    public string Package => Share.IsSmb ? "cifs-utils" : "nfs-common";
+
+    private string Source => Share.IsSmb ? $"//{Share.Host.Trim('[', ']')}{Share.Path}" : $"{Share.Host}:/{Share.Path.TrimStart('/')}";
+
+    private string Options =>
+        !Share.IsSmb ? NfsOptions : $"{SmbOptions},{(Share.User is null ? "guest" : $"credentials={CredentialsFile}")}";
+
+    /// <summary>A second unit, which tests a password while a job may use the share with the old one.</summary>
+    public static ShareUnit ForTest(ShareAddress share) => new(share, share.MountPoint + "++test");
+
+    public static bool CanName(ShareAddress share) => share.MountPoint.Length < NameMax && ForTest(share).Name.Length <= NameMax;
+
+    private static string Escaped(byte code) => (char)code switch
+    {
+        '/' => "-",
+        var c when char.IsAsciiLetterOrDigit(c) || c is ':' or '_' or '.' => c.ToString(),
+        _ => string.Create(CultureInfo.InvariantCulture, $"\\x{code:x2}"),
+    };
+}
