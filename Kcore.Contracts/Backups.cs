@@ -7,8 +7,11 @@ public sealed record CreateBackupRequest
 {
     public required string Name { get; init; }
 
-    /// <summary>Absolute path of a directory on <see cref="Nodes"/>.</summary>
+    /// <summary>Absolute path of a directory on <see cref="Nodes"/>, <c>nfs://nas/backup</c> or <c>smb://user@nas/backup</c>.</summary>
     public string? To { get; init; }
+
+    /// <summary>The password of the user of an SMB share. All nodes store it, and no answer has it. Null keeps the stored one.</summary>
+    public string? SharePassword { get; init; }
 
     /// <summary>Times of day with commas between them, such as <c>01:00,13:00</c>. The default is <c>01:00</c>.</summary>
     public string? At { get; init; }
@@ -61,8 +64,11 @@ public sealed record CreateBackupRequest
 /// <summary>Body of <c>POST /v1/backup-directory/test</c>.</summary>
 public sealed record TestBackupDirectoryRequest
 {
-    /// <summary>Absolute path of a directory on <see cref="Node"/>.</summary>
+    /// <summary>Absolute path of a directory on <see cref="Node"/>, or the URL of a share.</summary>
     public required string To { get; init; }
+
+    /// <summary>The password of the user of an SMB share. It is not stored. Null means the stored one.</summary>
+    public string? SharePassword { get; init; }
 
     /// <summary>Null means the serving node.</summary>
     public string? Node { get; init; }

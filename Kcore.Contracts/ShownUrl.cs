@@ -53,9 +53,9 @@ public static class ShownUrl
         bool hasPassword = colon >= 0 && !url[..colon].Contains('[', StringComparison.Ordinal) && !FollowsHost(url.AsSpan(colon + 1));
         int at = url.AsSpan(0, EndOfHost(hasPassword ? Math.Max(url.IndexOf('@', colon), 0) : 0)).LastIndexOf('@');
 
-        // The user of ssh is part of the address. That of other schemes can be a token.
-        bool isSsh = before.EndsWith("ssh", StringComparison.Ordinal) || before.EndsWith("sftp", StringComparison.Ordinal);
-        return isSsh && (colon < 0 || colon > at) ? 0 : at + 1;
+        // The user of ssh and SMB is part of the address. That of other schemes can be a token.
+        bool isName = Array.Exists(["ssh", "sftp", "smb"], scheme => before.EndsWith(scheme, StringComparison.Ordinal));
+        return isName && (colon < 0 || colon > at) ? 0 : at + 1;
     }
 
     /// <summary>Whether the text after a colon is a port, or the rest of a sentence.</summary>

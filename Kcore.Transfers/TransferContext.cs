@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Diagnostics;
 using Kcore.Client;
 
@@ -12,6 +13,9 @@ public sealed record TransferContext(KcoreClient Client, IReport Report, TimePro
 
     /// <summary>Called before a program starts. Tests fail there, to end a job at each of its steps.</summary>
     public Action<ProcessStartInfo>? BeforeProgram { get; init; }
+
+    /// <summary>The passwords of SMB shares, by user and server.</summary>
+    public ImmutableDictionary<string, string> SharePasswords { get; init; } = [];
 
     /// <summary>Says what the job waits for, and pauses.</summary>
     /// <exception cref="OperationCanceledException">The job was cancelled.</exception>

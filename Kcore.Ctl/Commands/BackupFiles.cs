@@ -17,7 +17,7 @@ internal sealed class BackupFiles
 
     private readonly Argument<string[]> _names = new("VM") { Arity = ArgumentArity.ZeroOrMore, Description = "only the backups of these VMs" };
     private readonly Option<string?> _from = RepositoryOptions.From();
-    private readonly Option<string?> _passwordFile = RepositoryOptions.PasswordFile();
+    private readonly Option<string?> _passwordFile = RepositoryOptions.OriginPasswordFile();
 
     public static Command BuildList(Func<ParseResult, Session> open)
     {

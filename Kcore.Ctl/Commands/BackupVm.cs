@@ -8,6 +8,7 @@ using Kcore.Contracts;
 using Kcore.Transfers;
 using Kcore.Transfers.Backups;
 using Kcore.Transfers.Offsite;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Commands;
@@ -21,7 +22,7 @@ internal sealed class BackupVm
     private readonly Option<bool> _all = new("--all") { Description = "all VMs of the cluster, or of --schedule" };
     private readonly Option<string?> _to = new("--to")
     {
-        Description = "directory on this host, or a share that is mounted there (required)",
+        Description = $"directory on this host, {ShareOptions.Forms} (required)",
         HelpName = "DIRECTORY",
     };
     private readonly Option<string?> _schedule = new("--schedule")
@@ -39,6 +40,7 @@ internal sealed class BackupVm
     private readonly RateOption _limit = new();
     private readonly Option<string?> _copyTo = RepositoryOptions.CopyTo();
     private readonly Option<string?> _passwordFile = RepositoryOptions.PasswordFile();
+    private readonly Option<string?> _sharePasswordFile = ShareOptions.PasswordFile();
     private readonly Option<int?> _copyKeepDays = RepositoryOptions.KeepDays();
 
     public static Command Build(Func<ParseResult, Session> open)
@@ -51,7 +53,7 @@ internal sealed class BackupVm
             "kctl backup vm --all --to /mnt/backup --keep-daily 7 --keep-weekly 4",
             "kctl backup vm --all --to /mnt/backup --copy-to sftp:backup@far.example:/srv/kcore --password-file /root/restic-password")
         {
-            flags._names, flags._all, flags._to, flags._schedule, flags._wait, flags._new, flags._series, flags._limit,
+            flags._names, flags._all, flags._to, flags._sharePasswordFile, flags._schedule, flags._wait, flags._new, flags._series, flags._limit,
         };
         var keep = new KeepOptions(command);
         Array.ForEach<Option>([flags._copyTo, flags._passwordFile, flags._copyKeepDays], command.Add);
@@ -137,7 +139,9 @@ internal sealed class BackupVm
 
     private ExitCode Run(ParseResult parsed, Session session, Retention? keep)
     {
-        string directory = RepositoryOptions.Directory(parsed.Required(_to)), target = ShellWord.Of(directory);
+        string directory = RepositoryOptions.Directory(parsed.Required(_to));
+        string target = ShareMount.WordsOf(directory, parsed.GetValue(_sharePasswordFile));
+        string? password = ShareOptions.Password(session, directory, parsed.GetValue(_sharePasswordFile));
         string? series = parsed.GetValue(_series);
         if (series is not null && (series.Length == 0 || !series.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_')))
         {
@@ -157,9 +161,10 @@ internal sealed class BackupVm
             Limit = _limit.Read(parsed),
             IsCopied = copy is not null,
         };
-        BackupOutcome outcome = LocalJob.Run(session, job.Run);
+        BackupOutcome outcome = LocalJob.Run(session, context => job.Run(context.WithPassword(directory, password)));
         ImmutableArray<VmIdentity> made = [.. outcome.Made.Select(backup => new VmIdentity(backup.Vm, backup.InstanceId))];
-        ImmutableArray<CopiedVm> copies = copy is null ? [] : LocalJob.Run(session, context => Copy(context, copy with { Vms = made }));
+        ImmutableArray<CopiedVm> copies = copy is null ? []
+            : LocalJob.Run(session, context => Copy(context.WithPassword(directory, password), copy with { Vms = made }));
         if (!session.IsText)
         {
             session.PrintDocument(new JsonArray([.. outcome.Made.Select((backup, i) => DocumentOf(backup, copy, copies.ElementAtOrDefault(i)))]));
@@ -177,7 +182,9 @@ internal sealed class BackupVm
         {
             return file is null && days is null
                 ? null
-                : throw ProblemException.Invalid($"{(file is null ? _copyKeepDays.Name : _passwordFile.Name)} needs --copy-to", Help);
+                : throw ProblemException.Invalid(
+                    file is null ? $"{_copyKeepDays.Name} needs --copy-to" : $"{_passwordFile.Name} needs --copy-to; {ShareOptions.Hint}",
+                    Help);
         }
 
         string address = ResticRepository.Check(target);

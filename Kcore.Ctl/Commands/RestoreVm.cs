@@ -15,7 +15,7 @@ internal static class RestoreVm
     {
         Argument<string[]> names = new("NAME") { Arity = ArgumentArity.ZeroOrMore, Description = "names of the VMs in the backup" };
         var all = new Option<bool>("--all") { Description = "the VMs that existed last, with the networks, firewall groups and schedules of a lost cluster" };
-        Option<string?> from = RepositoryOptions.From(), passwordFile = RepositoryOptions.PasswordFile(), backup = Backup();
+        Option<string?> from = RepositoryOptions.From(), passwordFile = RepositoryOptions.OriginPasswordFile(), backup = Backup();
         Option<string?> schedule = ScheduleRestore.Option();
         var limit = new RateOption();
         var other = new Option<string?>("--as")
@@ -93,7 +93,7 @@ internal static class RestoreVm
     public static Command BuildDisk(Func<ParseResult, Session> open)
     {
         Argument<string?> name = new("VM") { Arity = ArgumentArity.ZeroOrOne, Description = "name of the VM in the backup" };
-        Option<string?> from = RepositoryOptions.From(), passwordFile = RepositoryOptions.PasswordFile(), backup = Backup();
+        Option<string?> from = RepositoryOptions.From(), passwordFile = RepositoryOptions.OriginPasswordFile(), backup = Backup();
         Option<string?> schedule = ScheduleRestore.Option();
         var limit = new RateOption();
         var disk = new Option<string?>("--disk") { Description = "the disk in the backup (default: disk0, from which the VM boots)", HelpName = "NAME" };

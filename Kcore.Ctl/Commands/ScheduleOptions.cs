@@ -3,6 +3,7 @@ using System.Globalization;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Offsite;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Commands;
@@ -32,17 +33,18 @@ internal sealed class ScheduleOptions
     private readonly KeepOptions _keep;
     private readonly Option<string?> _copyTo;
     private readonly Option<string?> _passwordFile = RepositoryOptions.PasswordFile();
+    private readonly Option<string?> _sharePasswordFile = ShareOptions.PasswordFile();
     private readonly Option<int?> _copyKeepDays = RepositoryOptions.KeepDays();
 
     /// <param name="isNew">Whether the command creates the schedule, so that options have defaults.</param>
     public ScheduleOptions(Command command, bool isNew)
     {
-        _to.Description = $"directory on each of the nodes, for example a share that is mounted there{Note("required")}";
+        _to.Description = $"directory on each of the nodes, {ShareOptions.Forms}{Note("required")}";
         _at.Description = $"time of day{Note($"default {DefaultTime}")}; repeatable, or several with commas{(isNew ? "" : ". Replaces the list")}";
         _zone.Description = $"the zone of --at, such as Europe/Berlin or UTC{Note("default: that of this node")}";
         _nodes.Description = $"a node that can write to the directory; the first one that is up makes the backups{Note("default: this one")}; repeatable";
         _vms.Description = $"back up this VM{Note("default: all, also later ones")}; repeatable{(isNew ? "" : ". Replaces the list")}";
-        Option[] all = [_to, _at, _every, _zone, _nodes, _vms, _allVms, _new, _limit, _check, _boot];
+        Option[] all = [_to, _sharePasswordFile, _at, _every, _zone, _nodes, _vms, _allVms, _new, _limit, _check, _boot];
         Array.ForEach([.. all.Where(o => !isNew || o != _allVms)], command.Add);
         _keep = new KeepOptions(command);
         _copyTo = RepositoryOptions.CopyTo(isNew ? "" : $"; {NoCopy} ends the offsite copies");
@@ -58,9 +60,11 @@ internal sealed class ScheduleOptions
         Retention? kept = _keep.Read(
             parsed, new Retention(present.KeepDaily ?? 0, present.KeepWeekly ?? 0, present.KeepMonthly ?? 0, present.KeepLast ?? 0));
         bool? Flag(Option<bool> option, bool? before) => parsed.GetResult(option) is not { Implicit: false } ? before : parsed.GetValue(option) ? true : null;
+        string to = parsed.GetValue(_to) is null && present.To is { } same ? same : RepositoryOptions.Directory(parsed.Required(_to));
         return WithCopy(parsed, session, present) with
         {
-            To = parsed.GetValue(_to) is null && present.To is { } to ? to : RepositoryOptions.Directory(parsed.Required(_to)),
+            To = to,
+            SharePassword = ShareOptions.Password(session, to, parsed.GetValue(_sharePasswordFile)),
             At = Times(parsed, present.At),
             TimeZone = GivenText.Of(parsed.GetValue(_zone)) ?? present.TimeZone,
             Nodes = parsed.GetValue(_nodes) is { Length: > 0 } some ? [.. some] : present.Nodes,
@@ -80,12 +84,18 @@ internal sealed class ScheduleOptions
     public void TryOnThisHost(ParseResult parsed, Session session, CreateBackupRequest request, CreateBackupRequest present, bool update)
     {
         string here = session.Client.GetStatus().Value.Node;
+        bool isShare = ShareAddress.Parse(request.To!) is not null;
+        if (isShare)
+        {
+            ShareOptions.Test(session, request, present, here, update);
+        }
+
         if (request.Nodes?.Contains(here) == false || !string.IsNullOrEmpty(session.Surroundings.Variable(RemoteHost.Variable)))
         {
             return;
         }
 
-        if (request.To != present.To || present.Nodes?.Contains(here) == false || parsed.GetValue(_new))
+        if (!isShare && (request.To != present.To || present.Nodes?.Contains(here) == false || parsed.GetValue(_new)))
         {
             BackupDirectory.Open(request.To!, parsed.GetValue(_new));
         }
@@ -105,7 +115,9 @@ internal sealed class ScheduleOptions
         int? days = RepositoryOptions.Days(parsed, _copyKeepDays, address is null ? null : present.CopyKeepDays);
         if (address is null && (file is not null || days is not null))
         {
-            throw ProblemException.Invalid($"{(file is null ? _copyKeepDays.Name : _passwordFile.Name)} needs a repository in --copy-to");
+            throw ProblemException.Invalid(file is null
+                ? $"{_copyKeepDays.Name} needs a repository in --copy-to"
+                : $"{_passwordFile.Name} needs a repository in --copy-to; {ShareOptions.Hint}");
         }
 
         return address is not null && present.CopyTo is null && file is null

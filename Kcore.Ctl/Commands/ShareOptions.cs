@@ -9,6 +9,7 @@ namespace Kcore.Ctl.Commands;
 internal static class ShareOptions
 {
     public const string Forms = "nfs://SERVER/PATH or smb://USER@SERVER/SHARE";
+    public const string Hint = $"the password of a share belongs into {SharePassword.Flag}";
 
     private static readonly TimeSpan TestLimit = TimeSpan.FromMinutes(2);
 

@@ -87,6 +87,7 @@ internal static class ApiRoom
             .AddAccess()
             .AddSingleton(Tasks)
             .AddSingleton(WorkerProgram.Own)
+            .AddSingleton<SharePasswordSource>(p => () => ShareLogins.In(p.GetRequiredService<CatalogHub>().Current.Current.View))
             .AddSingleton<TransferWorkers>()
             .AddLoop<TaskBoard>((tasks, token) => tasks.RunAsync(token))
             .AddSingleton<MoveTasks>()

@@ -36,7 +36,8 @@ internal sealed class TransferWorker(TextWriter output, TimeProvider time) : IRe
         var client = new KcoreClient(new SocketEndpoint(socket, order.Credential), cancelled.Token);
         try
         {
-            worker.Write(ResultOf(order, new TransferContext(client, worker, time, cancelled.Token)));
+            var context = new TransferContext(client, worker, time, cancelled.Token) { SharePasswords = order.SharePasswords ?? [] };
+            worker.Write(ResultOf(order, context));
             return 0;
         }
         catch (ProblemException failure)

@@ -28,6 +28,9 @@ internal sealed record JobGrant(EventActor? Actor, ImmutableArray<string> Vms)
     public bool ChangesNetworks { get; init; }
 }
 
+/// <inheritdoc cref="ShareLogins.In"/>
+internal delegate ImmutableDictionary<string, string> SharePasswordSource();
+
 /// <summary>The program that runs a <see cref="TransferWorker"/>.</summary>
 /// <param name="SilenceMax">A worker that reports nothing for this time is ended. Flushing a large file to a slow share takes minutes.</param>
 internal sealed record WorkerProgram(string Path, TimeSpan SilenceMax)
@@ -41,7 +44,8 @@ internal sealed class StuckException(TimeSpan silence, string? activity) : Refus
     ErrorCode.Unavailable, $"the job made no progress for {silence.TotalSeconds:0} s{(activity is null ? "" : $" ({activity})")}; its directory may hang");
 
 /// <summary>Runs each job of <c>Kcore.Transfers</c> in a process of its own.</summary>
-internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions options, TimeProvider time, ILogger logger)
+internal sealed partial class TransferWorkers(
+    WorkerProgram program, NodeOptions options, SharePasswordSource passwords, TimeProvider time, ILogger logger)
 {
     private readonly ConcurrentDictionary<string, JobGrant> _grants = new(StringComparer.Ordinal);
 
@@ -60,7 +64,8 @@ internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions
         _grants[credential] = grant;
         try
         {
-            WorkerLine result = await FollowAsync(worker, order with { Socket = options.Socket, Credential = credential }, task, token);
+            order = order with { Socket = options.Socket, Credential = credential, SharePasswords = passwords() };
+            WorkerLine result = await FollowAsync(worker, order, task, token);
             return result.Problem is { } problem ? throw new RefusedException(problem.OfJob()) : result;
         }
         finally

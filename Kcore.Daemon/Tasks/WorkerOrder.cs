@@ -17,6 +17,9 @@ internal sealed record WorkerOrder
     /// <summary>The secret of the <see cref="JobGrant"/>.</summary>
     public string? Credential { get; init; }
 
+    /// <inheritdoc cref="ShareLogins.In"/>
+    public ImmutableDictionary<string, string>? SharePasswords { get; init; }
+
     public BackupJob? Backup { get; init; }
 
     public CheckJob? Check { get; init; }

@@ -11,7 +11,8 @@ internal sealed class BackupScheduleResource(Cluster cluster) : SpecResource<Cre
     public static Block Schema { get; } = new(
         new Field("id", new Shape.Text(), "The name.").ReadOnly(),
         Spec.Attribute("name", "The name of the schedule.").Required().Replacing(),
-        Spec.Attribute("to", "The directory for the backups, on each of `nodes`.").Required(),
+        Spec.Attribute("to", "The directory for the backups on each of `nodes`, `nfs://nas/backup` or `smb://user@nas/backup`.").Required(),
+        Spec.Attribute("share_password", "The password of the user of an SMB share. An import cannot read it.").Kept().Sensitive(),
         Spec.Attribute("nodes", "The nodes that can write to the directory. The first one that is up makes the backups.").Chosen().NotEmpty(),
         Spec.Attribute("vms", "The VMs to back up. Null means all, also later ones.").Or(Value.Null).Unordered().NotEmpty(),
         Spec.Attribute("at", "Times of day, with commas between them.").Or("01:00"),
@@ -47,9 +48,13 @@ internal sealed class BackupScheduleResource(Cluster cluster) : SpecResource<Cre
         return found;
     }
 
-    /// <summary>The state keeps the secret if the configuration loses the repository, and the daemon refuses a secret alone.</summary>
-    protected override CreateBackupRequest RequestFor(Value planned) =>
-        base.RequestFor(planned["copy_to"].IsNull ? planned.With("copy_secret", Value.Null) : planned);
+    /// <summary>The state keeps a secret if the configuration loses its place, and the daemon refuses a secret alone.</summary>
+    protected override CreateBackupRequest RequestFor(Value planned)
+    {
+        CreateBackupRequest request = base.RequestFor(planned["copy_to"].IsNull ? planned.With("copy_secret", Value.Null) : planned);
+        bool hasUser = request.To?.Split('/') is [[.., ':'], "", var server, ..] && server.Contains('@', StringComparison.Ordinal);
+        return hasUser ? request : request with { SharePassword = null };
+    }
 
     protected override ChangeReceipt Send(CreateBackupRequest request, bool update, bool dryRun) => Client.CreateSchedule(request, update, dryRun).Value;
 
@@ -62,6 +67,7 @@ internal sealed class BackupScheduleResource(Cluster cluster) : SpecResource<Cre
         {
             To = schedule.To!,
             Node = node,
+            SharePassword = schedule.SharePassword,
             CopyTo = schedule.CopySecret is null ? null : schedule.CopyTo,
             CopySecret = schedule.CopySecret,
         };
@@ -75,7 +81,7 @@ internal sealed class BackupScheduleResource(Cluster cluster) : SpecResource<Cre
                 var test => test.Reason ?? test.State,
             };
         }
-        catch (ProblemException refusal) when (refusal.IsRefusal)
+        catch (ProblemException refusal) when (refusal.Kind == FailureKind.Request)
         {
             return refusal.Message;
         }

@@ -1,11 +1,12 @@
 using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Backups;
 
-/// <summary>Backs up VMs to a directory of this host. The failure of one VM does not stop the others.</summary>
+/// <summary>Backs up VMs to a directory of this host, or to a share. The failure of one VM does not stop the others.</summary>
 /// <param name="Vms">Null means all VMs of the cluster.</param>
 public sealed record BackupJob(string Directory, ImmutableArray<string>? Vms)
 {
@@ -29,7 +30,7 @@ public sealed record BackupJob(string Directory, ImmutableArray<string>? Vms)
     {
         ImmutableArray<string> wanted = Vms ?? [.. BackupDescription.ClusterVms(context.Client).Select(vm => vm.Name)];
         string? cluster = context.Client.GetStatus().Value.ClusterId;
-        string directory = BackupDirectory.Open(Directory, IsNew, context.Report.Warn);
+        string directory = BackupDirectory.Open(ShareMount.PathOf(context, Directory), IsNew, context.Report.Warn);
         List<MadeBackup> made = [];
         List<VmFailure> failed = [];
         foreach (string vm in wanted)

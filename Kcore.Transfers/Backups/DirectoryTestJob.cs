@@ -1,6 +1,7 @@
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Offsite;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Backups;
@@ -14,13 +15,22 @@ public sealed record DirectoryTestJob(string To)
     /// <inheritdoc cref="TestBackupDirectoryRequest.AllowSystemDisk"/>
     public bool AllowsSystemDisk { get; init; }
 
+    /// <inheritdoc cref="TestBackupDirectoryRequest.SharePassword"/>
+    public string? SharePassword { get; init; }
+
     /// <summary>Is opened or created if the directory is ready.</summary>
     public ResticRepository? Repository { get; init; }
 
     /// <exception cref="ProblemException">The directory cannot be written, or the repository cannot be used.</exception>
     public BackupDirectoryTest Run(TransferContext context)
     {
-        BackupDirectoryTest result = Test(Path.GetFullPath(To));
+        context = context.WithPassword(To, SharePassword);
+        if (SharePassword is not null)
+        {
+            ShareMount.TestPassword(context, ShareAddress.Parse(To)!);
+        }
+
+        BackupDirectoryTest result = Test(ShareMount.PathOf(context, To));
         if (result.State == BackupDirectoryStates.Ready)
         {
             Repository?.Prepare(context);

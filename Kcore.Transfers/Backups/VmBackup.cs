@@ -5,6 +5,7 @@ using Kcore.Contracts;
 using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Programs;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Backups;
@@ -62,7 +63,9 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
                 ErrorCode.Unavailable,
                 $"VM '{vm}' was not backed up: {e.Message}",
                 [Earlier(chain), .. advice],
-                IsFull(e) ? Remedy.Run($"df -h {directory}") : Remedy.Run($"kctl backup vm {vm} --to {directory}")));
+                IsFull(e)
+                    ? Remedy.Run($"df -h {directory}").UnlessOnShare(directory)
+                    : Remedy.Run($"kctl backup vm {vm} --to {ShareMount.WordsOf(directory)}")));
         }
         finally
         {
@@ -177,6 +180,7 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
 
             // The new names must survive a power cut. .NET cannot open a directory to flush it.
             ChildProgram.Run(context, "sync", [.. files.Select(f => Path.GetDirectoryName(f)!), directory]);
+            ShareMount.Verify(directory);
         }
         catch (Exception e) when (IsOfFiles(e) && !IsFull(e) && new DriveInfo(directory).AvailableFreeSpace < NbdClient.PieceMax)
         {
@@ -191,7 +195,8 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
 
         long size = files.Sum(f => new FileInfo(f).Length);
         string further = disks.Length == 1 ? "" : $" in {disks.Length} disks", based = last is null ? "" : $", based on {Path.GetFileName(last)}";
-        context.Report.Note($"backed up VM '{vm}' to {path} ({ByteSize.Text(size)}{further}{based}, {Meaning(consistency)})");
+        context.Report.Note(
+            $"backed up VM '{vm}' to {ShareAddress.UrlOf(path)} ({ByteSize.Text(size)}{further}{based}, {Meaning(consistency)})");
         return new MadeBackup(vm, path, size, read, consistency, last, _damaged) { InstanceId = description.Instance };
     }
 

@@ -56,6 +56,9 @@ internal sealed class LocalDisk : IDisposable
     /// <summary>The files that this disk removes from the page cache.</summary>
     private string[] Files { get; init; } = [];
 
+    /// <summary>How <see cref="Files"/> are opened. .NET locks a file that it only reads, so writes to it would fail on SMB.</summary>
+    private FileAccess Access { get; init; } = FileAccess.Read;
+
     /// <summary>Serves the older files of a chain that has more than <see cref="DepthMax"/>.</summary>
     private LocalDisk? Rest { get; init; }
 
@@ -84,7 +87,8 @@ internal sealed class LocalDisk : IDisposable
     {
         Resize(context, path, WholeBlocks(size));
         var node = new JsonObject { ["driver"] = "compress", ["file"] = NodeOf(path, hasBases: true) };
-        using (LocalDisk disk = Open(place => new LocalDisk(context, place, node, "--discard=unmap") { Files = [path] }))
+        using (LocalDisk disk = Open(
+            place => new LocalDisk(context, place, node, "--discard=unmap") { Files = [path], Access = FileAccess.Write }))
         {
             write(disk);
             disk.Nbd.Flush();
@@ -102,9 +106,13 @@ internal sealed class LocalDisk : IDisposable
     {
         if (DiskLayer.Read(path).Bytes != size)
         {
-            ChildProgram.Run(context, "qemu-img", "resize", "-q", "-f", "qcow2", "--shrink", path, size.ToString(CultureInfo.InvariantCulture));
+            ChildProgram.Run(
+                context, "qemu-img", "resize", "-q", "-f", "qcow2", "--shrink", NameOf(path), size.ToString(CultureInfo.InvariantCulture));
         }
     }
+
+    /// <summary>Returns the argument of qemu-img for a qcow2 file that it changes.</summary>
+    public static string NameOf(string path) => FileLock.IsOnSmb(path) ? "json:" + NodeOf(path, hasBases: true).ToJsonString() : path;
 
     /// <summary>Makes a file durable that a program has written.</summary>
     /// <exception cref="IOException">The file has not reached its disk.</exception>
@@ -185,6 +193,12 @@ internal sealed class LocalDisk : IDisposable
     private static JsonObject NodeOf(string path, bool hasBases)
     {
         var node = new JsonObject { ["driver"] = "qcow2", ["file"] = new JsonObject { ["driver"] = "file", ["filename"] = path } };
+        if (FileLock.IsOnSmb(path))
+        {
+            // QEMU would conflict with its own locks. The locks of the folder keep other commands away.
+            node["file"]!["locking"] = "off";
+        }
+
         if (!hasBases)
         {
             node["backing"] = null;
@@ -240,7 +254,7 @@ internal sealed class LocalDisk : IDisposable
         {
             try
             {
-                using SafeFileHandle file = File.OpenHandle(path, share: FileShare.ReadWrite);
+                using SafeFileHandle file = File.OpenHandle(path, access: Access, share: FileShare.ReadWrite);
                 PageCache.Release(file);
             }
             catch (IOException)

@@ -21,6 +21,9 @@ internal static class FileLock
     /// <inheritdoc cref="Exclusive" path="/exception"/>
     public static FileStream Shared(string path) => Confirmed(File.OpenRead(path), ForReading);
 
+    /// <summary>On SMB, locks are mandatory: a shared one makes all writes fail, also those of its owner.</summary>
+    public static bool IsOnSmb(string path) => new DriveInfo(path).DriveFormat is "cifs" or "smb2" or "smb3";
+
     /// <summary>Tries to take a lock until it is free.</summary>
     /// <exception cref="OperationCanceledException">The job was cancelled.</exception>
     public static FileStream Wait(TransferContext context, string reason, Func<FileStream> take)

@@ -1,5 +1,7 @@
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Shares;
 
 namespace Kcore.Transfers.Store;
 
@@ -66,8 +68,8 @@ public static class BackupDirectory
             BackupMount.RealPath(directory), File.ReadLines("/proc/self/mountinfo"), File.Exists("/etc/fstab") ? File.ReadLines("/etc/fstab") : []);
 
     internal static ProblemException Unwritable(string directory, Exception cause) => ProblemException.Invalid(
-        $"{directory} cannot be written: {cause.Message}",
-        Remedy.Run($"ls -ld {ShellWord.Of(directory)}"),
+        $"{ShareAddress.UrlOf(directory)} cannot be written: {cause.Message}",
+        Remedy.Run($"ls -ld {ShellWord.Of(directory)}").UnlessOnShare(directory),
         "an NFS server may treat root as the user nobody (root_squash)");
 
     /// <summary>Returns the names of all folders that have a complete backup.</summary>
@@ -143,7 +145,7 @@ public static class BackupDirectory
                 ErrorCode.FailedPrecondition,
                 $"{Path.Combine(directory, vm)} has the backups of another VM '{vm}', of cluster {other.Cluster}",
                 ["give each cluster a directory of its own", "if that cluster no longer exists, rename the directory of its VM"],
-                Remedy.Run($"mkdir {directory}/cluster-{series.Cluster}")));
+                Remedy.Run($"mkdir {directory}/cluster-{series.Cluster}").UnlessOnShare(directory)));
         }
     }
 
@@ -153,6 +155,13 @@ public static class BackupDirectory
         try
         {
             using FileStream writer = BackupLocks.ForWritingAtOnce(path), readers = BackupLocks.ForMerging(path);
+            if (FileLock.IsOnSmb(path))
+            {
+                // SMB renames no folder in which a file is open, so the server itself keeps other commands safe.
+                writer.Close();
+                readers.Close();
+            }
+
             Directory.Move(path, Path.Combine(directory, name));
             return true;
         }

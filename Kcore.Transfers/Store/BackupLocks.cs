@@ -9,8 +9,6 @@ namespace Kcore.Transfers.Store;
 internal static class BackupLocks
 {
     private const string Writer = "lock", Readers = "readers";
-    private const int WouldBlock = 11; // EWOULDBLOCK
-    private static readonly TimeSpan Poll = TimeSpan.FromSeconds(1);
 
     /// <summary>Waits until no other command writes to the directory of a VM.</summary>
     /// <exception cref="IOException">The directory cannot be written.</exception>
@@ -18,7 +16,7 @@ internal static class BackupLocks
     public static FileStream ForWriting(TransferContext context, string folder) => Wait(context, folder, () => ForWritingAtOnce(folder));
 
     /// <exception cref="IOException">Another command writes to the directory, or it cannot be written.</exception>
-    public static FileStream ForWritingAtOnce(string folder) => Exclusive(Path.Combine(folder, Writer));
+    public static FileStream ForWritingAtOnce(string folder) => FileLock.Exclusive(Path.Combine(folder, Writer));
 
     /// <summary>Creates the lock of the readers. Only a backup does this, because the file must belong to the user who merges.</summary>
     public static void AdmitReaders(string folder)
@@ -38,7 +36,7 @@ internal static class BackupLocks
         string path = Path.Combine(folder, File.Exists(Path.Combine(folder, Readers)) ? Readers : Writer);
         try
         {
-            return Wait(context, folder, () => new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read));
+            return Wait(context, folder, () => FileLock.Shared(path));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -52,28 +50,14 @@ internal static class BackupLocks
     {
         try
         {
-            return Exclusive(Path.Combine(folder, Readers));
+            return FileLock.Exclusive(Path.Combine(folder, Readers));
         }
-        catch (IOException e) when (e.HResult == WouldBlock)
+        catch (IOException e) when (e.HResult == FileLock.WouldBlock)
         {
             throw new IOException($"a restore or an offsite copy reads {folder}, so the next backup prunes them", e);
         }
     }
 
-    private static FileStream Exclusive(string path) => new(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
-
-    private static FileStream Wait(TransferContext context, string folder, Func<FileStream> open)
-    {
-        while (true)
-        {
-            try
-            {
-                return open();
-            }
-            catch (IOException e) when (e.HResult == WouldBlock)
-            {
-                context.WaitFor($"another command uses the backups in {folder}: waiting until it ends", Poll);
-            }
-        }
-    }
+    private static FileStream Wait(TransferContext context, string folder, Func<FileStream> open) =>
+        FileLock.Wait(context, $"another command uses the backups in {folder}", open);
 }

@@ -29,14 +29,14 @@ internal static class LayerMerge
     public static void Run(TransferContext context, DiskLayer basis, DiskLayer successor, bool appends)
     {
         // With a damaged reference count, a write could replace data that is in use. A merge that was killed leaves unused clusters.
-        ChildProgram.Run(context, "qemu-img", "check", "-q", "-f", "qcow2", "-r", "leaks", basis.Path);
+        ChildProgram.Run(context, "qemu-img", "check", "-q", "-f", "qcow2", "-r", "leaks", LocalDisk.NameOf(basis.Path));
 
         // An internal snapshot keeps the clusters of the base in use. Not every version of QEMU can resize a file that has one.
         bool isUsual = basis.IsUsual && successor.IsUsual;
         appends &= isUsual && basis.Bytes == LocalDisk.WholeBlocks(successor.Bytes) && basis.Bytes == successor.Bytes;
         if (appends != basis.HasSnapshot)
         {
-            ChildProgram.Run(context, "qemu-img", "snapshot", "-q", appends ? "-c" : "-d", Snapshot, basis.Path);
+            ChildProgram.Run(context, "qemu-img", "snapshot", "-q", appends ? "-c" : "-d", Snapshot, LocalDisk.NameOf(basis.Path));
         }
 
         if (isUsual)

@@ -26,7 +26,7 @@ internal sealed class BackupEndpoints(
         Get<ImmutableArray<BackupSummary>>(Viewer, "/v1/backups", "listSchedules", "Lists the backup schedules.")
             .Answers(_ => reports.List()).Shows(Shown.Schedules),
         Post<CreateBackupRequest, ChangeReceipt>(Admin, "/v1/backups?update!&dryRun!", "createSchedule",
-            "Creates a backup schedule. On the Unix socket, only root may do this. No answer contains `copySecret`.")
+            "Creates a backup schedule. On the Unix socket, only root may do this. No answer contains its passwords.")
             .Answers((call, request) => schedules.CreateAsync(request, call.Flag("update"), call.Flag("dryRun"), call.Token)).Through(OnlyRoot),
         Post<TestBackupDirectoryRequest, BackupDirectoryTest>(Admin, "/v1/backup-directory/test", "testBackupDirectory",
             "Tests whether a node can write backups to a directory, and marks it for backups if so. On the Unix socket, only root may do this.")
@@ -56,6 +56,11 @@ internal sealed class BackupEndpoints(
         if (now.Gossip.Members.Members.Where(m => m.Name == name && m.IsActive).Select(m => m.Id).ToArray() is not [var node, ..])
         {
             return new BackupDirectoryTest(BackupDirectoryStates.Untested) { Reason = $"node {name} is down" };
+        }
+
+        if (ShareRequest.Of(job.To) is not null)
+        {
+            now.Require(Feature.Shares, on: node);
         }
 
         try

@@ -5,7 +5,9 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tasks;
 using Kcore.Gossip;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Daemon.Vms.Schedules;
@@ -59,7 +61,9 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         var wanted = new BackupSchedule(spec, time.GetUtcNow()) { Owed = present?.DueAt(time.GetUtcNow(), host) };
         ScheduleRequest.CheckSize(wanted);
         string? stored = BackupSchedule.SecretOf(now.View, spec.Name), secret = spec.CopyTo is null ? null : request.CopySecret ?? stored;
-        if (present is not null && (present with { Spec = spec }).Text == present.Text && secret == stored)
+        var share = ShareRequest.Of(spec.To, request.SharePassword);
+        ShareRequest? login = share?.ChangesPassword(now.View) == true ? share : null;
+        if (present is not null && (present with { Spec = spec }).Text == present.Text && secret == stored && login is null)
         {
             return Receipt("unchanged", spec.Name);
         }
@@ -71,22 +75,21 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
                 Remedy.ShowSchedule(spec.Name), "kctl apply and kctl set schedule change it");
         }
 
-        string? lack = spec.CopyTo is not null && secret is null ? $"schedule '{spec.Name}' needs the password of {spec.CopyTo}" : null;
-        if (lack is not null && !updates)
-        {
-            throw Errors.Invalid(lack, Remedy.Run("kctl help create schedule"), "--password-file names a file that has it");
-        }
-
+        string[] lacks =
+        [
+            .. share?.LacksPassword(now.View) == true ? (string[])[Lack(spec.Name, spec.To!, SharePassword.Flag, updates)] : [],
+            .. spec.CopyTo is not null && secret is null ? (string[])[Lack(spec.Name, spec.CopyTo, "--password-file", updates)] : [],
+        ];
         if (!isDry)
         {
-            await StoreAsync(wanted, present, secret, stored, token);
+            await StoreAsync(wanted, present, secret, stored, login, token);
         }
 
         ImmutableArray<string> warnings =
         [
             .. from vm in isDry ? [] : (spec.Vms ?? []).Except(now.View.Vms.Select(v => v.Fact.Name))
                select $"schedule '{spec.Name}' names VM '{vm}', which does not exist",
-            .. lack is null ? [] : (string[])[$"{lack}: kctl set schedule {spec.Name} --password-file FILE"],
+            .. lacks,
         ];
         string verb = (isDry, present) switch { (true, null) => "would create", (true, _) => "would update", (_, null) => "created", _ => "updated" };
         return Receipt(verb, spec.Name) with { Warnings = warnings.IsEmpty ? null : warnings };
@@ -104,6 +107,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
             await SetAsync(BackupSchedule.SecretSettingOf(schedule.Name), "", token);
         }
 
+        await ForgetLoginAsync(schedule, token);
         events.Add("BackupDeleted", $"schedule '{schedule.Name}' deleted; its files stay in {schedule.Spec.To}", self.Id.ToString(), schedule.Name);
         return Receipt("deleted", schedule.Name);
     }
@@ -118,7 +122,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
             ImmutableArray<string> vms = [.. present.Spec.Vms!.Value.Select(vm => vm == name ? newName : vm).Distinct(StringComparer.Ordinal)];
             BackupSchedule renamed = present with { Spec = present.Spec with { Vms = vms } };
             ScheduleRequest.CheckSize(renamed);
-            await StoreAsync(renamed, present, null, null, token);
+            await StoreAsync(renamed, present, null, null, null, token);
         }
     }
 
@@ -165,29 +169,53 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
     /// <summary>The facts that this node publishes.</summary>
     public IEnumerable<BackupFact> Own(CatalogSnapshot now) => now.View.Origins.GetValueOrDefault(self.Id)?.Others.OfType<BackupFact>() ?? [];
 
+    /// <summary>Returns the warning for a missing password.</summary>
+    /// <exception cref="RefusedException">The request is no update.</exception>
+    private static string Lack(string name, string place, string flag, bool updates)
+    {
+        string lack = $"schedule '{name}' needs the password of {place}";
+        return updates
+            ? $"{lack}: kctl set schedule {name} {flag} FILE"
+            : throw Errors.Invalid(lack, Remedy.Run("kctl help create schedule"), $"{flag} names a file that has it");
+    }
+
     private bool Has(CatalogSnapshot now, LocalWrite write) =>
         now.View.Origins.GetValueOrDefault(self.Id)?.Entries.Any(e => e.Key == write.Key && e.Value.Span.SequenceEqual(write.Value.Span)) == true;
 
     /// <summary>The secret comes first, so that no node sees a repository without it.</summary>
     /// <param name="stored">The present secret.</param>
-    private async Task StoreAsync(BackupSchedule wanted, BackupSchedule? present, string? secret, string? stored, CancellationToken token)
+    /// <param name="login">The share, if it has a new password.</param>
+    private async Task StoreAsync(
+        BackupSchedule wanted, BackupSchedule? present, string? secret, string? stored, ShareRequest? login, CancellationToken token)
     {
+        if (login is { Address.Login: var user, Password: { } password })
+        {
+            await SetAsync(ShareLogins.SettingOf(user), ShareLogins.ValueOf(user, password), token);
+        }
+
         if (secret != stored)
         {
             await SetAsync(BackupSchedule.SecretSettingOf(wanted.Name), secret ?? "", token);
         }
 
         await SetAsync(BackupSchedule.SettingOf(wanted.Name), wanted.Text, token);
+        await ForgetLoginAsync(present, token);
         string[] texts =
         [
             present is null
                 ? $"daily at {wanted.Spec.At} to {wanted.Spec.To}"
                 : ChangeText.Between(present.Spec, wanted.Spec, ApiJson.Default.CreateBackupRequest),
             present is not null && secret is not null && secret != stored ? "new password for the offsite copy" : "",
+            login is null ? "" : $"new password for {login.Address.Login}",
         ];
         string text = string.Join(", ", texts.Where(part => part.Length > 0));
         events.Add(present is null ? "BackupCreated" : "BackupChanged", $"schedule '{wanted.Name}': {text}", self.Id.ToString(), wanted.Name);
     }
+
+    private Task ForgetLoginAsync(BackupSchedule? former, CancellationToken token) =>
+        former is not null && ShareRequest.UnusedLogin(former, catalog.Current.Current.View) is { } login
+            ? SetAsync(ShareLogins.SettingOf(login), "", token)
+            : Task.CompletedTask;
 
     private Task SetAsync(string setting, string value, CancellationToken token) => ClusterSetting.SetAsync(self, cluster, catalog, setting, value, token);
 

@@ -19,14 +19,16 @@ internal sealed class DirectoryTests(TransferWorkers workers, TimeProvider time)
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static DirectoryTestJob JobOf(TestBackupDirectoryRequest request)
     {
-        if (request.To?.Trim() is not ['/', ..] to || to.Any(char.IsControl))
+        var share = ShareRequest.Of(request.To, request.SharePassword);
+        if (request.To?.Trim() is not { } to || (share is null && !to.StartsWith('/')) || to.Any(char.IsControl))
         {
-            throw Errors.Invalid("the directory for the backups must begin with '/', and have no control characters");
+            throw Errors.Invalid("the directory for the backups must begin with '/', nfs:// or smb://, and have no control characters");
         }
 
         string? address = ScheduleRequest.RepositoryOf(new CreateBackupRequest { Name = "", CopyTo = request.CopyTo, CopySecret = request.CopySecret });
         return new DirectoryTestJob(to)
         {
+            SharePassword = share?.Password,
             Creates = request.Create == true,
             AllowsSystemDisk = request.AllowSystemDisk == true,
             Repository = address is null ? null : new ResticRepository(

@@ -24,10 +24,12 @@ internal static class ScheduleRequest
     public static CreateBackupRequest Check(CreateBackupRequest request, string self, string? zone, bool mayMiss, CatalogSnapshot now)
     {
         string name = ObjectName.CheckNew(request.Name, "schedule");
-        if (request.To?.Trim() is not ['/', ..] to)
+        bool isShare = ShareRequest.Of(request.To) is not null;
+        if (request.To?.Trim() is not { } to || !(isShare || to.StartsWith('/')))
         {
             throw Errors.Invalid(
-                request.To is null ? "a directory for the backups is required" : $"the directory for the backups must begin with '/': {request.To}",
+                request.To is null ? "a directory for the backups is required"
+                    : $"the directory for the backups must begin with '/', nfs:// or smb://, but is {request.To}",
                 Remedy.Declare($"kctl create schedule {name} --to /mnt/backup"));
         }
 
@@ -49,6 +51,7 @@ internal static class ScheduleRequest
         {
             Name = name,
             To = to,
+            SharePassword = null,
             At = TimesOf(request.At, name, to),
             TimeZone = string.IsNullOrWhiteSpace(request.TimeZone) ? null : ZoneOf(request.TimeZone.Trim()),
             Nodes = nodes,
@@ -64,7 +67,7 @@ internal static class ScheduleRequest
             CopySecret = null,
             CopyKeepDays = request.CopyKeepDays is 0 ? null : request.CopyKeepDays,
         };
-        CheckNodes(spec, now);
+        CheckNodes(spec, isShare, now);
         return spec with { TimeZone = spec.TimeZone ?? (Lacking(Feature.ScheduleOptions, nodes, now).Any() ? null : zone) };
     }
 
@@ -91,11 +94,12 @@ internal static class ScheduleRequest
     private static IEnumerable<NodeId> Lacking(Feature feature, ImmutableArray<string> nodes, CatalogSnapshot now) =>
         now.Lacking(feature).Where(n => nodes.Contains(n.Value.Name)).Select(n => n.Key);
 
-    private static void CheckNodes(CreateBackupRequest spec, CatalogSnapshot now)
+    private static void CheckNodes(CreateBackupRequest spec, bool isShare, CatalogSnapshot now)
     {
         ImmutableArray<string> nodes = spec.Nodes!.Value;
         bool isPlain = spec is { TimeZone: null, KeepLast: null, CopyTo: null } && !spec.At!.Contains(',', StringComparison.Ordinal);
-        Feature? needed = !isPlain ? Feature.ScheduleOptions : spec is { Limit: null, Check: null } ? null : Feature.BackupChecks;
+        Feature? needed = isShare ? Feature.Shares
+            : !isPlain ? Feature.ScheduleOptions : spec is { Limit: null, Check: null } ? null : Feature.BackupChecks;
         if (needed is not null && Lacking(needed, nodes, now).ToArray() is [var older, ..])
         {
             now.Require(needed, on: older);

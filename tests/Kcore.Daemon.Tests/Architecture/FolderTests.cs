@@ -10,7 +10,8 @@ public sealed class FolderTests
     private static readonly Dictionary<string, string[]> BottomToTop = new(StringComparer.Ordinal)
     {
         ["Kcore.Ctl"] = ["", "Output", "Consoles", "Ui", "Upgrades", "Commands", "Containers", "Cni", "Docker"],
-        ["Kcore.Transfers"] = ["", "Formats", "Programs", "Disks", "Manifests", "Store", "Offsite", "Clones", "Imports", "Backups", "Restores"],
+        ["Kcore.Transfers"] =
+            ["", "Formats", "Programs", "Shares", "Disks", "Manifests", "Store", "Offsite", "Clones", "Imports", "Backups", "Restores"],
         ["Kcore.Tofu"] = ["Schemas", "Codecs", "Planning", "Resources", "Resources.Vms", "Plugin.Wire", "Plugin", ""],
     };
 

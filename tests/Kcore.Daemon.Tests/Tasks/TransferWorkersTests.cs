@@ -101,6 +101,6 @@ public sealed class TransferWorkersTests : IDisposable
     private TransferWorkers Script(string text)
     {
         string path = Executable.Write(Path.Combine(_directory.FullName, "worker"), $"#!/bin/sh\n{text}\n");
-        return new TransferWorkers(WorkerProgram.Own with { Path = path }, new NodeOptions(), _time, NullLogger.Instance);
+        return new TransferWorkers(WorkerProgram.Own with { Path = path }, new NodeOptions(), () => [], _time, NullLogger.Instance);
     }
 }

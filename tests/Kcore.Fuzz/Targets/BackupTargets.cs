@@ -4,6 +4,7 @@ using Kcore.Client;
 using Kcore.Fuzz.Mutators;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Offsite;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Fuzz.Targets;
@@ -11,7 +12,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>The checksums and the manifest of a backup, the checksums that a node sends, and the settings of an off-site repository.</summary>
 internal static class BackupTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Stored, Sent, Records, Secrets, Repositories];
+    public static readonly Func<FuzzTarget>[] All = [Stored, Sent, Records, Secrets, Repositories, Shares];
 
     /// <summary>The input lacks the SHA-256 at its end, because no changed file would get past it.</summary>
     private static FuzzTarget Stored()
@@ -93,6 +94,22 @@ internal static class BackupTargets
         bytes => ResticRepository.Check(Encoding.UTF8.GetString(bytes)) is var address && ResticRepository.Check(address) == address
             ? address
             : throw new FuzzFailureException("The usual form changes when it is checked again.", bytes))
+    {
+        IsRefusal = exception => exception is ProblemException,
+    };
+
+    private static FuzzTarget Shares() => new(
+        "share-address",
+        new ByteMutator(isBigEndian: true),
+        ["nfs://[fd00::1]:2049/a/b"u8.ToArray(), "smb://OFFICE;me@nas/my%20vms$"u8.ToArray(), "nas:/a"u8.ToArray(), @"\\nas\a"u8.ToArray()],
+        bytes =>
+        {
+            string text = Encoding.UTF8.GetString(bytes);
+            ShareAddress? share = ShareAddress.Parse(text) ?? ShareAddress.ParseOtherForm(text, _ => false);
+            return share is null || (ShareAddress.Parse(share.MountPoint) == share && !share.MountPoint.AsSpan().ContainsAny("\n,%\\\"'"))
+                ? share
+                : throw new FuzzFailureException("The mount point is ambiguous, or is not plain text in a unit.", bytes);
+        })
     {
         IsRefusal = exception => exception is ProblemException,
     };

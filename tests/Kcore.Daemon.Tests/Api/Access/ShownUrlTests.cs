@@ -26,6 +26,7 @@ public sealed class ShownUrlTests
     [Theory]
     [InlineData("proxy 'http://our office:1 b@c@proxy:3128/' failed", "proxy 'http://proxy:3128/' failed")]
     [InlineData("rest:https://me:a/b?c@far/kcore", "rest:https://far/kcore")]
+    [InlineData("smb://me@nas/a or smb://me:1234@nas/a", "smb://me@nas/a or smb://nas/a")]
     [InlineData("sftp://me:1234@far//srv", "sftp://far//srv")]
     [InlineData("HTTPS://token@[::1]:8/my disk.raw?a=b", "HTTPS://[::1]:8/my disk.raw")]
     [InlineData("https://a?to=https://b/&sig=x@y, then\nsocks5://u:p@c", "https://a, then\nsocks5://c")]
