@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Offsite;
@@ -21,7 +22,8 @@ public sealed record CopyJob(string Directory, ImmutableArray<VmIdentity> Vms, R
     public bool Continues { get; init; }
 
     /// <exception cref="ProblemException">The repository cannot be opened, or is damaged.</exception>
-    public ImmutableArray<CopiedVm> Run(TransferContext context) => new CopyRun(context, this).Run();
+    public ImmutableArray<CopiedVm> Run(TransferContext context) =>
+        new CopyRun(context, this with { Directory = ShareMount.PathOf(context, Directory) }).Run();
 }
 
 /// <param name="Latest">The time of the latest backup in the copy. Null if there is a problem.</param>

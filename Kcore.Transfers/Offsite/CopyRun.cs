@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Offsite;
@@ -86,7 +87,8 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             string message = $"the backups of VM '{vm.Name}' cannot be read: {e.Message}";
-            return new CopiedVm(vm.Name, null, 0, new Problem(ErrorCode.Unavailable, message, [], Remedy.Run($"ls -l {job.Directory}")));
+            Remedy? look = Remedy.Run($"ls -l {job.Directory}").UnlessOnShare(job.Directory);
+            return new CopiedVm(vm.Name, null, 0, new Problem(ErrorCode.Unavailable, message, [], look));
         }
     }
 
@@ -100,7 +102,7 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
             || BackupRecord.Of(latest) is var record && !vm.IsSameAs(vm with { Instance = record.Instance }))
         {
             throw ProblemException.Invalid(
-                $"{directory} has no backup of VM '{vm.Name}'", Remedy.Run($"kctl backup list --from {directory}"));
+                $"{directory} has no backup of VM '{vm.Name}'", Remedy.Run($"kctl backup list --from {ShareMount.WordsOf(directory)}"));
         }
 
         (DateTimeOffset now, DateTimeOffset made) = (context.Time.GetUtcNow(), BackupFolder.MadeAt(latest));
@@ -114,7 +116,7 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
         if ((expired is [] ? known.OfBackup(latest) : BackupContent.Check(context, latest, known)) is { } damage)
         {
             throw ProblemException.Invalid(
-                $"the latest backup of VM '{vm.Name}' is damaged: {damage}", Remedy.Run($"kctl backup vm {vm.Name} --to {directory}"));
+                $"the latest backup of VM '{vm.Name}' is damaged: {damage}", Remedy.Run($"kctl backup vm {vm.Name} --to {ShareMount.WordsOf(directory)}"));
         }
 
         long bytes = new DirectoryInfo(folder).EnumerateFiles("*.qcow2", SearchOption.AllDirectories).Sum(disk => disk.Length);

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Offsite;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;
@@ -31,8 +32,8 @@ internal sealed class BackupPlace : IDisposable
             return;
         }
 
-        Name = Path = System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(origin.From));
-        From = ShellWord.Of(Path);
+        Path = System.IO.Path.TrimEndingDirectorySeparator(Mounted(context.WithPassword(origin.From, origin.SharePassword), origin.From));
+        (Name, From) = (ShareAddress.UrlOf(Path), ShareMount.WordsOf(Path, origin.PasswordFile));
         if (Directory.Exists(Path))
         {
             _folder = Readable(() => BackupFolder.All(Path, "")).IsEmpty ? null : Path;
@@ -47,9 +48,9 @@ internal sealed class BackupPlace : IDisposable
         _folder = Array.Find([folder, System.IO.Path.GetDirectoryName(folder) ?? folder], f => File.Exists(BackupFolder.ManifestOf($"{f}/{disk}")))
             ?? throw new ProblemException(new Problem(
                 ErrorCode.NotFound,
-                File.Exists(Path) ? $"{Path} is no backup, because it has no description (.yaml)" : $"{Path} does not exist",
+                File.Exists(Path) ? $"{Name} is no backup, because it has no description (.yaml)" : $"{Name} does not exist",
                 [],
-                Remedy.Run($"ls {folder}")));
+                Remedy.Run($"ls {folder}").UnlessOnShare(Path)));
         _file = System.IO.Path.Combine(_folder, disk);
     }
 
@@ -75,7 +76,7 @@ internal sealed class BackupPlace : IDisposable
     /// <exception cref="ProblemException">There are none.</exception>
     public string[] Folders() => _folder is not null ? [OnlyName()]
         : Readable(() => BackupDirectory.Folders(Path)) is { Length: > 0 } found ? found
-        : throw ProblemException.Invalid($"{Name} has no backups", IsRemote ? null : Remedy.Run($"ls {Path}"));
+        : throw ProblemException.Invalid($"{Name} has no backups", IsRemote ? null : Remedy.Run($"ls {Path}").UnlessOnShare(Path));
 
     /// <summary>Finds the folder of a VM by its identity, or else by its name.</summary>
     /// <param name="vm">Its name may differ in letter case, unless that is ambiguous.</param>
@@ -125,7 +126,8 @@ internal sealed class BackupPlace : IDisposable
     public string DirectoryOf(string folder) => _folder ?? System.IO.Path.Combine(Path, folder);
 
     /// <summary>Returns the words after <c>--from</c> that select one backup.</summary>
-    public string FromOf(string backup) => IsRemote ? $"{From} --backup {System.IO.Path.GetFileNameWithoutExtension(backup)}" : ShellWord.Of(backup);
+    public string FromOf(string backup) =>
+        Name != Path ? $"{From} --backup {System.IO.Path.GetFileNameWithoutExtension(backup)}" : ShellWord.Of(backup);
 
     /// <summary>As <see cref="Source"/>, for one backup.</summary>
     public string SourceOf(string backup) =>
@@ -153,11 +155,23 @@ internal sealed class BackupPlace : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw ProblemException.Invalid($"the backups cannot be read: {e.Message}", Remedy.Run($"ls -ld {Path}"));
+            throw ProblemException.Invalid($"the backups cannot be read: {e.Message}", Remedy.Run($"ls -ld {Path}").UnlessOnShare(Path));
         }
     }
 
     public void Dispose() => _mirror?.Dispose();
+
+    /// <summary>Returns the path on this host. A file on a share needs a mount of the whole folder of its VM.</summary>
+    private static string Mounted(TransferContext context, string from)
+    {
+        if (ShareAddress.Parse(from) is not { } file || BackupFolder.TimeOf(file.Path) is null)
+        {
+            return ShareMount.PathOf(context, from);
+        }
+
+        ShareAddress folder = file.Above(BackupFolder.BackupOf(file.Path) == file.Path ? 1 : 2);
+        return ShareMount.PathOf(context, folder.ToString()) + file.Path[folder.Path.Length..];
+    }
 
     /// <summary>A user may have renamed the directory, so the description decides unless it is damaged.</summary>
     private string OnlyName() => NameOf(Of("")[^1]) ?? System.IO.Path.GetFileName(_folder)!;

@@ -74,7 +74,7 @@ internal sealed class ClusterRestore
             }
         }
 
-        new ScheduleReturn(_context, _notes, _status.Node, nodes, _job.Origin.Repository).Create(_newest!, WantsSchedules);
+        new ScheduleReturn(_context, _notes, _status.Node, nodes, _job.Origin).Create(_newest!, WantsSchedules);
     }
 
     public static string TextOf(DateTimeOffset time) => $"{time.UtcDateTime:yyyy-MM-dd HH:mm} UTC";

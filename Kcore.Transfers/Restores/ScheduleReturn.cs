@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Manifests;
-using Kcore.Transfers.Offsite;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;
@@ -10,9 +10,9 @@ namespace Kcore.Transfers.Restores;
 /// <summary>Creates the backup schedules of a lost cluster.</summary>
 /// <param name="node">Name of the serving node, which takes the place of the nodes of a schedule if the cluster has none of them.</param>
 /// <param name="nodes">The names of all nodes.</param>
-/// <param name="repository">The repository from which the VMs are restored. A schedule that copies to it gets its password.</param>
+/// <param name="origin">From where the VMs are restored. A schedule that uses this share or repository gets its password.</param>
 internal sealed class ScheduleReturn(
-    TransferContext context, ReceiptWarnings notes, string node, IReadOnlyCollection<string> nodes, ResticRepository? repository)
+    TransferContext context, ReceiptWarnings notes, string node, IReadOnlyCollection<string> nodes, BackupOrigin origin)
 {
     /// <param name="isWanted">False only names the missing schedules. A cluster that tests a restore must not write to the directory of another one.</param>
     public void Create(StoredVm stored, bool isWanted)
@@ -32,7 +32,9 @@ internal sealed class ScheduleReturn(
     private string? TryCreate(CreateBackupRequest schedule)
     {
         ImmutableArray<string> known = [.. (schedule.Nodes ?? []).Where(nodes.Contains)], used = known.IsEmpty ? [node] : known;
-        string? secret = schedule.CopyTo is not null && schedule.CopyTo == repository?.Address ? repository.Secret : null;
+        string? secret = schedule.CopyTo is not null && schedule.CopyTo == origin.Repository?.Address ? origin.Repository.Secret : null;
+        ShareAddress? share = ShareAddress.Parse(schedule.To ?? "");
+        schedule = schedule with { SharePassword = share?.Login == ShareAddress.Parse(origin.From)?.Login ? origin.SharePassword : null };
         try
         {
             // An update accepts the names of VMs that are not restored yet, and warns of them.
@@ -48,7 +50,13 @@ internal sealed class ScheduleReturn(
             notes.Warn($"backup schedule '{schedule.Name}' runs on {string.Join(", ", used)} instead of {string.Join(", ", schedule.Nodes ?? [])}");
         }
 
-        if (used.Contains(node) && !Directory.Exists(schedule.To))
+        if (share?.User is not null && schedule.SharePassword is null)
+        {
+            notes.Warn($"backup schedule '{schedule.Name}' needs the password of {share}: "
+                + $"kctl set schedule {schedule.Name} {SharePassword.Flag} FILE");
+        }
+
+        if (share is null && used.Contains(node) && !Directory.Exists(schedule.To))
         {
             notes.Warn($"backup schedule '{schedule.Name}' fails until node {node} has the directory {schedule.To}; "
                 + $"to choose another one: kctl set schedule {schedule.Name} --to DIRECTORY");

@@ -96,7 +96,7 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
 
         if (isElsewhere && !isClone && plan is null)
         {
-            new ScheduleReturn(context, notes, status.Node, names, repository: null).Create(stored, isWanted: false);
+            new ScheduleReturn(context, notes, status.Node, names, job.Origin).Create(stored, isWanted: false);
         }
 
         return receipt;
