@@ -116,7 +116,8 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
         if ((expired is [] ? known.OfBackup(latest) : BackupContent.Check(context, latest, known)) is { } damage)
         {
             throw ProblemException.Invalid(
-                $"the latest backup of VM '{vm.Name}' is damaged: {damage}", Remedy.Run($"kctl backup vm {vm.Name} --to {ShareMount.WordsOf(directory)}"));
+                $"the latest backup of VM '{vm.Name}' is damaged: {damage}",
+                Remedy.Run($"kctl backup vm {vm.Name} --to {ShareMount.WordsOf(directory)}"));
         }
 
         long bytes = new DirectoryInfo(folder).EnumerateFiles("*.qcow2", SearchOption.AllDirectories).Sum(disk => disk.Length);
@@ -138,7 +139,7 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
             _restic.Forget(copy.Snapshot.Id);
             throw ProblemException.Invalid(
                 $"the repository {job.Repository} has not got {missing}",
-                Remedy.Run($"ls -lR {ShellWord.Of(folder)}"),
+                Remedy.Run($"ls -lR {ShellWord.Of(folder)}").UnlessOnShare(folder),
                 "restic follows no symbolic link; use a bind mount instead");
         }
     }

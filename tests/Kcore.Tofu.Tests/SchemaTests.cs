@@ -34,14 +34,14 @@ public sealed class SchemaTests
         IEnumerable<string> manifests = ReferencePage.CodeIn(new ReferencePage("manifests").Text).Select(JsonNamingPolicy.SnakeCaseLower.ConvertName);
 
         Assert.Equal(
-            ["copy_secret", "labels"],
+            ["copy_secret", "labels", "share_password"],
             ResourceTypes.Schemas.Values.SelectMany(AllFields).Where(field => field.Source != Source.ReadOnly).Select(field => field.Name)
                 .Except(manifests).Order(StringComparer.Ordinal));
     }
 
     [Fact]
     public void Secrets_are_sensitive() => Assert.Equal(
-        ["copy_secret", "password_hash", "token", "user_data"],
+        ["copy_secret", "password_hash", "share_password", "token", "user_data"],
         ResourceTypes.Schemas.Values.Append(Connection.Schema).SelectMany(schema => SchemaMessages.Of(schema).Block.Attributes)
             .Where(attribute => attribute.Sensitive).Select(attribute => attribute.Name).Order(StringComparer.Ordinal));
 

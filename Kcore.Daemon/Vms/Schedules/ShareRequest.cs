@@ -10,6 +10,9 @@ namespace Kcore.Daemon.Vms.Schedules;
 /// <param name="Password">Null if the request has none.</param>
 internal sealed record ShareRequest(ShareAddress Address, string? Password)
 {
+    /// <summary>These are directories on each node, and no names of servers.</summary>
+    private static readonly HashSet<string> Standard = ["/home", "/media", "/mnt", "/opt", "/root", "/run", "/srv", "/tmp", "/usr", "/var"];
+
     /// <summary>Refuses the forms of other programs and changes none, because clients compare the stored text with theirs.</summary>
     /// <returns>Null if the directory is no share.</returns>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
@@ -18,11 +21,9 @@ internal sealed record ShareRequest(ShareAddress Address, string? Password)
         try
         {
             ShareAddress? share = ShareAddress.Parse(to ?? "");
-
-            // A look at the directory itself could hang.
-            if (share is null && ShareAddress.ParseOtherForm(to ?? "", top => Directory.GetFileSystemEntries("/").Contains(top)) is { } url)
+            if (share is null && ShareAddress.ParseOtherForm(to ?? "", Standard.Contains) is { } url)
             {
-                throw Errors.Invalid($"a share is written as a URL: {url}");
+                throw Errors.Invalid($"a share is written as a URL: {url}", "a path on the nodes begins with a single '/'");
             }
 
             string? valid = to is null || password is null ? null : SharePassword.Check(to, password);
