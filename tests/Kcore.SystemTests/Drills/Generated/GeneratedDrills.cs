@@ -68,7 +68,7 @@ public sealed class TwoHostsDieDrills(ITestOutputHelper output) : GeneratedDrill
 public sealed class DisksLostDrills(ITestOutputHelper output) : GeneratedDrills(output)
 {
     [Trait("Category", "slow")]
-    [Trait(Drill.Procedure, "The disk below a protected VM")]
+    [Trait(Drill.Procedure, "The disk below a VM")]
     [SkippableTheory]
     [MemberData(nameof(After), FirstMishap.DisksLost)]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
