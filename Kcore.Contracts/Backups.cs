@@ -98,6 +98,9 @@ public sealed record BackupDirectoryTest(string State)
 
     /// <summary>Null unless the directory is ready.</summary>
     public long? FreeBytes { get; init; }
+
+    /// <summary>Nodes with different ids do not share the directory. Null unless it is ready, and beside older nodes.</summary>
+    public string? Id { get; init; }
 }
 
 /// <summary>The values of <see cref="BackupDirectoryTest.State"/>.</summary>
@@ -194,7 +197,7 @@ public static class BootCheckNames
 /// <summary>A schedule and its backups, as all nodes know them.</summary>
 /// <param name="State"><c>Ready</c>, <c>Running</c> while backups are missing that a node makes now, or <c>Failed</c> if no node can make them.</param>
 /// <param name="Next">When the next backups are due.</param>
-/// <param name="LastSuccess">Each VM has a backup that is at least as new. Null if a VM has none.</param>
+/// <param name="LastSuccess">Each VM has a reachable backup that is at least as new. Null if a VM has none.</param>
 /// <param name="Spec">The request that creates the schedule again.</param>
 public sealed record BackupSummary(
     string Name, string State, DateTimeOffset Next, DateTimeOffset? LastSuccess, CreateBackupRequest Spec, ImmutableArray<VmBackups> Vms)
@@ -213,15 +216,21 @@ public sealed record BackupSummary(
 public sealed record ScheduleStatus(string Name, DateTimeOffset? LastSuccess, bool HasCopy, DateTimeOffset? LastCopy);
 
 /// <summary>The backups of one VM.</summary>
-/// <param name="State">As for the schedule; <c>Waiting</c> before the first backup is due, <c>Deleted</c> if the VM does not exist.</param>
-/// <param name="Latest">Time of the latest backup. Null if there is none.</param>
-/// <param name="Node">The node that made it.</param>
+/// <param name="State">
+/// As for the schedule; <c>Waiting</c> before the first backup is due, <c>Deleted</c> if the VM does not exist, <c>Unreachable</c> if no
+/// live node can read a backup.
+/// </param>
+/// <param name="Latest">Time of the latest backup that a live node can read. Null if there is none.</param>
+/// <param name="Node">The node that made or found it.</param>
 /// <param name="Backups">Number of backups in the directory of that node.</param>
 /// <param name="Bytes">Size of the latest one.</param>
 /// <param name="TotalBytes">Size of all.</param>
 /// <param name="Failure">Null if the latest attempt succeeded.</param>
 public sealed record VmBackups(string Vm, string State, DateTimeOffset? Latest, string? Node, int Backups, long Bytes, long TotalBytes, BackupFailure? Failure)
 {
+    /// <summary>Time of a later backup that no live node can read. Null if there is none.</summary>
+    public DateTimeOffset? Unreachable { get; init; }
+
     /// <summary>Time of the latest backup that the other site has. Null if it has none.</summary>
     public DateTimeOffset? Copied { get; init; }
 

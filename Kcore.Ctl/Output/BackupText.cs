@@ -112,6 +112,8 @@ internal static class BackupText
             schedule.Name, vm.Vm, vm.State, times.Of(vm.Latest), vm.Backups == 0 ? "" : $"{vm.Backups}",
             vm.TotalBytes == 0 ? "" : ByteSize.Text(vm.TotalBytes),
             .. HasCopy(schedules) ? [times.Of(vm.Copied)] : Array.Empty<string>(),
-            vm.Failure is { } failure ? $"{failure.Node}: {failure.Reason}" : vm.CopyFailure is { } copy ? $"offsite copy, {copy.Node}: {copy.Reason}" : "",
+            vm.Failure is { } failure ? $"{failure.Node}: {failure.Reason}"
+                : vm.Unreachable is { } lost ? $"no live node finds the backup of {EventText.Time(lost)}"
+                : vm.CopyFailure is { } copy ? $"offsite copy, {copy.Node}: {copy.Reason}" : "",
         ]))));
 }

@@ -113,6 +113,7 @@ internal static class VmRoom
             .AddSingleton<BackupSchedules>()
             .AddSingleton<BackupReports>()
             .AddSingleton<BackupRestore>()
+            .AddSingleton<BackupSurveys>()
             .AddSingleton<DirectoryTests>()
             .AddSingleton<ScheduledBackups>()
             .AddSingleton<ScheduledCopies>()

@@ -47,6 +47,9 @@ internal sealed class StuckException(TimeSpan silence, string? activity) : Refus
 internal sealed partial class TransferWorkers(
     WorkerProgram program, NodeOptions options, SharePasswordSource passwords, TimeProvider time, ILogger logger)
 {
+    /// <summary>For jobs that read no disk. The drives of a NAS may have to spin up first.</summary>
+    private static readonly TimeSpan ListingSilenceMax = TimeSpan.FromMinutes(2);
+
     private readonly ConcurrentDictionary<string, JobGrant> _grants = new(StringComparer.Ordinal);
 
     /// <returns>Null if no running job has this credential.</returns>
@@ -107,7 +110,9 @@ internal sealed partial class TransferWorkers(
     private async Task<WorkerLine> FollowAsync(Process worker, WorkerOrder order, DaemonTask? task, CancellationToken token)
     {
         // A forced restore reports nothing while its guest shuts down.
-        TimeSpan limit = program.SilenceMax + TimeSpan.FromSeconds(order.Restore is { Forces: true } ? StopVmRequest.LongestSeconds : 0);
+        TimeSpan limit = order is not { Survey: null, List: null } && ListingSilenceMax < program.SilenceMax
+            ? ListingSilenceMax
+            : program.SilenceMax + TimeSpan.FromSeconds(order.Restore is { Forces: true } ? StopVmRequest.LongestSeconds : 0);
         using var silence = new TimeLimit(limit, time, token);
         string? activity = null;
         try

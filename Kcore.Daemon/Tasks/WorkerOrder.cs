@@ -55,7 +55,7 @@ internal sealed record WorkerLine
 
     public ImmutableArray<SingleBackup>? List { get; init; }
 
-    public ImmutableArray<SurveyedVm>? Survey { get; init; }
+    public Survey? Survey { get; init; }
 
     public BackupDirectoryTest? DirectoryTest { get; init; }
 

@@ -32,7 +32,7 @@ internal sealed record DiskAdvice(string Text, Remedy? Next)
         }
 
         Remedy? restore = now.View.Vms.FirstOrDefault(v => v.Fact.Id == vm.Id) is { } hosted
-            ? RestoreAdvice.ScheduleCommandFor(hosted.Fact, now.View)
+            ? RestoreAdvice.CommandFor(hosted.Fact, now)
             : null;
         return new DiskAdvice(
             disks.ShortOf(vm)?.Advice ?? "a backup or a snapshot can replace it; if the guest still runs, save its newer data first",

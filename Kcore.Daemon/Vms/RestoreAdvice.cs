@@ -1,6 +1,6 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Vms.Schedules;
 
 namespace Kcore.Daemon.Vms;
@@ -8,18 +8,26 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Finds the backup with which a VM of a dead node can continue on another one. Pure.</summary>
 internal static class RestoreAdvice
 {
-    /// <summary>Returns the command that restores the latest scheduled backup of a VM. Null if no schedule has made one.</summary>
+    /// <summary>Returns the command that restores the latest reachable backup of all schedules, or else an offsite copy.</summary>
     /// <remarks>The command lacks <c>--owner-is-off</c>, so that its refusal explains the risk first.</remarks>
-    public static Remedy? CommandFor(VmFact vm, CatalogView view) =>
-        ScheduleOf(vm, view)?.Spec.To is { } directory ? Remedy.Run($"kctl restore vm {vm.Name} --from {ShellWord.Of(directory)}") : null;
-
-    /// <summary>As <see cref="CommandFor"/>, but the cluster does the work, so the command also works for operators and on other computers.</summary>
-    public static Remedy? ScheduleCommandFor(VmFact vm, CatalogView view) =>
-        ScheduleOf(vm, view) is { } schedule ? Remedy.Restore(vm.Name, schedule.Name) : null;
-
-    private static BackupSchedule? ScheduleOf(VmFact vm, CatalogView view) => BackupOrder.Latest(
-        from backup in view.Backups
-        where backup.Instance is null || vm.Instance is null ? backup.Vm == vm.Name : backup.Instance == vm.Instance
-        where BackupSchedule.Find(view, backup.Schedule) is not null
-        select backup) is { } latest ? BackupSchedule.Find(view, latest.Schedule) : null;
+    /// <returns>Null if there is neither.</returns>
+    public static Remedy? CommandFor(VmFact vm, CatalogSnapshot now)
+    {
+        HashSet<string> live = BackupSchedules.Live(now);
+        (BackupSchedule Schedule, BackupFact? Reachable, DateTimeOffset? Copied)[] all =
+        [
+            .. from fact in now.View.Backups
+               where fact.Instance is null || vm.Instance is null ? fact.Vm == vm.Name : fact.Instance == vm.Instance
+               group fact by fact.Schedule into facts
+               let schedule = BackupSchedule.Find(now.View, facts.Key)
+               where schedule is not null
+               let reach = BackupReach.Of(schedule, [.. facts], BackupOrder.Latest(facts), BackupReach.NodesOf(schedule, live), live)
+               select (schedule, reach.Latest, facts.Where(f => f.Repository == schedule.Repository).Max(f => f.Copied)),
+        ];
+        string? repository =
+            all.Where(s => s.Copied is not null).OrderBy(s => s.Copied).Select(s => s.Schedule.Spec.CopyTo).LastOrDefault();
+        return BackupOrder.Latest(all.Select(s => s.Reachable).OfType<BackupFact>()) is { } latest
+            ? Remedy.Restore(vm.Name, latest.Schedule)
+            : repository is null ? null : Remedy.Run($"kctl restore vm {vm.Name} --from {ShellWord.Of(repository)} --password-file FILE");
+    }
 }

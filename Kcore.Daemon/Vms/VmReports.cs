@@ -300,7 +300,7 @@ internal sealed class VmReports(
         return new VmSummary(
             "vm-" + vm.Fact.Id.ToString("x32", CultureInfo.InvariantCulture)[..8], vm.Fact.Name, vm.Fact.Cpus, vm.Fact.MemoryBytes, vm.Fact.DiskBytes,
             isHeard ? vm.Fact.State.ToString() : nameof(VmState.Unknown),
-            isHeard ? vm.Fact.Reason : FailoverText.Of(vm, now, RestoreAdvice.CommandFor(vm.Fact, now.View)?.Command),
+            isHeard ? vm.Fact.Reason : FailoverText.Of(vm, now, RestoreAdvice.CommandFor(vm.Fact, now)?.Command),
             now.NameOf(vm.Node), nics is [var first, ..] ? first?.Address?.ToString() : null)
         {
             Ipv6Address = nics is [{ HasIpv6: true, Address: { } own } nic, ..] && now.View.NetworksByUid.GetValueOrDefault(nic.Network)?.Prefix6 is { } prefix ? Ipv6.AddressOf(prefix, own).ToString() : null,

@@ -67,7 +67,12 @@ public sealed record DirectoryTestJob(string To)
             // A directory that has its mark already may be read-only now.
             BackupDirectory.Open(directory, AllowsSystemDisk);
             File.Create(Path.Combine(directory, $".test-{Path.GetRandomFileName()}"), 1, FileOptions.DeleteOnClose).Dispose();
-            return new BackupDirectoryTest(BackupDirectoryStates.Ready) { Reason = reason, FreeBytes = new DriveInfo(directory).AvailableFreeSpace };
+            return new BackupDirectoryTest(BackupDirectoryStates.Ready)
+            {
+                Reason = reason,
+                FreeBytes = new DriveInfo(directory).AvailableFreeSpace,
+                Id = DirectoryId.Give(directory),
+            };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -25,21 +25,29 @@ public sealed record DiskRestoreJob(BackupOrigin Origin, string? Vm)
     /// <exception cref="ProblemException">The disk was not attached.</exception>
     public Reply<DiskInfo> Run(TransferContext context)
     {
-        using var place = new BackupPlace(context, Origin);
+        BackupPlace Open() => new(context, Origin);
+        using BackupPlace place = Vm is null ? Open() : OthersOf(context, Vm).Reach(Open);
         string name = Vm ?? (place.HasOneVm ? place.Folders()[0] : throw ProblemException.Invalid("name is required", Remedy.ListVms));
         VmIdentity[] present = [.. context.Client.ListVms().Value.Select(vm => new VmIdentity(vm.Name, vm.InstanceId))];
-        string folder = place.Find(Array.Find(present, vm => vm.Name == name) ?? new VmIdentity(name, null));
+        OtherBackups others = OthersOf(context, name);
+        string folder = others.Reach(() => place.Find(Array.Find(present, vm => vm.Name == name) ?? new VmIdentity(name, null)));
 
         // The choice decides which offsite copy is downloaded.
         _ = place.Choose(folder, Backup);
         using IDisposable? held = place.Hold(folder);
-        var stored =
-            StoredVm.Open(place, folder, place.Choose(folder, Backup), from => Remedy.Declare($"kctl restore disk {name} {from}"));
+        var stored = StoredVm.Open(place, folder, place.Choose(folder, Backup), others);
         string disk = stored.Disks.FirstOrDefault(d => Disk is null ? BackupFolder.DiskOf(stored.Backup, d) == place.Path : d == Disk)
             ?? stored.Disks.FirstOrDefault(d => d.Equals(Disk ?? NbdClient.BootDisk, StringComparison.OrdinalIgnoreCase))
             ?? throw ProblemException.Instead($"the backup has no disk '{Disk}'", Disk!, stored.Disks[^1], $"it has {string.Join(", ", stored.Disks)}");
         VmIdentity? own = Array.Find(present, vm => vm.Name == name) ?? Array.Find(present, stored.Identity.IsSameAs);
         return Attach(context, stored, disk, AttachTo ?? own?.Name ?? stored.Request.Name);
+    }
+
+    private OtherBackups OthersOf(TransferContext context, string vm)
+    {
+        string options = (Disk is null ? "" : $" --disk {Disk}") + (AttachTo is null ? "" : $" --attach-to {AttachTo}")
+            + (Limit is null ? "" : $" --limit {Limit / 1024}K");
+        return new(context, Origin, vm, Backup is not null, from => Remedy.Declare($"kctl restore disk {vm} {from}{options}"));
     }
 
     /// <summary>The disk arrives as a detached one, so that an interruption leaves nothing that <c>kctl get disks</c> does not show.</summary>

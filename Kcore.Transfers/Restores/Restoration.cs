@@ -20,7 +20,8 @@ public sealed class Restoration : IDisposable
         (_job, _notes) = (job, new ReceiptWarnings(context.Report));
         _context = context with { Report = _notes };
         Check(job);
-        _place = ScheduleHint.Around(_context, job, () => new BackupPlace(_context, job.Origin));
+        BackupPlace Open() => ScheduleHint.Around(_context, job, () => new BackupPlace(_context, job.Origin));
+        _place = job.Vms is [var only] ? OtherBackups.For(_context, job, only).Reach(Open) : Open();
         try
         {
             _cluster = job.IsAll ? ScheduleHint.Around(_context, job, () => new ClusterRestore(_context, _notes, job, _place)) : null;

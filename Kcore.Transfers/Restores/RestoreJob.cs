@@ -46,6 +46,7 @@ public sealed record RestoreJob(BackupOrigin Origin, ImmutableArray<string> Vms)
         .. As is null ? [] : (string[])["--as", As],
         .. TargetNode is null ? [] : (string[])["--target-node", TargetNode],
         .. Networks.SelectMany(network => (string[])["--network", network]),
+        .. Limit is null ? [] : (string[])["--limit", $"{Limit / 1024}K"],
         .. Flag("--stopped", IsStopped),
         .. Flag("--replace", Replaces),
         .. Flag("--force", Forces),

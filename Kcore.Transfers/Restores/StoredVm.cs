@@ -32,15 +32,18 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
 
     public IEnumerable<CreateNetworkRequest> AllNetworks => Manifests.OfType<Manifest.Network>().Select(n => n.Request);
 
+    /// <summary>Returns the failure for damaged data. It gets the latest backup without this damage.</summary>
+    private Func<Problem, string?, ProblemException> Damaged { get; init; } = (problem, _) => new(problem);
+
     /// <param name="folder">Must be held (<see cref="BackupPlace.Hold"/>).</param>
-    /// <param name="instead">Returns the command that uses another backup, for the suggestion in an error. It gets <see cref="BackupPlace.SourceOf"/>.</param>
     /// <exception cref="ProblemException">A file of the backup is truncated, missing or cannot be read.</exception>
-    public static StoredVm Open(BackupPlace place, string folder, string backup, Func<string, Remedy> instead)
+    public static StoredVm Open(BackupPlace place, string folder, string backup, OtherBackups others)
     {
-        RefuseDamaged(place, folder, backup, instead);
+        RefuseDamaged(place, folder, backup, others);
         StoredVm stored = place.IsRemote
             ? Read(backup) with { CheckCommand = Remedy.Run($"kctl backup check {folder} --from {place.From}") }
             : Read(backup);
+        stored = stored with { Damaged = (problem, intact) => others.Instead(problem, place, backup, intact) };
         return stored.Disks.FirstOrDefault(d => !File.Exists(BackupFolder.DiskOf(backup, d))) is not { } missing ? stored : throw ProblemException.Invalid(
             $"the backup lacks disk '{missing}' of VM '{folder}': {BackupFolder.DiskOf(backup, missing)} does not exist", stored.CheckCommand);
     }
@@ -71,7 +74,11 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     public byte[] Tpm() => Decode(Record.Tpm, BackupRecord.Keys.Tpm);
 
     /// <summary>Passes the content of a disk to <paramref name="use"/>.</summary>
-    public void Use(TransferContext context, string disk, Action<IDiskContent> use) => BackupContent.Use(context, BackupFolder.DiskOf(Backup, disk), use);
+    public void Use(TransferContext context, string disk, Action<IDiskContent> use) => BackupContent.Use(
+        context,
+        BackupFolder.DiskOf(Backup, disk),
+        use,
+        (text, intact) => Damaged(new(ErrorCode.FailedPrecondition, $"disk '{disk}' was not restored: {text}", [], CheckCommand), intact));
 
     /// <summary>Returns what creates a VM with these disks.</summary>
     /// <param name="isClone">A clone is a new machine. It has the TPM nevertheless, because its disks may be encrypted with it.</param>
@@ -89,7 +96,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
         Next = CheckCommand,
     };
 
-    private static void RefuseDamaged(BackupPlace place, string folder, string backup, Func<string, Remedy> instead)
+    private static void RefuseDamaged(BackupPlace place, string folder, string backup, OtherBackups others)
     {
         string own = Path.GetDirectoryName(backup)!;
         try
@@ -99,12 +106,13 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
             if ((mirror is null ? damage.OfBackup(backup) : mirror.Verify(backup)) is { } found)
             {
                 string? whole = mirror is not null ? mirror.LatestIntact()
-                    : BackupFolder.All(own, "").Values.LastOrDefault(other => damage.OfBackup(other) is null);
-                throw new ProblemException(new Problem(
+                    : BackupFolder.All(own, "").Values.LastOrDefault(damage.MayBeIntact);
+                var problem = new Problem(
                     ErrorCode.FailedPrecondition,
                     $"the backup of VM '{folder}' is damaged: {found}",
                     [whole is null ? "the VM has no intact backup there" : $"the latest intact backup is {Path.GetFileName(whole)}"],
-                    whole is not null ? instead(place.SourceOf(whole)) : place.IsRemote ? null : Remedy.Run($"ls -lR {own}")));
+                    place.IsRemote ? null : Remedy.Run($"ls -lR {own}"));
+                throw others.Instead(problem, place, backup, whole);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -7,23 +7,57 @@ namespace Kcore.Transfers.Restores;
 /// <summary>Says which VMs have backups in a directory. It reads no disk.</summary>
 public sealed record SurveyJob(string Directory)
 {
+    /// <summary>Whether a directory that a backup would accept gets its mark and its id.</summary>
+    public bool Marks { get; init; }
+
     /// <exception cref="ProblemException">The directory does not exist, or cannot be read.</exception>
-    public ImmutableArray<SurveyedVm> Run(TransferContext context)
+    public Survey Run(TransferContext context)
     {
         using var place = new BackupPlace(context, new BackupOrigin(Directory));
-        return place.Readable(() => BackupDirectory.Folders(place.Path).Select(folder =>
+        return place.Readable(() =>
         {
-            ImmutableArray<string> backups = place.Of(folder);
-            context.Report.Activity($"reading the backups of VM '{folder}'");
-            return new SurveyedVm(
-                new VmIdentity(folder, BackupDirectory.OwnerOf(place.Path, folder)?.Instance),
-                BackupFolder.MadeAt(backups[^1]),
-                backups.Length,
-                BackupFolder.DisksOf(backups[^1]).Where(File.Exists).Sum(disk => new FileInfo(disk).Length),
-                new DirectoryInfo(place.DirectoryOf(folder)).EnumerateFiles("*.qcow2", SearchOption.AllDirectories).Sum(disk => disk.Length));
-        }).ToImmutableArray());
+            try
+            {
+                return Read(context, place.Path);
+            }
+            catch (IOException)
+            {
+                // A merge may have removed a file meanwhile. The survey takes no lock, because that would put merges off.
+                return Read(context, place.Path);
+            }
+        });
+    }
+
+    private static SurveyedVm? VmOf(TransferContext context, string directory, string folder)
+    {
+        context.Report.Activity($"reading the backups of VM '{folder}'");
+        return BackupFolder.All(directory, folder).Values.ToArray() is not [.., var last] backups ? null : new SurveyedVm(
+            new VmIdentity(folder, BackupDirectory.OwnerOf(directory, folder)?.Instance),
+            BackupFolder.MadeAt(last),
+            backups.Length,
+            BackupFolder.DisksOf(last).Where(File.Exists).Sum(disk => new FileInfo(disk).Length),
+            new DirectoryInfo(Path.Combine(directory, folder)).EnumerateFiles("*.qcow2", SearchOption.AllDirectories).Sum(d => d.Length));
+    }
+
+    private Survey Read(TransferContext context, string directory) =>
+        new(IdOf(directory), [.. BackupDirectory.Folders(directory).Select(vm => VmOf(context, directory, vm)).OfType<SurveyedVm>()]);
+
+    private string? IdOf(string directory)
+    {
+        try
+        {
+            return Marks ? DirectoryId.Give(BackupDirectory.Open(directory, isNew: false)) : DirectoryId.Of(directory);
+        }
+        catch (Exception e) when (e is ProblemException or IOException or UnauthorizedAccessException)
+        {
+            // The backups in a directory that takes no new ones can still be restored.
+            return null;
+        }
     }
 }
+
+/// <param name="Directory">The id of the directory. Null if it has none.</param>
+public sealed record Survey(string? Directory, ImmutableArray<SurveyedVm> Vms);
 
 /// <param name="Vm">Has the name of the folder.</param>
 /// <param name="Bytes">Size of the latest backup.</param>

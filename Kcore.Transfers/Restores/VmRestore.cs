@@ -20,7 +20,8 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
     {
         ImmutableArray<VmSummary> vms = context.Client.ListVms().Value;
         VmSummary? named = Named(vms, typed);
-        string folder = plan?.Vm.Backup.Folder ?? place.Find(new VmIdentity(typed, named?.InstanceId), job.As);
+        var others = OtherBackups.For(context, job, typed);
+        string folder = plan?.Vm.Backup.Folder ?? others.Reach(() => place.Find(new VmIdentity(typed, named?.InstanceId), job.As));
 
         // All checks come before the download of the disks.
         string chosen = place.Choose(folder, job.Backup);
@@ -46,8 +47,7 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
         }
 
         using IDisposable? held = place.Hold(folder);
-        var stored = StoredVm.Open(
-            place, folder, place.Choose(folder, job.Backup), from => Remedy.Declare($"kctl restore vm {typed} {from}{job.Options()}"));
+        var stored = StoredVm.Open(place, folder, place.Choose(folder, job.Backup), others);
         if (plan is null && (BackupFolder.TimeOf(stored.Record.Clock ?? "") ?? BackupFolder.TimeOf(stored.Backup)) is { } made)
         {
             notes.Note($"restoring VM '{machine.Name}' from its backup of {ClusterRestore.TextOf(made)}");

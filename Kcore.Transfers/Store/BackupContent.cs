@@ -8,9 +8,10 @@ internal static class BackupContent
 {
     /// <summary>Passes the content of a disk to <paramref name="use"/>.</summary>
     /// <param name="file">As from <see cref="BackupFolder.DiskOf"/>.</param>
+    /// <param name="damaged">Returns the exception for damaged data. It gets the text, and the latest backup without this damage.</param>
     /// <exception cref="InvalidDataException">A file is damaged.</exception>
     /// <exception cref="IOException">A file cannot be read.</exception>
-    public static void Use(TransferContext context, string file, Action<IDiskContent> use)
+    public static void Use(TransferContext context, string file, Action<IDiskContent> use, Func<string, string?, Exception> damaged)
     {
         if (new BackupDamage().OfDisks([file]) is { } damage)
         {
@@ -18,7 +19,7 @@ internal static class BackupContent
         }
 
         using var disk = new StoredDisk(context, file);
-        use(new Content(file, disk));
+        use(new Content(file, disk, damaged));
     }
 
     /// <summary>
@@ -96,7 +97,7 @@ internal static class BackupContent
         }
     }
 
-    private sealed class Content(string file, StoredDisk disk) : IDiskContent
+    private sealed class Content(string file, StoredDisk disk, Func<string, string?, Exception> damaged) : IDiskContent
     {
         public long Size => disk.Size;
 
@@ -117,10 +118,11 @@ internal static class BackupContent
             catch (InvalidDataException e) when (disk.DamagedBlock is { } block)
             {
                 new BackupDamage().Note(file, e.Message);
-                string advice = Unaffected(context, block) is { } other
+                string? other = Unaffected(context, block);
+                string advice = other is not null
                     ? $"the latest backup without this damage is {Path.GetFileName(other)}"
                     : "all other backups of this disk are damaged too, or there are none";
-                throw new InvalidDataException($"{e.Message}; {advice}", e);
+                throw damaged($"{e.Message}; {advice}", other is null ? null : BackupFolder.BackupOf(other));
             }
         }
 
@@ -137,7 +139,7 @@ internal static class BackupContent
                     try
                     {
                         string backup = BackupFolder.BackupOf(other);
-                        using StoredDisk? stored = BackupFolder.IsBackup(backup) && damage.OfBackup(backup) is null ? new(context, other) : null;
+                        using StoredDisk? stored = BackupFolder.IsBackup(backup) && damage.MayBeIntact(backup) ? new(context, other) : null;
                         return stored?.Read(blocks).Count() is not null;
                     }
                     catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)

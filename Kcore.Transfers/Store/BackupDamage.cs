@@ -73,6 +73,11 @@ internal sealed class BackupDamage(bool heedsNotes = false)
         ? $"{BackupFolder.ManifestOf(backup)} is truncated{(fault is null ? "" : $" or damaged: {fault}")}"
         : OfDisks(BackupFolder.DisksOf(backup));
 
+    /// <summary>Returns whether the files of a backup are whole, and no check or restore of it has found damaged data.</summary>
+    /// <exception cref="IOException">A file cannot be read.</exception>
+    public bool MayBeIntact(string backup) =>
+        OfBackup(backup) is null && !BackupFolder.DisksOf(backup).Any(disk => File.Exists(BackupFolder.NoteOf(disk)));
+
     /// <summary>Returns what is wrong with one of the disks, with its checksums, or with a file on which it is based. Null if all are whole.</summary>
     /// <exception cref="IOException">A file cannot be read.</exception>
     public string? OfDisks(IEnumerable<string> disks) => disks.Select(disk => OfLayers(disk) ?? OfSums(disk)).FirstOrDefault(damage => damage is not null);

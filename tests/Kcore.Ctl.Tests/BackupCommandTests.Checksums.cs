@@ -50,9 +50,10 @@ public sealed partial class BackupCommandTests
         string good = BackUp(0).File, bad = BackUp(1).File;
         FlipData(bad, keepsTime: true);
 
-        (ExitCode code, _, string error) = Run(1, "restore", "vm", Vm, "--from", Share);
+        (ExitCode code, _, string error) = Run(1, "restore", "vm", Vm, "--from", Share, "--stopped");
 
         Assert.NotEqual(ExitCode.Done, code);
+        Assert.Contains($"restore vm {Vm} --from {good} --stopped", error, StringComparison.Ordinal);
         Assert.Contains($"the latest backup without this damage is {Path.GetFileName(good)}", error, StringComparison.Ordinal);
         Made next = BackUp(2);
         Assert.Null(next.BasedOn);

@@ -21,6 +21,8 @@ internal sealed class BackupEndpoints(
     BackupSchedules schedules, BackupReports reports, BackupRestore restores, DirectoryTests tests, LocalNode self, CatalogHub catalog, NodeProxy proxy)
     : IApiEndpoints
 {
+    private readonly BackupHolders _holders = new(restores, self, catalog, proxy);
+
     public IEnumerable<ApiRoute> Declare() =>
     [
         Get<ImmutableArray<BackupSummary>>(Viewer, "/v1/backups", "listSchedules", "Lists the backup schedules.")
@@ -50,7 +52,8 @@ internal sealed class BackupEndpoints(
         string name = string.IsNullOrWhiteSpace(request.Node) ? self.Name : ScheduleRequest.NodeOf(request.Node, now);
         if (name == self.Name)
         {
-            return await tests.RunAsync(job, call.Token);
+            BackupDirectoryTest result = await tests.RunAsync(job, call.Token);
+            return call.Caller?.ForwardedBy is not null && now.AnyLacks(Feature.DirectoryIds) ? result with { Id = null } : result;
         }
 
         if (now.Gossip.Members.Members.Where(m => m.Name == name && m.IsActive).Select(m => m.Id).ToArray() is not [var node, ..])
@@ -81,10 +84,11 @@ internal sealed class BackupEndpoints(
         }
     }
 
-    private Task<ImmutableArray<SingleBackup>> ListAsync(ApiCall call)
+    private async Task<ImmutableArray<SingleBackup>> ListAsync(ApiCall call)
     {
         (ScheduleState state, string vm) = (schedules.StateOf(call.Name), ObjectName.Check(call.Value("vm"), "VM"));
-        return OnFirstAsync(NodesOf(call.Http, state, vm), node => ListOnAsync(call.Http, node, state.Schedule, vm));
+        IEnumerable<SingleBackup> all = (await _holders.ListAsync(call.Http, state, vm)).SelectMany(holder => holder.Backups);
+        return [.. all.DistinctBy(backup => backup.Name).OrderBy(backup => backup.Name, StringComparer.Ordinal)];
     }
 
     private async Task RestoreAsync(HttpContext context, RestoreBackupRequest request)
@@ -92,17 +96,7 @@ internal sealed class BackupEndpoints(
         (ScheduleState state, string vm) = (schedules.StateOf(ApiMessage.Value(context, "name")), ObjectName.Check(request.Vm, "VM"));
         var origin = new BackupOrigin(state.Schedule.Spec.To!) { Schedule = state.Schedule.Name };
         _ = BackupRestore.OrderOf(origin, request);
-        NodeId[] nodes = NodesOf(context, state, vm);
-        NodeId node = nodes is [var only] ? only : await OnFirstAsync(nodes, async candidate =>
-        {
-            // An older node cannot list, and knows only the backups that it has made itself.
-            if (!catalog.Current.Current.Lacks(candidate, Feature.RestoreOptions))
-            {
-                await ListOnAsync(context, candidate, state.Schedule, vm);
-            }
-
-            return candidate;
-        });
+        NodeId node = await _holders.FindAsync(context, state, vm, request.Backup?.Trim());
         if (node == self.Id)
         {
             await ProgressLines.FollowAsync(context, restores.Start(origin, request));
@@ -116,51 +110,6 @@ internal sealed class BackupEndpoints(
             : Feature.BackupSchedules;
         catalog.Current.Current.Require(needed, on: node);
         await proxy.ForwardAsync(context, node, $"the backups of VM '{vm}'", request, ApiJson.Default.RestoreBackupRequest);
-    }
-
-    /// <summary>Asks one node after the other.</summary>
-    /// <exception cref="RefusedException">The refusal of the first node, if all refuse.</exception>
-    private static async Task<T> OnFirstAsync<T>(NodeId[] nodes, Func<NodeId, Task<T>> ask)
-    {
-        RefusedException? first = null;
-        foreach (NodeId node in nodes)
-        {
-            try
-            {
-                return await ask(node);
-            }
-            catch (RefusedException e)
-            {
-                first ??= e;
-            }
-        }
-
-        throw first!;
-    }
-
-    /// <summary>
-    /// Returns the live nodes that may have the directory. The node of the latest backup comes first, because the directory need not be shared. This node
-    /// is always among them, because it may have mounted the share without being a node of the schedule.
-    /// </summary>
-    private NodeId[] NodesOf(HttpContext context, ScheduleState state, string vm)
-    {
-        CatalogSnapshot now = catalog.Current.Current;
-        string? latest = state.Vms.FirstOrDefault(v => v.Vm == vm)?.Latest?.Node;
-        IEnumerable<NodeId> others = state.Schedule.Nodes.Prepend(latest)
-            .SelectMany(name => now.Gossip.Members.Members.Where(m => m.Name == name && m.Status == MemberStatus.Alive).Select(m => m.Id));
-        return ApiCaller.Of(context)?.ForwardedBy is null ? [.. others.Append(self.Id).Distinct()] : [self.Id];
-    }
-
-    private Task<ImmutableArray<SingleBackup>> ListOnAsync(HttpContext context, NodeId node, BackupSchedule schedule, string vm)
-    {
-        if (node == self.Id)
-        {
-            return restores.ListAsync(schedule.Spec.To!, vm, context.RequestAborted);
-        }
-
-        catalog.Current.Current.Require(Feature.RestoreOptions, on: node);
-        string path = $"{Routes.Backups}/{Uri.EscapeDataString(schedule.Name)}{Routes.BackupVms}/{Uri.EscapeDataString(vm)}";
-        return proxy.SendAsync(node, HttpMethod.Get, path, null, ApiJson.Default.ImmutableArraySingleBackup, ApiCaller.Of(context), context.RequestAborted);
     }
 
     /// <exception cref="RefusedException">PermissionDenied: the daemon would write files as root where another user may not.</exception>

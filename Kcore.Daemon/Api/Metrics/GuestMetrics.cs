@@ -26,10 +26,11 @@ internal sealed class GuestMetrics(UsageMeter meter, VmTable table, VmReports re
         text.Counter("kcore_guest_sent_bytes_total", "Traffic from all NICs of a guest.", OfGuests("guest", g => g.Sent));
         text.Gauge(
             "kcore_vm_backup_timestamp_seconds",
-            "Beginning of the last complete backup of a VM by a schedule; 0 if the first one is due.",
+            "Beginning of the last reachable backup of a VM by a schedule; 0 if there is none although one was due.",
             from state in backups.Current
             from backup in state.Present.IntersectBy(vms.Select(v => v.Name), b => b.Vm, StringComparer.Ordinal)
-            select new Sample(backup.Latest?.Made?.ToUnixTimeSeconds() ?? 0, ("vm", backup.Vm), ("schedule", state.Schedule.Name)));
+            select new Sample(
+                backup.Reach.Latest?.Made?.ToUnixTimeSeconds() ?? 0, ("vm", backup.Vm), ("schedule", state.Schedule.Name)));
 
         IEnumerable<Sample> OfGuests(string label, Func<GuestCounters, double?> read) =>
             guests.Where(g => read(g.Value) is not null).Select(g => new Sample(read(g.Value)!.Value, (label, g.Key)));

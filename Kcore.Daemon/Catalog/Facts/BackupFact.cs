@@ -22,6 +22,9 @@ internal sealed record BackupFact(string Schedule, string Vm, string Node)
     /// <inheritdoc cref="Count"/>
     public long TotalBytes { get; init; }
 
+    /// <summary>Null if this node has not read the directory, and from older nodes.</summary>
+    public BackupSight? Sight { get; init; }
+
     /// <summary>When the latest attempt failed. Null if it succeeded.</summary>
     public DateTimeOffset? Failed { get; init; }
 

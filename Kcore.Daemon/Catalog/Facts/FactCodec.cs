@@ -223,7 +223,18 @@ internal static partial class FactCodec
         MadeSerial = f.OptionalNumber(18, v?.MadeSerial),
         RequestSerial = f.OptionalNumber(19, v?.RequestSerial),
         CancelSerial = f.OptionalNumber(20, v?.CancelSerial),
+        Sight = f.OptionalText(30, v?.Sight?.Place) is { } place ? Sight(ref f, place, v?.Sight) : null,
     };
+
+    private static BackupSight Sight(ref MapFields f, string place, BackupSight? v) =>
+        new(place, f.OptionalNumber(31, v?.Revision, ulong.MaxValue))
+        {
+            Directory = f.OptionalText(32, v?.Directory),
+            Latest = Time(ref f, 33, v?.Latest),
+            Count = (int)f.OptionalNumber(34, (ulong?)v?.Count, int.MaxValue),
+            Bytes = (long)f.OptionalNumber(35, (ulong?)v?.Bytes, long.MaxValue),
+            TotalBytes = (long)f.OptionalNumber(36, (ulong?)v?.TotalBytes, long.MaxValue),
+        };
 
     private static HostBridgeFact HostBridge(ref MapFields f, HostBridgeFact? v) => new(f.Flag(1, v?.IsMoving));
 

@@ -1,14 +1,11 @@
-using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tasks;
 using Kcore.Gossip;
-using Kcore.Transfers.Restores;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Schedules;
@@ -19,26 +16,20 @@ namespace Kcore.Daemon.Vms.Schedules;
 /// </summary>
 internal sealed class BackupLoop(
     LocalNode self, ClusterLoop cluster, CatalogHub catalog, BackupSchedules schedules, ScheduledBackups backups, ScheduledCopies copies, TaskBoard tasks,
-    TransferWorkers workers, TimeProvider time, ILogger logger)
+    BackupSurveys surveys, TimeProvider time, ILogger logger)
     : Upkeep<BackupStep>("backups", time, logger)
 {
-    /// <summary>The time of day and the end of another node send no notification.</summary>
+    /// <summary>The time of day sends no notification.</summary>
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(10);
-
-    /// <summary>For how long the backups of a deleted VM are listed.</summary>
-    private static readonly TimeSpan Memory = TimeSpan.FromDays(90);
 
     /// <summary>A copy waits for the end of the backups, but not for ever if one run follows the other.</summary>
     private static readonly TimeSpan CopyDelayMax = TimeSpan.FromHours(12);
-
-    /// <summary>The last survey of each schedule, and when it is repeated because it has failed.</summary>
-    private readonly ConcurrentDictionary<string, (BackupStep.Survey Survey, TimeSpan Until)> _surveys = new(StringComparer.Ordinal);
 
     protected override int AtOnce => int.MaxValue;
 
     protected override IEnumerable<BackupStep> Due(Watch read)
     {
-        CatalogSnapshot now = read.Read(catalog.Current, s => (s.View.Settings, s.View.Backups));
+        CatalogSnapshot now = read.Read(catalog.Current, s => (s.View.Settings, s.View.Backups, s.Gossip.Members));
         if (read.Read(cluster.State, s => s.Phase).Phase != ClusterPhase.Member || (now.View.Backups.IsEmpty && BackupSchedule.All(now.View).IsEmpty))
         {
             return [];
@@ -87,8 +78,8 @@ internal sealed class BackupLoop(
                 }
 
                 break;
-            case BackupStep.Survey survey:
-                _surveys[survey.Schedule] = (survey, await TrySurveyAsync(survey, token) ? TimeSpan.MaxValue : Now + ScheduleState.Retry);
+            case BackupStep.Survey(var name):
+                await surveys.RunAsync(name, token);
                 break;
             case BackupStep.Forget(var key):
                 await cluster.PutAsync([LocalWrite.Remove(key, (ushort)FactKind.Backup)], token);
@@ -99,9 +90,9 @@ internal sealed class BackupLoop(
     }
 
     /// <summary>Returns the keys of the facts that are still needed. The latest ones of a renamed VM have its old name.</summary>
-    private IEnumerable<string> KeysOf(ScheduleState state) =>
+    private static IEnumerable<string> KeysOf(ScheduleState state) =>
         from vm in state.Vms
-        where vm.Exists || vm.Latest?.Made > Time.GetUtcNow() - Memory
+        where vm.Exists || vm.Latest is not null
         from name in (string[])[vm.Vm, vm.Latest?.Vm ?? vm.Vm, vm.Copy.Latest?.Vm ?? vm.Vm]
         select FactKeys.Backup(state.Schedule.Name, name);
 
@@ -119,11 +110,9 @@ internal sealed class BackupLoop(
             yield return new BackupStep.Copy(schedule);
         }
 
-        var survey = new BackupStep.Survey(schedule.Name, schedule.Spec.To!, now.View.Removals.Count);
-        if (schedule.Nodes.FirstOrDefault(BackupSchedules.Live(now).Contains) == self.Name
-            && !(_surveys.TryGetValue(schedule.Name, out (BackupStep.Survey Survey, TimeSpan Until) last) && last.Survey == survey && Now < last.Until))
+        if (surveys.IsDue(state, now))
         {
-            yield return survey;
+            yield return new BackupStep.Survey(schedule.Name);
         }
     }
 
@@ -148,36 +137,6 @@ internal sealed class BackupLoop(
         bool IsObsolete(CatalogSnapshot now) => BackupSchedule.Find(now.View, schedule.Name) is not { } present
             || !present.Nodes.Contains(self.Name) || !Equals(placeOf(present), placeOf(schedule));
     }
-
-    /// <summary>Publishes the backups in the directory of which no node knows. Their node was removed, or belonged to another cluster.</summary>
-    /// <returns>False if the directory cannot be read. The next backup reports that.</returns>
-    private async Task<bool> TrySurveyAsync(BackupStep.Survey survey, CancellationToken token)
-    {
-        try
-        {
-            WorkerLine found = await workers.RunAsync(new WorkerOrder { Survey = new SurveyJob(survey.Directory) }, JobGrant.OfDaemon, task: null, token);
-            ScheduleState state = schedules.StateOf(survey.Schedule);
-            var machines = new Machines(catalog.Current.Current.View);
-            var unknown = (
-                from vm in found.Survey!.Value
-                let name = machines.NameOf(vm.Vm.Name, vm.Vm.Instance)
-                where name is not null && ObjectName.IsValid(name) && state.Schedule.Covers(name) && vm.Latest > Time.GetUtcNow() - Memory
-                where !state.Vms.Any(known => known.Vm == name && known.Latest is not null)
-                orderby vm.Latest descending
-                select vm with { Vm = vm.Vm with { Name = name } }).DistinctBy(vm => vm.Vm.Name).ToDictionary(vm => vm.Vm.Name, StringComparer.Ordinal);
-            await schedules.UpdateAsync(survey.Schedule, unknown.Values.Select(vm => vm.Vm), Adopt, token);
-            return true;
-
-            // This node may have made a backup meanwhile.
-            BackupFact Adopt(BackupFact fact) => fact.Made is null && unknown[fact.Vm] is var vm
-                ? fact with { Made = vm.Latest, Bytes = vm.Bytes, Count = vm.Backups, TotalBytes = vm.TotalBytes }
-                : fact;
-        }
-        catch (RefusedException)
-        {
-            return false;
-        }
-    }
 }
 
 internal abstract record BackupStep
@@ -191,8 +150,7 @@ internal abstract record BackupStep
     internal sealed record Copy(BackupSchedule Schedule) : BackupStep;
 
     /// <summary>Reads the directory.</summary>
-    /// <param name="Removals">The number of removed nodes. Their facts have gone with them.</param>
-    internal sealed record Survey(string Schedule, string Directory, int Removals) : BackupStep;
+    internal sealed record Survey(string Schedule) : BackupStep;
 
     /// <summary>Withdraws what this node has published about a schedule or a VM that is gone.</summary>
     internal sealed record Forget(string Key) : BackupStep;

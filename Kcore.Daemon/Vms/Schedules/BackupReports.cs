@@ -41,6 +41,11 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             };
         }
 
+        foreach (Finding finding in PlaceFindings.Of(state, now))
+        {
+            yield return finding;
+        }
+
         if (!state.HasNode)
         {
             yield return Warning(
@@ -117,16 +122,18 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             { Exists: false } => "Deleted",
             { Missing: not null, Node: null } => "Failed",
             { Missing: not null } => "Running",
-            { Latest: null } or { Overdue: not null } => "Waiting",
+            { Reach: { Latest: null, Unreachable: not null } } => "Unreachable",
+            { Reach.Latest: null } or { Overdue: not null } => "Waiting",
             _ => "Ready",
         },
-        vm.Latest?.Made,
-        vm.Latest?.Node,
-        vm.Latest?.Count ?? 0,
-        vm.Latest?.Bytes ?? 0,
-        vm.Latest?.TotalBytes ?? 0,
+        vm.Reach.Latest?.Made,
+        vm.Reach.Latest?.Node,
+        vm.Reach.Latest?.Count ?? 0,
+        vm.Reach.Latest?.Bytes ?? 0,
+        vm.Reach.Latest?.TotalBytes ?? 0,
         failure is { Failed: { } failed, Remedy: var next } ? new BackupFailure(failure.Node, failed, failure.Failure ?? "unknown", next) : null)
     {
+        Unreachable = vm.Reach.Unreachable?.Made,
         Copied = vm.Copy.Copied,
         CopyFailure = vm.Copy.Failure is { CopyFailed: { } at } copy ? new BackupFailure(copy.Node, at, copy.CopyFailure ?? "unknown", null) : null,
     };

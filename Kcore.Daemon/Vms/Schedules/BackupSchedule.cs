@@ -23,7 +23,11 @@ internal sealed record BackupSchedule(CreateBackupRequest Spec, DateTimeOffset S
 
     /// <summary>Identifies the repository in facts. Null if the schedule has none.</summary>
     [JsonIgnore]
-    public string? Repository => Spec.CopyTo is { } address ? Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(address)), 0, 8) : null;
+    public string? Repository => Spec.CopyTo is { } address ? DigestOf(address) : null;
+
+    /// <summary>Identifies the path of the directory in facts.</summary>
+    [JsonIgnore]
+    public string Place => DigestOf(Spec.To!);
 
     [JsonIgnore]
     public string Name => Spec.Name;
@@ -91,6 +95,8 @@ internal sealed record BackupSchedule(CreateBackupRequest Spec, DateTimeOffset S
             return null;
         }
     }
+
+    private static string DigestOf(string text) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)), 0, 8);
 
     private static BackupSchedule? Read(SettingFact setting) => Parse(setting.Value) is { } schedule && SettingOf(schedule.Name) == setting.Name ? schedule : null;
 }

@@ -18,8 +18,8 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
     /// <summary>Whether one of the nodes of the schedule is up.</summary>
     public bool HasNode { get; init; } = true;
 
-    /// <summary>Each VM has a backup that is at least as new. Null if a VM has none, or if none is due yet.</summary>
-    public DateTimeOffset? LastSuccess => Present.Any(v => v.Latest is null) ? null : Present.Min(v => v.Latest?.Made);
+    /// <summary>Each VM has a reachable backup that is at least as new. Null if a VM has none, or if none is due yet.</summary>
+    public DateTimeOffset? LastSuccess => Present.Any(v => v.Reach.Latest is null) ? null : Present.Min(v => v.Reach.Latest?.Made);
 
     /// <summary>Each VM has a backup at the other site that is at least as new. Null if a VM has none there.</summary>
     public DateTimeOffset? LastCopy => Present.Any(v => v.Copy.Copied is null) ? null : Present.Min(v => v.Copy.Copied);
@@ -42,7 +42,12 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
         HashSet<string> scheduled = [.. schedule.Spec.Vms ?? machines.Names.Where(schedule.Covers)];
         DateTimeOffset? last = schedule.DueAt(now, zone);
         DateTimeOffset since = ClockSkew.IsFuture(schedule.Since, now) ? DateTimeOffset.MinValue : schedule.Since;
-        ImmutableArray<VmBackupState> vms = [.. scheduled.Union(byVm.Select(b => b.Key)).Order(StringComparer.Ordinal).Select(StateOf)];
+        string[] readers = BackupReach.NodesOf(schedule, live);
+        ImmutableArray<VmBackupState> vms =
+        [
+            .. from vm in scheduled.Union(byVm.Select(b => b.Key)).Order(StringComparer.Ordinal).Select(StateOf)
+               select vm with { Reach = BackupReach.Of(schedule, [.. byVm[vm.Vm]], vm.Latest, readers, live) },
+        ];
         Dictionary<string, DateTimeOffset?> byNode = byVm.SelectMany(facts => facts)
             .GroupBy(f => f.Node, StringComparer.Ordinal)
             .ToDictionary(n => n.Key, n => BackupOrder.Latest(n, now)?.Made, StringComparer.Ordinal);
@@ -137,6 +142,8 @@ internal sealed record VmBackupState(string Vm, bool Exists, BackupFact? Latest,
 
     /// <summary>The first time of the schedule after the latest backup, if it has passed. It does not depend on the cause.</summary>
     public DateTimeOffset? Overdue { get; init; }
+
+    public BackupReach Reach { get; init; } = BackupReach.None;
 
     public VmCopyState Copy { get; init; } = new(null, null, null, null);
 }

@@ -109,6 +109,13 @@ internal static class TestFacts
 
     public static PhysicalAddress Mac(byte last) => new([0x52, 0x54, 0, 0, 0, last]);
 
+    /// <summary>A node with all features.</summary>
+    public static CatalogEntry CurrentNode(NodeId node) => Entry(node, FactKeys.Node, FactKind.Node, FactCodec.Encode(
+        new NodeFact($"node-{(ulong)node.Value:x}", IPAddress.Parse($"192.0.2.{(ulong)node.Value}"), false, "0.3.0", 1500, "eth0", false)
+        {
+            Level = Daemon.Cluster.FeatureLevel.Current,
+        }));
+
     public static Member Member(NodeId id, MemberStatus status = MemberStatus.Alive) => new()
     {
         Id = id,

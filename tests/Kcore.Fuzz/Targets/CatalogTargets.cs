@@ -59,6 +59,10 @@ internal static class CatalogTargets
             FactCodec.Encode),
         () => Fact(FactKind.ClusterAddress, new ClusterAddressFact(new IPAddress([192, 0, 2, 50]), 7, Holds: true, "it has no quorum"), FactCodec.Encode),
         () => Fact(FactKind.Floating, new FloatingFact(3, new NetworkUid(5), new IPAddress([10, 88, 0, 200]), new AttachmentId(1), 7), FactCodec.Encode),
+        () => Fact(
+            FactKind.Backup,
+            new BackupFact("nightly", "web-01", "node-a") { Sight = new("place", 7) { Directory = "id", Count = 3, TotalBytes = 9 } },
+            FactCodec.Encode),
         () => Fact(FactKind.HostBridge, new HostBridgeFact(IsMoving: true), FactCodec.Encode),
         () => Fact(FactKind.Processor, new ProcessorFact("AuthenticAMD", "EPYC-v3 Westmere-v1", "avx2 ibpb"), FactCodec.Encode),
         () => Fact(FactKind.Finding, new FindingFact(3, "log", Severity.Failure, "the disk is full", "df"), FactCodec.Encode),

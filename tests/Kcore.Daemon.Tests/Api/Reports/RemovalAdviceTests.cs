@@ -37,9 +37,9 @@ public sealed class RemovalAdviceTests
     }
 
     [Theory]
-    [InlineData("db", "i-1", "kctl restore vm db --from '/mnt/my backups'")]
-    [InlineData("db", null, "kctl restore vm db --from '/mnt/my backups'")]
-    [InlineData("old-name", "i-1", "kctl restore vm db --from '/mnt/my backups'")]
+    [InlineData("db", "i-1", "kctl restore vm db --schedule nightly")]
+    [InlineData("db", null, "kctl restore vm db --schedule nightly")]
+    [InlineData("old-name", "i-1", "kctl restore vm db --schedule nightly")]
     [InlineData("db", "i-2", "kctl node remove node-b")]
     public void A_VM_with_a_scheduled_backup_is_restored_before_its_node_is_removed(string name, string? instance, string next)
     {
@@ -47,6 +47,7 @@ public sealed class RemovalAdviceTests
         LocalWrite backup = FactCodec.Publish(new BackupFact("nightly", name, "node-b") { Made = DateTimeOffset.UnixEpoch.AddDays(1), Instance = instance });
         CatalogSnapshot now = With(
             Row with { Ending = CopyEnding.Unprotected },
+            CurrentNode(A),
             Vm(B, VmFact(1, "db") with { Instance = "i-1" }),
             Setting(A, new BackupSchedule(spec, DateTimeOffset.UnixEpoch).Text, 1, BackupSchedule.SettingOf("nightly")),
             Entry(B, backup.Key, (FactKind)backup.Kind, backup.Value));
