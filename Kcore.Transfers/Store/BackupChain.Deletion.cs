@@ -1,0 +1,80 @@
+namespace Kcore.Transfers.Store;
+
+/// <summary>Deletes backups that a user has named. After an interruption, the same call completes the work.</summary>
+internal sealed partial class BackupChain
+{
+    /// <summary>Returns the boot disk of a backup, also if only remains of it exist. Null if there are none.</summary>
+    public string? Find(string name) => Folders.SelectMany(Disks)
+        .Where(disk => BackupFolder.TimeOf(disk) is not null && Path.GetFileNameWithoutExtension(disk) == name)
+        .Select(disk => Path.Combine(_own, Path.GetFileName(disk)))
+        .FirstOrDefault();
+
+    /// <summary>Deletes one backup. The next one gets the data that it needs, after it was read and found intact.</summary>
+    /// <param name="appends">As for <see cref="LayerMerge.Run"/>.</param>
+    /// <returns>Why files of the backup remain. Null if none do.</returns>
+    /// <exception cref="IOException">A restore reads the backups, or a file cannot be read. The backup stays.</exception>
+    /// <exception cref="InvalidDataException">All later backups are damaged, and this one is not. It stays.</exception>
+    public string? Delete(string backup, bool appends)
+    {
+        bool IsSound(string one) => BackupFolder.IsBackup(one) && Damage.OfBackup(one) is null && IsIntact(one, []);
+        if (After(backup).ToArray() is [var next, ..] later && !later.Any(IsSound) && IsSound(backup))
+        {
+            throw new InvalidDataException(Damage.OfBackup(next));
+        }
+
+        // A folder without a backup is not listed, so nothing may remain of the last one.
+        if (All.Values.SequenceEqual([backup], StringComparer.Ordinal) && BackupFolder.LostAfter(backup) is null)
+        {
+            DeleteFiles();
+            PrunedBackups.Add(backup);
+            return null;
+        }
+
+        GiveUp(File.Exists(backup) ? [backup] : []);
+        try
+        {
+            MergeGivenUp([], appends, deleted: BackupFolder.TimeOf(backup));
+            return Find(Path.GetFileNameWithoutExtension(backup)) is null ? null : "damaged backups or several files are based on it";
+        }
+        catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
+        {
+            return e.Message;
+        }
+    }
+
+    /// <summary>Deletes all backups and their folder. Files that Kcore has not written stay.</summary>
+    /// <exception cref="IOException">A restore reads the backups, or a file cannot be deleted.</exception>
+    public void DeleteAll()
+    {
+        DeleteFiles();
+        try
+        {
+            PrunedBackups.Delete(_own);
+            BackupLocks.Delete(_own);
+
+            // A share cannot remove a folder while a file of it is open.
+            _lock.Dispose();
+            Array.ForEach([.. BackupFolder.FurtherIn(_own), _own], Directory.Delete);
+        }
+        catch (IOException)
+        {
+            // The folder has other files, or a new backup has begun.
+        }
+    }
+
+    /// <summary>The latest files go first, so that the others keep their bases. The oldest backup is listed until the end.</summary>
+    private void DeleteFiles()
+    {
+        using FileStream alone = BackupLocks.ForMerging(_own);
+        string[] last = [.. All.Values.Take(1).SelectMany(oldest => (string[])[oldest, BackupFolder.ManifestOf(oldest)])];
+        IEnumerable<string> files = Folders.SelectMany(Directory.GetFiles)
+            .Where(file => BackupFolder.TimeOf(file) is not null && Path.GetExtension(file) is ".qcow2" or ".yaml" or ".sums" or ".damaged")
+            .OrderByDescending(BackupFolder.TimeOf);
+        foreach (string file in files.Except(last, StringComparer.Ordinal).Concat(last))
+        {
+            _context.Token.ThrowIfCancellationRequested();
+            _context.Report.Activity($"deleting the backups of VM '{_vm}'");
+            File.Delete(file);
+        }
+    }
+}
