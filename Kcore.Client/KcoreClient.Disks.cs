@@ -83,6 +83,10 @@ public sealed partial class KcoreClient
     public Reply<VmProgress> RestoreBackup(string schedule, RestoreBackupRequest request, Action<VmProgress>? onProgress = null) =>
         Follow(Paths.Backup(schedule) + Routes.Restore, Body(request, Json.RestoreBackupRequest), onProgress);
 
+    public Reply<DeletedBackups> DeleteBackups(string schedule, DeleteBackupsRequest request, Action<VmProgress>? onProgress = null) =>
+        Follow(Paths.Backup(schedule) + "/delete", Body(request, Json.DeleteBackupsRequest), onProgress)
+            .Member("deleted", Json.DeletedBackups);
+
     public Reply<ImmutableArray<SingleBackup>> ListBackups(string schedule, string vm) =>
         List(Paths.Named(Paths.Backup(schedule) + Routes.BackupVms, vm), Json.ImmutableArraySingleBackup);
 }

@@ -69,7 +69,7 @@ public sealed partial class KcoreClient(ApiEndpoint endpoint, CancellationToken 
         Connection.Lines(HttpMethod.Post, path, body, SilenceMax, line =>
         {
             Reply<VmProgress> step = ProgressOf(line);
-            if (step.Value is { Vm: null, Image: null, Snapshot: null, Disk: null, Upload: null })
+            if (step.Value is { Vm: null, Image: null, Snapshot: null, Disk: null, Upload: null, Deleted: null })
             {
                 onProgress?.Invoke(step.Value);
             }

@@ -82,6 +82,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(RestoreBackupRequest))]
 [JsonSerializable(typeof(CopyVmRequest))]
 [JsonSerializable(typeof(ImmutableArray<SingleBackup>))]
+[JsonSerializable(typeof(DeleteBackupsRequest))]
 [JsonSerializable(typeof(ImmutableArray<BackupSummary>))]
 [JsonSerializable(typeof(CreateGroupRequest))]
 [JsonSerializable(typeof(ImmutableArray<GroupSummary>))]

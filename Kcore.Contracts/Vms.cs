@@ -216,6 +216,8 @@ public sealed record VmProgress
 
     public ImportSummary? Import { get; init; }
 
+    public DeletedBackups? Deleted { get; init; }
+
     /// <summary>A warning of a task. The receipt of a VM repeats it.</summary>
     public string? Warning { get; init; }
 

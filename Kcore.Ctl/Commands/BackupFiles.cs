@@ -70,7 +70,7 @@ internal sealed class BackupFiles
     }
 
     /// <summary>Adds the identities of the VMs that exist, because the folder of a renamed VM has the old name until its next backup.</summary>
-    private static ImmutableArray<VmIdentity> Identify(Session session, string[] names)
+    public static ImmutableArray<VmIdentity> Identify(Session session, string[] names)
     {
         ImmutableArray<VmSummary> present = [];
         try

@@ -118,9 +118,9 @@ internal static class CommandLine
         root.Add(new Command("unreserve", "Release a reserved address.") { NicCommands.BuildUnreserve(Open) });
         root.Add(PublishCommands.BuildPublish(Open));
         root.Add(PublishCommands.BuildUnpublish(Open));
-        root.Add(new Command("backup", "Back up VMs, and list or check their backups.")
+        root.Add(new Command("backup", "Back up VMs, and list, check or delete their backups.")
         {
-            BackupVm.Build(Open), BackupFiles.BuildList(Open), BackupFiles.BuildCheck(Open),
+            BackupVm.Build(Open), BackupFiles.BuildList(Open), BackupFiles.BuildCheck(Open), DeleteBackups.Build(Open),
         });
         root.Add(new Command("restore", "Restore a VM or one of its disks from a backup.") { RestoreVm.Build(Open), RestoreVm.BuildDisk(Open) });
         root.Add(new Command("snapshot", "Take a snapshot of all disks of a VM.") { SnapshotCommands.BuildCreate(Open) });

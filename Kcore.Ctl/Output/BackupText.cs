@@ -65,6 +65,7 @@ internal static class BackupText
                 (0, var count) => $"the latest {count} backups",
                 (_, var count) => $"the last backup of {string.Join(", ", kept)}{(count > 0 ? $", and the latest {count} backups" : "")}",
             })
+            .Add("Space", SpaceOf(backup.Vms.OrEmpty()))
             .Add("Limit", spec.Limit)
             .Add("Check", spec.Boot == true ? "reads the backups, and starts the latest one" : spec.Check == true ? "reads the backups" : null)
             .Add("Next", EventText.Time(backup.Next))
@@ -95,6 +96,14 @@ internal static class BackupText
             }
         }
     }
+
+    private static string? SpaceOf(ImmutableArray<VmBackups> vms) =>
+        (vms.Sum(vm => vm.TotalBytes), vms.Where(vm => vm.State == "Deleted").Sum(vm => vm.TotalBytes)) switch
+        {
+            (0, _) => null,
+            (var all, 0) => ByteSize.Text(all),
+            var (all, deleted) => $"{ByteSize.Text(all)}, including {ByteSize.Text(deleted)} of deleted VMs (kctl backup delete)",
+        };
 
     private static bool HasCopy(ImmutableArray<BackupSummary> schedules) => schedules.Any(schedule => schedule.Spec.CopyTo is not null);
 

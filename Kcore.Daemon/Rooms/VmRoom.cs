@@ -114,6 +114,7 @@ internal static class VmRoom
             .AddSingleton<BackupReports>()
             .AddSingleton<BackupRestore>()
             .AddSingleton<BackupSurveys>()
+            .AddSingleton<BackupDeletions>()
             .AddSingleton<DirectoryTests>()
             .AddSingleton<ScheduledBackups>()
             .AddSingleton<ScheduledCopies>()

@@ -79,6 +79,7 @@ internal sealed class TransferWorker(TextWriter output, TimeProvider time) : IRe
         { Check: { } job } => new WorkerLine { Problem = job.Run(context).Problem },
         { Copy: { } job } => new WorkerLine { Copies = job.Run(context) },
         { List: { } job } => new WorkerLine { List = job.Run(context) },
+        { Deletion: { } job } => new WorkerLine { Deleted = job.Run(context) },
         { Survey: { } job } => new WorkerLine { Survey = job.Run(context) },
         { DirectoryTest: { } job } => new WorkerLine { DirectoryTest = job.Run(context) },
         { Restore: { } job } => new WorkerLine { Vm = Restore(job, context) },

@@ -28,6 +28,8 @@ internal sealed record WorkerOrder
 
     public ListJob? List { get; init; }
 
+    public DeleteJob? Deletion { get; init; }
+
     public SurveyJob? Survey { get; init; }
 
     public DirectoryTestJob? DirectoryTest { get; init; }
@@ -54,6 +56,8 @@ internal sealed record WorkerLine
     public ImmutableArray<CopiedVm>? Copies { get; init; }
 
     public ImmutableArray<SingleBackup>? List { get; init; }
+
+    public DeletedBackups? Deleted { get; init; }
 
     public Survey? Survey { get; init; }
 

@@ -58,7 +58,7 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
         }
         catch (Exception e) when (IsOfFiles(e))
         {
-            string[] advice = IsFull(e) ? ["to free space, use lower --keep numbers, or remove backups by deleting their .yaml files"] : [];
+            string[] advice = IsFull(e) ? ["to free space, use lower --keep numbers, or kctl backup delete"] : [];
             throw new ProblemException(new Problem(
                 ErrorCode.Unavailable,
                 $"VM '{vm}' was not backed up: {e.Message}",

@@ -5,7 +5,7 @@ using Kcore.Transfers.Formats;
 namespace Kcore.Transfers.Store;
 
 /// <summary>The backups of one VM while a command changes them. Other writers wait meanwhile (<see cref="BackupLocks"/>).</summary>
-internal sealed class BackupChain : IDisposable
+internal sealed partial class BackupChain : IDisposable
 {
     private readonly TransferContext _context;
     private readonly string _directory;
@@ -131,22 +131,35 @@ internal sealed class BackupChain : IDisposable
         }
         while (!expired.All(e => IsIntact(e.Heir, found)));
 
-        if (expired.Length > 0)
+        GiveUp([.. expired.Select(e => e.Backup)]);
+        MergeGivenUp(found, appends, deleted: null);
+    }
+
+    public void Dispose() => _lock.Dispose();
+
+    private void GiveUp(string[] backups)
+    {
+        if (backups.Length > 0)
         {
             using FileStream alone = BackupLocks.ForMerging(_own);
-            foreach ((string disk, _) in expired)
+            foreach (string disk in backups)
             {
                 // The disk is about to change, so it must not count as a backup again after a power failure.
                 using FileStream manifest = File.Create(BackupFolder.ManifestOf(disk));
                 FileSync.Flush(manifest);
             }
         }
+    }
 
+    /// <param name="found">The damage that was found so far.</param>
+    /// <param name="deleted">The time of a backup that a user has named. It needs no successor, and neither do its given-up bases.</param>
+    private void MergeGivenUp(List<string> found, bool appends, DateTimeOffset? deleted)
+    {
         // A file that cannot be merged must not keep the others from freeing their space.
         Dictionary<string, Exception> failed = new(StringComparer.Ordinal);
         foreach (string folder in Folders)
         {
-            while (Mergeable(folder, failed.ContainsKey) is (var layer, var successor))
+            while (Mergeable(folder, failed.ContainsKey, deleted) is (var layer, var successor))
             {
                 _context.Token.ThrowIfCancellationRequested();
                 try
@@ -174,8 +187,6 @@ internal sealed class BackupChain : IDisposable
             ExceptionDispatchInfo.Throw(first);
         }
     }
-
-    public void Dispose() => _lock.Dispose();
 
     /// <summary>Returns the backups of a series that are not kept, each with the next one that is.</summary>
     private (string Backup, string Heir)[] Expired(BackupSeries series, Retention keep, DateTimeOffset? upcoming)
@@ -246,7 +257,7 @@ internal sealed class BackupChain : IDisposable
     /// Returns a disk whose backup has no manifest, and the only one that is based on it. There may be none, because the VM has lost this
     /// disk, or because a complete backup has begun a new chain.
     /// </summary>
-    private (DiskLayer Layer, DiskLayer? Successor)? Mergeable(string folder, Func<string, bool> isSkipped)
+    private (DiskLayer Layer, DiskLayer? Successor)? Mergeable(string folder, Func<string, bool> isSkipped, DateTimeOffset? deleted)
     {
         DiskLayer[] disks = [.. Disks(folder).Order(StringComparer.Ordinal).Select(LayerOf)];
         bool IsGivenUp(string disk) => BackupFolder.TimeOf(disk) is not null && !BackupFolder.IsBackup(Path.Combine(_own, Path.GetFileName(disk)));
@@ -260,6 +271,7 @@ internal sealed class BackupChain : IDisposable
 
                 // A command that was killed may have left data disks that are later than all backups.
                 case [] when HeirOf(layer.Path) is not null || (folder != _own && !After(layer.Path).Any()):
+                case [] when BackupFolder.TimeOf(layer.Path) <= deleted:
                     return (layer, null);
             }
         }

@@ -61,6 +61,10 @@ public static class BackupDirectory
         return directory;
     }
 
+    /// <summary>Returns the name of a folder without the ending that <see cref="Aside"/> adds.</summary>
+    public static string VmOf(string folder) =>
+        folder.Split('.') is [var vm, { Length: 8 } instance] && instance.All(char.IsAsciiLetterOrDigit) ? vm : folder;
+
     /// <summary>Returns <see cref="BackupMount.Doubt"/> for the mounts of this host. Null for a directory that has the mark.</summary>
     internal static (string Reason, bool IsStrong, string? Unmounted)? DoubtAbout(string directory) => File.Exists(Path.Combine(directory, Mark))
         ? null

@@ -54,9 +54,12 @@ internal static class BackupLocks
         }
         catch (IOException e) when (e.HResult == FileLock.WouldBlock)
         {
-            throw new IOException($"a restore or an offsite copy reads {folder}, so the next backup prunes them", e);
+            throw new IOException($"a restore or an offsite copy reads {folder}", e);
         }
     }
+
+    /// <summary>Deletes the locks of a folder that has no backups. The caller has that of the writer.</summary>
+    public static void Delete(string folder) => Array.ForEach([Readers, Writer], name => File.Delete(Path.Combine(folder, name)));
 
     private static FileStream Wait(TransferContext context, string folder, Func<FileStream> open) =>
         FileLock.Wait(context, $"another command uses the backups in {folder}", open);

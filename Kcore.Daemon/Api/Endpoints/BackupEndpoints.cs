@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
 using Kcore.Transfers.Backups;
@@ -18,7 +17,8 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// Serves the routes of backup schedules. All nodes know them, so only requests for single backups are forwarded, to a live node that has the files.
 /// </summary>
 internal sealed class BackupEndpoints(
-    BackupSchedules schedules, BackupReports reports, BackupRestore restores, DirectoryTests tests, LocalNode self, CatalogHub catalog, NodeProxy proxy)
+    BackupSchedules schedules, BackupReports reports, BackupRestore restores, BackupDeletions deletions, DirectoryTests tests,
+    LocalNode self, CatalogHub catalog, NodeProxy proxy)
     : IApiEndpoints
 {
     private readonly BackupHolders _holders = new(restores, self, catalog, proxy);
@@ -41,6 +41,9 @@ internal sealed class BackupEndpoints(
         Post<RestoreBackupRequest, VmProgress>(Operator, "/v1/backups/{name}/restore", "restoreBackup",
             "Restores a VM or one of its disks in a task of a live node that has the directory. `as` creates a clone.")
             .Writes((call, request) => RestoreAsync(call.Http, request)).Shows(Shown.All),
+        Post<DeleteBackupsRequest, VmProgress>(Admin, "/v1/backups/{name}/delete", "deleteBackups",
+            "Deletes one backup, or all of a deleted VM, in a task. The last line has `deleted`. On the Unix socket, only root may do this.")
+            .Writes(DeleteAsync).Through(OnlyRoot),
         Get<ImmutableArray<SingleBackup>>(Viewer, "/v1/backups/{name}/vms/{vm}", "listBackups", "Lists the backups of a VM, oldest first.")
             .Answers(ListAsync).Shows(Shown.All),
     ];
@@ -86,14 +89,25 @@ internal sealed class BackupEndpoints(
 
     private async Task<ImmutableArray<SingleBackup>> ListAsync(ApiCall call)
     {
-        (ScheduleState state, string vm) = (schedules.StateOf(call.Name), ObjectName.Check(call.Value("vm"), "VM"));
+        (ScheduleState state, string vm) = (schedules.StateOf(call.Name), BackupRestore.CheckVm(call.Value("vm")));
         IEnumerable<SingleBackup> all = (await _holders.ListAsync(call.Http, state, vm)).SelectMany(holder => holder.Backups);
         return [.. all.DistinctBy(backup => backup.Name).OrderBy(backup => backup.Name, StringComparer.Ordinal)];
     }
 
+    private async Task DeleteAsync(ApiCall call, DeleteBackupsRequest request)
+    {
+        ScheduleState state = schedules.StateOf(call.Name);
+        DeleteJob job = BackupDeletions.JobOf(state, request);
+        NodeId node = await _holders.FindAsync(call.Http, state, job.Vm.Name, job.Backup);
+        catalog.Current.Current.Require(Feature.BackupDeletion, on: node);
+        await (node == self.Id
+            ? ProgressLines.FollowAsync(call.Http, deletions.Start(state, job))
+            : proxy.ForwardAsync(call.Http, node, $"the backups of VM '{job.Vm.Name}'", request, ApiJson.Default.DeleteBackupsRequest));
+    }
+
     private async Task RestoreAsync(HttpContext context, RestoreBackupRequest request)
     {
-        (ScheduleState state, string vm) = (schedules.StateOf(ApiMessage.Value(context, "name")), ObjectName.Check(request.Vm, "VM"));
+        (ScheduleState state, string vm) = (schedules.StateOf(ApiMessage.Value(context, "name")), BackupRestore.CheckVm(request.Vm));
         var origin = new BackupOrigin(state.Schedule.Spec.To!) { Schedule = state.Schedule.Name };
         _ = BackupRestore.OrderOf(origin, request);
         NodeId node = await _holders.FindAsync(context, state, vm, request.Backup?.Trim());
@@ -116,5 +130,6 @@ internal sealed class BackupEndpoints(
     private static Task OnlyRoot(HttpContext context, RequestDelegate serve) => ApiCaller.Of(context) is { UserId: 0 }
         ? serve(context)
         : throw Errors.Denied(
-            "only root can create a backup schedule, because its files are written as root", "kctl backup vm works for every user");
+            "only root can create a backup schedule or delete its backups, because its files are written as root",
+            "kctl backup vm works for every user");
 }

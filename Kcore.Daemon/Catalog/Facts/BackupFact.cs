@@ -25,6 +25,12 @@ internal sealed record BackupFact(string Schedule, string Vm, string Node)
     /// <summary>Null if this node has not read the directory, and from older nodes.</summary>
     public BackupSight? Sight { get; init; }
 
+    /// <summary>How often this node has deleted backups for a user. Each time makes all sights stale.</summary>
+    public ulong Deletions { get; init; }
+
+    /// <summary>The <see cref="Made"/> of the latest backup of all nodes, if this node has deleted it.</summary>
+    public DateTimeOffset? Deleted { get; init; }
+
     /// <summary>When the latest attempt failed. Null if it succeeded.</summary>
     public DateTimeOffset? Failed { get; init; }
 

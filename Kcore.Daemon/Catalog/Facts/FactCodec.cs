@@ -224,6 +224,8 @@ internal static partial class FactCodec
         RequestSerial = f.OptionalNumber(19, v?.RequestSerial),
         CancelSerial = f.OptionalNumber(20, v?.CancelSerial),
         Sight = f.OptionalText(30, v?.Sight?.Place) is { } place ? Sight(ref f, place, v?.Sight) : null,
+        Deletions = f.OptionalNumber(37, v?.Deletions),
+        Deleted = Time(ref f, 38, v?.Deleted),
     };
 
     private static BackupSight Sight(ref MapFields f, string place, BackupSight? v) =>

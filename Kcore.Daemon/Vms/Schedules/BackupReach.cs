@@ -39,7 +39,8 @@ internal sealed record BackupReach(ulong Revision, ImmutableArray<BackupReader> 
     /// <param name="nodes">As from <see cref="NodesOf"/>.</param>
     public static BackupReach Of(BackupSchedule schedule, BackupFact[] facts, BackupFact? made, string[] nodes, IReadOnlySet<string> live)
     {
-        ulong revision = facts.Aggregate(0UL, (sum, f) => sum + (ulong)(f.Made?.ToUnixTimeMilliseconds() ?? 0));
+        ulong revision = facts.Aggregate(0UL, (sum, f) => sum + f.Deletions + (ulong)(f.Made?.ToUnixTimeMilliseconds() ?? 0));
+        bool isDeleted = made is not null && facts.Any(f => f.Deleted == made.Made);
         string place = schedule.Place;
         ImmutableArray<BackupReader> readers =
         [
@@ -47,7 +48,7 @@ internal sealed record BackupReach(ulong Revision, ImmutableArray<BackupReader> 
                 .Select(ReaderOf)
                 .OrderByDescending(r => (r.Latest?.Made == made?.Made, r.Latest?.Made, r.Sight?.Revision == revision, r.Node == made?.Node)),
         ];
-        return new BackupReach(revision, readers) { Unreachable = readers.Any(r => r.Latest?.Made == made?.Made) ? null : made };
+        return new BackupReach(revision, readers) { Unreachable = isDeleted || readers.Any(r => r.Latest?.Made == made?.Made) ? null : made };
 
         // After a rename, a node can have a fact for each name.
         BackupSight? SightOf(string node) => facts.Where(f => f.Node == node && f.Sight?.Place == place)
@@ -61,7 +62,7 @@ internal sealed record BackupReach(ulong Revision, ImmutableArray<BackupReader> 
             bool mayShare = node == last.Node || (sight?.Directory is { } own && own == (SightOf(last.Node)?.Directory ?? own));
             if (sight is null || (sight.Revision != revision && mayShare))
             {
-                return last;
+                return isDeleted ? null : last;
             }
 
             if (sight.Latest is not { } time)

@@ -109,7 +109,11 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             state.Next,
             state.LastSuccess,
             state.Schedule.Spec,
-            [.. state.Vms.Select(v => Summarise(v, failures.GetValueOrDefault(v.Vm)))])
+            [
+                .. from vm in state.Vms
+                   where vm.Exists || vm.Latest is null || (vm.Reach.Latest ?? vm.Reach.Unreachable) is not null
+                   select Summarise(vm, failures.GetValueOrDefault(vm.Vm)),
+            ])
         {
             LastCopy = state.LastCopy,
         };

@@ -12,11 +12,16 @@ namespace Kcore.Daemon.Vms.Schedules;
 /// <summary>Lists and restores the backups in a directory of this node. The directory decides what exists.</summary>
 internal sealed class BackupRestore(CatalogHub catalog, TaskBoard tasks, TransferWorkers workers)
 {
+    /// <summary>Checks the name of a VM, or that of the folder of an earlier VM whose name is taken.</summary>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public static string CheckVm(string? text) =>
+        text is not null && ObjectName.IsValid(BackupDirectory.VmOf(text)) ? text : ObjectName.Check(text, "VM");
+
     /// <summary>Checks a request, and returns its job.</summary>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static WorkerOrder OrderOf(BackupOrigin origin, RestoreBackupRequest request)
     {
-        string vm = ObjectName.Check(request.Vm, "VM");
+        string vm = CheckVm(request.Vm);
         string? backup = Name(request.Backup, "backup"), clone = Name(request.As, "VM"), disk = Name(request.Disk, "disk");
         string? node = Text(request.TargetNode), network = Text(request.Network), attachTo = Name(request.AttachTo, "VM");
         long? limit = Text(request.Limit) is not { } text ? null : TransferRate.Read(text) is >= ByteSize.MiB and var rate ? rate

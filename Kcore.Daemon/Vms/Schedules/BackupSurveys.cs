@@ -60,7 +60,7 @@ internal sealed class BackupSurveys(
     private static Dictionary<string, SurveyedVm> ByName(ImmutableArray<SurveyedVm> folders, Machines machines) => (
         from vm in folders
         let name = machines.NameOf(vm.Vm.Name, vm.Vm.Instance)
-        where name is not null && ObjectName.IsValid(name)
+        where name is not null && ObjectName.IsValid(BackupDirectory.VmOf(name))
         orderby vm.Latest descending
         select vm with { Vm = vm.Vm with { Name = name } })
         .DistinctBy(vm => vm.Vm.Name)
@@ -74,7 +74,7 @@ internal sealed class BackupSurveys(
         var revisions = before.Vms.ToDictionary(vm => vm.Vm, vm => vm.Reach.Revision, StringComparer.Ordinal);
 
         // No node knows of these backups. Their node was removed, or belonged to another cluster.
-        HashSet<string> unknown = [.. folders.Keys.Where(schedule.Covers)];
+        HashSet<string> unknown = [.. folders.Keys.Where(name => schedule.Covers(BackupDirectory.VmOf(name)))];
         unknown.ExceptWith(state.Vms.Concat(before.Vms).Where(vm => vm.Latest is not null || vm.Node is not null).Select(vm => vm.Vm));
 
         // The fact with the latest backup of a renamed VM has the old name, which a new VM may have now.

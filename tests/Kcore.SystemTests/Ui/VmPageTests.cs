@@ -152,6 +152,20 @@ public sealed class VmPageTests : PageTest
         await RestoreAsync("""{"vm":"web-01","backup":"backup-3","replace":true,"force":true}""", ("backup", "backup-3"), ("how", "replace"));
         await RestoreAsync("""{"vm":"web-01","backup":"backup-0","disk":"disk0","attachTo":"web-01"}""", ("how", "disk"));
 
+        object[] vms = [new { Vm = "web-01", State = "Deleted", Latest = DateTimeOffset.UnixEpoch, Backups = 1, TotalBytes = 4096 }];
+        Cluster.Answer("/v1/backups/usb/vms/*", "[]");
+        Cluster.Answer("/v1/backups", (object[])[Schedule("usb", vms), Schedule("nightly", vms)]);
+        await Page.GoAsync("backups");
+        await Page.SeesAsync("of deleted VMs", "#schedule-usb");
+        await RestoreAsync("""{"vm":"web-01","backup":"backup-0","as":"web-01-restored"}""", ("schedule", "nightly"));
+        await Page.GoAsync("backups");
+        await Page.PressAsync("Delete all backups of web-01");
+        await Page.FinishAsync("Delete");
+        await Cluster.ChangedAsync("POST /v1/backups/usb/delete", """{"vm":"web-01","all":true}""");
+
+        static object Schedule(string name, object[] vms) =>
+            new { Name = name, State = "Ready", Next = DateTimeOffset.UnixEpoch, Spec = new { Name = name, To = "/mnt" }, Vms = vms };
+
         async Task RestoreAsync(string body, params (string, string)[] fields)
         {
             await Page.GoAsync("backups");

@@ -12,6 +12,7 @@ import { Menu } from "../../kit/Menu";
 import { href } from "../../kit/route";
 import { Table } from "../../kit/Table";
 import { SectionTitle } from "../sections";
+import { DeleteButton } from "./DeleteBackups";
 import { TestDirectory } from "./DirectoryTest";
 import { editSchedule } from "./EditSchedule";
 import { hasFailed, retentionOf, timesOf, type Schedule } from "./schedule";
@@ -52,7 +53,10 @@ function ScheduleVms({ of: { name, vms: all } }: { of: Schedule }) {
           { title: "Last backup", cell: ({ latest }) => latest ? <Time of={latest} /> : "None" },
           { title: "Backups", kind: "number", cell: ({ latest, backups, totalBytes }) => latest && `${backups} · ${size(totalBytes)}` },
         ]}
-        actions={series => <><BackUpButton schedule={name} series={series} /><RestoreButton schedule={name} series={series} /></>}
+        actions={series => <>
+          <BackUpButton schedule={name} series={series} /><DeleteButton schedule={name} series={series} />
+          <RestoreButton schedule={name} series={series} />
+        </>}
         empty={<Empty title={term ? "No VM has this name" : "This schedule has no VMs yet"} />} />
       {found.length > length && <div class="buttons"><Button onClick={() => setLength(length + MORE_ROWS)}>Show more of {found.length}</Button></div>}
     </>
@@ -61,6 +65,8 @@ function ScheduleVms({ of: { name, vms: all } }: { of: Schedule }) {
 
 function ScheduleCard({ of: schedule }: { of: Schedule }) {
   const { name, spec, state, lastSuccess, lastCopy } = schedule, failed = schedule.vms.filter(hasFailed).length;
+  const spaceOf = (all: Schedule["vms"]) => all.reduce((sum, series) => sum + series.totalBytes, 0);
+  const space = spaceOf(schedule.vms), ofDeleted = spaceOf(schedule.vms.filter(series => series.state === "Deleted"));
   const actions = <>
     <Button needs="runSchedule" onClick={() => backUp(name)}>Back up all now</Button>
     <Menu label={`More actions for ${name}`} look="button square" items={[
@@ -82,6 +88,7 @@ function ScheduleCard({ of: schedule }: { of: Schedule }) {
         </Fact>
         <Fact name="Times">{timesOf(schedule)} <small>· Next: <Time of={schedule.next} /></small></Fact>
         <Fact name="Directory">{spec.to} <small>on {listOf(spec.nodes ?? [])}</small></Fact>
+        <Fact name="Space">{space > 0 && <>{size(space)} {ofDeleted > 0 && <small>· {size(ofDeleted)} of deleted VMs</small>}</>}</Fact>
         <Fact name="Retention">{retentionOf(spec)}</Fact>
         <Fact name="Check">{spec.boot ? "Reads all backups, and boots each new one" : spec.check && "Reads all backups after each new one"}</Fact>
         <Fact name="Offsite copy"

@@ -53,7 +53,8 @@ function Restore({ schedule: first, name, backup: preselected }: { schedule: str
   // The restore itself changes the list of VMs, which must not change the form.
   const [vm] = useState(() => vms.value.find(one => one.name === name)), { value: backups, error } = useBackups(schedule, name), close = useClose();
   const initial = {
-    backup: preselected, how: vm?.state === "Unknown" ? "lost" : "new", as: vm ? `${name}-restored` : name, targetNode: "", network: "", limit: "",
+    backup: preselected, how: vm?.state === "Unknown" ? "lost" : "new", as: vm ? `${name}-restored` : name.replace(".", "-"),
+    targetNode: "", network: "", limit: "",
     disk: "", attachTo: vm && vm.state !== "Unknown" ? name : "", ownerIsOff: false, otherMachine: false, stopped: false,
   };
   const { values, field } = useForm(initial);

@@ -11,6 +11,7 @@ import { count, moment, size } from "../../kit/format";
 import { Card, Empty, Loaded, Time } from "../../kit/Layout";
 import { Table } from "../../kit/Table";
 import { lacksBackup, seriesOf, type LatestBackup } from "../vms/vm";
+import { DeleteButton } from "./DeleteBackups";
 import { editSchedule } from "./EditSchedule";
 import { restoreVm } from "./Restore";
 import { hasFailed, timesOf } from "./schedule";
@@ -27,6 +28,7 @@ function SeriesCard({ of: series }: { of: LatestBackup }) {
     <Card id={`backups-${schedule.name}`} title={`Backup schedule “${schedule.name}”`} icon={Archive}
       actions={<>
         <BackupState of={state} /><BackUpButton schedule={schedule.name} series={series} />
+        <DeleteButton schedule={schedule.name} series={series} />
         {answer.error && <RestoreButton schedule={schedule.name} series={series} />}
       </>}>
       <p class="series-times">{timesOf(schedule)}, to {schedule.spec.to}. {copied && <>The offsite copy has the backup of <Time of={copied} />.</>}</p>
@@ -40,11 +42,13 @@ function SeriesCard({ of: series }: { of: LatestBackup }) {
                 { title: "Disks", kind: "text", cell: ({ damage, disks }) => damage ? <><Badge tone="bad">Damaged</Badge> {damage}</> : disks.join(", ") },
                 { title: "Size", kind: "number", cell: backup => size(backup.bytes) },
               ]}
-              actions={({ name, time, damage }) => !damage && (
-                <Button needs="restoreBackup" label={`Restore the backup of ${moment(time)}`} onClick={() => restoreVm(schedule.name, vm, name)}>
-                  Restore
-                </Button>
-              )}
+              actions={backup => <>
+                {!backup.damage && (
+                  <Button needs="restoreBackup" label={`Restore the backup of ${moment(backup.time)}`}
+                    onClick={() => restoreVm(schedule.name, vm, backup.name)}>Restore</Button>
+                )}
+                <DeleteButton schedule={schedule.name} series={series} backup={backup} />
+              </>}
               empty={<Empty title="The directory has no backups of this VM" />} />
             {!isAll && backups.length > ROWS && <div class="buttons"><Button onClick={() => setAll(true)}>Show all {backups.length}</Button></div>}
           </>}
