@@ -59,11 +59,6 @@ internal sealed class DiskService(
         {
             VmDisk.CheckPossible(v);
             bool isReadOnly = request.ReadOnly == true;
-            if (isReadOnly)
-            {
-                VmDisk.CheckReadOnly(v);
-            }
-
             added = VmDisk.New(name, v.Disks, request.Name, bytes, storage, v.OtherPorts) with { AttachedAt = time.GetUtcNow(), IsReadOnly = isReadOnly };
             if (kept is null)
             {
@@ -89,7 +84,7 @@ internal sealed class DiskService(
         VmRecord vm = locals.FindReady(name);
         VmDisk found = Find(vm, disk);
         string kept = found.KeptAs ?? _files.Kept.NameFor(name, disk);
-        if (vm.Protection is not null && _files.Of(name).All(f => (f.Name, f.Storage) != (disk, found.Storage)))
+        if (vm.Protection is not null && !found.IsReadOnly && _files.Of(name).All(f => (f.Name, f.Storage) != (disk, found.Storage)))
         {
             throw Errors.Precondition(
                 $"the file of disk '{disk}' is missing, and the other node would delete the replica of the disk, because VM '{name}' is protected",

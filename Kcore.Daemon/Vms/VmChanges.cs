@@ -180,7 +180,6 @@ internal sealed class VmChanges(
     {
         if (protect == true || copyOn is not null)
         {
-            VmDisk.CheckWritable(vm, "be protected");
             VmDevice.CheckNone(vm, "be protected");
             VmAdmission.CheckProtected(vm with { Protection = new VmProtection(null, 0) });
         }

@@ -148,7 +148,6 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         {
             // Refuse before the copy what the attachment would refuse after it.
             VmDisk.CheckPossible(vm);
-            VmDisk.CheckReadOnly(vm);
             _ = VmDisk.New(vm.Name, vm.Disks, ObjectName.Check(keepAs, "disk"), disks[0].Bytes, storage: null, vm.OtherPorts);
         }
     }

@@ -32,7 +32,7 @@ internal sealed record RollbackDisks(ImmutableArray<VmDisk> Replaced, ImmutableA
             }
             else if (present is null && VmDisk.IsPossible(vm) && ports.TryDequeue(out int port))
             {
-                next.Add(disk with { Port = port, IsReadOnly = disk.IsReadOnly && vm.Protection is null });
+                next.Add(disk with { Port = port });
                 warnings.Add($"disk '{disk.Name}', which was detached after the snapshot, is attached again with its content of that time");
             }
             else

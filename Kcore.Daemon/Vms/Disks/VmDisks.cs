@@ -219,6 +219,18 @@ internal sealed partial class VmDisks(VmDirectories directories)
         }
     }
 
+    /// <summary>Detaches the read-only disks of a VM that has failed over, because its new node lacks them. Idempotent.</summary>
+    /// <returns>The record without them.</returns>
+    public VmRecord KeepReadOnly(VmRecord vm)
+    {
+        foreach (Disk disk in _store.Of(vm).Reachable.Where(d => d.Spec.IsReadOnly && d.Exists))
+        {
+            _store.Kept.Keep(new DiskFile(disk.Name, disk.Spec.Storage, disk.Path), vm.Name, _store.Kept.NameFor(vm.Name, disk.Name));
+        }
+
+        return vm.Replicated();
+    }
+
     /// <inheritdoc cref="DiskStore.ShortOf"/>
     public ShortDisk? ShortOf(VmRecord vm) => _store.ShortOf(vm);
 

@@ -67,7 +67,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 Remedy.ListDisksOf(vm.Name), "the VM loses the disk when it stops, at the latest");
         }
 
-        VmDisk.CheckWritable(vm, "move");
+        VmDisk.CheckWritable(vm);
         VmDevice.CheckNone(vm, "move");
         Witnesses.Exclude(to, now, "VMs", "--to");
         MoveCheck.CheckPresence(to, now);

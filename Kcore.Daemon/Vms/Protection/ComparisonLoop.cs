@@ -62,7 +62,7 @@ internal sealed class ComparisonLoop(
         }
 
         // A relay that is taken now is never that of a later synchronization.
-        (Disk Disk, MirrorRelay? Relay)[] all = [.. _store.Of(vm).Select(disk => (disk, mirror?.RelayOf(disk.Name)))];
+        (Disk Disk, MirrorRelay? Relay)[] all = [.. _store.Of(vm.Replicated()).Select(disk => (disk, mirror?.RelayOf(disk.Name)))];
         if (!IsSame(table.Current.Current.Find(vm.Name), vm) || (mirror is not null && all.Any(d => d.Relay is null)))
         {
             return;

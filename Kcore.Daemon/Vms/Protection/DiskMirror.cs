@@ -64,10 +64,10 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     {
         UInt128 copy = vm.Protection!.Copy;
         VmFiles files = directories.Of(vm.Name);
-        DiskSet set = new DiskStore(directories).Of(vm);
+        DiskSet set = new DiskStore(directories).Of(vm.Replicated());
         return new DiskMirror(guest, copy, [.. set.Select(d => new MirroredDisk(guest, files, copy, d, t => connect(d.Name, t), beforeWrite, time))], time)
         {
-            DataDisks = vm.Disks,
+            DataDisks = vm.Replicated().Disks,
         };
     }
 

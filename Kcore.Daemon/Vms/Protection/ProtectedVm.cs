@@ -176,7 +176,7 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
         DiskProblem is { } problem && problem.Disks == vm.Disks ? problem.Text : Synchronization.Problem;
 
     /// <summary>Whether all disks in the record of a VM are copied.</summary>
-    public bool HasAll(VmRecord vm) => Disk is { } disk && disk.DataDisks.SequenceEqual(vm.Disks);
+    public bool HasAll(VmRecord vm) => Disk is { } disk && disk.DataDisks.SequenceEqual(vm.Replicated().Disks);
 
     /// <param name="hypervisor">Null if none has a mirror.</param>
     public void NoteMirror(RunningProcess? hypervisor, bool isWhole) => _mirror = hypervisor is null ? null : new(hypervisor, isWhole);

@@ -90,7 +90,7 @@ internal sealed class ReplicaChecks(
             }
 
             bool isExact = known.Disk?.Guest.Ended is { IsCompletedSuccessfully: true } ended && await ended == GuestEnd.PoweredOff;
-            SortedDictionary<string, string>? stamps = isOff ? DiskStamp.Of(_store.Of(vm).Reachable, isExact) : null;
+            SortedDictionary<string, string>? stamps = isOff ? DiskStamp.Of(_store.Of(vm.Replicated()).Reachable, isExact) : null;
             if (!ReferenceEquals(table.Current.Current.Find(vm.Name)?.Protection, vm.Protection))
             {
                 // The guest may have gone on alone, so the stamps may not describe the replica.

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
@@ -249,7 +250,7 @@ internal sealed class ReplicaSource(
     }
 
     public static ReplicaReport ReportOf(VmRecord vm, ReplicaNews news, DiskHistory? history, SortedDictionary<string, string>? stamps) =>
-        new(news, [.. vm.Disks.Select(d => d.Name)], history, stamps) { HasFlushes = true };
+        new(news, [.. vm.Replicated().Disks.Select(d => d.Name)], history, stamps) { HasFlushes = true };
 
     /// <summary>Whether a hypervisor without a control connection may wait for a mirror without a relay. Its guest, stop or move would wait too.</summary>
     private static bool IsBlocked(VmRecord vm, LocalVm local, ProtectedVm known) =>
@@ -311,7 +312,7 @@ internal sealed class ReplicaSource(
         await (vms.Of(vm).Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
         VmFiles files = directories.Of(vm.Name);
         Task answered = AnsweredAsync();
-        await Task.WhenAll(_store.Of(vm).Select(async disk =>
+        await Task.WhenAll(_store.Of(vm.Replicated()).Select(async disk =>
         {
             await using var relay = MirrorRelay.StartReleased(files.MirrorOf(disk.Spec), MirroredDisk.SizeOf(disk), answered, time);
             await answered;
@@ -340,7 +341,7 @@ internal sealed class ReplicaSource(
 
         if (status.Process is not { IsAlive: true } process)
         {
-            return !vm.Disks.Any(d => d.IsLeaving);
+            return !vm.Replicated().Disks.Any(d => d.IsLeaving);
         }
 
         if (!guard.End(vm.Name, process))
@@ -351,9 +352,10 @@ internal sealed class ReplicaSource(
 
         // The copy must have exactly the disks of the guest.
         DiskReadings? guest = status.Disks;
-        VmDisk? waiting = vm.Disks.FirstOrDefault(d => guest?.Waiting.ContainsKey(d.Name) == true);
+        ImmutableArray<VmDisk> replicated = vm.Replicated().Disks;
+        VmDisk? waiting = replicated.FirstOrDefault(d => guest?.Waiting.ContainsKey(d.Name) == true);
         known.DiskProblem = waiting is null ? null : (vm.Disks, $"disk '{waiting.Name}' cannot be replicated yet: {guest!.Waiting[waiting.Name]}");
-        return vm.Disks.IsEmpty || (guest?.Wanted == vm.Disks && waiting is null && !vm.Disks.Any(d => d.IsLeaving));
+        return replicated.IsEmpty || (guest?.Wanted == vm.Disks && waiting is null && !replicated.Any(d => d.IsLeaving));
     }
 
     private async Task MirrorAsync(VmRecord vm, LocalVm local, CopyBases present, CancellationToken token)
@@ -365,7 +367,8 @@ internal sealed class ReplicaSource(
     private async Task ReplicateStoppedAsync(
         NodeId peer, VmRecord vm, SortedDictionary<string, string> stamps, CopyBases present, CancellationToken token)
     {
-        foreach (Disk disk in _store.Of(vm).Reachable.Where(d => !DiskStamp.IsSameFile(present.Bases.GetValueOrDefault(d.Name), stamps[d.Name])))
+        DiskSet all = _store.Of(vm.Replicated()).Reachable;
+        foreach (Disk disk in all.Where(d => !DiskStamp.IsSameFile(present.Bases.GetValueOrDefault(d.Name), stamps[d.Name])))
         {
             await using PeerConnection connection = await replicas.ConnectAsync(peer, vm, disk.Name, isComparison: false, token);
             await StoppedDisk.CopyAsync(
@@ -377,7 +380,7 @@ internal sealed class ReplicaSource(
     private async Task<CopyBases> AnnounceAsync(NodeId peer, VmRecord vm, DiskHistory? history, CancellationToken token)
     {
         ProtectedVm known = vms.Of(vm);
-        long[] dataBytes = history is null ? [] : [.. _store.Of(vm).Reachable.Select(d => d.DataBytes())];
+        long[] dataBytes = history is null ? [] : [.. _store.Of(vm.Replicated()).Reachable.Select(d => d.DataBytes())];
         FirmwareFiles firmware = directories.Of(vm.Name).Firmware;
         byte[] variables = IsOlder(peer) ? (await FirmwareContent.CaptureAsync(firmware.Variables, time, token)).Pack() : [];
         try
@@ -388,7 +391,7 @@ internal sealed class ReplicaSource(
             }
 
             var announcement = new ReplicaAnnouncement(
-                VmJson.Write(vm), dataBytes, variables, RuntimeInformation.OSArchitecture, history, firmware.HasTpm);
+                VmJson.Write(vm.Replicated()), dataBytes, variables, RuntimeInformation.OSArchitecture, history, firmware.HasTpm);
             CopyBases present = await replicas.AnnounceAsync(peer, vm, announcement, token);
             known.NoteAnnounced(vm);
             return present;
@@ -405,7 +408,7 @@ internal sealed class ReplicaSource(
         }
     }
 
-    private SortedDictionary<string, string> StampsOf(VmRecord vm) => DiskStamp.Of(_store.Of(vm).Reachable);
+    private SortedDictionary<string, string> StampsOf(VmRecord vm) => DiskStamp.Of(_store.Of(vm.Replicated()).Reachable);
 
     /// <summary>Returns the control of the disks. Null unless the VM runs and answers.</summary>
     private async Task<DiskMirror?> MirrorOfAsync(VmRecord vm)

@@ -99,27 +99,14 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     /// <summary>Whether a VM can have data disks. <see cref="CheckPossible"/> has the reasons.</summary>
     public static bool IsPossible(VmRecord vm) => vm.Hypervisor != HypervisorKind.CloudHypervisor;
 
-    /// <summary>Refuses a read-only disk for a protected VM.</summary>
-    /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public static void CheckReadOnly(VmRecord vm)
-    {
-        if (vm.Protection is not null)
-        {
-            throw Errors.Precondition(
-                $"VM '{vm.Name}' is protected, so it can have no read-only disk",
-                Remedy.ListVms, "another VM can have the disk (--attach-to)");
-        }
-    }
-
     /// <summary>Refuses to copy the disks of a VM to another node while one of them is read-only. QEMU could not write to its copy there.</summary>
-    /// <param name="verb">Such as <c>move</c>.</param>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public static void CheckWritable(VmRecord vm, string verb)
+    public static void CheckWritable(VmRecord vm)
     {
         if (vm.Disks.FirstOrDefault(d => d.IsReadOnly) is { } disk)
         {
             throw Errors.Precondition(
-                $"VM '{vm.Name}' cannot {verb} while it has the read-only disk '{disk.Name}'", Remedy.DetachDisk(vm.Name, disk.Name));
+                $"VM '{vm.Name}' cannot move while it has the read-only disk '{disk.Name}'", Remedy.DetachDisk(vm.Name, disk.Name));
         }
     }
 

@@ -177,6 +177,11 @@ internal sealed record VmRecord
     /// </summary>
     public VmRecord Started() => this with { IsWanted = true, IsRestarting = IsRestarting || !IsWanted, Starts = Starts + 1, StopSeconds = null };
 
+    /// <summary>
+    /// Returns the record without its read-only disks, which a replica lacks. They come from backups, so a guest must not boot with them.
+    /// </summary>
+    public VmRecord Replicated() => Disks.Any(d => d.IsReadOnly) ? this with { Disks = Disks.RemoveAll(d => d.IsReadOnly) } : this;
+
     /// <summary>Returns the record with another size of one of <see cref="AllDisks"/>.</summary>
     public VmRecord Resized(string disk, long bytes) =>
         disk == VmDisk.Boot ? this with { DiskBytes = bytes } : this with { Disks = [.. Disks.Select(d => d.Name == disk ? d with { Bytes = bytes } : d)] };
