@@ -16,7 +16,7 @@ internal static class DeleteBackups
         Option<string?> backup = new("--backup") { Description = "the backup, as kctl backup list names it", HelpName = "NAME" };
         Option<bool> all = new("--all") { Description = "instead of --backup: all backups of a VM that no longer exists" };
         Option<string?> from = new("--from") { Description = "the directory or share of the backups", HelpName = "DIRECTORY" };
-        Option<string?> schedule = new("--schedule") { Description = "instead of --from: the directory of this schedule", HelpName = "NAME" };
+        Option<string?> schedule = new("--schedule") { Description = "instead of --from: use this backup schedule", HelpName = "NAME" };
         Option<string?> password = ShareOptions.PasswordFile();
         var command = new CommandWithExamples(
             "delete",

@@ -11,7 +11,7 @@ public sealed record DeleteJob(BackupOrigin Origin, VmIdentity Vm, string? Backu
     /// <inheritdoc cref="Backups.BackupJob.IsCopied"/>
     public bool IsCopied { get; init; }
 
-    /// <exception cref="ProblemException">The backups are still there, or only some are. All that stay are as intact as before.</exception>
+    /// <exception cref="ProblemException">Some or all backups are still there. All that stay are as intact as before.</exception>
     public DeletedBackups Run(TransferContext context)
     {
         using var place = new BackupPlace(context, Origin);

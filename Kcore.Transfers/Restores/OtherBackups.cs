@@ -5,7 +5,7 @@ using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;
 
-/// <summary>Suggests the next best backup if a restore cannot use its own. In the directory of a schedule, other schedules count too.</summary>
+/// <summary>Suggests the next best backup if a restore cannot use its own. For a schedule, the other schedules count too.</summary>
 /// <param name="vm">The name that the user has typed.</param>
 /// <param name="isNamed">Whether the user has named the backup.</param>
 /// <param name="again">Returns the user's command with other options for the source.</param>
@@ -42,7 +42,7 @@ internal sealed class OtherBackups(TransferContext context, BackupOrigin origin,
         // Only a restore finds damaged data. The suggestions lead back in time, so that two damaged backups do not name each other.
         DateTimeOffset? before = isNamed ? TimeOf(damaged) : null, after = TimeOf(intact);
         return new ProblemException(
-            Latest(schedule => !IsOwn(schedule), b => b.File != damaged && !(b.Time >= before || b.Time <= after)) is (var name, var backup)
+            Latest(s => !IsOwn(s), b => b.File != damaged && !(b.Time >= before || b.Time <= after)) is (var name, var backup)
                 ? Suggesting(problem, name, backup)
                 : intact is null ? problem : problem with { Remedy = again(place.SourceOf(intact)) });
     }

@@ -68,7 +68,7 @@ internal sealed partial class BackupChain
         using FileStream alone = BackupLocks.ForMerging(_own);
         string[] last = [.. All.Values.Take(1).SelectMany(oldest => (string[])[oldest, BackupFolder.ManifestOf(oldest)])];
         IEnumerable<string> files = Folders.SelectMany(Directory.GetFiles)
-            .Where(file => BackupFolder.TimeOf(file) is not null && Path.GetExtension(file) is ".qcow2" or ".yaml" or ".sums" or ".damaged")
+            .Where(f => BackupFolder.TimeOf(f) is not null && Path.GetExtension(f) is ".qcow2" or ".yaml" or ".sums" or ".damaged")
             .OrderByDescending(BackupFolder.TimeOf);
         foreach (string file in files.Except(last, StringComparer.Ordinal).Concat(last))
         {

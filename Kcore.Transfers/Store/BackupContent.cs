@@ -139,7 +139,8 @@ internal static class BackupContent
                     try
                     {
                         string backup = BackupFolder.BackupOf(other);
-                        using StoredDisk? stored = BackupFolder.IsBackup(backup) && damage.MayBeIntact(backup) ? new(context, other) : null;
+                        using StoredDisk? stored =
+                            BackupFolder.IsBackup(backup) && damage.MayBeIntact(backup) ? new(context, other) : null;
                         return stored?.Read(blocks).Count() is not null;
                     }
                     catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)

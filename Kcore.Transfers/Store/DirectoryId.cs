@@ -11,7 +11,7 @@ internal static class DirectoryId
         ? folder.GetDirectories().Select(entry => entry.Name).Where(name => Guid.TryParse(name, out _)).Min(StringComparer.Ordinal)
         : null;
 
-    /// <summary>Gives a directory an id, unless it has one. Of several hosts, one wins: no rename replaces a folder that has an entry.</summary>
+    /// <summary>Gives a directory an id, unless it has one. Of several hosts, one wins: no rename replaces a filled folder.</summary>
     /// <exception cref="IOException">The directory cannot be written.</exception>
     public static string? Give(string directory)
     {

@@ -42,7 +42,7 @@ internal sealed class BackupEndpoints(
             "Restores a VM or one of its disks in a task of a live node that has the directory. `as` creates a clone.")
             .Writes((call, request) => RestoreAsync(call.Http, request)).Shows(Shown.All),
         Post<DeleteBackupsRequest, VmProgress>(Admin, "/v1/backups/{name}/delete", "deleteBackups",
-            "Deletes one backup, or all of a deleted VM, in a task. The last line has `deleted`. On the Unix socket, only root may do this.")
+            "Deletes one backup, or all of a deleted VM, in a task that ends with `deleted`. On the Unix socket, only root may do this.")
             .Writes(DeleteAsync).Through(OnlyRoot),
         Get<ImmutableArray<SingleBackup>>(Viewer, "/v1/backups/{name}/vms/{vm}", "listBackups", "Lists the backups of a VM, oldest first.")
             .Answers(ListAsync).Shows(Shown.All),

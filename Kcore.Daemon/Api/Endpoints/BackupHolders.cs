@@ -36,7 +36,7 @@ internal sealed class BackupHolders(BackupRestore restores, LocalNode self, Cata
         return holders.Count > 0 ? holders : throw first!;
     }
 
-    /// <summary>Returns the node that restores a backup. If no node has it, the restore itself says why, and suggests another one.</summary>
+    /// <summary>Returns the node that restores a backup. If no node has it, the restore says why, and suggests another one.</summary>
     /// <param name="backup">Null means the latest one.</param>
     public async Task<NodeId> FindAsync(HttpContext context, ScheduleState state, string vm, string? backup)
     {

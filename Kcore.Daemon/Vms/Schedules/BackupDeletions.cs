@@ -38,7 +38,8 @@ internal sealed class BackupDeletions(
         string[] elsewhere =
         [
             .. from reader in reach.Readers
-               where job.Backup is null && reader is { Latest: not null, Sight: not null } && reader.Sight.Directory != own?.Sight?.Directory
+               where job.Backup is null && reader is { Latest: not null, Sight: not null }
+               where reader.Sight!.Directory != own?.Sight?.Directory
                select $"node {reader.Node} has further backups of VM '{vm}' in a directory of its own; another deletion removes them",
         ];
         return tasks.Start(new TaskPlan("prune", vm, $"delete {what} of VM {vm}", async (task, token) =>

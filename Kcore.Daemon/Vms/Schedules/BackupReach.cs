@@ -23,7 +23,7 @@ internal sealed record BackupReach(ulong Revision, ImmutableArray<BackupReader> 
     /// <summary>A later backup that no live node can read.</summary>
     public BackupFact? Unreachable { get; init; }
 
-    /// <summary>Returns the nodes that read the directory. If one of the schedule is down, others look too: they may have the share.</summary>
+    /// <summary>Returns the nodes that read the directory. If one of the schedule is down, others may have the share.</summary>
     public static string[] NodesOf(BackupSchedule schedule, IReadOnlySet<string> live) =>
     [
         .. schedule.Nodes.Where(live.Contains)
@@ -46,9 +46,10 @@ internal sealed record BackupReach(ulong Revision, ImmutableArray<BackupReader> 
         [
             .. nodes.Union(facts.Where(f => f.Made is not null).Select(f => f.Node).Where(live.Contains), StringComparer.Ordinal)
                 .Select(ReaderOf)
-                .OrderByDescending(r => (r.Latest?.Made == made?.Made, r.Latest?.Made, r.Sight?.Revision == revision, r.Node == made?.Node)),
+                .OrderByDescending(r => (r.Latest?.Made == made?.Made, r.Latest?.Made))
+                .ThenByDescending(r => (r.Sight?.Revision == revision, r.Node == made?.Node)),
         ];
-        return new BackupReach(revision, readers) { Unreachable = isDeleted || readers.Any(r => r.Latest?.Made == made?.Made) ? null : made };
+        return new(revision, readers) { Unreachable = isDeleted || readers.Any(r => r.Latest?.Made == made?.Made) ? null : made };
 
         // After a rename, a node can have a fact for each name.
         BackupSight? SightOf(string node) => facts.Where(f => f.Node == node && f.Sight?.Place == place)

@@ -93,7 +93,8 @@ internal sealed class BackupSurveys(
             if (!folders.TryGetValue(fact.Vm, out SurveyedVm? vm))
             {
                 // A deleted VM is listed until its folder is gone.
-                return fact with { Sight = sight, Made = found.Directory is not null && machines.Find(fact.Vm) is null ? null : fact.Made };
+                bool isGone = found.Directory is not null && machines.Find(fact.Vm) is null;
+                return fact with { Sight = sight, Made = isGone ? null : fact.Made };
             }
 
             sight = sight with { Latest = vm.Latest, Bytes = vm.Bytes, Count = vm.Backups, TotalBytes = vm.TotalBytes };
@@ -132,5 +133,6 @@ internal sealed class BackupSurveys(
         time.GetTimestamp());
 
     /// <summary>What was known when a survey began. The facts of a removed node have gone with it.</summary>
-    private sealed record Occasion((DateTimeOffset Since, int Live, int Removed) Cluster, (ulong Revision, bool HasVms) Backups, long Begun);
+    private sealed record Occasion(
+        (DateTimeOffset Since, int Live, int Removed) Cluster, (ulong Revision, bool HasVms) Backups, long Begun);
 }

@@ -38,7 +38,7 @@ internal static class PlaceFindings
         }
     }
 
-    /// <summary>Groups the nodes by their directory, the best one first. A copy of a directory has its id, but lacks later backups.</summary>
+    /// <summary>Groups the nodes by directory, the best one first. A copy of a directory has its id, but lacks later backups.</summary>
     private static string[][] Directories(ScheduleState state, VmBackupState vm, DateTimeOffset now) =>
     [
         .. from node in state.Schedule.Nodes

@@ -13,14 +13,15 @@ interface Props { schedule: string; series: Series; backup?: Schema<"SingleBacku
 function Confirm({ schedule, series: { vm, backups, totalBytes }, backup }: Props) {
   async function run(report: Report) {
     const { deleted } = await follow(report, "deleteBackups", { name: schedule }, { vm, backup: backup?.name, all: !backup });
-    if (deleted) notify(`${count(deleted.backups.length, "backup")} of ${vm} deleted, ${size(deleted.freedBytes)} freed`, deleted.warnings);
+    if (!deleted) return;
+    notify(`${count(deleted.backups.length, "backup")} of ${vm} deleted, ${size(deleted.freedBytes)} freed`, deleted.warnings);
   }
 
   return (
     <ConfirmLoss title={`Delete ${backup ? "a backup" : "all backups"} of ${vm}?`} submit="Delete" onSubmit={run}
       losses={[backup ? `the backup of ${momentInText(backup.time)}` : `${count(backups, "backup")} with ${size(totalBytes)}`]}
       command={command("kctl", "backup", "delete", vm, ...backup ? ["--backup", backup.name] : ["--all"], "--schedule", schedule)}>
-      <p>{backup && backups > 1 ? "The other backups stay intact." : "This schedule then has no backup of the VM."} Offsite copies stay.</p>
+      <p>{backup && backups > 1 ? "The other backups stay intact." : "This schedule then has no backup of it."} Offsite copies stay.</p>
     </ConfirmLoss>
   );
 }

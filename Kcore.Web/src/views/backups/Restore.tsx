@@ -83,7 +83,7 @@ function Restore({ schedule: first, name, backup: preselected }: { schedule: str
   return (
     <Dialog title={`Restore ${name}`} submit="Restore" isDanger={how === "replace"} disabled={!backups && !error} onSubmit={restore} remedy={remedy}
       command={commandOf(schedule, request)}>
-      {all.some(series => series.schedule.name !== first) && <Select label="Schedule" options={all.map(choiceOf)} {...source("schedule")} />}
+      {all.some(one => one.schedule.name !== first) && <Select label="Schedule" options={all.map(choiceOf)} {...source("schedule")} />}
       {error ? <Warning>The backups cannot be listed, so you can only try the latest one: {error.message}</Warning> : (
         <Select label="Backup" {...field("backup")} value={backup?.name ?? ""} hint={backup?.damage ?? `From the backup schedule “${schedule}”`}
           options={backups?.map(one => ({ value: one.name, label: labelOf(one) })) ?? [{ value: "", label: "Loading…" }]} />

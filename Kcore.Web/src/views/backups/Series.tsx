@@ -24,7 +24,9 @@ export const BackupState = ({ of }: { of: string }) =>
     : of === "Failed" || of === "Unreachable" ? <Badge tone="warn">{of}</Badge> : <State of={of} />;
 
 const Reason = ({ what, of }: { what: string; of: Schema<"BackupFailure"> | undefined }) => !of ? null : (
-  <small class="backup-failure">{what} failed on {of.node}, {ago(of.time)}: {of.reason}{of.next && <code class="sentence">{of.next}</code>}</small>
+  <small class="backup-failure">
+    {what} failed on {of.node}, {ago(of.time)}: {of.reason}{of.next && <code class="sentence">{of.next}</code>}
+  </small>
 );
 
 export const Failures = ({ of }: { of: Series }) => <>

@@ -19,7 +19,8 @@ export function retentionOf({ keepDaily, keepWeekly, keepMonthly, keepLast }: Pa
 
 export const timesOf = ({ spec, timeZone }: Schedule) => `Every day at ${listOf(words(spec.at ?? DEFAULTS.at))}${timeZone ? ` (${timeZone})` : ""}`;
 
-export const hasFailed = (series: Series) => series.state === "Failed" || Boolean(series.failure ?? series.copyFailure ?? series.unreachable);
+export const hasFailed = (series: Series) =>
+  series.state === "Failed" || Boolean(series.failure ?? series.copyFailure ?? series.unreachable);
 
 /** The command that creates a schedule. */
 export function commandOf(spec: Spec) {

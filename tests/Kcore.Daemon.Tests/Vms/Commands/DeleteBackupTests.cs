@@ -23,7 +23,8 @@ public sealed class DeleteBackupTests
         await ShowsAsync(client, vms => vms is [{ State: "Ready", Backups: 1, Unreachable: null }]);
 
         await bench.RunAsync("rename vm db shop");
-        Assert.Contains("VM 'shop' exists", (await bench.TryAsync($"backup delete db --all --from {share}")).Stderr, StringComparison.Ordinal);
+        string refusal = (await bench.TryAsync($"backup delete db --all --from {share}")).Stderr;
+        Assert.Contains("VM 'shop' exists", refusal, StringComparison.Ordinal);
         await bench.RunAsync("delete vm shop");
         await bench.RunAsync("backup delete db --all --schedule nightly");
         await ShowsAsync(client, vms => vms is []);
