@@ -16,6 +16,7 @@ public sealed partial class BackupCommandTests
     [SkippableFact]
     public void A_repository_and_its_password_are_enough_to_list_check_and_restore_and_no_program_gets_a_secret_as_an_argument()
     {
+        EmptyRepository.Create(Repository);
         List<ProcessStartInfo> programs = [];
         _beforeProgram = programs.Add;
         string first = BackUp(0).File, name = Path.GetFileNameWithoutExtension(first);
@@ -65,6 +66,7 @@ public sealed partial class BackupCommandTests
     [SkippableFact]
     public async Task Old_copies_are_pruned_only_when_asked_and_only_by_their_own_series_and_directory()
     {
+        EmptyRepository.Create(Repository);
         DateCopies(-7 * 365);
         BackUp(0, CopyOptions());
         BackUp(0.5, [.. CopyOptions(), "--series", "monthly"]);

@@ -127,6 +127,7 @@ public sealed partial class BackupCommandTests
     {
         string share = _root.CreateSubdirectory("nas.partner").FullName;
         string[] backup = ["backup", "vm", Vm, "--to", share, "--new", .. CopyOptions()];
+        EmptyRepository.Create(Repository);
         Change(0);
         Assert.Equal(ExitCode.Done, Run(0, backup).Code);
 
@@ -154,6 +155,7 @@ public sealed partial class BackupCommandTests
 
     private Made Copy(double day, params string[] options)
     {
+        EmptyRepository.Create(Repository);
         DateCopies(day);
         return BackUp(day, [.. CopyOptions(), .. options]);
     }
