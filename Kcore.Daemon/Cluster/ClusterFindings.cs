@@ -46,7 +46,10 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
         if (state.Phase != ClusterPhase.Member)
         {
             yield return new Finding(
-                new("cluster", "not-joined"), Severity.Failure, state.Obstacle is { } obstacle ? $"not in a cluster: {obstacle}" : "not in a cluster yet")
+                new("cluster", "not-joined"),
+                Severity.Failure,
+                state.Obstacle is { } obstacle ? $"not in a cluster: {obstacle}" : "not in a cluster yet",
+                state.Phase == ClusterPhase.Removed ? Remedy.Run("kctl node reset") : null)
             {
                 TextInCheck = $"this node is {state.Phase.ToString().ToLowerInvariant()}",
             };

@@ -29,7 +29,19 @@ internal enum ClusterPhase
 internal sealed record ClusterState(ClusterPhase Phase, ClusterRef? Cluster, ImmutableArray<string> Conflicts, string? Obstacle)
 {
     public static ClusterState Initial { get; } = new(ClusterPhase.Founding, null, [], null);
+
+    /// <summary>Whether the cluster may have gone on without this member, which has not greeted the others since its return.</summary>
+    public bool MayBeOutdated { get; init; }
+
+    /// <summary>Whether the node was removed while it did not answer, so that its VMs may run elsewhere by now.</summary>
+    public bool WasAway { get; init; }
+
+    /// <summary>Null unless a later epoch of the cluster has told this daemon that it has given up some of its VMs.</summary>
+    public LaterEpoch? Later { get; init; }
 }
+
+/// <param name="GivenUp">As <see cref="Founding.HelloMessage.GivenUp"/>.</param>
+internal sealed record LaterEpoch(uint Epoch, ImmutableArray<UInt128> GivenUp);
 
 /// <summary>The operation needs a cluster, and this node has none at the moment.</summary>
 internal sealed class NoClusterException() : ObstacleException("this node is in no cluster yet");

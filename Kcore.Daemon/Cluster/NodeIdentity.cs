@@ -146,9 +146,9 @@ internal sealed partial class NodeIdentity
     }
 
     /// <summary>Records that this node is no longer in its cluster.</summary>
-    public void Depart()
+    public void Depart(Departure removal = Departure.Removed)
     {
-        Departure departure = Duty == Duty.Leaving ? Departure.Left : Departure.Removed;
+        Departure departure = Duty == Duty.Leaving ? Departure.Left : removal;
         _meta.Set((DepartureKey, (ulong)departure));
         Volatile.Write(ref _departure, (int)departure);
     }

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Net;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -108,6 +109,16 @@ internal sealed partial class ClusterLedger(
             return voters.Count(v => now.Gossip.Members.Find(v) is { Status: MemberStatus.Alive }) > voters.Length / 2;
         }
     }
+
+    public bool VotesAlone => Status is { Voters: [var only] } status && only == status.Self;
+
+    public ImmutableArray<UInt128> GivenUpOn(NodeId node) => _catalog?.Current.Current.View is not { } view ? [] :
+    [
+        .. from vm in view.Origins.GetValueOrDefault(node)?.Vms ?? []
+           where view.Protections.GetValueOrDefault(vm.Fact.Id) is { } row
+               && (row.IsDeleted || (row.Owner != node && view.Vms.Any(other => other.Node == row.Owner && other.Fact.Id == row.Vm)))
+           select vm.Fact.Id,
+    ];
 
     public bool IsRemoved(NodeId node) => _catalog?.Current.Current.View.Removals.ContainsKey(node) ?? false;
 

@@ -10,6 +10,18 @@ namespace Kcore.Daemon.Vms;
 /// <param name="OwnerIsOff">The user has made sure that the silent node does not run the VM.</param>
 internal sealed record FailoverConsent(bool Force, bool OwnerIsOff = false)
 {
+    /// <summary>Refuses a failover whose dry run has failed. No option ends a guest for a successor that may not start.</summary>
+    /// <param name="obstacle">As <see cref="ReplicaAnswer.Obstacle"/>.</param>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public void CheckObstacle(string vm, string obstacle, bool isRunning)
+    {
+        if (isRunning || !Force)
+        {
+            throw Errors.Precondition(
+                $"VM '{vm}' stays on its node, because {obstacle}", Remedy.ShowVm(vm), "if the VM is stopped, --force tries it anyway");
+        }
+    }
+
     /// <summary>Refuses a replica that does not count, unless the user accepts all risks.</summary>
     /// <param name="node">The node with the replica.</param>
     /// <param name="mayRunAlone">Whether the owner is silent, and needs no quorum to run the VM.</param>

@@ -35,11 +35,11 @@ internal sealed class ReplicaFailover(
             CatalogSnapshot now = catalog.Current.Current;
             return
             [
-                .. from vm in table.Current.Current.Records.Values
-                   where vm.Phase == VmPhase.Standby && Host.Uptime - _started >= Listening
-                   let row = RowOf(vm, now)
-                   where row is { IsClaimed: false } && now.Gossip.Members.Find(row.Owner) is not { Status: MemberStatus.Alive or MemberStatus.Suspect }
-                   let finding = FindingOf(vm, row, now.NameOf(row.Owner))
+                .. from row in now.View.Protections.Values
+                   where IsOfThisNode(row, now) && Host.Uptime - _started >= Listening
+                   where now.Gossip.Members.Find(row.Owner) is not { Status: MemberStatus.Alive or MemberStatus.Suspect }
+                   orderby row.Name
+                   let finding = FindingOf(row, now)
                    where finding is not null
                    select finding,
             ];
@@ -81,7 +81,8 @@ internal sealed class ReplicaFailover(
         ImmutableArray<string> warnings = [];
         if (!row.IsComplete || !store.IsSound(vm))
         {
-            ReplicaAge age = store.AgeOf(vm) ?? throw VmFailover.NeverComplete(vm, self.Name);
+            ReplicaAge age = store.AgeOf(vm)
+                ?? throw VmFailover.NeverComplete(vm.Name, self.Name, VmFailover.RestoreOf(row, now));
             consent.Check(vm.Name, self.Name, age, owner, mayRunAlone: !row.IsComplete, AnsweringAddress(row.Owner));
             store.Accept(vm.Id, vm.Protection!.Copy, ReplicaSource.ReportOf(vm, ReplicaNews.Chosen, history: null, stamps: null));
             warnings = [age.Text(vm.Name, self.Name), $"if node {owner} returns, it gives the VM up, and keeps its own disk (kctl get disks)"];
@@ -117,14 +118,31 @@ internal sealed class ReplicaFailover(
     }
 
     private ProtectionFact? RowOf(VmRecord vm, CatalogSnapshot now) =>
-        now.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row && row.Copy == self.Id && row.Name == vm.Name
-        && !now.View.Removals.ContainsKey(row.Owner) ? row : null;
+        now.View.Protections.GetValueOrDefault(vm.Id) is { } row && IsOfThisNode(row, now) && row.Name == vm.Name ? row : null;
+
+    private bool IsOfThisNode(ProtectionFact row, CatalogSnapshot now) =>
+        row.Ending == CopyEnding.None && row.Copy == self.Id && !now.View.Removals.ContainsKey(row.Owner);
 
     /// <summary>Returns the address of a node whose host answers pings. Otherwise null.</summary>
     private IPAddress? AnsweringAddress(NodeId node) =>
         hosts.Current.Of(node) == HostState.Answers ? catalog.Current.Current.MemberOf(node)?.Endpoint.Address : null;
 
-    private Finding? FindingOf(VmRecord vm, ProtectionFact row, string owner)
+    private Finding? FindingOf(ProtectionFact row, CatalogSnapshot now)
+    {
+        string owner = now.NameOf(row.Owner);
+        if (table.Current.Current.Find(row.Name) is { } vm && vm.Id == row.Vm && store.AgeOf(vm) is { } age)
+        {
+            return row.IsClaimed ? null : FindingOf(vm, row, age, owner);
+        }
+
+        return new Finding(
+            UnusableReplica.KeyOf(row),
+            Severity.Warning,
+            $"VM {row.Name} cannot fail over from node {owner}: its replica on node {self.Name} is damaged, or was never complete",
+            VmFailover.RestoreOf(row, now));
+    }
+
+    private Finding? FindingOf(VmRecord vm, ProtectionFact row, ReplicaAge age, string owner)
     {
         try
         {
@@ -148,7 +166,7 @@ internal sealed class ReplicaFailover(
 
             // A daemon that stops in order leaves its guests running.
             Severity severity = !vm.IsWanted || stopping.Awaits(row.Owner, vm) ? Severity.Warning : Severity.Failure;
-            return store.AgeOf(vm) is not { } age ? null : new Finding(
+            return new Finding(
                 FindingKey.OfVm("stranded", vm.Name),
                 severity,
                 $"VM {vm.Name} does not fail over by itself, although node {owner} does not answer: {age.Text(vm.Name, self.Name)}",

@@ -64,7 +64,8 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
             {
                 throw Errors.Precondition(
                     $"VM '{name}' has a replica on node {now.NameOf(node)}",
-                    Remedy.FailOver(name), "if a backup is newer than the replica, it can be restored with --replace after the failover");
+                    Remedy.FailOver(now.View.Protections[vm.Fact.Id].Name),
+                    "if a backup is newer than the replica, it can be restored with --replace after the failover");
             }
         }
     }

@@ -35,7 +35,9 @@ internal sealed class VmFailover(
         (string name, NodeId node) = rows is [var only] && reports.PlaceOf(only.Name, only.Owner) is null ? (only.Name, only.Owner) : reports.Locate(text);
         return !IsSilent(node)
             ? (name, node)
-            : rows.FirstOrDefault(r => r.Owner == node) is { } row ? (name, row.Copy) : throw WithoutReplica(name, Restore());
+            : rows.FirstOrDefault(r => r.Owner == node) is not { } row ? throw WithoutReplica(name, Restore())
+            : UnusableReplica.IsReported(row, now.View) ? throw NeverComplete(name, now.NameOf(row.Copy), Restore())
+            : (name, row.Copy);
 
         Remedy? Restore() =>
             now.View.Vms.FirstOrDefault(v => v.Node == node && v.Fact.Name == name) is { } vm ? RestoreAdvice.CommandFor(vm.Fact, now.View) : null;
@@ -54,9 +56,13 @@ internal sealed class VmFailover(
     public static RefusedException Unknown(VmRecord vm, string node) =>
         Errors.Precondition($"the Raft log knows no replica of VM '{vm.Name}' on node {node}", Remedy.ShowVm(vm.Name));
 
-    public static RefusedException NeverComplete(VmRecord vm, string node) => Errors.Precondition(
-        $"node {node} has no intact replica of all disks of VM '{vm.Name}' that was ever complete",
-        Remedy.Run("kctl restore vm --help"), "a backup can replace its disks");
+    public static RefusedException NeverComplete(string vm, string node, Remedy? next = null) => Errors.Precondition(
+        $"node {node} has no intact replica of all disks of VM '{vm}' that was ever complete",
+        next ?? Remedy.Run("kctl restore vm --help"), "a backup can replace its disks");
+
+    /// <summary>Returns the command that restores a VM whose owner is dead. Null if no backup is known.</summary>
+    public static Remedy? RestoreOf(ProtectionFact row, CatalogSnapshot now) =>
+        now.View.Vms.FirstOrDefault(v => v.Fact.Id == row.Vm) is { } vm ? RestoreAdvice.CommandFor(vm.Fact, now.View) : null;
 
     private static RefusedException WithoutReplica(string vm, Remedy? next = null) =>
         Errors.Precondition(
@@ -105,19 +111,24 @@ internal sealed class VmFailover(
         }
 
         ImmutableArray<string> warnings = [];
-        if (!(row.IsComplete && await TryReportAsync(vm, peer, ReplicaNews.Unchanged, token)))
+        ReplicaAnswer? answer = row.IsComplete ? await TryReportAsync(vm, peer, ReplicaNews.Unchanged, token) : null;
+        if (answer is null)
         {
             VmHolding there = await peers.AskAsync(peer, vm.Id, token);
-            var age = new ReplicaAge(there.FlushedAt ?? throw Unusable(vm, NeverComplete(vm, now.NameOf(peer))), there.IsMixed);
+            var age = new ReplicaAge(there.FlushedAt ?? throw Unusable(vm, NeverComplete(vm.Name, now.NameOf(peer))), there.IsMixed);
             consent.Check(vm.Name, now.NameOf(peer), age, self.Name, mayRunAlone: false);
             warnings = [age.Text(vm.Name, now.NameOf(peer))];
 
             // If the takeover fails, this copy must not count.
             vms.Of(vm).Lose("its replica is out of date");
-            if (!await TryReportAsync(vm, peer, ReplicaNews.Chosen, token))
-            {
-                throw Unusable(vm, NeverComplete(vm, now.NameOf(peer)));
-            }
+            answer = await TryReportAsync(vm, peer, ReplicaNews.Chosen, token)
+                ?? throw Unusable(vm, NeverComplete(vm.Name, now.NameOf(peer)));
+        }
+
+        // A VM that has lost its disk has nothing more to lose.
+        if (answer.Obstacle is { } obstacle && disks.FaultOf(vm) is null)
+        {
+            consent.CheckObstacle(vm.Name, obstacle, isRunning: locals.Of(vm).Status.Current.Process is not null);
         }
 
         if (locals.Edit(vm, v => v.Protection is { } p ? v with { Protection = p with { IsAlone = false } } : v).Protection is null)
@@ -144,16 +155,16 @@ internal sealed class VmFailover(
             [$"the VM stays on node {self.Name}, which has its disks"],
             Remedy.ShowVm(vm.Name));
 
-    private async Task<bool> TryReportAsync(VmRecord vm, NodeId peer, ReplicaNews news, CancellationToken token)
+    /// <returns>Null if the node does not have such a replica.</returns>
+    private async Task<ReplicaAnswer?> TryReportAsync(VmRecord vm, NodeId peer, ReplicaNews news, CancellationToken token)
     {
         try
         {
-            await peers.ReportAsync(peer, vm, ReplicaSource.ReportOf(vm, news, history: null, stamps: null), token);
-            return true;
+            return await peers.ReportAsync(peer, vm, ReplicaSource.ReportOf(vm, news, history: null, stamps: null), token);
         }
         catch (RefusedException e) when (e.Problem.Code == ErrorCode.NotFound)
         {
-            return false;
+            return null;
         }
     }
 }

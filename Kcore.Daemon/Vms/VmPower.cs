@@ -8,7 +8,7 @@ using Kcore.Daemon.Vms.Running;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Starts and stops the VMs of this node at the request of users.</summary>
-internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
+internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports, IRunPermit permit)
 {
     /// <summary>Time to wait in addition to the limit of a stop, so that the caller receives the result.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
@@ -22,6 +22,7 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
             return reports.Receipt(await TryWakeAsync(local, token) ? "started" : "unchanged", vm, []);
         }
 
+        CheckStartable(vm);
         VmStatus before = local.Status.Current;
         locals.Edit(vm, v => v.Started());
         return await StartedAsync(vm, local, before, "started", token);
@@ -49,6 +50,7 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
         VmRecord vm = locals.FindReady(name);
         TimeSpan timeout = TimeoutOf(vm, request);
         LocalVm local = locals.Of(vm);
+        CheckStartable(vm);
         VmStatus before = local.Status.Current;
         locals.Edit(vm, v => v with { IsWanted = true, IsRestarting = true, StopSeconds = (int)timeout.TotalSeconds });
         await local.WithinAsync(t => table.Current.WhenAsync(s => s.Find(name) is not { IsRestarting: true }, t), timeout + Grace, token);
@@ -63,6 +65,14 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
             vm.Spec.ShutdownTimeout() + Grace,
             token);
         return vm.IsWanted ? await StartAsync(vm.Name, token) : reports.Receipt("stopped", locals.Find(vm.Name), []);
+    }
+
+    private void CheckStartable(VmRecord vm)
+    {
+        if (permit.WhyGivenUp(vm, isRunning: false) is { } reason)
+        {
+            throw Errors.Precondition($"VM '{vm.Name}' cannot start: {reason}", Remedy.ShowStatus);
+        }
     }
 
     /// <summary>Wakes a guest that has suspended itself, and waits until its status says so.</summary>

@@ -218,7 +218,17 @@ internal sealed class NodeDepartures(
 
     private void CheckReset()
     {
-        ThrowIfInUse([.. Present()]);
+        AttachmentRecord[] present = [.. Present()];
+        if (cluster.State.Current.Phase == ClusterPhase.Removed && present.Length > 0)
+        {
+            // Without a cluster, neither a NIC nor a VM can be taken from the node in order.
+            throw Errors.Precondition(
+                $"node {self.Name} was removed from its cluster, and still has guests",
+                Remedy.Run("kctl node reset --force"),
+                [.. present.Select(r => $"NIC {r.Name} on network {r.NetworkName}"), "--force forgets them, and keeps the disks of VMs"]);
+        }
+
+        ThrowIfInUse(present);
 
         if (cluster.State.Current.Phase != ClusterPhase.Member)
         {

@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Protection;
 using Microsoft.AspNetCore.Http;
 using static Kcore.Daemon.Api.Requests.Audience;
 using static Kcore.Daemon.Api.Requests.Declaration;
@@ -14,7 +15,8 @@ namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes on which restores, clones and imports send disks: for a new VM (uploads), or for one that exists (transfers).</summary>
 internal sealed class TransferEndpoints(
-    VmRoutes vmRoutes, TargetNode target, DiskWriter writer, VmRestores restores, DiskTransfers transfers, LocalNode self, TimeProvider time) : IApiEndpoints
+    VmRoutes vmRoutes, TargetNode target, DiskWriter writer, VmRestores restores, DiskTransfers transfers, VmStandby standby,
+    LocalNode self, TimeProvider time) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -52,12 +54,13 @@ internal sealed class TransferEndpoints(
                 .Select(d => new IncomingDisk(d.First ?? "", ApiQuery.Bytes("bytes", d.Second), ApiQuery.Bytes("data", d.Third)))]
             : throw Errors.Invalid("each 'disk' in the query needs one 'bytes' and one 'data'");
 
-    private Task UploadAsync(ApiCall call)
+    private async Task UploadAsync(ApiCall call)
     {
         long bytes = ApiQuery.Bytes("bytes", call.Text("bytes"));
-        return call.Query["disk"] is [{ } disk]
+        await standby.SetAsideUnusableAsync(call.Name);
+        await (call.Query["disk"] is [{ } disk]
             ? writer.ServeDataDiskAsync(call.Name, IdOf(call), disk, call.Query["storage"], bytes, Accept(call), call.Token)
-            : writer.ServeAsync(call.Name, IdOf(call), bytes, Accept(call), call.Token);
+            : writer.ServeAsync(call.Name, IdOf(call), bytes, Accept(call), call.Token));
     }
 
     private void Complete(ApiCall call, byte[] uefiVariables) => writer.Complete(

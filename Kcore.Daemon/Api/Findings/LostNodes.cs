@@ -15,7 +15,7 @@ internal sealed record LostNode(Member Member, FindingInfo Finding, HashSet<stri
     public bool Explains(FindingInfo other) => other switch
     {
         _ when LostNodes.IsLoss(other) => false,
-        { Kind: "unprotected" or "stranded", Vms: [var vm] } => Vms.Contains(vm.Name),
+        { Kind: "unprotected" or "stranded" or "replica-unusable", Vms: [var vm] } => Vms.Contains(vm.Name),
         { Kind: "failed-over" } => other.Object == Finding.Object,
         { Check: "members" or "catalog" or "paths" or "upkeep" } or { Kind: null, Severity: FindingInfos.Warning } =>
             other.Text.Contains(Member.Name, StringComparison.Ordinal)

@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Reports;
@@ -35,6 +36,7 @@ internal sealed record RemovalAdvice(string Text, Remedy Next)
     private static ProtectionFact? AtRisk(NodeId node, CatalogSnapshot now) => now.View.Protections.Values
         .Where(row => row.Ending == CopyEnding.None && !now.View.Removals.ContainsKey(row.Owner) && !now.View.Removals.ContainsKey(row.Copy))
         .Where(row => row.Owner == node || (row.Copy == node && now.MemberOf(row.Owner) is not { Status: MemberStatus.Alive }))
+        .Where(row => !UnusableReplica.IsReported(row, now.View))
         .MinBy(row => row.Name, StringComparer.Ordinal);
 
     private static RemovalAdvice? Restore(NodeId node, CatalogSnapshot now, string text) => (

@@ -20,6 +20,9 @@ internal sealed partial class ClusterLoop
     private readonly Derived<MembershipView, HashSet<IPEndPoint>> _met =
         new(view => [.. view.Members.Where(m => m.IsActive && m.Id != view.Self).Select(m => m.Endpoint)]);
 
+    /// <summary>The conflicts, by the address of the node that has reported each one.</summary>
+    private readonly Dictionary<IPEndPoint, string> _conflicts = [];
+
     private (int Count, TimeSpan At) _recalled;
 
     /// <summary>Takes part in the cluster until it dissolves or this node leaves it.</summary>
@@ -42,7 +45,8 @@ internal sealed partial class ClusterLoop
         {
             Recall(gossip, isBack);
             await parts.Ledger.OpenAsync(cluster, token);
-            State.Replace(new ClusterState(ClusterPhase.Member, cluster, [], null));
+            _conflicts.Clear();
+            State.Replace(new ClusterState(ClusterPhase.Member, cluster, [], null) { MayBeOutdated = isBack, Later = State.Current.Later });
             dissolved = await WatchAsync(cluster, gossip, running, advertised, sightings, token);
         }
         finally
@@ -92,7 +96,11 @@ internal sealed partial class ClusterLoop
             departure == Departure.Left ? ClusterPhase.Left : ClusterPhase.Removed,
             null,
             [],
-            departure == Departure.Left ? "this node has left its cluster (kctl node reset, or kctl cluster join TOKEN)" : "this node was removed from its cluster (kctl node reset, or kctl cluster join TOKEN)"));
+            $"this node {(departure == Departure.Left ? "has left" : "was removed from")} its cluster "
+                + "(kctl node reset, or kctl cluster join TOKEN)")
+        {
+            WasAway = departure == Departure.RemovedWhileAway,
+        });
         View.Replace(NoMembers);
         Announce(null);
         while (true)
@@ -266,8 +274,6 @@ internal sealed partial class ClusterLoop
             }
         }
 
-        var conflicts = new SortedSet<string>(StringComparer.Ordinal);
-
         // A cluster that may still dissolve for another one looks for others more often.
         TimeSpan pause = parts.Ledger.HasNeverAllocated ? VirginPause : MemberPause;
         List<Encounter> encounters = await AskAsync(_rendezvous.DueForMember(Searchers(gossip), isUnheard ? [] : Met(), Now()), pause, token);
@@ -286,12 +292,13 @@ internal sealed partial class ClusterLoop
 
         if (encounters.Exists(e => e.Hello is { Removed: true, Cluster: { } theirs } && theirs.Id == cluster.Id))
         {
-            parts.Identity.Depart();
+            parts.Identity.Depart(parts.Ledger.IsRemoved(parts.Identity.Id) ? Departure.Removed : Departure.RemovedWhileAway);
             return false;
         }
 
         foreach (Encounter encounter in encounters)
         {
+            _conflicts.Remove(encounter.Endpoint);
             if (encounter.Hello.Cluster is not { } other)
             {
                 continue;
@@ -305,21 +312,10 @@ internal sealed partial class ClusterLoop
 
             if (other.Id == cluster.Id)
             {
-                switch (MeetingRule.DecideEpochs(cluster.Epoch, parts.Ledger.Decides, other.Epoch, encounter.Hello.Decides))
+                if (await TryFollowAsync(cluster, other, encounter, token))
                 {
-                    case MeetingOutcome.Follow when _undecidedSince is { } since && Now() - since >= UndecidedBeforeFollowing:
-                        if (await TryJoinAsync(encounter.Endpoint, other, token) is not null)
-                        {
-                            Log.Followed(_logger, cluster.Epoch, other.Epoch);
-                            return false;
-                        }
-
-                        break;
-                    case MeetingOutcome.Conflict:
-                        conflicts.Add($"this cluster was recovered in epoch {Math.Max(cluster.Epoch, other.Epoch)} while most voters of epoch {Math.Min(cluster.Epoch, other.Epoch)} still decide (node {encounter.Hello.Name} at {encounter.Endpoint})");
-                        break;
-                    default:
-                        break;
+                    Log.Followed(_logger, cluster.Epoch, other.Epoch);
+                    return false;
                 }
 
                 continue;
@@ -332,23 +328,56 @@ internal sealed partial class ClusterLoop
                     await parts.Ledger.DissolveAsync(other.Id, token);
                     break;
                 case MeetingOutcome.Conflict:
-                    conflicts.Add($"cluster {other.Id:x32} (node {encounter.Hello.Name} at {encounter.Endpoint}) has the same key and addresses of its own");
+                    _conflicts[encounter.Endpoint] = $"cluster {other.Id:x32} (node {encounter.Hello.Name} at {encounter.Endpoint}) "
+                        + "has the same key and addresses of its own";
                     break;
                 default:
                     break;
             }
         }
 
-        if (conflicts.Count > 0 && !conflicts.IsSubsetOf(State.Current.Conflicts))
-        {
-            foreach (string conflict in conflicts)
-            {
-                Log.Conflict(_logger, cluster.Id, conflict);
-            }
+        PublishMeetings(cluster);
+        return false;
+    }
 
-            State.Replace(State.Current with { Conflicts = [.. State.Current.Conflicts.Union(conflicts, StringComparer.Ordinal)] });
+    /// <summary>Meets another epoch of this cluster. Returns true if this node has changed to it.</summary>
+    private async Task<bool> TryFollowAsync(ClusterRef cluster, ClusterRef other, Encounter encounter, CancellationToken token)
+    {
+        HelloMessage hello = encounter.Hello;
+        if (!hello.GivenUp.IsDefaultOrEmpty)
+        {
+            // These VMs must end even if the later epoch cannot admit this node now.
+            State.Replace(State.Current with { Later = new LaterEpoch(other.Epoch, hello.GivenUp) });
         }
 
-        return false;
+        bool isReplaced = parts.Ledger.VotesAlone || !hello.GivenUp.IsDefaultOrEmpty;
+        MeetingOutcome outcome = MeetingRule.DecideEpochs(cluster.Epoch, parts.Ledger.Decides, other.Epoch, hello.Decides, isReplaced);
+        if (outcome == MeetingOutcome.Conflict)
+        {
+            _conflicts[encounter.Endpoint] = $"this cluster was recovered in epoch {Math.Max(cluster.Epoch, other.Epoch)} while most "
+                + $"voters of epoch {Math.Min(cluster.Epoch, other.Epoch)} still decide (node {hello.Name} at {encounter.Endpoint})";
+        }
+
+        return outcome == MeetingOutcome.Follow && (isReplaced || Now() - _undecidedSince >= UndecidedBeforeFollowing)
+            && await TryJoinAsync(encounter.Endpoint, other, token) is not null;
+    }
+
+    /// <summary>Publishes the result of a round of greetings. A conflict ends when its node has become a member.</summary>
+    private void PublishMeetings(ClusterRef cluster)
+    {
+        Array.ForEach([.. _conflicts.Keys.Where(Met().Contains)], member => _conflicts.Remove(member));
+        ClusterState before = State.Current;
+        ImmutableArray<string> conflicts = [.. _conflicts.Values.Order(StringComparer.Ordinal)];
+        foreach (string conflict in conflicts.Except(before.Conflicts, StringComparer.Ordinal))
+        {
+            Log.Conflict(_logger, cluster.Id, conflict);
+        }
+
+        // A node without an address has greeted nobody.
+        bool mayBeOutdated = before.MayBeOutdated && !parts.Underlay.Current.HasAddress;
+        if (mayBeOutdated != before.MayBeOutdated || !conflicts.SequenceEqual(before.Conflicts, StringComparer.Ordinal))
+        {
+            State.Replace(before with { Conflicts = conflicts, MayBeOutdated = mayBeOutdated });
+        }
     }
 }

@@ -181,6 +181,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
             Twin = isTwin ? known!.Endpoint : null,
             Known = known is null ? null : new KnownStart(known.Epoch, known.BootNonce),
             Removed = State.Current.Phase == ClusterPhase.Member && parts.Ledger.IsRemoved(peer),
+            GivenUp = hello.Cluster?.Epoch < State.Current.Cluster?.Epoch ? parts.Ledger.GivenUpOn(peer) : default,
         };
         await reply(answer.Encode(), true);
     }
@@ -237,7 +238,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         _ended)
     {
         BootNonce = parts.Identity.BootNonce,
-        Decides = State.Current.Phase == ClusterPhase.Member && parts.Ledger.Decides,
+        Decides = State.Current.Phase == ClusterPhase.Member && parts.Ledger is { Decides: true, VotesAlone: false },
         Moves = _moves,
     };
 

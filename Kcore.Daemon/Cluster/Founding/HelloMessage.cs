@@ -28,6 +28,9 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
     /// <summary>Maximum number of dissolved clusters in a message. A node sees fewer while a cluster forms.</summary>
     public const int EndedMax = 32;
 
+    /// <summary>Maximum length of <see cref="GivenUp"/>. The receiver finds further VMs in the log of the later epoch.</summary>
+    public const int GivenUpMax = 128;
+
     private const int EndpointBytes = 64;
 
     /// <summary>Identifies the sender's current start; 0 if it is not given.</summary>
@@ -42,11 +45,14 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
     /// <summary>The sender's cluster has removed the receiver.</summary>
     public bool Removed { get; init; }
 
-    /// <summary>The sender's cluster can allocate addresses, as far as the sender knows.</summary>
+    /// <summary>Several voters of the sender's cluster can allocate addresses, as far as the sender knows.</summary>
     public bool Decides { get; init; }
 
     /// <summary>The sender received a token of another cluster and is about to move there.</summary>
     public bool Moves { get; init; }
+
+    /// <summary>In an answer to an earlier epoch: the ids of the receiver's VMs that were abandoned, or have failed over.</summary>
+    public ImmutableArray<UInt128> GivenUp { get; init; }
 
     public ReadOnlyMemory<byte> Encode() => MapFields.Write(this, Fields);
 
@@ -61,12 +67,17 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
     {
         BootNonce = f.Number(6, v?.BootNonce),
         Twin = EndpointOf(f.OptionalText(7, v?.Twin?.ToString(), EndpointBytes)),
-        Ended = f.List<UInt128>(8, v is { Ended.IsDefaultOrEmpty: false } ? [.. v.Ended.Take(EndedMax)] : null, EndedMax, MapFields.WriteId, MapFields.ReadId) is { } ended ? [.. ended] : default,
+        Ended = Ids(ref f, 8, v?.Ended, EndedMax),
         Known = f.NumberOrNull(9, v?.Known?.Epoch, uint.MaxValue) is { } epoch && f.NumberOrNull(10, v?.Known?.BootNonce) is { } nonce ? new KnownStart((uint)epoch, nonce) : null,
         Removed = f.OptionalFlag(11, v?.Removed),
         Decides = f.OptionalFlag(12, v?.Decides),
         Moves = f.OptionalFlag(13, v?.Moves),
+        GivenUp = Ids(ref f, 14, v?.GivenUp, GivenUpMax),
     };
+
+    private static ImmutableArray<UInt128> Ids(ref MapFields f, ulong key, ImmutableArray<UInt128>? ids, int max) =>
+        f.List<UInt128>(key, ids is { IsDefaultOrEmpty: false } all ? [.. all.Take(max)] : null, max, MapFields.WriteId, MapFields.ReadId)
+            is { } read ? [.. read] : default;
 
     private static IPEndPoint? EndpointOf(string? text) => text is not null && IPEndPoint.TryParse(text, out IPEndPoint? endpoint) && endpoint.Port > 0 ? endpoint : null;
 }

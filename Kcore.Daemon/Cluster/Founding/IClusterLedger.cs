@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Founding;
@@ -19,6 +20,12 @@ internal interface IClusterLedger
     /// nodes check that most voters are alive.
     /// </summary>
     bool Decides { get; }
+
+    /// <summary>Whether this node is the only voter, and therefore has a quorum whatever has happened while it was away.</summary>
+    bool VotesAlone { get; }
+
+    /// <summary>Returns the ids of the VMs of a node that the cluster has abandoned, or runs elsewhere.</summary>
+    ImmutableArray<UInt128> GivenUpOn(NodeId node);
 
     /// <summary>The id of the store that this node will create when it joins. The cluster admits the node together with this store.</summary>
     UInt128 NextStore { get; }

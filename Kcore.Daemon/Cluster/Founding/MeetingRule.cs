@@ -11,7 +11,7 @@ internal enum MeetingOutcome
     /// <summary>Both clusters have allocated addresses, so neither may dissolve automatically.</summary>
     Conflict,
 
-    /// <summary>The same cluster continued in a later epoch, and this node's epoch has no quorum. This node changes to the later epoch.</summary>
+    /// <summary>The same cluster continued in a later epoch, to which this node changes.</summary>
     Follow,
 }
 
@@ -32,9 +32,12 @@ internal static class MeetingRule
     /// most voters had lost theirs. If those voters can still decide in the older epoch, the recovery was a mistake, and the addresses allocated in
     /// both epochs cannot be merged.
     /// </summary>
-    public static MeetingOutcome DecideEpochs(uint mine, bool mineDecides, uint other, bool otherDecides) =>
+    /// <param name="isReplaced">
+    /// Whether this node follows in spite of a quorum: it is the only voter, or the later epoch has given up some of its VMs.
+    /// </param>
+    public static MeetingOutcome DecideEpochs(uint mine, bool mineDecides, uint other, bool otherDecides, bool isReplaced = false) =>
         mine == other ? MeetingOutcome.Nothing
-        : mine < other ? (mineDecides ? MeetingOutcome.Conflict : MeetingOutcome.Follow)
+        : mine < other ? (mineDecides && !isReplaced ? MeetingOutcome.Conflict : MeetingOutcome.Follow)
         : otherDecides ? MeetingOutcome.Conflict
         : MeetingOutcome.Nothing;
 

@@ -12,7 +12,8 @@ internal static class FailoverText
     public static string Of(HostedVm vm, CatalogSnapshot now, string? restore = null)
     {
         string silent = $"node {now.NameOf(vm.Node)} does not answer";
-        if (now.View.Protections.GetValueOrDefault(vm.Fact.Id) is not { Ending: CopyEnding.None } row)
+        if (now.View.Protections.GetValueOrDefault(vm.Fact.Id) is not { Ending: CopyEnding.None } row
+            || UnusableReplica.IsReported(row, now.View))
         {
             return restore is null ? silent : $"{silent}; another node can restore its backup: {restore}";
         }

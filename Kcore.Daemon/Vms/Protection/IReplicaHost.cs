@@ -111,7 +111,7 @@ internal sealed record ReplicaAnswer(string? Obstacle, DateTimeOffset? ComparedA
 /// <summary>What a node has of a VM.</summary>
 /// <param name="Phase">Null if it has no record of the VM.</param>
 /// <param name="History">Null unless the VM is ready on the node, and all its disks are there.</param>
-/// <param name="FlushedAt">As <see cref="DiskLabel.FlushedAt"/>.</param>
+/// <param name="FlushedAt">As <see cref="ReplicaAge.CompleteAt"/>. Null unless the node has a usable replica.</param>
 /// <param name="IsMixed">As <see cref="ReplicaAge.IsMixed"/>.</param>
 internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? History, DateTimeOffset? FlushedAt, bool IsMixed = false);
 

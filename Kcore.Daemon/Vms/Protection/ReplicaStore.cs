@@ -82,10 +82,23 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
     /// <summary>Whether all files of the copy are there, and no other program has changed them.</summary>
     public bool IsIntact(VmRecord vm) => _labels.Of(vm) is { } label && IsIntact(vm, label);
 
-    /// <returns>Null if the copy was never complete, or is damaged.</returns>
-    public ReplicaAge? AgeOf(VmRecord vm) => LabelOf(vm, vm) is { FlushedAt: { } flushed } label && IsIntact(vm, label)
-        ? new ReplicaAge(Latest(vm, flushed), label.Role == DiskRole.OutdatedCopy)
-        : null;
+    /// <summary>Decides whether a failover can use a replica, if necessary by force. Status, failover and restore all ask this.</summary>
+    /// <returns>Null if it is unusable: it was never complete, is damaged or unreadable, or is from before a rename.</returns>
+    public ReplicaAge? AgeOf(VmRecord vm)
+    {
+        ProtectionFact? row = catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id);
+        try
+        {
+            DiskLabel? label = LabelOf(vm, vm) ?? (row is { IsComplete: true } ? SoundLabel(vm) : null);
+            return label is { FlushedAt: { } flushed, History: not null } && (row is null || row.Name == vm.Name) && IsIntact(vm, label)
+                ? new ReplicaAge(Latest(vm, flushed), label.Role == DiskRole.OutdatedCopy)
+                : null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
 
     /// <summary>Serves the copy of a disk until the other node disconnects, or until the VM belongs to this node.</summary>
     /// <param name="accept">Returns the connection to the client.</param>

@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
@@ -18,7 +20,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <remarks>The units of systemd wait while <see cref="VmDirectories.StartsWait"/> exists. At a boot, they begin after the loops of the daemon.</remarks>
 internal sealed class StartGate(
     LocalNode self, ICatalog catalog, IConfirmedCatalog log, VmTable table, LocalVms locals, ProtectedVms protectedVms, VmRunner runner,
-    VmDirectories directories, TimeProvider time, ILogger logger)
+    VmDirectories directories, IOwnFacts cluster, TimeProvider time, ILogger logger)
     : Upkeep<StartGate>("the first start of the virtual machines", time, logger), IRunPermit
 {
     /// <summary>The longest wait of a unit. It matters only if the daemon ends before it has opened the gate.</summary>
@@ -34,7 +36,8 @@ internal sealed class StartGate(
 
     public bool IsWaiting(VmRecord vm) => _waiting.Contains(vm.Id);
 
-    public bool IsDeleted(VmRecord vm) => catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id) is { IsDeleted: true };
+    public string? WhyGivenUp(VmRecord vm, bool isRunning, Watch? read = null) =>
+        GivenUpRule.ReasonOf(vm.Id, isRunning, self.Id, read?.Read(cluster.State) ?? cluster.State.Current, catalog.Current.Current);
 
     public string? NewOwnerOf(VmRecord vm)
     {
@@ -93,18 +96,23 @@ internal sealed class StartGate(
         token.ThrowIfCancellationRequested();
     }
 
+    /// <summary>Voters that have missed a recovery confirm their outdated log, so the greetings of the other nodes come first.</summary>
     private async Task AskAsync(CancellationToken token)
     {
-        while ((await log.ReadAsync(ConfirmedCatalog.Patience, token)).Doubt is not null)
+        while (await cluster.State.WhenAsync(IsKnown, token) is { Phase: ClusterPhase.Member }
+            && (await log.ReadAsync(ConfirmedCatalog.Patience, token)).Doubt is not null)
         {
             await Task.Delay(Look, Time, token);
         }
+
+        static bool IsKnown(ClusterState state) => state is { Phase: ClusterPhase.Member or ClusterPhase.Removed, MayBeOutdated: false };
     }
 
-    /// <summary>Waits until no unit can start a deleted VM. <see cref="VmSupervision"/> holds such a VM, and <see cref="VmStandby"/> removes it.</summary>
+    /// <summary>Waits until no unit can start a VM that was given up. <see cref="VmSupervision"/> holds such a VM.</summary>
     private async Task UntilHeldAsync(CancellationToken token)
     {
-        while (runner.Restarts && table.Current.Current.Records.Values.Any(vm => IsDeleted(vm) && VmRunner.IsStartable(directories.Of(vm.Name))))
+        while (runner.Restarts && table.Current.Current.Records.Values
+            .Any(vm => WhyGivenUp(vm, isRunning: false) is not null && VmRunner.IsStartable(directories.Of(vm.Name))))
         {
             await Task.Delay(Look, Time, token);
         }

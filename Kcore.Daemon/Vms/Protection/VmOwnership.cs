@@ -20,7 +20,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class VmOwnership(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, IConfirmedCatalog log, IProposals proposals,
-    IReplicaHost replicas, TimeProvider time) : IOwnerRows
+    IReplicaHost replicas, ReplicaStore store, TimeProvider time) : IOwnerRows
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
@@ -50,11 +50,12 @@ internal sealed class VmOwnership(
             return new VmHolding(null, false, null, null);
         }
 
-        DiskLabel? label = vm.Phase == VmPhase.Standby || (vm.Phase == VmPhase.Ready && disks.FaultOf(vm) is null) ? _labels.Of(vm) : null;
+        DiskLabel? label = vm.Phase == VmPhase.Ready && disks.FaultOf(vm) is null ? _labels.Of(vm) : null;
 
         // Until the next start is prepared, the disk of an older version has no history.
-        DiskHistory? history = vm.Phase == VmPhase.Ready && label is not null ? label.History ?? disks.Claim(vm) : null;
-        return new VmHolding(vm.Phase, vm.Protection is not null, history, label?.FlushedAt, IsMixed: label?.Role == DiskRole.OutdatedCopy);
+        DiskHistory? history = label is not null ? label.History ?? disks.Claim(vm) : null;
+        ReplicaAge? age = store.AgeOf(vm);
+        return new VmHolding(vm.Phase, vm.Protection is not null, history, age?.CompleteAt, age is { IsMixed: true });
     }
 
     /// <summary>Returns what another node has of a VM. Null if it does not answer, or is too old to know.</summary>

@@ -57,6 +57,16 @@ internal sealed class VmStandby(
         return wait;
     }
 
+    /// <summary>Frees a name for a restore, if the unusable replica of a dead node's VM has it. Its files become detached disks.</summary>
+    public Task SetAsideUnusableAsync(string name)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        return table.Current.Current.Find(name) is { Phase: VmPhase.Standby } vm && OwnerOf(vm, now).Row is { } row
+            && now.MemberOf(row.Owner) is { IsActive: false } && store.AgeOf(vm) is null
+            ? RemoveAsync(vm, null, "a restore has replaced this replica, which was damaged or never complete")
+            : Task.CompletedTask;
+    }
+
     private async Task<TimeSpan> StepAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
         CatalogSnapshot now = local.Watch.Read(catalog.Current, s => OwnerOf(vm, s));

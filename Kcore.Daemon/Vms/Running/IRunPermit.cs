@@ -1,4 +1,5 @@
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
@@ -13,8 +14,9 @@ internal interface IRunPermit
     /// <summary>Whether a start must wait, because the daemon has not read the log yet. The end of the wait wakes the VM.</summary>
     bool IsWaiting(VmRecord vm);
 
-    /// <summary>Whether the row of the VM in the log is a tombstone. Such a VM never starts.</summary>
-    bool IsDeleted(VmRecord vm);
+    /// <summary>Returns why a VM that the cluster has given up must be off. Null for all other VMs.</summary>
+    /// <param name="read">Is notified when this node learns that the cluster has gone on without it.</param>
+    string? WhyGivenUp(VmRecord vm, bool isRunning, Watch? read = null);
 
     /// <summary>Returns the name of the node that has taken over a protected VM, or null.</summary>
     string? NewOwnerOf(VmRecord vm);

@@ -73,9 +73,9 @@ internal sealed partial class VmSupervision(
     {
         bool hasJob = HasJob(local.Watch.Read(jobs.Current, HasJob));
         VmRun run = await LookAsync(vm, token);
-        if (protection.IsDeleted(vm))
+        if (protection.WhyGivenUp(vm, run.Process is not null, local.Watch) is { } reason)
         {
-            return await KeepOffAsync(vm, token);
+            return await KeepOffAsync(vm, reason, token);
         }
 
         _shortDisks.Look(vm);
@@ -293,18 +293,20 @@ internal sealed partial class VmSupervision(
         local.Report(s => s with { State = VmState.Starting, Reason = null, Progress = null });
     }
 
-    /// <summary>Ends a VM whose row is a tombstone. Giving it up needs a quorum, so the files for the next start must prevent it until then.</summary>
-    private async Task<TimeSpan> KeepOffAsync(VmRecord vm, CancellationToken token)
+    /// <summary>Ends a VM that was given up. Its record may stay for long, so its files must prevent the next start.</summary>
+    private async Task<TimeSpan> KeepOffAsync(VmRecord vm, string reason, CancellationToken token)
     {
-        const string Reason = "the cluster has deleted it, or has restored it on another node";
         if (VmRunner.IsStartable(_files))
         {
-            await runner.HoldAsync(vm, _files, Reason, token);
+            await runner.HoldAsync(vm, _files, reason, token);
         }
 
         await runner.KillAsync(vm, _files, token);
         await ForgetAsync();
-        local.Report(s => s with { State = VmState.Stopped, Reason = Reason, Process = null, Prepared = null });
+
+        // After a reset of the node, the socket of a killed hypervisor would be taken for a running one.
+        OwnFiles.Delete(_files.Control);
+        local.Report(s => s with { State = VmState.Stopped, Reason = reason, Process = null, Prepared = null });
         return GuestLook;
     }
 

@@ -70,6 +70,13 @@ public sealed class MeetingRuleTests
     public void Of_two_epochs_of_one_cluster_the_older_follows_unless_it_decides(uint mine, bool mineDecides, uint other, bool otherDecides, object outcome) =>
         Assert.Equal((MeetingOutcome)outcome, MeetingRule.DecideEpochs(mine, mineDecides, other, otherDecides));
 
+    [Fact]
+    public void A_node_that_a_later_epoch_has_replaced_follows_it_in_spite_of_a_quorum()
+    {
+        Assert.Equal(MeetingOutcome.Follow, MeetingRule.DecideEpochs(1, true, 2, true, isReplaced: true));
+        Assert.Equal(MeetingOutcome.Nothing, MeetingRule.DecideEpochs(2, true, 1, false, isReplaced: true));
+    }
+
     private static MeetingOutcome Decide((UInt128 Id, bool Virgin, bool Moves) mine, (UInt128 Id, bool Virgin, bool Moves) other) =>
         MeetingRule.Decide(mine.Id, mine.Virgin, other.Id, other.Virgin, mine.Moves, other.Moves);
 

@@ -66,6 +66,14 @@ public sealed class PeerMessageTests
         Assert.Equal(isOvertaken, new KnownStart(5, 70).IsOvertakenBy(new KnownStart(epoch, nonce)));
 
     [Fact]
+    public void A_hello_tells_which_VMs_were_given_up()
+    {
+        var hello = new HelloMessage("node-a", Home, true, Endpoint) { GivenUp = [.. Enumerable.Range(1, 200).Select(id => (UInt128)id)] };
+
+        Assert.Equal(hello.GivenUp.Take(HelloMessage.GivenUpMax), HelloMessage.Decode(hello.Encode()).GivenUp);
+    }
+
+    [Fact]
     public void A_hello_tells_which_clusters_have_ended()
     {
         UInt128[] ended = [.. Enumerable.Range(0, 40).Select(_ => Uid.NewRandom())];

@@ -49,9 +49,10 @@ internal sealed class CopyNode : IAsyncDisposable
         Disposal = new DiskDisposal(_node.Self, Directories, Disks, _node.Events);
         Store = new ReplicaStore(_node.Self, _node.Catalog, Table, Directories, time);
         Held = new HeldCopy(Directories, Disks, Disposal);
+        Ownership = new VmOwnership(_node.Self, _node.Catalog, Table, Directories, Disks, null!, null!, null!, Store, time);
         Arrivals = new VmArrivals(
             _node.Self, _node.Identity, _node.Catalog, Table, new VmJobs(time), Directories, Disks, Disposal, Held, Store,
-            new VmOwnership(_node.Self, _node.Catalog, Table, Directories, Disks, null!, null!, null!, time), runner, _hypervisors,
+            Ownership, runner, _hypervisors,
             new GuestReceiver(_node.Self, VmSample.OwnerOf(Table), Directories, runner, _hypervisors, null!, null!, time),
             new AttachmentTable(_database.Database), null!, _node.Events, time);
         _intake = new ReplicaIntake(_node.Self, _node.Catalog, Table, Directories, Disks, Disposal, Store, Arrivals);
@@ -74,6 +75,8 @@ internal sealed class CopyNode : IAsyncDisposable
     public DiskDisposal Disposal { get; }
 
     public ReplicaStore Store { get; }
+
+    public VmOwnership Ownership { get; }
 
     public HeldCopy Held { get; }
 

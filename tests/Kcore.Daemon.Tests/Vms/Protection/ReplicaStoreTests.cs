@@ -338,6 +338,7 @@ public sealed class ReplicaStoreTests : IAsyncLifetime
     {
         Assert.False(_node.IsSound);
         Assert.Null(_node.Store.AgeOf(_node.Record));
+        Assert.Null(_node.Ownership.HoldingOf(Vm.Id).FlushedAt);
         Assert.All(
             [ReplicaNews.Unchanged, ReplicaNews.Chosen, ReplicaNews.Complete],
             news => Assert.Throws<RefusedException>(() => _node.Report(news, Content)));

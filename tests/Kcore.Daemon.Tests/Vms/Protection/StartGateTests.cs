@@ -1,5 +1,8 @@
+using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
@@ -9,6 +12,7 @@ using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
 using Kcore.TestKit;
 using Microsoft.Extensions.Logging.Abstractions;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
@@ -17,14 +21,16 @@ using ProgramStates = System.Collections.Immutable.ImmutableDictionary<string, K
 namespace Kcore.Daemon.Tests.Vms.Protection;
 
 /// <summary>A daemon starts on a host with systemd and one VM. Time passes only if a test advances it.</summary>
-public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IAsyncLifetime, IDisposable
+public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAsyncLifetime, IDisposable
 {
     private static readonly VmRecord Existing = VmSample.Record;
+    private static readonly ClusterState Member = new(ClusterPhase.Member, new ClusterRef(9, 1), [], null);
 
     private readonly TestDatabase _database = new();
     private readonly SteppedTime _time = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly Published<CatalogSnapshot> _catalog = new(Snapshot([Admitted(A), Admitted(B), Admitted(C)]));
+    private readonly Published<ClusterState> _state = new(Member with { MayBeOutdated = true });
     private readonly TaskCompletionSource<ConfirmedView> _answer = new();
     private readonly VmDirectories _directories;
     private readonly VmRunner _runner;
@@ -39,10 +45,16 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IAsyncLifetime
         table.Change(_ => Existing);
         _runner = new VmRunner(new AcceptingSystemd(), new VmUnits("/usr/sbin/kcored", _directories), _time);
         var self = new LocalNode(A, "node-a", false, "0.1.0");
-        _gate = new StartGate(self, this, this, table, VmSample.OwnerOf(table), new ProtectedVms(table), _runner, _directories, _time, NullLogger.Instance);
+        _gate = new StartGate(
+            self, this, this, table, VmSample.OwnerOf(table), new ProtectedVms(table), _runner, _directories, this, _time,
+            NullLogger.Instance);
     }
 
     Published<CatalogSnapshot> ICatalog.Current => _catalog;
+
+    Published<ClusterState> IOwnFacts.State => _state;
+
+    Task IOwnFacts.PutAsync(ImmutableArray<LocalWrite> writes, CancellationToken token) => throw new NotSupportedException();
 
     Task<ConfirmedView> IConfirmedCatalog.ReadAsync(TimeSpan patience, CancellationToken token) => _answer.Task.WaitAsync(token);
 
@@ -71,9 +83,35 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IAsyncLifetime
         Assert.Equal((true, false, false), (_gate.IsWaiting(Existing), _gate.IsWaiting(Existing with { Id = 8 }), unit.IsCompleted));
 
         _answer.SetResult(new ConfirmedView(_catalog.Current, null));
+        Assert.True(_gate.IsWaiting(Existing), "a voter that has greeted nobody may have missed a recovery");
+        _state.Replace(Member);
 
         await OpensAsync();
         Assert.True(PassAsync().IsCompletedSuccessfully);
+    }
+
+    [Theory]
+    [InlineData(false, false, true)]
+    [InlineData(false, true, false)]
+    [InlineData(true, true, true)]
+    public async Task A_removed_node_starts_no_VM_and_ends_its_guests_if_it_was_away(bool wasAway, bool isRunning, bool isOff)
+    {
+        _state.Replace(new ClusterState(ClusterPhase.Removed, null, [], null) { WasAway = wasAway });
+
+        await OpensAsync();
+        Assert.Equal(isOff, _gate.WhyGivenUp(Existing, isRunning) is not null);
+    }
+
+    [Fact]
+    public void A_later_epoch_holds_only_the_VMs_that_it_names_and_only_until_its_log_has_arrived()
+    {
+        _state.Replace(Member with { Later = new LaterEpoch(2, [Existing.Id]) });
+        Assert.NotNull(_gate.WhyGivenUp(Existing, isRunning: true));
+        Assert.Null(_gate.WhyGivenUp(Existing with { Id = 8 }, isRunning: false));
+
+        _catalog.Replace(new CatalogSnapshot(_catalog.Current.Gossip with { Log = new(2, 1) }, _catalog.Current.View));
+
+        Assert.Null(_gate.WhyGivenUp(Existing, isRunning: false));
     }
 
     [Fact]
@@ -110,8 +148,9 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IAsyncLifetime
         await _runner.PrepareAsync(Existing, files, new VmStart(Existing.Name, Existing.Hypervisor, 1, [], [], files.Sockets, "qemu", []), default);
         _catalog.Replace(Snapshot([Row(new ProtectionFact(Existing.Id, Existing.Name, B, A, false, false) { Ending = CopyEnding.DeletedKeepingDisks })]));
         _answer.SetResult(new ConfirmedView(_catalog.Current, null));
+        _state.Replace(Member);
         await Until.SeenAsync("the log was read", () => Task.FromResult(_gate.IsWaiting(Existing) ? "not yet" : null));
-        Assert.Equal((true, true), (_gate.IsDeleted(Existing), File.Exists(_directories.StartsWait)));
+        Assert.Equal((true, true), (_gate.WhyGivenUp(Existing, isRunning: true) is not null, File.Exists(_directories.StartsWait)));
 
         await _runner.HoldAsync(Existing, files, "it was deleted", default);
         _time.Advance(TimeSpan.FromSeconds(1));
