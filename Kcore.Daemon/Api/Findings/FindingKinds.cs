@@ -69,6 +69,7 @@ internal static class FindingKinds
         new("log", "recovered", "the recovery of the cluster is not finished"),
         new("vms", "disk-failing", "a disk of VM {name} fails"),
         new("vms", "stranded", "VM {name} waits for a failover to {nodes}", Quorum),
+        new("vms", "replica-unusable", "VM {name} has no usable replica on {nodes}", Quorum),
         new("drift", "pass-failed", "the networks cannot be configured"),
         new("firewall", "blocks", "the host's firewall blocks traffic"),
         new("address", "mtu-too-small", "the MTU is too small"),

@@ -87,11 +87,12 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
         FindingInfo? stranded = findings.FirstOrDefault(f => f is { Kind: "stranded", Vms: [var only] } && only.Name == vm.Name);
         ProtectionFact? row = now.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } found ? found : null;
         NodeId? heir = row is null ? null : now.MemberOf(row.Owner) is { IsActive: true } ? row.Owner : row.IsComplete ? row.Copy : null;
-        bool mayFailOver = stranded is null && !findings.Any(f => f.Check == "quorum")
-            && row is not null && !UnusableReplica.IsReported(row, now.View);
+        bool isUsable = row is not null && !UnusableReplica.IsReported(row, now.View);
+        bool mayFailOver = isUsable && stranded is null && !findings.Any(f => f.Check == "quorum");
         return mayFailOver && heir is { } next && now.MemberOf(next) is { IsActive: true } ? (FailingOver, now.NameOf(next), null)
             : vm.State is VmState.Stopped or VmState.Failed ? ("stopped", null, stranded?.Action)
             : hostAnswers && row is not { IsComplete: true } ? ("unknown", null, null)
+            : isUsable && stranded is null && now.MemberOf(row!.Copy) is { IsActive: true } ? ("down", null, Remedy.FailOver(vm.Name))
             : ("down", null, stranded?.Action ?? RestoreAdvice.ScheduleCommandFor(vm, now.View));
     }
 }

@@ -48,6 +48,15 @@ internal enum Situation
 
     /// <summary>The periodic comparison repairs a block that has changed without a trace.</summary>
     SpoiledReplicaIsRepaired,
+
+    /// <summary>A failover to a node without memory is refused, and the guest keeps running.</summary>
+    HopelessFailoverIsRefused,
+
+    /// <summary>The owner is dead and the replica is cut short, so the replica makes way for a restore.</summary>
+    UnusableReplicaIsSetAside,
+
+    /// <summary>A host boots after its VM was abandoned.</summary>
+    HostOfAbandonedVmReturns,
 }
 
 /// <summary>Counts the situations that a run has reached. It sees only stored records, requests between nodes, proposals and processes.</summary>

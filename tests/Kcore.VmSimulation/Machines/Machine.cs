@@ -37,6 +37,8 @@ internal sealed class Machine
 
     public double ClockRate { get; }
 
+    public bool LacksMemory { get; set; }
+
     public bool SharesBlocks { get; }
 
     public Volume Data { get; }

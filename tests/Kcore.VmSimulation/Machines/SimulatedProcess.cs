@@ -39,7 +39,7 @@ internal sealed class SimulatedProcess : Actor, IPlatform
 
     public string BootId => $"boot-{Machine.BootedAt.Ticks}";
 
-    public long AvailableMemory => 64L << 30;
+    public long AvailableMemory => Machine.LacksMemory ? 0 : 64L << 30;
 
     IFileSystem IPlatform.Files => Files;
 

@@ -125,6 +125,7 @@ internal sealed class Story : IDisposable
         _promises.Wishes.ForEach(wish => Users.Give(Command.Start, wish));
         await SettleAsync();
         await (_cluster.ComparesOften ? SpoilReplicaAsync() : Task.CompletedTask);
+        await (!_cluster.ComparesOften && Scheduler.OneIn(4) ? new SecondMishaps(_cluster, _promises).PlayAsync() : Task.CompletedTask);
     }
 
     /// <summary>Changes a block of a replica that no guest writes, without a trace in its size or its time. Only a comparison can find this.</summary>
