@@ -117,6 +117,12 @@ internal static partial class OwnFiles
             DeleteEmpty(files.Directory);
         }
 
+        DeleteSockets(files);
+    }
+
+    /// <summary>Deletes the sockets of a hypervisor that has ended.</summary>
+    public static void DeleteSockets(VmFiles files)
+    {
         if (Host.Files.DirectoryExists(files.Sockets))
         {
             Host.Files.DeleteDirectory(files.Sockets, recursive: true);

@@ -305,7 +305,7 @@ internal sealed partial class VmSupervision(
         await ForgetAsync();
 
         // After a reset of the node, the socket of a killed hypervisor would be taken for a running one.
-        OwnFiles.Delete(_files.Control);
+        OwnFiles.DeleteSockets(_files);
         local.Report(s => s with { State = VmState.Stopped, Reason = reason, Process = null, Prepared = null });
         return GuestLook;
     }
