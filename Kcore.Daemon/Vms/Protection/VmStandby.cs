@@ -118,6 +118,7 @@ internal sealed class VmStandby(
         consoles.Forget(vm.Name);
         await local.CloseMonitorAsync();
         await runner.RemoveAsync(vm, table.Current.Current.Records.Values, token);
+        table.Change(vm, v => v.Phase == VmPhase.Standby ? disks.KeepReadOnly(v) : v);
         WhileStandby(vm, () =>
         {
             OwnFiles.DeleteUnfinished(files);

@@ -237,7 +237,7 @@ internal sealed partial class VmSupervision(
         if (run.Process is null && before?.Process is not null && vm.Protection is not null)
         {
             // Before the VM is reported as stopped, because a user may change its disks by hand from then on.
-            SortedDictionary<string, string> stamps = DiskStamp.Of(_store.Of(vm).Reachable.Where(d => d.Exists));
+            SortedDictionary<string, string> stamps = DiskStamp.Of(_store.Of(vm.Replicated()).Reachable.Where(d => d.Exists));
             local.Report(s => s with { StampsAtEnd = stamps });
         }
 
