@@ -40,7 +40,7 @@ internal sealed class VmFailover(
             : (name, row.Copy);
 
         Remedy? Restore() =>
-            now.View.Vms.FirstOrDefault(v => v.Node == node && v.Fact.Name == name) is { } vm ? RestoreAdvice.CommandFor(vm.Fact, now.View) : null;
+            now.View.Vms.FirstOrDefault(v => v.Node == node && v.Fact.Name == name) is { } vm ? RestoreAdvice.CommandFor(vm.Fact, now) : null;
     }
 
     /// <param name="name">A VM of this node, or one whose replica is here.</param>
@@ -62,7 +62,7 @@ internal sealed class VmFailover(
 
     /// <summary>Returns the command that restores a VM whose owner is dead. Null if no backup is known.</summary>
     public static Remedy? RestoreOf(ProtectionFact row, CatalogSnapshot now) =>
-        now.View.Vms.FirstOrDefault(v => v.Fact.Id == row.Vm) is { } vm ? RestoreAdvice.CommandFor(vm.Fact, now.View) : null;
+        now.View.Vms.FirstOrDefault(v => v.Fact.Id == row.Vm) is { } vm ? RestoreAdvice.CommandFor(vm.Fact, now) : null;
 
     private static RefusedException WithoutReplica(string vm, Remedy? next = null) =>
         Errors.Precondition(

@@ -93,6 +93,6 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
             : vm.State is VmState.Stopped or VmState.Failed ? ("stopped", null, stranded?.Action)
             : hostAnswers && row is not { IsComplete: true } ? ("unknown", null, null)
             : isUsable && stranded is null && now.MemberOf(row!.Copy) is { IsActive: true } ? ("down", null, Remedy.FailOver(vm.Name))
-            : ("down", null, stranded?.Action ?? RestoreAdvice.ScheduleCommandFor(vm, now.View));
+            : ("down", null, stranded?.Action ?? RestoreAdvice.CommandFor(vm, now));
     }
 }

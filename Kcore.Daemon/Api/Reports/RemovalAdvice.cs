@@ -42,7 +42,7 @@ internal sealed record RemovalAdvice(string Text, Remedy Next)
     private static RemovalAdvice? Restore(NodeId node, CatalogSnapshot now, string text) => (
         from vm in now.View.Vms
         where vm.Node == node
-        let next = RestoreAdvice.CommandFor(vm.Fact, now.View)
+        let next = RestoreAdvice.CommandFor(vm.Fact, now)
         where next is not null
         select new RemovalAdvice($"VM {vm.Fact.Name} can continue on another node with its backup; {text}", next)).FirstOrDefault();
 
