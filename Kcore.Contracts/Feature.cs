@@ -78,10 +78,10 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature DhcpIdentity = new(Unreleased, "chooses no DHCP client id for VMs");
     public static readonly Feature KeptBlocks = new(Unreleased, "cannot save the blocks that a comparison overwrites");
     public static readonly Feature Acknowledgements = new(Unreleased, "does not know acknowledged warnings");
-    public static readonly Feature BackupDeletion = new(Unreleased, "cannot delete backups");
-    public static readonly Feature DirectoryIds = new(Unreleased, "does not know the ids of backup directories");
     public static readonly Feature ShutdownTimeout = new(Unreleased, "does not know shutdown timeouts");
     public static readonly Feature Shares = new(Unreleased, "cannot mount shares");
+    public static readonly Feature BackupDeletion = new(Unreleased, "cannot delete backups");
+    public static readonly Feature DirectoryIds = new(Unreleased, "does not know the ids of backup directories");
 
     /// <summary>The lowest feature level of a node that has the feature.</summary>
     public int Level => (int)Since;
