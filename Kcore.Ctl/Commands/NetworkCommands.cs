@@ -19,7 +19,8 @@ internal static class NetworkCommands
         Argument<string?> name = NameArgument.Create("the network, of type vxlan");
         var command = new CommandWithExamples(
             "reclaim",
-            "Make the released addresses of a network available again. By default, each address is assigned only once, also if its guest was deleted or kctl unreserve nic has released it. New guests get these addresses when no other is free, at least 10 minutes after the release.",
+            "Make the released addresses of a network available again. By default, each address is assigned only once, also if its "
+                + "guest was deleted or kctl unreserve nic has released it. New guests get these addresses when no other is free.",
             "kctl network reclaim private") { name };
         return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.ReclaimAddresses(parsed.Required(name))));
     }

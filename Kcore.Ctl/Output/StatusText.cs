@@ -48,7 +48,8 @@ internal static class StatusText
 
     private static string AgesOf(ScheduleStatus schedule, DateTimeOffset now)
     {
-        string Age(string what, DateTimeOffset? time) => time is { } last ? $"last {what} {TimeText.Age(now - last)} ago" : $"no {what} of all VMs yet";
+        string Age(string what, DateTimeOffset? time) =>
+            time is { } last ? $"last {what} {TimeText.Ago(last, now)}" : $"no {what} of all VMs yet";
         return $"{schedule.Name}: {Age("backup", schedule.LastSuccess)}{(schedule.HasCopy ? $", {Age("offsite copy", schedule.LastCopy)}" : "")}";
     }
 

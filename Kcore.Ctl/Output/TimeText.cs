@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 
 namespace Kcore.Ctl.Output;
 
@@ -7,7 +8,12 @@ namespace Kcore.Ctl.Output;
 internal readonly record struct TimeText(DateTimeOffset Now, bool IsExact)
 {
     /// <summary>Returns the age of a time, such as <c>2m</c>, or the time itself.</summary>
-    public string Of(DateTimeOffset? time) => time is not { } at ? "" : IsExact ? EventText.Time(at) : Age(Now - at);
+    public string Of(DateTimeOffset? time) =>
+        time is not { } at ? "" : IsExact ? EventText.Time(at) : ClockSkew.IsFuture(at, Now) ? In(at) : Age(Now - at);
+
+    /// <summary>Returns when something has happened, such as <c>2m ago</c>.</summary>
+    public static string Ago(DateTimeOffset time, DateTimeOffset now) =>
+        ClockSkew.IsFuture(time, now) ? $"dated {Age(time - now)} in the future" : $"{Age(now - time)} ago";
 
     /// <summary>Returns how long it takes until a time, such as <c>in 3h</c>, or the time itself.</summary>
     public string In(DateTimeOffset? time) => time is not { } at ? "" : IsExact ? EventText.Time(at) : at <= Now ? "now" : $"in {Age(at - Now)}";

@@ -9,6 +9,11 @@ internal static class ClusterSetting
     /// <summary>Sets a value and waits until the catalog shows it, or a newer one.</summary>
     public static async Task SetAsync(LocalNode self, ClusterLoop cluster, CatalogHub catalog, string name, string value, CancellationToken token)
     {
+        if (value.Length > 0 && !catalog.Current.Current.View.Settings.ContainsKey(name))
+        {
+            CatalogSpace.Require(catalog.Current.Current);
+        }
+
         var fact = new SettingFact(name, value, new ClaimStamp(catalog.Current.Current.View.ClaimCounter + 1, self.Id, 0));
         await cluster.PutAsync([FactCodec.Publish(fact)], token);
         await catalog.Current.WhenAsync(s => s.View.Settings.TryGetValue(name, out SettingFact? now) && now.Stamp.CompareTo(fact.Stamp) >= 0, token);

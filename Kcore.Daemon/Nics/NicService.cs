@@ -285,9 +285,9 @@ internal sealed partial class NicService(
                 throw new RefusedException(
                     refusal.Code,
                     refusal.Text,
-                    refusal.Code == ErrorCode.ResourceExhausted ? [$"network: {record.NetworkName}", "addresses that were released can be made available again"] : [$"network: {record.NetworkName}"],
+                    [$"network: {record.NetworkName}"],
                     refusal.Code == ErrorCode.ResourceExhausted
-                        ? Remedy.Reclaim(record.NetworkName)
+                        ? PoolFindings.RemedyFor(record.NetworkName, catalog.Current.Current.View.Pools.GetValueOrDefault(record.Network))
                         : Remedy.ListAddresses(record.NetworkName));
             }
 

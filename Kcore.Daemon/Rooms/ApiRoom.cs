@@ -58,6 +58,7 @@ internal static class ApiRoom
             .AddSingleton(Proxy)
             .AddSingleton<NetworkReports>()
             .AddSingleton<NodeSurvey>()
+            .AddUpkeep<NameExpiry>()
             .AddSingleton<IImagePeers, ImagePeers>()
             .AddSingleton(Uploads)
             .AddLoop<UploadStore>((uploads, token) => uploads.RunAsync(token))

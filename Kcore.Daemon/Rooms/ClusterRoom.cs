@@ -12,6 +12,7 @@ using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger.Requests;
+using Kcore.Daemon.Ledger.Upkeep;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.Events;
@@ -113,6 +114,7 @@ internal static class ClusterRoom
             Ledger = p.GetRequiredService<IClusterLedger>(),
             Observer = p.GetRequiredService<GossipReports>(),
             CanWait = FactUrgency.CanWait,
+            Forgotten = RemovalLoop.Forgotten,
             Twins = p.GetRequiredService<DuplicateNodeDetector>(),
             Time = p.GetRequiredService<TimeProvider>(),
             Logger = p.GetRequiredService<ILogger>(),

@@ -106,7 +106,9 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
 
         if (nic.Address is null && view.ReservationOf(network.Uid, name) is null && IsFull(network, view))
         {
-            throw Errors.Exhausted($"network '{network.Name}' has no address left", Remedy.ListAddresses(network.Name));
+            throw Errors.Exhausted(
+                $"network '{network.Name}' has no address left",
+                PoolFindings.RemedyFor(network.Name, view.Pools.GetValueOrDefault(network.Uid)));
         }
 
         if (view.NicsOf(network.Uid).Select(n => n.Fact)

@@ -158,6 +158,9 @@ public sealed class CatalogEntry : IEquatable<CatalogEntry>
 /// </summary>
 public sealed record LocalWrite(string Key, ushort Kind, ReadOnlyMemory<byte> Value, bool Tombstone = false, ulong Version = 0)
 {
+    /// <summary>If set, a write to the own origin is ignored unless the entry still has this value.</summary>
+    public ReadOnlyMemory<byte>? Expected { get; init; }
+
     /// <summary>Creates a write that deletes a key.</summary>
     public static LocalWrite Remove(string key, ushort kind) => new(key, kind, default, Tombstone: true);
 }

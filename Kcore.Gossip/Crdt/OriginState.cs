@@ -64,7 +64,8 @@ public sealed class OriginState
     /// <summary>Entries up to the watermark, in key order.</summary>
     internal IEnumerable<CatalogEntry> Settled => _settled.Values;
 
-    internal int Count => _settled.Count + _floating.Count;
+    /// <summary>The number of entries, tombstones included.</summary>
+    public int Count => _settled.Count + _floating.Count;
 
     /// <summary>True if this node holds any entry. An origin that has written nothing is treated like an unknown one.</summary>
     internal bool IsKnown => Version > 0 || _floating.Count > 0;

@@ -45,7 +45,8 @@ internal sealed class OwnOrigin
         {
             ThrowIfOutOfBounds(write);
             CatalogEntry? held = State.Held(write.Key);
-            if (IsSame(held, write) || (held is null && State.Count >= WireLimits.EntriesPerOrigin))
+            bool isStale = write.Expected is { } expected && held?.Value.Span.SequenceEqual(expected.Span) != true;
+            if (isStale || IsSame(held, write) || (held is null && State.Count >= WireLimits.EntriesPerOrigin))
             {
                 continue;
             }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;
@@ -11,7 +12,7 @@ internal sealed record LatestBackup(string Folder, string File, DateTimeOffset T
 }
 
 /// <param name="Name">The last name of the machine. It can be newer than its backup.</param>
-/// <param name="MayBeDeleted">Whether no backup says if the machine still existed, and its own is much older than others.</param>
+/// <param name="MayBeDeleted">Whether the backups suggest that the machine was deleted, but do not prove it.</param>
 internal sealed record LastVm(string Name, LatestBackup Backup, bool MayBeDeleted);
 
 /// <summary>The VMs that existed when the newest backup of a directory was made. Each backup lists the VMs of its cluster. Pure.</summary>
@@ -49,6 +50,7 @@ internal sealed record LastState(ImmutableArray<LastVm> Vms, ImmutableArray<Late
         LastVm? Last(LatestBackup machine) => Array.Find(lists, list => list.Rank > machine.Rank && Decides(list, machine)) is not { } later
             ? new LastVm(machine.Identity.Name, machine, machine.Record.ClusterVms is null && newest?.Time - machine.Time > Stale)
             : later.Record.ClusterVms!.Value.FirstOrDefault(machine.Identity.IsSameAs) is { } listed ? new LastVm(listed.Name, machine, false)
+            : MayBeNewer(machine, later) ? new LastVm(machine.Identity.Name, machine, MayBeDeleted: true)
             : null;
 
         // A cluster that has restored some VMs of another one is its successor. The present cluster is none yet, because it may be about to restore the rest.
@@ -56,6 +58,11 @@ internal sealed record LastState(ImmutableArray<LastVm> Vms, ImmutableArray<Late
             || (list.Record.Cluster != cluster && Array.Find(lists, own => own.Record.Cluster == machine.Record.Cluster) is { } earlier
                 && InstancesOf(earlier).Intersect(InstancesOf(list), StringComparer.Ordinal).Any());
     }
+
+    /// <summary>If a wrong clock has ranked a backup too low, its machine may have been created after the list that lacks it.</summary>
+    private static bool MayBeNewer(LatestBackup machine, LatestBackup list) =>
+        ClockSkew.IsFuture(BackupFolder.TimeOf(machine.File), list.Time)
+        && !list.Record.ClusterVms!.Value.Any(vm => vm.Name == machine.Identity.Name);
 
     private static IEnumerable<string> InstancesOf(LatestBackup list) => (list.Record.ClusterVms ?? []).Select(vm => vm.Instance).OfType<string>();
 }

@@ -62,7 +62,8 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
 
         var groups = new GroupReturn(context, notes);
         string? obstacle = !(isClone ? groups.Compare(stored, request.Name) : groups.Create(stored)) ? "because of its firewall groups"
-            : plan is { Vm.MayBeDeleted: true } ? "because its backup is much older than others, so it may have been deleted"
+            : plan is { Vm.MayBeDeleted: true }
+                ? "because its backup is much older than others or has a wrong date, so it may have been deleted"
             : null;
         bool wouldRun = !job.IsStopped && request.DesiredState != "stopped";
         request = wouldRun && obstacle is null ? request : request with { DesiredState = "stopped" };

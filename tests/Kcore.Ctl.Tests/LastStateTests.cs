@@ -38,6 +38,16 @@ public sealed class LastStateTests
     }
 
     [Fact]
+    public void A_VM_does_not_count_as_deleted_only_because_a_wrong_clock_ranks_its_backup_low()
+    {
+        LatestBackup doubtful = Backup(0, "db=2", "db=2") with { File = BackupFolder.NameOf(_start.AddYears(1)) + ".qcow2" };
+
+        var state = LastState.Of([doubtful, Backup(1, "old=1", "old=1")], "other");
+
+        Assert.Equal([("db", true), ("old", false)], state.Vms.Select(vm => (vm.Name, vm.MayBeDeleted)));
+    }
+
+    [Fact]
     public void A_list_also_decides_about_backups_of_an_older_version() =>
         Assert.Equal("db from db", TextOf(LastState.Of([Backup(0, "old=1", null, null), Backup(1, "db=2", "db=2")], "other")));
 

@@ -72,6 +72,23 @@ public sealed class RetentionTests
         }
     }
 
+    [Theory]
+    [InlineData(365)]
+    [InlineData(-400)]
+    public void During_and_after_weeks_with_a_wrong_clock_the_backups_of_the_last_nights_stay(int error)
+    {
+        DateTimeOffset first = new(2026, 9, 14, 1, 0, 0, TimeSpan.Zero);
+        List<DateTimeOffset> all = [], present = [];
+        for (int night = 0; night < 160; night++)
+        {
+            all.Add(first.AddDays(night is >= 100 and < 130 ? night + error : night));
+            present = Kept(new Retention(7, 4, 3), [.. present, all[^1]], TimeZoneInfo.Utc);
+
+            Assert.Empty(all.TakeLast(7).Except(present));
+            Assert.InRange(present.Count, 1, 28);
+        }
+    }
+
     private static List<DateTimeOffset> Kept(Retention keep, IReadOnlyList<DateTimeOffset> times, TimeZoneInfo zone) =>
         [.. keep.Kept(times, zone).Order().Select(i => times[i])];
 }

@@ -65,6 +65,17 @@ public sealed class TableWidthTests
     [InlineData(172_800, "2d")]
     public void An_age_has_its_largest_unit(int seconds, string text) => Assert.Equal(text, TimeText.Age(TimeSpan.FromSeconds(seconds)));
 
+    [Theory]
+    [InlineData(-10, "10m", "10m ago")]
+    [InlineData(1, "0s", "0s ago")]
+    [InlineData(600, "in 10h", "dated 10h in the future")]
+    public void A_date_in_the_future_has_no_age(int minutes, string cell, string phrase)
+    {
+        DateTimeOffset now = DateTimeOffset.UnixEpoch, date = now.AddMinutes(minutes);
+
+        Assert.Equal((cell, phrase), (new TimeText(now, IsExact: false).Of(date), TimeText.Ago(date, now)));
+    }
+
     [Fact]
     public void Busy_processors_are_a_share_of_those_that_the_guest_or_the_node_has()
     {

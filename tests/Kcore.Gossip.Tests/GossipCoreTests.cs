@@ -107,6 +107,16 @@ public sealed class GossipCoreTests
         Assert.Equal(5UL, core.Catalog.Find(Id(1))!.Epoch);
     }
 
+    [Theory]
+    [InlineData(1, 0)]
+    [InlineData(2, 1)]
+    public void A_conditional_removal_spares_an_entry_that_has_changed(byte present, int left)
+    {
+        GossipCore core = Core();
+        Handle(core, new GossipInput.Put([Write("a", present), LocalWrite.Remove("a", 1) with { Expected = Write("a", 1).Value }]));
+        Assert.Equal(left, core.Catalog.Find(Id(1))!.Entries.Count(entry => !entry.IsTombstone));
+    }
+
     [Fact]
     public void Writing_the_same_again_writes_nothing()
     {

@@ -181,15 +181,9 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
     private async Task RemoveAsync(Account account)
     {
         AccountKind kind = KindOf(account);
-        await SetAsync(StoredAccounts.SettingOf(account.Name), "");
-        if (Stored.PasswordOf(account) is not null)
+        foreach (string setting in Stored.SettingsOf(account))
         {
-            await SetAsync(StoredAccounts.PasswordSettingOf(account), "");
-        }
-
-        if (Stored.OriginOf(account) is not null)
-        {
-            await SetAsync(StoredAccounts.OriginSettingOf(account), "");
+            await SetAsync(setting, "");
         }
 
         events.Add($"{kind}Deleted", $"{Word(kind)} '{account.Name}' deleted", self.Id.ToString());

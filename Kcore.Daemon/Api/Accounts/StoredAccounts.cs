@@ -66,6 +66,18 @@ internal sealed class StoredAccounts(CatalogView view)
     public Account? FindValid(string name, DateTimeOffset now) =>
         Find(name) is { } account && (account.ExpiresAt is null || now < account.ExpiresAt) ? account : null;
 
+    /// <summary>Returns the names of all settings that an account has. The first one is the account itself.</summary>
+    public IEnumerable<string> SettingsOf(Account account)
+    {
+        IEnumerable<int> slots = Enumerable.Range(0, Account.LinksMax + PasswordLoginsMax);
+        string[] possible =
+        [
+            SettingOf(account.Name), PasswordSettingOf(account), OriginSettingOf(account),
+            .. slots.Select(slot => LoginSettingOf(account, slot)), .. slots.Select(slot => ExtensionSettingOf(account, slot)),
+        ];
+        return possible.Where(name => view.Settings.GetValueOrDefault(name) is { Value.Length: > 0 });
+    }
+
     public UserPassword? PasswordOf(Account user) =>
         Read(PasswordSettingOf(user), AccountJson.Default.UserPassword) is { } password && password.User == user.Identity() ? password : null;
 

@@ -26,6 +26,7 @@ internal sealed class NodeDepartures(
     NodeIdentity identity,
     ClusterLoop cluster,
     CatalogHub catalog,
+    ConfirmedCatalog confirmed,
     AttachmentTable attachments,
     ReserveStore reserve,
     ProposalClient proposals,
@@ -41,6 +42,7 @@ internal sealed class NodeDepartures(
     /// <summary>After a partition or the death of a leader, this node may need some time to learn of the new leader.</summary>
     private static readonly TimeSpan QuorumPatience = TimeSpan.FromSeconds(8);
 
+    private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan VotePatience = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan LogPatience = TimeSpan.FromSeconds(8);
     private static readonly TimeSpan KernelPatience = TimeSpan.FromSeconds(8);
@@ -48,6 +50,8 @@ internal sealed class NodeDepartures(
 
     // Serializes the calls, because two calls that change the duty of the node would undo each other.
     private readonly SemaphoreSlim _turn = new(1, 1);
+
+    private bool KnowsOthers => catalog.Current.Current.View.Admissions.Any(a => a.Node != self.Id);
 
     public async Task<ChangeReceipt> DrainAsync(DrainRequest request, CancellationToken token)
     {
@@ -78,12 +82,12 @@ internal sealed class NodeDepartures(
             return new ChangeReceipt("unchanged", "Node", self.Name, self.Name);
         }
 
-        if (cluster.State.Current.Phase != ClusterPhase.Member)
+        if (!await TryAsync(JoinedAsync, JoinTimeout, token))
         {
-            throw Errors.Precondition($"node {self.Name} is in no cluster yet", Remedy.ShowStatus);
+            throw Errors.Precondition($"node {self.Name} is in no cluster yet, or is still joining one", Remedy.ShowStatus);
         }
 
-        if (!catalog.Current.Current.View.Admissions.Any(a => a.Node != self.Id))
+        if (!KnowsOthers)
         {
             throw Errors.Precondition(
                 $"node {self.Name} is all there is of its cluster, so there is nobody to leave it to",
@@ -293,6 +297,19 @@ internal sealed class NodeDepartures(
         if (identity.Departure != Departure.None)
         {
             throw Errors.Precondition($"node {self.Name} is out of its cluster", Remedy.Run("kctl node reset"));
+        }
+    }
+
+    /// <summary>
+    /// Waits until this node knows whether it is alone. A join returns while the node is still in its own cluster, and the catalog of the
+    /// new cluster arrives after the admission.
+    /// </summary>
+    private async Task JoinedAsync(CancellationToken token)
+    {
+        while (cluster.IsMoving || cluster.State.Current.Phase != ClusterPhase.Member
+            || (!KnowsOthers && (await confirmed.ReadAsync(ConfirmedCatalog.Patience, token)).Doubt is not null))
+        {
+            await Task.Delay(Pace, time, token);
         }
     }
 

@@ -20,9 +20,15 @@ internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, Confi
     public async Task<ChangeReceipt> ReclaimAsync(string name, CancellationToken token)
     {
         Network network = Overlay(name);
-        await ProposeAsync(new LedgerCommand.Reclaim(network.Uid), network.Name, token);
-        events.Add("AddressesReclaimed", $"the released addresses of network '{network.Name}' can be assigned again, after 10 minutes", self.Id.ToString(), network.Name);
-        return new ChangeReceipt("reclaimed", "Network", network.Name, self.Name);
+        bool isImmediate = !catalog.Current.Current.AnyLacks(Feature.ImmediateReclaims);
+        await ProposeAsync(new LedgerCommand.Reclaim(network.Uid, isImmediate), network.Name, token);
+
+        // The next request checks the pool in this node's catalog.
+        await confirmed.ReadAsync(ConfirmedCatalog.Patience, token);
+        string text = $"the released addresses of network '{network.Name}' can be assigned again"
+            + (isImmediate ? "" : " after 10 minutes, because a node has an older version");
+        events.Add("AddressesReclaimed", text, self.Id.ToString(), network.Name);
+        return new ChangeReceipt("reclaimed", "Network", network.Name, self.Name) { Warnings = isImmediate ? null : [text] };
     }
 
     /// <summary>Releases orphaned leases, whose NIC no node knows.</summary>

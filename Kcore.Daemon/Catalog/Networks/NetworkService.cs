@@ -230,6 +230,11 @@ internal sealed partial class NetworkService(
     /// <param name="created">The stamp of the creation. Null if this claim creates the network.</param>
     private async Task ClaimAsync(string name, NodeId? home, NetworkUid uid, NetworkSpec? spec, ClaimStamp? created, CatalogView view, CancellationToken token)
     {
+        if (created is null)
+        {
+            CatalogSpace.Require(catalog.Current.Current);
+        }
+
         ulong counter = view.ClaimCounter + 1;
         ClaimFact claim = Claims.Stamped(new ClaimFact(name, new NetworkUid(uid.Value), created ?? default, default, spec) { Home = home }, counter, self.Id);
         ClaimStamp stamp = claim.Stamp;

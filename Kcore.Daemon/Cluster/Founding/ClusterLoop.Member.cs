@@ -132,7 +132,7 @@ internal sealed partial class ClusterLoop
             (ushort)parts.Options.RaftPort,
             parts.NodeName);
         var scope = cluster;
-        return new GossipLoop(new GossipLoopParts
+        var gossip = new GossipLoop(new GossipLoopParts
         {
             Core = new GossipCore(
                 parts.Membership.Profile == "lan-safe" ? GossipOptions.LanSafe : GossipOptions.Lan, self, new CatalogState(heads, entries), new Random(RandomNumberGenerator.GetInt32(int.MaxValue)), TimeSpan.Zero),
@@ -150,6 +150,12 @@ internal sealed partial class ClusterLoop
             Started = started,
             Logger = _logger,
         });
+        foreach (NodeId node in parts.Forgotten(entries).Where(node => node != parts.Identity.Id))
+        {
+            gossip.TryPost(new GossipInput.Forget(node, uint.MaxValue));
+        }
+
+        return gossip;
     }
 
     /// <summary>Watches the cluster. Returns true if it has dissolved, and false if it continues without this node.</summary>

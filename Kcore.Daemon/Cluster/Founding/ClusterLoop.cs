@@ -82,6 +82,9 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// </param>
     public void MoveOnMeeting(bool moves) => _moves = moves;
 
+    /// <summary>This node has a join token, but is still in its own cluster.</summary>
+    public bool IsMoving => _moves;
+
     /// <summary>This node has stored addresses of other members.</summary>
     public bool HasContacts => parts.Identity.RememberedContacts().Count > 0;
 

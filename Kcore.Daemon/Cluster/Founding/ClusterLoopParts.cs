@@ -6,6 +6,7 @@ using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
+using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 using Microsoft.Extensions.Logging;
 
@@ -48,6 +49,9 @@ internal sealed record ClusterLoopParts
     public required IGossipObserver Observer { get; init; }
 
     public CanWait CanWait { get; init; } = (_, _) => false;
+
+    /// <summary>Returns the nodes that gossip must ignore from its start, given the stored catalog.</summary>
+    public required Func<IReadOnlyList<CatalogEntry>, IEnumerable<NodeId>> Forgotten { get; init; }
 
     public required DuplicateNodeDetector Twins { get; init; }
 

@@ -58,13 +58,21 @@ internal sealed partial class GossipLoop
         }
 
         bool isAwaited = _completed.Count > 0 || _callers.Exists(c => c.Until <= _ended) || _core.HasAgreed != last.HasAgreed;
-        if (!isAwaited && Now < NextPublication)
+        bool isFull = _core.Catalog.Find(last.Members.Self)?.Count >= GossipView.OwnEntriesMax;
+        if (!isAwaited && isFull == last.IsFull && Now < NextPublication)
         {
             return;
         }
 
         _pace.Published();
-        GossipView now = last with { Members = _core.Members, HealthScore = _core.HealthScore, HasAgreed = _core.HasAgreed, IsStrained = _core.IsStrained };
+        GossipView now = last with
+        {
+            Members = _core.Members,
+            HealthScore = _core.HealthScore,
+            HasAgreed = _core.HasAgreed,
+            IsStrained = _core.IsStrained,
+            IsFull = isFull,
+        };
         if (_entriesChanged || digest != last.Digest)
         {
             now = now with

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Gossip;
+using Kcore.Gossip.Wire;
 
 namespace Kcore.Daemon.Cluster.Members;
 
@@ -10,6 +11,12 @@ namespace Kcore.Daemon.Cluster.Members;
 /// <param name="HealthScore">The health score of this node's failure detector.</param>
 internal sealed record GossipView(MembershipView Members, ImmutableArray<OriginEntries> Origins, ulong Digest, int HealthScore)
 {
+    /// <summary>The remaining eighth of an origin is left for VMs, NICs and deletions.</summary>
+    public const int OwnEntriesMax = WireLimits.EntriesPerOrigin / 8 * 7;
+
+    /// <summary>Whether this node has <see cref="OwnEntriesMax"/> entries, tombstones included.</summary>
+    public bool IsFull { get; init; }
+
     /// <summary>The entries contain everything that the log committed up to this position.</summary>
     public LogMark Log { get; init; }
 

@@ -334,27 +334,27 @@ internal sealed class AddressPool
         _heldBack.Clear();
     }
 
-    /// <summary>Makes every allocated address without a holder available again after a quarantine.</summary>
+    /// <summary>Makes every allocated address without a holder available again, at once or after a quarantine.</summary>
     /// <returns>True if there is any such address.</returns>
-    public bool Reclaim(IEnumerable<uint> held, ulong index)
+    public bool Reclaim(IEnumerable<uint> held, bool isImmediate, ulong index)
     {
         HashSet<long> kept = [.. held.Select(_sequence.OrdinalOf), .. _reserved, .. _parked.Keys, .. _heldBack];
-        int before = Returned.RestingCount;
-        for (long ordinal = 0; ordinal < Cursor; ordinal++)
+        IEnumerable<long> granted = Enumerable.InfiniteSequence(0L, 1L).TakeWhile(ordinal => ordinal < Cursor).Concat(_grantedAhead);
+        long[] released = [.. granted.Where(ordinal => !kept.Contains(ordinal) && !Returned.Contains(ordinal))];
+        foreach (long ordinal in released)
         {
-            if (!kept.Contains(ordinal))
+            ChangedIndex = index;
+            if (isImmediate)
+            {
+                Returned.Recycle(ordinal);
+            }
+            else
             {
                 Returned.TryAdd(ordinal, index);
             }
         }
 
-        foreach (long ordinal in _grantedAhead.Where(ordinal => !kept.Contains(ordinal)))
-        {
-            Returned.TryAdd(ordinal, index);
-        }
-
-        ChangedIndex = Returned.RestingCount > before ? index : ChangedIndex;
-        return Returned.RestingCount > before;
+        return released.Length > 0;
     }
 
     /// <inheritdoc cref="ReturnedAddresses.Advance"/>

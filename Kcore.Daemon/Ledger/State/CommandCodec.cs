@@ -52,6 +52,8 @@ public static class CommandCodec
         Of<Release>(55, 3, "released addresses that belong to a name", static (ref f, c) => ReleaseFields(ref f, c) with { Holder = SameName }, c => c.Holder == SameName),
         Of<Release>(33, 0, "releasing addresses that were never granted", ReleaseFields),
         Of<AdvanceClock>(35, 0, "the clock of the Raft log", static (ref f, c) => new(f.U64(c?.Seen), f.U64(c?.Millis))),
+        Of<Reclaim>(
+            80, 19, "reclaiming at once", static (ref f, c) => new(f.Network(c?.Network), IsImmediate: true), c => c.IsImmediate),
         Of<Reclaim>(36, 0, "reclaiming addresses", static (ref f, c) => new(f.Network(c?.Network))),
         Of<MarkOrphaned>(37, 0, "orphaned addresses", static (ref f, c) => new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid))),
         Of<Adopt>(38, 0, "adopting orphaned addresses", static (ref f, c) => new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid))),

@@ -144,7 +144,8 @@ public abstract record LedgerCommand
     /// Makes every address of a network that was allocated once and has no holder available again. These addresses first pass the quarantine, and are used only
     /// when no unused address is left. Idempotent.
     /// </summary>
-    public sealed record Reclaim(NetworkUid Network) : LedgerCommand;
+    /// <param name="IsImmediate">The addresses skip the quarantine. Those that are in it already stay there.</param>
+    public sealed record Reclaim(NetworkUid Network, bool IsImmediate = false) : LedgerCommand;
 
     /// <summary>
     /// Marks a lease as orphaned: no node has its NIC any more, because the node was removed or lost its records. The address stays allocated. Idempotent.

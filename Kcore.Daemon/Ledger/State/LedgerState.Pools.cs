@@ -136,9 +136,7 @@ public sealed partial class LedgerState
         uint? next = allocate.IsRecyclable ? pool.Recycled ?? pool.Next : pool.Next;
         if ((allocate.Wanted is { } wanted ? Ipv4.ToNumber(wanted) : next) is not { } address)
         {
-            return Refuse(
-                ErrorCode.ResourceExhausted,
-                $"Network '{pool.Spec.Name}' ({pool.Spec.Subnet}) has no address left: of {pool.Size}, {pool.LeaseCount} are in use, {(pool.ParkedCount > 0 ? $"{pool.ParkedCount} in the emergency reserves of the nodes, " : "")}{(pool.HeldBack.Count > 0 ? $"{pool.HeldBack.Count} blocked until kctl cluster recover-finalize, " : "")}{pool.Returned.RestingCount} free again within 10 minutes. The others belonged to deleted guests; kctl network reclaim {pool.Spec.Name} releases them.");
+            return Refuse(ErrorCode.ResourceExhausted, ExhaustionOf(pool));
         }
 
         pool.Grant(address, mac, allocate.Attachment, index);
@@ -148,6 +146,17 @@ public sealed partial class LedgerState
         };
         _tables.Leases.Add(allocate.Attachment, lease);
         return new Outcome(Grant(pool, lease), [Announce(lease)]);
+    }
+
+    private static string ExhaustionOf(AddressPool pool)
+    {
+        int resting = pool.Returned.RestingCount;
+        long released = pool.Size - pool.LeaseCount - pool.ParkedCount - pool.HeldBack.Count - resting;
+        return $"Network '{pool.Spec.Name}' ({pool.Spec.Subnet}) has no address left: of {pool.Size}, {pool.LeaseCount} are in use"
+            + (pool.ParkedCount > 0 ? $", {pool.ParkedCount} in the emergency reserves of the nodes" : "")
+            + (pool.HeldBack.Count > 0 ? $", {pool.HeldBack.Count} blocked until kctl cluster recover-finalize" : "")
+            + (released > 0 ? $", {released} belonged to deleted guests" : "")
+            + (resting > 0 ? $", {resting} free again within 10 minutes. Wait, and repeat the command." : ".");
     }
 
     private Outcome Apply(ulong index, LedgerCommand.Release release)

@@ -41,7 +41,8 @@ public sealed partial class LedgerState
             return Refuse(ErrorCode.NotFound, $"Network {reclaim.Network} has no pool.");
         }
 
-        return pool.Reclaim(_tables.Leases.Values.Where(lease => lease.Network == reclaim.Network).Select(lease => Ipv4.ToNumber(lease.Address)), index)
+        IEnumerable<uint> held = _tables.Leases.Values.Where(l => l.Network == reclaim.Network).Select(l => Ipv4.ToNumber(l.Address));
+        return pool.Reclaim(held, reclaim.IsImmediate, index)
             ? Change(Announce(pool))
             : Unchanged;
     }

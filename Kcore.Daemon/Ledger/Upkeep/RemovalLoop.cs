@@ -71,6 +71,15 @@ internal sealed class RemovalLoop(LocalNode self, ClusterLoop cluster, CatalogHu
         return null;
     }
 
+    /// <summary>
+    /// The removed nodes whose entries are deleted already. After a restart, their entries must not return before this loop runs, because
+    /// the deletions that have overridden them may have expired (<see cref="DeletedNames"/>).
+    /// </summary>
+    internal static IEnumerable<NodeId> Forgotten(IReadOnlyList<CatalogEntry> stored) => stored
+        .Where(entry => entry is { Kind: (ushort)FactKind.Removal, IsTombstone: false })
+        .Select(FactReader.Read).OfType<RemovalFact>().Select(removal => removal.Node)
+        .Except(stored.Select(entry => entry.Origin));
+
     /// <summary>The latest decisions of a removed node about networks, deletions included, with new stamps for <paramref name="heir"/>.</summary>
     internal static ImmutableArray<ClaimFact> Inherited(CatalogView view, NodeId removed, NodeId heir) =>
     [

@@ -48,6 +48,7 @@ internal static class AllocatorTargets
         new LedgerCommand.Release(new AttachmentId(Uid(9)), new NodeId(RaftTargets.Id(2).NodeUid), new NetworkUid(Uid(8))),
         new LedgerCommand.AdvanceClock(1, 1_000_000),
         new LedgerCommand.Reclaim(new NetworkUid(Uid(3))),
+        new LedgerCommand.Reclaim(new NetworkUid(Uid(3)), IsImmediate: true),
         new LedgerCommand.CreatePool(new NetworkUid(Uid(11)), "spare", 14460, IPNetwork.Parse("10.90.0.0/28"), new IPAddress([10, 90, 0, 1]), [], AddressReuse.Quarantine, Reserve: 2),
         new LedgerCommand.GrantReserve(new NetworkUid(Uid(11)), new NodeId(RaftTargets.Id(2).NodeUid), Uid(12), UInt128.Zero),
         new LedgerCommand.UseReserve(new AttachmentId(Uid(13)), new NetworkUid(Uid(11)), "web-05", Mac(5), new NodeId(RaftTargets.Id(2).NodeUid), new IPAddress([10, 90, 0, 14]), 20),

@@ -83,7 +83,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
     }
 
     [SkippableFact]
-    public async Task A_subnet_with_one_address_gives_one_and_then_refuses()
+    public async Task A_subnet_with_one_address_gives_one_and_then_refuses_until_it_is_reclaimed()
     {
         await ReadyAsync();
         string subnet = Three.NextSubnet();
@@ -97,6 +97,12 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
             Assert.Contains("tiny", refused.Stderr, StringComparison.Ordinal);
             NicInfo only = Assert.Single(await A.NicsAsync("tiny"));
             Assert.Equal("t1", only.Name);
+
+            (await A.KctlAsync("detach", "nic", "t1", "--network", "tiny")).OrThrow();
+            await Until.SeenAsync("the status advises to reclaim the address", async () =>
+                (await A.KctlAsync("status")).Stdout.Contains("kctl network reclaim tiny", StringComparison.Ordinal) ? null : "not yet");
+            (await A.KctlAsync("network", "reclaim", "tiny")).OrThrow();
+            Assert.Equal(subnet + ".2/30", await AttachTapAsync(A, "tiny", "t1"));
         }
         finally
         {

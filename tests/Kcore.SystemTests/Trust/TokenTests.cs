@@ -56,6 +56,29 @@ public sealed class TokenTests(ITestOutputHelper output)
     });
 
     [SkippableFact]
+    public Task A_node_that_is_joining_is_not_alone_and_can_leave() => OwnLan.OnAsync(2, output, async lan =>
+    {
+        LanNode first = lan.Nodes[0], late = lan.Nodes[1];
+        first.Start(new DaemonSettings { SharedKey = false });
+        late.Start(new DaemonSettings { Key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) });
+        await first.AnswersAsync(TimeSpan.FromSeconds(30));
+        await late.AnswersAsync(TimeSpan.FromSeconds(30));
+        await NodeLan.OneClusterAsync([first], TimeSpan.FromSeconds(60));
+        await NodeLan.OneClusterAsync([late], TimeSpan.FromSeconds(60));
+        Assert.EndsWith("Next: kctl node reset\n", (await late.KctlAsync("node", "leave")).Stderr, StringComparison.Ordinal);
+
+        (await late.KctlAsync("cluster", "join", (await first.KctlAsync("cluster", "token")).OrThrow().Stdout.Trim())).OrThrow();
+
+        // On a slow host, the join can outlast the wait of one command.
+        await Until.SeenAsync(TimeSpan.FromSeconds(120), "the node has left", async () =>
+        {
+            KctlResult left = await late.KctlAsync("node", "leave");
+            Assert.DoesNotContain("kctl node reset", left.Stderr, StringComparison.Ordinal);
+            return left.ExitCode == 0 ? null : left.ToString();
+        });
+    });
+
+    [SkippableFact]
     public Task A_node_that_joined_by_token_without_a_cluster_of_its_own_admits_others() => OwnLan.OnAsync(3, output, async lan =>
     {
         LanNode first = lan.Nodes[0], waiting = lan.Nodes[1], last = lan.Nodes[2];

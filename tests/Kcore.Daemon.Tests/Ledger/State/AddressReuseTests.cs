@@ -102,6 +102,25 @@ public sealed class AddressReuseTests
     }
 
     [Fact]
+    public void An_immediate_reclaim_frees_released_addresses_but_ends_no_quarantine()
+    {
+        LedgerState state = Made(AddressReuse.Never);
+        var reclaim = new LedgerCommand.Reclaim(new NetworkUid(Commands.Id(1)), IsImmediate: true);
+        Fill(state);
+        Do(state, Commands.ReleaseOn(1));
+        Do(state, reclaim with { IsImmediate = false });
+        Do(state, Commands.ReleaseOn(2));
+        Assert.Contains("1 belonged to deleted guests", Take(state, 9).Refusal().Text, StringComparison.Ordinal);
+
+        Do(state, reclaim);
+
+        Assert.Equal(19, state.RequiredLevel);
+        Assert.Empty(Do(state, reclaim).Changes);
+        Assert.Equal("10.250.0.3", Take(state, 9).Address());
+        Assert.Contains("2 are in use, 1 free again within 10 minutes. Wait", Take(state, 10).Refusal().Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Reclaimed_addresses_rest_and_are_given_once_more()
     {
         LedgerState state = Made(AddressReuse.Never);

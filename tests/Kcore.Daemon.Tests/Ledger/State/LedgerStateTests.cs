@@ -250,6 +250,7 @@ public sealed class LedgerStateTests
             Commands.Pool() with { Reuse = Kcore.Daemon.Catalog.Facts.AddressReuse.Quarantine },
             new LedgerCommand.AdvanceClock(7, ulong.MaxValue),
             new LedgerCommand.Reclaim(new NetworkUid(Commands.Id(1))),
+            new LedgerCommand.Reclaim(new NetworkUid(Commands.Id(1)), IsImmediate: true),
             new LedgerCommand.MarkOrphaned(new AttachmentId(Commands.Id(1)), new NodeId(Commands.Id(9))),
             new LedgerCommand.Adopt(new AttachmentId(Commands.Id(1)), new NodeId(Commands.Id(9))),
             new LedgerCommand.ReleaseOrphan(new AttachmentId(Commands.Id(1))),

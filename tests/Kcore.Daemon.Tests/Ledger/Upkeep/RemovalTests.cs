@@ -23,6 +23,10 @@ public sealed class RemovalTests
     ];
 
     [Fact]
+    public void A_daemon_ignores_a_removed_node_from_its_start_unless_it_still_has_entries_to_inherit() =>
+        Assert.Equal(C, Assert.Single(RemovalLoop.Forgotten([Node(A), Node(B), Removed(B), Removed(C)])));
+
+    [Fact]
     public void Nothing_a_removed_node_stated_of_itself_counts_and_its_own_networks_are_gone()
     {
         var view = CatalogViewBuilder.Build([.. World, Removed(B)]);
