@@ -181,6 +181,7 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
         foreach (PowerCutHost host in _hosts)
         {
             await host.DisposeAsync();
+            WrongClock.Release(host.Node);
         }
     }
 
@@ -205,6 +206,6 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
     private async Task AddHostAsync(LanNode node, DaemonSettings settings)
     {
         _hosts.Add(await PowerCutHost.CreateAsync(node, DiskMebibytes));
-        _hosts[^1].Start(Binaries.Daemon, site.MovesClocks ? settings with { Variables = WrongClock.Prepare(node) } : settings);
+        _hosts[^1].Start(Binaries.Daemon, site.MovesClocks ? settings with { Variables = await WrongClock.PrepareAsync(node) } : settings);
     }
 }

@@ -88,6 +88,8 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
         WrongClock.Set(Victim, row.Second == SecondMishap.ClockWasAhead ? _clockError : TimeSpan.Zero);
         await BackUpAsync("nightly");
         WrongClock.Set(Victim, TimeSpan.Zero);
+        bool isAhead = (await Victim.EventsAsync()).Any(item => item.Time > DateTimeOffset.UtcNow + (_clockError / 2));
+        Assert.Equal(row.Second == SecondMishap.ClockWasAhead, isAhead);
 
         switch (row.Second)
         {
