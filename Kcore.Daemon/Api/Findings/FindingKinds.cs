@@ -101,6 +101,8 @@ internal static class FindingKinds
         new("vms", "unprotected", "VM {name} is not protected", Link | Quorum),
         new("backups", "failed", "a backup of schedule {name} has failed"),
         new("backups", "no-node", "schedule {name} has no node for its backups", Link),
+        new("backups", "unreachable", "the latest backups of schedule {name} are unreachable", Link),
+        new("backups", "unshared", "the nodes of schedule {name} do not share its directory"),
         new("backups", "late", "the backups of schedule {name} are late"),
         new("backups", "copy-missing", "the offsite copy of schedule {name} is missing"),
         new("networks", "name-servers-silent", "no name server answers", Link | Gateway),
