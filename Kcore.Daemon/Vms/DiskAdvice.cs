@@ -36,6 +36,6 @@ internal sealed record DiskAdvice(string Text, Remedy? Next)
             : null;
         return new DiskAdvice(
             disks.ShortOf(vm)?.Advice ?? "a backup or a snapshot can replace it; if the guest still runs, save its newer data first",
-            restore is null ? Remedy.Run("kctl restore vm --help") : Remedy.Run($"{restore.Command} --replace"));
+            restore is null ? Remedy.Run("kctl restore vm --help") : Remedy.Run($"{restore.Command} --replace").Anywhere());
     }
 }

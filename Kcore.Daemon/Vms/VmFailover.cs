@@ -144,16 +144,17 @@ internal sealed class VmFailover(
         return warnings;
     }
 
-    /// <summary>Replaces the advice to restore a backup if the VM still has its disks.</summary>
-    private RefusedException Unusable(VmRecord vm, RefusedException refusal) =>
-        disks.ShortOf(vm) is { } disk
-            ? new RefusedException(refusal.Problem.Code, refusal.Message, [disk.Fault, disk.Advice], refusal.Problem.Remedy)
-        : disks.FaultOf(vm) is not null ? refusal
-        : new RefusedException(
-            refusal.Problem.Code,
-            refusal.Message,
-            [$"the VM stays on node {self.Name}, which has its disks"],
-            Remedy.ShowVm(vm.Name));
+    /// <summary>Gives a refusal the advice for a VM whose node still works.</summary>
+    private RefusedException Unusable(VmRecord vm, RefusedException refusal)
+    {
+        if (disks.FaultOf(vm) is not { } fault)
+        {
+            return Errors.Precondition(refusal.Message, Remedy.ShowVm(vm.Name), $"the VM stays on node {self.Name}, which has its disks");
+        }
+
+        (string advice, Remedy? next) = DiskAdvice.WithoutReplica(vm, disks, table.Current.Current, catalog.Current.Current);
+        return Errors.Precondition(refusal.Message, next, fault, advice);
+    }
 
     /// <returns>Null if the node does not have such a replica.</returns>
     private async Task<ReplicaAnswer?> TryReportAsync(VmRecord vm, NodeId peer, ReplicaNews news, CancellationToken token)
