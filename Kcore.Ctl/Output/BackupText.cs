@@ -75,7 +75,7 @@ internal static class BackupText
             lines
                 .Add("Offsite copy", spec.CopyTo)
                 .Add("Copy keeps", spec.CopyKeepDays is { } days ? $"{days} days" : "all copies")
-                .Add("Last copy", backup.LastCopy is { } copy ? $"{EventText.Time(copy)} ({TimeText.Age(times.Now - copy)} ago)" : "-");
+                .Add("Last copy", backup.LastCopy is { } copy ? $"{EventText.Time(copy)} ({TimeText.Ago(copy, times.Now)})" : "-");
         }
 
         lines.Write(output);
