@@ -1,3 +1,4 @@
+using Kcore.Transfers.Restores;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Tests;
@@ -38,6 +39,39 @@ public sealed partial class BackupCommandTests
         Assert.Equal([good, bad], Left);
         AssertDeleted(bad);
         AssertLeft(good);
+    }
+
+    [SkippableFact]
+    public void The_only_intact_backup_stays_also_if_it_is_the_latest()
+    {
+        string bad = BackUp(0).File;
+        FlipData(bad, keepsTime: false);
+        string good = BackUp(1).File;
+
+        Assert.Contains("no earlier one is intact", Delete(good).Error, StringComparison.Ordinal);
+        AssertDeleted(bad);
+        AssertLeft(good);
+    }
+
+    [SkippableFact]
+    public void The_VM_of_another_cluster_does_not_count_as_deleted()
+    {
+        string only = BackUp(0).File;
+        (_daemon.Cluster, _daemon.ListsVms) = ("c2", false);
+
+        Assert.Contains("another cluster", Run(1, "backup", "delete", Vm, "--from", Share, "--all").Error, StringComparison.Ordinal);
+        AssertLeft(only);
+    }
+
+    [SkippableFact]
+    public void An_unreadable_folder_hides_no_backup_of_another_VM()
+    {
+        BackUp(0);
+        string broken = $"{Directory.CreateDirectory($"{Share}/broken").FullName}/20270301T000000Z";
+        File.WriteAllText($"{broken}.qcow2", "");
+        File.CreateSymbolicLink($"{broken}.yaml", $"{_root}/nowhere");
+
+        Assert.Equal(Vm, Assert.Single(new SurveyJob(Share).Run(new JobRecorder().Context()).Vms).Vm.Name);
     }
 
     [SkippableTheory]

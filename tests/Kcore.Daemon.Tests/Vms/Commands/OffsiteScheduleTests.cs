@@ -28,9 +28,18 @@ public sealed class OffsiteScheduleTests
         Directory.Delete(far, recursive: true);
         await FailsAsync("does not exist");
 
-        await bench.RunAsync($"set schedule nightly --password-file {file}");
+        // A stale folder must not become the newest snapshot.
+        string first = client.ListBackups("nightly", "db").Value[0].Name;
+        string[] own = Directory.GetFiles($"{share}/db", $"{first}.*"), all = Directory.GetFiles($"{share}/db", "*Z.*");
+        Array.ForEach(own, path => File.Copy(path, $"{share}/db/20200101T000000Z{Path.GetExtension(path)}"));
+        Array.ForEach(all, File.Delete);
+        await bench.RunAsync($"set schedule nightly --password-file {file} --keep-last 9");
+        await SeenAsync("the folder is stale", vm => $"{vm.CopyFailure}".Contains("lacks the latest backup", StringComparison.Ordinal));
+        Assert.Empty(Directory.GetFiles($"{far}/snapshots"));
+
         await bench.RunAsync("backup vm db --schedule nightly --wait");
         await SeenAsync("the copies continue", vm => vm.Copied == vm.Latest);
+        Assert.Contains("is another repository than before", (await bench.TryAsync("status -o json")).Stdout, StringComparison.Ordinal);
         Assert.Contains("is another repository than before", (await bench.RunAsync("events -o json")).Stdout, StringComparison.Ordinal);
 
         async Task FailsAsync(string cause)

@@ -30,7 +30,7 @@ public sealed class OtherBackupTests
         KctlResult lost = await bench.TryAsync($"restore vm db --from {bench.PathOf("usb")} {Flags}");
 
         Assert.All([damaged, lost], refusal => Assert.Contains(next, refusal.Stderr, StringComparison.Ordinal));
-        await bench.RunAsync(next);
+        Assert.Contains("restoring VM 'db' from its backup of 20", (await bench.RunAsync(next)).Stdout, StringComparison.Ordinal);
         Assert.Equal(["disk0 nas"], await bench.TextsAsync("copy"));
 
         // A change of the schedule lets its nodes look again.

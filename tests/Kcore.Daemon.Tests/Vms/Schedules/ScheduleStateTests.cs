@@ -148,6 +148,7 @@ public sealed class ScheduleStateTests
 
         Assert.Equal(("node-b", "node-b"), (vm.Latest?.Node, vm.Copy.Node));
         Assert.Null(StateOf(copied, _start, first, last with { Copied = last.Made }).Vms.Single().Copy.Node);
+        Assert.Null(StateOf(copied, _start, first with { Deleted = last.Made }, last).Vms.Single().Copy.Missing);
     }
 
     [Fact]
