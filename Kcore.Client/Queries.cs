@@ -84,8 +84,12 @@ public sealed record UploadOrigin
     /// <summary>As <see cref="VmDetail.Uuid"/>. Null for a clone, which gets a new one.</summary>
     public string? Uuid { get; init; }
 
+    /// <summary><see cref="VmDetail.Layout"/> as JSON. It needs <see cref="Feature.VmLayouts"/>.</summary>
+    public string? Layout { get; init; }
+
     internal string AddTo(string path) =>
-        path.With("image", Image).With("backup", Backup).With("copyOf", CloneOf).With("instance", Instance).With("uuid", Uuid);
+        path.With("image", Image).With("backup", Backup).With("copyOf", CloneOf).With("instance", Instance).With("uuid", Uuid)
+            .With("layout", Layout);
 }
 
 /// <summary>Disks for a VM that exists.</summary>

@@ -156,7 +156,7 @@ public sealed record RestoreBackupRequest
     /// <inheritdoc cref="RollbackRequest.Force"/>
     public bool? Force { get; init; }
 
-    /// <summary>Allows <see cref="Replace"/> with the backup of another machine that had the same name.</summary>
+    /// <summary>Allows <see cref="Replace"/> and <see cref="OwnerIsOff"/> with the backup of another machine of the same name.</summary>
     public bool? OtherMachine { get; init; }
 
     /// <summary>Confirms that the silent host of the VM is switched off. The cluster then gives its VM up for the restored one.</summary>

@@ -79,6 +79,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature KeptBlocks = new(Unreleased, "cannot save the blocks that a comparison overwrites");
     public static readonly Feature Acknowledgements = new(Unreleased, "does not know acknowledged warnings");
     public static readonly Feature ImmediateReclaims = new(Unreleased, "reclaims addresses only after ten minutes");
+    public static readonly Feature VmLayouts = new(Unreleased, "restores neither machine types nor PCI ports");
     public static readonly Feature ShutdownTimeout = new(Unreleased, "does not know shutdown timeouts");
     public static readonly Feature Shares = new(Unreleased, "cannot mount shares");
     public static readonly Feature BackupDeletion = new(Unreleased, "cannot delete backups");

@@ -101,6 +101,9 @@ public sealed record VmDetail
     /// <summary>The UUID that the guest reads from its firmware. Null for a VM with the hardware of an older version, and from older nodes.</summary>
     public string? Uuid { get; init; }
 
+    /// <summary>Null while the cluster has a node of version 0.2.0 or older.</summary>
+    public VmLayout? Layout { get; init; }
+
     /// <summary>Changes when the disks go back in time. Null if <see cref="Uuid"/> is.</summary>
     public string? GenerationId { get; init; }
 

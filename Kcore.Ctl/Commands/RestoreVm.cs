@@ -36,7 +36,10 @@ internal static class RestoreVm
         };
         var replace = new Option<bool>("--replace") { Description = "if the VM exists, give it the disks of the backup; its present disks become a snapshot" };
         var force = new Option<bool>("--force") { Description = "with --replace, also while the VM runs: shut it down first, and start it again afterwards" };
-        var otherMachine = new Option<bool>("--other-machine") { Description = "with --replace, accept the backup of another machine that had the same name" };
+        var otherMachine = new Option<bool>("--other-machine")
+        {
+            Description = "with --replace or --owner-is-off, accept the backup of another machine that had the same name",
+        };
         var ownerIsOff = new Option<bool>("--owner-is-off")
         {
             Description = "confirm that the silent host of the VM is switched off; the cluster then gives that VM up for the restored one",

@@ -133,6 +133,7 @@ internal sealed class VmReports(
             Spec = vm.Phase == VmPhase.Unreadable ? null : VmRequest.Of(vm, self.Name, vm.Protection is { IsChosen: true, Peer: { } copy } ? catalog.Current.Current.NameOf(copy) : null),
             InstanceId = nics.InstanceOf(vm),
             Uuid = vm.Identity?.Uuid.ToString(),
+            Layout = now.AnyLacks(Feature.VmLayouts) ? null : VmLayouts.Of(vm),
             GenerationId = vm.Identity?.Generation.ToString(),
             Copy = copyInfo,
             Groups = [.. now.View.Groups.Where(g => g.Includes(vm.Name)).Select(g => new VmGroupInfo(g.Name, g.Spec.Allow))],

@@ -34,11 +34,13 @@ internal sealed class VmService(
         await admission.RefreshAsync(request.Name, token);
         admission.Check(request);
         disks.CheckMounted(table.Current.Current);
+        VmLayout? layout = choice.Kind == HypervisorKind.CloudHypervisor ? null : RestoredLayout(request);
+        string? machine = request.Hardware?.Machine ?? layout?.Machine;
         VmRecord asked = request.ToRecord(Uid.NewRandom(), choice.Kind, time.GetUtcNow()) with
         {
             Spec = request.TakesKeysOfNode ? request.Spec with { SshKeys = SshKeys.OfNode() } : request.Spec,
             Identity = request.Hardware?.IdentityOr(MachineIdentity.New()) ?? admission.NewIdentity(),
-            Machine = request.Hardware is null ? null : host.Machines?.Nearest(request.Hardware.Machine),
+            Machine = request.Hardware is null && machine is null ? null : host.Machines?.Nearest(machine),
             Protection = protection.Begin(request.Name, request.Nics.Select(n => n.Network), request.Protect, request.CopyOn),
         };
         VmProcessor? processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host);
@@ -60,7 +62,7 @@ internal sealed class VmService(
         if (dryRun)
         {
             (VmRecord planned, kept) = disks.Settle(asked, dryRun);
-            ImmutableArray<string> expected = [.. kept, .. WarningsOf(request, planned, choice, hasUsers: planned.InstanceId is not null)];
+            ImmutableArray<string> expected = [.. kept, .. WarningsOf(machine, planned, choice, hasUsers: planned.InstanceId is not null)];
             await report(new VmProgress { Vm = new VmReceipt("created", reports.Summarise(planned), [], expected) });
             return;
         }
@@ -69,9 +71,10 @@ internal sealed class VmService(
         VmRecord vm = locals.TryAdd(request.Name, () =>
         {
             (settled, kept) = disks.Settle(asked);
-            return withDevices(VmNicRules.WithPorts(settled with { InstanceId = settled.InstanceId ?? NewInstance(settled) }));
+            VmRecord placed = VmNicRules.WithPorts(settled with { InstanceId = settled.InstanceId ?? NewInstance(settled) });
+            return withDevices(layout is null ? placed : VmLayouts.WithPorts(placed, layout));
         }) ?? throw VmAdmission.Exists(request.Name, self.Name);
-        ImmutableArray<string> warnings = [.. kept, .. WarningsOf(request, vm, choice, hasUsers: settled.InstanceId is not null)];
+        ImmutableArray<string> warnings = [.. kept, .. WarningsOf(machine, vm, choice, hasUsers: settled.InstanceId is not null)];
         LocalVm local = locals.Of(vm);
         VmStatus status = await local.FollowAsync(IsSettled, report, token);
         if (status.Refusal is { } refusal)
@@ -139,11 +142,14 @@ internal sealed class VmService(
     private static bool IsSettled(VmStatus s) =>
         s.Refusal is not null || s.IsDelayed || s.State is VmState.Running or VmState.Stopped or VmState.Paused or VmState.Failed;
 
-    private ImmutableArray<string> WarningsOf(VmRequest request, VmRecord created, HypervisorChoice choice, bool hasUsers) =>
+    /// <summary>Returns the layout that a restore has sent with the disks for this VM.</summary>
+    private VmLayout? RestoredLayout(VmRequest request) => DiskLabel.Read(directories.Of(request.Name).Label)?.Origin?.Layout;
+
+    private ImmutableArray<string> WarningsOf(string? machine, VmRecord created, HypervisorChoice choice, bool hasUsers) =>
         [
             .. choice.Warnings, .. VmReports.WarningsOf(created, hasUsers), .. admission.OlderHardware(created),
             .. reports.OrderWarning(created) is { } order ? [order] : Array.Empty<string>(),
-            .. request.Hardware?.Machine is { } asked && created.Machine is { } nearest && asked != nearest
+            .. machine is { } asked && created.Machine is { } nearest && asked != nearest
                 ? [$"VM '{created.Name}' has the machine type {nearest}, because QEMU on node {self.Name} does not provide {asked}"]
                 : Array.Empty<string>(),
             .. health.Memory(created) is { } memory ? [memory] : Array.Empty<string>(),

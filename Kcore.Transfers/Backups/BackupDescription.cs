@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Client;
 using Kcore.Contracts;
@@ -29,6 +30,11 @@ internal sealed record BackupDescription(JsonArray Manifests, string? Instance, 
         if (detail.Uuid is { } uuid)
         {
             manifest[BackupRecord.Keys.Uuid] = uuid;
+        }
+
+        if (detail.Layout is { } layout)
+        {
+            manifest[BackupRecord.Keys.Layout] = JsonSerializer.Serialize(layout, ApiJson.Default.VmLayout);
         }
 
         manifest[BackupRecord.Keys.HasGroupsAndSchedules] = true;

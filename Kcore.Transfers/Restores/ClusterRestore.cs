@@ -34,7 +34,7 @@ internal sealed class ClusterRestore
         (_context, _notes, _job, _place) = (context, notes, job, place);
         LatestBackup[] latest = place.Readable(ReadLatest);
         (_status, _nodes, _present) = (context.Client.GetStatus().Value, context.Client.ListNodes().Value, context.Client.ListVms().Value);
-        _state = LastState.Of(latest, _status.ClusterId);
+        _state = LastState.Of(latest, _status.ClusterId, [.. _present.Select(VmRestore.IdentityOf)]);
         _newest = _state.Newest is null ? null : TryRead(_state.Newest.File);
         _described = _state.Vms.Select(vm => (vm.Name, Stored: TryRead(vm.Backup.File))).Where(vm => vm.Stored is not null)
             .ToDictionary(vm => vm.Name, vm => vm.Stored!, StringComparer.Ordinal);
@@ -108,7 +108,8 @@ internal sealed class ClusterRestore
 
     /// <summary>Returns the VM that stays in the place of a restored one.</summary>
     private VmSummary? ExistingOf(LastVm vm) =>
-        VmRestore.Occupant(_present, vm.Backup.Identity with { Name = vm.Name }) is { } found && !(_job.OwnerIsOff && VmRestore.IsLost(found)) ? found : null;
+        vm.Backup.Identity with { Name = vm.Name } is var machine && VmRestore.Occupant(_present, machine, _job.Replaces) is { } found
+        && !VmRestore.GivesWay(found, machine, _job) ? found : null;
 
     private UnplacedVm Unplaced(LastVm vm) => _described.GetValueOrDefault(vm.Name) is { } stored
         ? new UnplacedVm(vm.Name, stored.Request.MemoryBytes ?? 0, vm.Backup.Record.Node, stored.OwnNetworks.Any(n => n.Type == "nat"))

@@ -29,19 +29,26 @@ internal sealed record LastState(ImmutableArray<LastVm> Vms, ImmutableArray<Late
     public ImmutableArray<LastVm> Namesakes { get; private init; } = [];
 
     /// <param name="cluster">The id of the cluster that gets the VMs.</param>
-    public static LastState Of(IEnumerable<LatestBackup> folders, string? cluster)
+    /// <param name="present">The VMs that it has. The cluster knows their names better than any backup.</param>
+    public static LastState Of(IEnumerable<LatestBackup> folders, string? cluster, params VmIdentity[] present)
     {
         // Older versions began a new folder after a rename.
         LatestBackup[] machines = [.. folders.OrderByDescending(b => b.Rank).DistinctBy(b => b.Record.Instance ?? $"/{b.Folder}")];
         LatestBackup[] lists = [.. machines.Where(b => b.Record.ClusterVms is not null).DistinctBy(b => b.Record.Cluster)];
         LatestBackup? newest = Array.Find(machines, b => b.Record.Consistency is not null);
-        LastVm[] living = [.. machines.Select(Last).OfType<LastVm>().OrderBy(vm => vm.Backup.Record.Cluster != cluster)];
+        IEnumerable<LastVm> known =
+            from machine in machines
+            join vm in present on machine.Record.Instance equals vm.Instance
+            select new LastVm(vm.Name, machine, false);
+        LastVm[] living =
+            [.. known.UnionBy(machines.Select(Last).OfType<LastVm>().OrderBy(vm => vm.Backup.Record.Cluster != cluster), vm => vm.Backup)];
+        IEnumerable<VmIdentity> others = (newest?.Record.ClusterVms ?? []).Where(vm => !known.Any(k => vm.IsSameAs(k.Backup.Identity)));
         LastVm[] vms = [.. living.DistinctBy(vm => vm.Name.ToUpperInvariant()).OrderBy(vm => vm.Name, StringComparer.Ordinal)];
-        LastVm[] namesakes = [.. living.Except(vms).Where(vm => vm.Backup.Record.ClusterVms is not null)];
+        LastVm[] namesakes = [.. living.Except(vms).Where(vm => vm.Backup.Record is { ClusterVms: not null } r && r.Cluster != cluster)];
         return new LastState(
             [.. vms],
             [.. machines.Except(vms.Concat(namesakes).Select(vm => vm.Backup)).OrderBy(b => b.Folder, StringComparer.Ordinal)],
-            [.. (newest?.Record.ClusterVms ?? []).Select(vm => vm.Name).Except(vms.Select(vm => vm.Name), StringComparer.Ordinal)],
+            [.. others.Select(vm => vm.Name).Except(vms.Select(vm => vm.Name), StringComparer.Ordinal)],
             newest)
         {
             Namesakes = [.. namesakes],

@@ -56,6 +56,7 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         ImmutableArray<VmNicRequest> nics = NicsOf(was.Nics ?? [], job.Networks, isClone);
         CreateVmRequest request = was with { Name = job.As ?? was.Name, TargetNode = target, Isos = null, Nics = nics };
         RefuseInvalid(request, lost);
+        RefuseTakenMacs(request, lost);
         bool isElsewhere = stored.Record.Cluster != status.ClusterId;
         string[] names = [.. nodes.Select(n => n.Name)];
         new NetworkReturn(context, notes, node, names).Create(stored, request, isElsewhere);
@@ -72,6 +73,7 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
             ? CloneLinks.ForNew(was, request, CloneLinks.LansOf(context.Client), wanted => Check(wanted, lost))
             : (request, []);
         VmFromDisk source = stored.Source(context, isClone) with { Limit = job.Limit, MakeWay = job.OwnerIsOff ? () => Abandon(lost, was.Name) : null };
+        source = WithLayout(source, stored, nodes.Where(n => n.Name == node || n.Name == status.Node));
         Reply<VmReceipt> receipt = source.Create(context, request);
         Array.ForEach(precautions, notes.Warn);
         if (unprotected is not null)
@@ -106,6 +108,18 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
     private static VmNicRequest Moved(VmNicRequest nic, string network) =>
         nic.Network == network ? nic : nic with { Network = network, Ip = null, Vlans = null };
 
+    /// <param name="involved">The nodes that get the requests.</param>
+    private VmFromDisk WithLayout(VmFromDisk source, StoredVm stored, IEnumerable<NodeSummary> involved)
+    {
+        if (stored.Record.Layout is not null && involved.FirstOrDefault(n => n.FeatureLevel < Feature.VmLayouts.Level) is { } older)
+        {
+            notes.Warn($"the guest may find other hardware, because {Feature.VmLayouts.LackOf(older.Name, older.Version)}");
+            return source;
+        }
+
+        return source with { Origin = source.Origin with { Layout = stored.Record.Layout } };
+    }
+
     /// <summary>A witness can have the backups, but runs no VM.</summary>
     private string? InsteadOfWitness(string serving, ImmutableArray<NodeSummary> nodes) =>
         nodes.Any(node => node.Name == serving && node.Witness == true)
@@ -123,6 +137,22 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         catch (ProblemException failure) when (failure.IsRefusal && failure.Problem.Code != ErrorCode.InvalidArgument)
         {
             // The creation asks again.
+        }
+    }
+
+    /// <summary>The creation would find this only after the lost VM was abandoned.</summary>
+    private void RefuseTakenMacs(CreateVmRequest request, string? lost)
+    {
+        bool IsWanted(NicInfo other) => (request.Nics ?? [])
+            .Any(nic => nic.Network == other.Network && other.Mac.Equals(nic.MacAddress, StringComparison.OrdinalIgnoreCase));
+        if (lost is not null
+            && context.Client.ListNics().Value.FirstOrDefault(nic => IsWanted(nic) && !GuestPattern.IsNicOf(nic.Name, lost)) is { } taken)
+        {
+            throw new ProblemException(new Problem(
+                ErrorCode.AlreadyExists,
+                $"the backup of VM '{lost}' has the MAC {taken.Mac}, which NIC '{taken.Name}' has on network '{taken.Network}'",
+                ["nothing was changed", "--as restores a clone with other addresses"],
+                Remedy.ShowNic(taken.Name, taken.Network)));
         }
     }
 

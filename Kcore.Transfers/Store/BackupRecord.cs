@@ -35,6 +35,9 @@ internal sealed record BackupRecord
     /// <summary>The UUID that the guest reads from its firmware.</summary>
     public string? Uuid { get; init; }
 
+    /// <summary><see cref="VmDetail.Layout"/> as JSON.</summary>
+    public string? Layout { get; init; }
+
     /// <summary>The moment of the backup. The node of the VM remembers what has changed since then.</summary>
     public string? Point { get; init; }
 
@@ -95,6 +98,7 @@ internal sealed record BackupRecord
             Node = TextOf(own, "node"),
             Instance = TextOf(own, Keys.Instance),
             Uuid = TextOf(own, Keys.Uuid),
+            Layout = TextOf(own, Keys.Layout),
             Point = TextOf(own, Keys.Point),
             Consistency = TextOf(own, Keys.Consistency),
             Cluster = TextOf(own, Keys.Cluster),
@@ -125,6 +129,7 @@ internal sealed record BackupRecord
     {
         public const string Instance = "instanceId";
         public const string Uuid = "uuid";
+        public const string Layout = "layout";
         public const string Point = "point";
         public const string Consistency = "consistency";
         public const string Cluster = "clusterId";

@@ -100,6 +100,18 @@ public sealed class LastStateTests
         }
     }
 
+    [Fact]
+    public void The_names_in_the_present_cluster_count_more_than_those_in_its_backups()
+    {
+        LatestBackup[] folders = [Backup(0, "new=2", "app=1,new=2"), Backup(1, "app=1", "app=1,new=2")];
+
+        var swapped = LastState.Of(folders, "c1", new VmIdentity("old", "1"), new VmIdentity("app", "2"));
+        var replaced = LastState.Of(folders, "c1", new VmIdentity("app", "2"));
+
+        Assert.Equal(("app from new, old from app", 0), (TextOf(swapped), swapped.WithoutBackup.Length));
+        Assert.Equal(("app from new", "app"), (TextOf(replaced), Assert.Single(replaced.Deleted).Folder));
+    }
+
     private static string TextOf(LastState state) => string.Join(", ", state.Vms.Select(vm => $"{vm.Name} from {vm.Backup.Folder}"));
 
     /// <param name="vm">NAME=INSTANCE.</param>

@@ -7,6 +7,7 @@ using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using Microsoft.AspNetCore.Http;
 using static Kcore.Daemon.Api.Requests.Audience;
 using static Kcore.Daemon.Api.Requests.Declaration;
@@ -24,8 +25,8 @@ internal sealed class TransferEndpoints(
             .Writes(UploadAsync).Through(target.Named("this disk")).Through(transfers.WriteAsync).OnlyWith("disk", "storage"),
         Post<Stream, ChangeReceipt>(Admin, "/v1/disks/{name}/tpm?id&targetNode", "uploadTpm", "Receives the state of the TPM for a new VM.")
             .Answers((call, _) => ReceiveAsync(call, tpm => restores.ReceiveTpm(call.Name, IdOf(call), tpm))).Through(target.Named("this disk")),
-        Post<Stream, ChangeReceipt>(Admin, "/v1/disks/{name}?id&image&instance&uuid&backup&copyOf&targetNode", "completeUpload",
-            "Completes the disks of a new VM with its UEFI variables.")
+        Post<Stream, ChangeReceipt>(Admin, "/v1/disks/{name}?id&image&instance&uuid&backup&copyOf&layout&targetNode",
+            "completeUpload", "Completes the disks of a new VM with its UEFI variables.")
             .Answers((call, _) => ReceiveAsync(call, variables => Complete(call, variables))).Through(target.Named("this disk")),
         Delete<ChangeReceipt>(Admin, "/v1/disks/{name}?id&targetNode", "cancelUpload", "Removes the disks that were received for a new VM.")
             .Answers(Cancel).Through(target.Named("this disk")),
@@ -65,7 +66,7 @@ internal sealed class TransferEndpoints(
 
     private void Complete(ApiCall call, byte[] uefiVariables) => writer.Complete(
         call.Name, IdOf(call), call.Text("image") ?? "", call.Query["instance"], uefiVariables, call.Query["uuid"],
-        new DiskOrigin(call.Query["backup"], call.Query["copyOf"]));
+        new DiskOrigin(call.Query["backup"], call.Query["copyOf"], VmLayouts.Read(call.Query["layout"])));
 
     private ChangeReceipt Cancel(ApiCall call)
     {

@@ -53,17 +53,21 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
         }
         else
         {
-            Keep(vm, reason, () => disks.Remove(vm with { KeepDisk = true }));
+            Keep(vm.Name, reason, () => disks.Remove(vm with { KeepDisk = true }));
         }
     }
 
     /// <summary>Keeps whatever is in the directories of a VM, because the VM or its copy arrives from another node.</summary>
     /// <exception cref="RefusedException">The files cannot be read or moved.</exception>
-    public void SetAside(VmRecord vm) => Keep(vm, "the disk that arrived from another node does not provably descend from it", () => disks.SetAside(vm));
+    public void SetAside(VmRecord vm) => SetAside(vm.Name, vm.Id);
 
-    private void Keep(VmRecord vm, string reason, Action keep)
+    /// <inheritdoc cref="SetAside(VmRecord)"/>
+    public void SetAside(string vm, UInt128 id) =>
+        Keep(vm, "the disk that arrived from another node does not provably descend from it", () => disks.SetAside(vm, id));
+
+    private void Keep(string vm, string reason, Action keep)
     {
-        var note = new KeptNote(vm.Name.Split('.')[0], reason, DiskLabel.Read(directories.Of(vm.Name).Label));
+        var note = new KeptNote(vm.Split('.')[0], reason, DiskLabel.Read(directories.Of(vm).Label));
         ImmutableArray<DiskFile> before = _files.Kept.All();
         keep();
         DiskFile[] kept = [.. _files.Kept.All().Except(before)];

@@ -82,7 +82,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <param name="dryRun">Whether to return the same result without any change.</param>
     /// <returns>The record to store, and what the user should know.</returns>
     /// <exception cref="RefusedException">The files cannot be read or moved.</exception>
-    public (VmRecord Vm, ImmutableArray<string> Warnings) Settle(VmRecord vm, bool dryRun = false) => Checked(vm, () =>
+    public (VmRecord Vm, ImmutableArray<string> Warnings) Settle(VmRecord vm, bool dryRun = false) => Checked(vm.Name, () =>
     {
         VmFiles files = directories.Of(vm.Name);
         ImmutableArray<DiskFile> dataDisks = _store.Of(vm.Name);
@@ -162,16 +162,16 @@ internal sealed partial class VmDisks(VmDirectories directories)
 
     /// <summary>Moves a disk without a VM to the kept disks, because a VM of the same name arrives with a disk of its own.</summary>
     /// <exception cref="RefusedException">The files cannot be read or moved.</exception>
-    public void SetAside(VmRecord vm) => Checked(vm, () =>
+    public void SetAside(string name, UInt128 id) => Checked(name, () =>
     {
-        VmFiles files = directories.Of(vm.Name);
-        _store.Kept.KeepAll(vm.Name);
+        VmFiles files = directories.Of(name);
+        _store.Kept.KeepAll(name);
         if (OwnFiles.HasData(files))
         {
-            Keep(vm.Name, files, DiskLabel.Read(files.Label) ?? Unlabelled(files.Disk));
+            Keep(name, files, DiskLabel.Read(files.Label) ?? Unlabelled(files.Disk));
         }
 
-        OwnFiles.Delete(files, vm.Id, DiskWarrant.Unused);
+        OwnFiles.Delete(files, id, DiskWarrant.Unused);
         return true;
     });
 
@@ -341,7 +341,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
     private static string? InstanceOf(string seed) =>
         Host.Files.Exists(seed) && InstanceId().Match(Encoding.Latin1.GetString(Host.Files.ReadAllBytes(seed))) is { Success: true } found ? found.Groups["id"].Value : null;
 
-    private static T Checked<T>(VmRecord vm, Func<T> work)
+    private static T Checked<T>(string vm, Func<T> work)
     {
         try
         {
@@ -350,7 +350,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw Errors.Precondition(
-                $"a disk of an earlier VM '{vm.Name}' cannot be kept: {e.Message}", Remedy.ListVms, "another name is possible");
+                $"a disk of an earlier VM '{vm}' cannot be kept: {e.Message}", Remedy.ListVms, "another name is possible");
         }
     }
 

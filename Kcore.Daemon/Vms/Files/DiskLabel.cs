@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Records;
 
@@ -26,7 +27,8 @@ internal enum DiskRole
 /// <summary>Where a client has read the disks that it has sent for a new VM. Older clients name neither source.</summary>
 /// <param name="Backup">The file of the backup, within the directory of its VM.</param>
 /// <param name="CopyOf">A VM, or VM/SNAPSHOT.</param>
-internal sealed record DiskOrigin(string? Backup = null, string? CopyOf = null);
+/// <param name="Layout">The hardware that the guest had there.</param>
+internal sealed record DiskOrigin(string? Backup = null, string? CopyOf = null, VmLayout? Layout = null);
 
 /// <summary>
 /// States to which VM a disk belongs, and what it holds. The label is stored beside the disk, so it stays true if the database or the file system goes back
@@ -72,7 +74,7 @@ internal sealed record DiskLabel(
     /// <summary>The UUID that the guest on the disk knows (<see cref="VmRecord.Identity"/>). Null if it knows none.</summary>
     public Guid? Uuid { get; init; }
 
-    /// <summary>For the event of the creation. Null unless <see cref="IsRestored"/> is true.</summary>
+    /// <summary>For the creation and its event. Null unless <see cref="IsRestored"/> is true.</summary>
     public DiskOrigin? Origin { get; init; }
 
     /// <summary>The part of the id that names of kept disks contain.</summary>

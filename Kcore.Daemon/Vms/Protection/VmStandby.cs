@@ -57,14 +57,24 @@ internal sealed class VmStandby(
         return wait;
     }
 
-    /// <summary>Frees a name for a restore, if the unusable replica of a dead node's VM has it. Its files become detached disks.</summary>
-    public Task SetAsideUnusableAsync(string name)
+    /// <summary>
+    /// Frees the name of a dead node's VM for its restore. An unusable replica becomes a detached disk. So does a disk that this node
+    /// has forgotten in a reset.
+    /// </summary>
+    public async Task SetAsideUnusableAsync(string name)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        return table.Current.Current.Find(name) is { Phase: VmPhase.Standby } vm && OwnerOf(vm, now).Row is { } row
-            && now.MemberOf(row.Owner) is { IsActive: false } && store.AgeOf(vm) is null
-            ? RemoveAsync(vm, null, "a restore has replaced this replica, which was damaged or never complete")
-            : Task.CompletedTask;
+        bool IsDead(NodeId node) => now.MemberOf(node) is { IsActive: false };
+        VmRecord? vm = table.Current.Current.Find(name);
+        if (vm is { Phase: VmPhase.Standby } && OwnerOf(vm, now).Row is { } row && IsDead(row.Owner) && store.AgeOf(vm) is null)
+        {
+            await RemoveAsync(vm, null, "a restore has replaced this replica, which was damaged or never complete");
+        }
+        else if (vm is null && now.View.Vms.FirstOrDefault(v => v.Fact.Name == name && IsDead(v.Node)) is { } lost
+            && directories.Of(name) is var files && DiskLabel.Read(files.Label) is { Role: not null } && !Host.Files.Exists(files.Control))
+        {
+            disposal.SetAside(name, lost.Fact.Id);
+        }
     }
 
     private async Task<TimeSpan> StepAsync(VmRecord vm, LocalVm local, CancellationToken token)

@@ -203,7 +203,7 @@ public sealed class VmDisksTests : IDisposable
     public void A_VM_that_arrives_from_another_node_replaces_no_disk()
     {
         Make(_db);
-        _disks.SetAside(_db with { Id = 8 });
+        _disks.SetAside(_db.Name, 8);
         Assert.False(File.Exists(Files.Disk));
         Assert.Equal(Old, Content(Assert.Single(Kept)));
     }
@@ -227,7 +227,7 @@ public sealed class VmDisksTests : IDisposable
             (() => _disks.Remove(_db), false),
             (() => _disks.Remove(_db with { KeepDisk = true }), true),
             (() => _disks.Settle(_db with { Id = 8, Image = new VmImage("alpine-3.24", null, null) }), true),
-            (() => _disks.SetAside(_db with { Id = 8 }), true),
+            (() => _disks.SetAside(_db.Name, 8), true),
         ];
         foreach ((Action step, bool isKept) in ways)
         {

@@ -1,7 +1,9 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
@@ -27,6 +29,23 @@ public sealed class RemovalAdviceTests
             Assert.Equal("kctl node remove node-b", RemovalAdvice.ForDead(B, now).Next?.Command);
             Assert.Equal("kctl node remove node-b --force", RemovalAdvice.ForRefusal(B, now).Next?.Command);
         });
+
+    [Fact]
+    public void No_view_promises_a_failover_with_a_replica_that_its_node_reports_as_unusable()
+    {
+        ProtectionFact row = Row with { Copy = A, IsComplete = true };
+        var fact = new FindingFact(0, "vms", Severity.Warning, "it is so", null) { Kind = "replica-unusable", Object = "vm/db" };
+        CatalogEntry vm = Vm(B, VmFact(1, "db")), finding = Entry(A, FactKeys.Finding(0), FactKind.Finding, FactCodec.Encode(fact));
+        static (string, string?, string) ViewsOf(CatalogSnapshot now)
+        {
+            AffectedVm fate = Assert.Single(new VmFates(now, []).Of(B, hostAnswers: false));
+            return (fate.State, fate.Action?.Command, RemovalAdvice.ForRefusal(B, now).Next.Command);
+        }
+
+        Assert.Equal(("failing-over", null, "kctl failover vm db"), ViewsOf(With(row, vm)));
+        Assert.Equal(("down", "kctl failover vm db", "kctl failover vm db"), ViewsOf(With(row with { IsComplete = false }, vm)));
+        Assert.Equal(("down", null, "kctl node remove node-b --force"), ViewsOf(With(row, vm, finding)));
+    }
 
     [Fact]
     public void A_refused_removal_mentions_a_restore_only_if_the_node_has_a_VM()

@@ -55,7 +55,7 @@ public sealed class DiskStoreTests : IDisposable
             ("deleted with its disk kept", () => _disks.Remove(_db with { KeepDisk = true })),
             ("deleted with a damaged record", () => _disks.Remove(_db with { Disks = [], Phase = VmPhase.Unreadable })),
             ("replaced", () => _disks.Settle(_db with { Id = 8, Disks = [], Image = new VmImage("alpine-3.24", null, null) })),
-            ("replaced by one from another node", () => _disks.SetAside(_db with { Id = 8, Disks = [] })),
+            ("replaced by one from another node", () => _disks.SetAside(_db.Name, 8)),
         ];
         foreach ((string way, Action step, bool hasBootDisk) in losses.SelectMany(l => ((string, Action, bool)[])[(l.Way, l.Step, true), (l.Way, l.Step, false)]))
         {
