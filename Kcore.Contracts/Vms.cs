@@ -221,6 +221,9 @@ public sealed record VmProgress
 
     public DeletedBackups? Deleted { get; init; }
 
+    /// <summary>Repeats a state that should stay visible, such as the choice of a backup.</summary>
+    public string? Note { get; init; }
+
     /// <summary>A warning of a task. The receipt of a VM repeats it.</summary>
     public string? Warning { get; init; }
 

@@ -70,7 +70,7 @@ internal sealed class BackupVm
         }
         catch (ProblemException failure) when (failure.Kind == FailureKind.Request)
         {
-            return [.. job.Vms.Select(vm => new CopiedVm(vm.Name, null, 0, failure.Problem))];
+            return [.. job.Vms.Select(vm => new CopiedVm(vm.Name, 0, failure.Problem))];
         }
     }
 

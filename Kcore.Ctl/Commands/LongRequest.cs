@@ -18,7 +18,13 @@ internal static class LongRequest
         {
             return send(step =>
             {
-                if (ShowsProgress(session))
+                if (step.Note is { } note && session.Format is OutputFormat.Table or OutputFormat.Wide)
+                {
+                    progress.Clear();
+                    session.Surroundings.Out.WriteLine(Printable.Of(note));
+                    session.Surroundings.Out.Flush();
+                }
+                else if (ShowsProgress(session))
                 {
                     Show(progress, subject, step);
                 }

@@ -61,7 +61,7 @@ internal sealed class TransferWorker(TextWriter output, TimeProvider time) : IRe
 
     public void Activity(string text) => Throttled(new VmProgress { State = text });
 
-    public void Note(string text) => Activity(text);
+    public void Note(string text) => Write(new WorkerLine { Report = new VmProgress { State = text, Note = text } });
 
     public void Warn(string text) => Write(new WorkerLine { Report = new VmProgress { Warning = text } });
 

@@ -128,7 +128,7 @@ internal sealed partial class TransferWorkers(
 
                 silence.Restart();
                 activity = report.Progress?.What ?? report.State ?? activity;
-                if (report.Warning is null)
+                if (report is { Warning: null, Note: null })
                 {
                     task?.Report(report);
                 }

@@ -21,11 +21,13 @@ public sealed record CopyJob(string Directory, ImmutableArray<VmIdentity> Vms, R
     /// <summary>Whether the caller knows of an earlier copy to this address. A missing repository is then not created.</summary>
     public bool Continues { get; init; }
 
+    /// <summary>When the latest backups were begun, by VM. An older folder is not copied, because it would hide newer copies.</summary>
+    public ImmutableDictionary<string, DateTimeOffset>? Latest { get; init; }
+
     /// <exception cref="ProblemException">The repository cannot be opened, or is damaged.</exception>
     public ImmutableArray<CopiedVm> Run(TransferContext context) =>
         new CopyRun(context, this with { Directory = ShareMount.PathOf(context, Directory) }).Run();
 }
 
-/// <param name="Latest">The time of the latest backup in the copy. Null if there is a problem.</param>
 /// <param name="AddedBytes">The data that the repository did not have yet.</param>
-public sealed record CopiedVm(string Vm, DateTimeOffset? Latest, long AddedBytes, Problem? Problem);
+public sealed record CopiedVm(string Vm, long AddedBytes, Problem? Problem);

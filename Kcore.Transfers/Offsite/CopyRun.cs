@@ -9,6 +9,9 @@ namespace Kcore.Transfers.Offsite;
 /// <summary>One run of a <see cref="CopyJob"/>: copies each VM, reads a sample of the repository, and only then prunes.</summary>
 internal sealed class CopyRun(TransferContext context, CopyJob job)
 {
+    /// <summary>The name of a backup has whole seconds.</summary>
+    private static readonly TimeSpan Rounding = TimeSpan.FromSeconds(1);
+
     private readonly Restic _restic = new(context, job.Repository);
     private readonly List<CopyTags> _made = [], _expired = [];
 
@@ -82,13 +85,13 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
         }
         catch (ProblemException failure)
         {
-            return new CopiedVm(vm.Name, null, 0, failure.Problem);
+            return new CopiedVm(vm.Name, 0, failure.Problem);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             string message = $"the backups of VM '{vm.Name}' cannot be read: {e.Message}";
             Remedy? look = Remedy.Run($"ls -l {job.Directory}").UnlessOnShare(job.Directory);
-            return new CopiedVm(vm.Name, null, 0, new Problem(ErrorCode.Unavailable, message, [], look));
+            return new CopiedVm(vm.Name, 0, new Problem(ErrorCode.Unavailable, message, [], look));
         }
     }
 
@@ -106,6 +109,11 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
         }
 
         (DateTimeOffset now, DateTimeOffset made) = (context.Time.GetUtcNow(), BackupFolder.MadeAt(latest));
+        if (made + Rounding < job.Latest?[vm.Name])
+        {
+            throw ProblemException.Invalid($"the directory lacks the latest backup of VM '{vm.Name}'");
+        }
+
         var tags = CopyTags.Of(vm.Name, directory, new BackupSeries(record.Cluster, record.Instance, job.Series), made);
         tags = tags with { Order = CopyOrder.Next(snapshots, tags, now) };
         ResticSnapshot[] series = CopyOrder.NewestFirst(snapshots.Where(tags.Continues), now);
@@ -127,7 +135,7 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
         _expired.AddRange(expired.Except(WithLostBackups(copies[1..], folder)).Select(snapshot => CopyTags.Of(snapshot)!));
         _made.Add(tags);
         context.Report.Note($"copied the backups of VM '{vm.Name}' to {job.Repository} ({ByteSize.Text(added)} new)");
-        return new CopiedVm(vm.Name, made, added, null);
+        return new CopiedVm(vm.Name, added, null);
     }
 
     private void RefuseIncomplete(StoredCopy copy, string folder, string[] backups)
@@ -155,7 +163,8 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
         ResticSnapshot[] needed = [.. earlier.Where(copy => lost.Any(copy.Has)).Select(copy => copy.Snapshot)];
         if (needed is not [])
         {
-            context.Report.Warn($"{folder} has lost backups that were not pruned, such as {lost.Max(StringComparer.Ordinal)}; "
+            context.Report.Warn(
+                $"{ShareAddress.UrlOf(folder)} has lost backups that were not pruned, such as {lost.Max(StringComparer.Ordinal)}; "
                 + $"their offsite copies stay until you run: restic forget {string.Join(' ', needed.Select(s => s.ShortId))}");
         }
 

@@ -96,9 +96,9 @@ internal sealed class BackupPlace : IDisposable
                     $"{Name} is a backup of VM '{only}'", Remedy.Run($"kctl restore vm {only} --from {From} --as {clone ?? vm.Name}"));
         }
 
-        string[] similar = [.. Folders().Where(name => name.Equals(vm.Name, StringComparison.OrdinalIgnoreCase))];
+        string[] Similar() => [.. Folders().Where(name => name.Equals(vm.Name, StringComparison.OrdinalIgnoreCase))];
         return Readable(() => BackupDirectory.FolderOf(Path, vm))
-            ?? (similar is [var one] ? one : Array.Find(similar, name => name == vm.Name))
+            ?? (Similar() is [var one] ? one : Array.Find(Similar(), name => name == vm.Name))
             ?? throw ProblemException.Invalid($"{Name} has no backup of VM '{vm.Name}'", Remedy.Run($"kctl backup list --from {From}"));
     }
 

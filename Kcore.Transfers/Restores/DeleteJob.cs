@@ -31,7 +31,7 @@ public sealed record DeleteJob(BackupOrigin Origin, VmIdentity Vm, string? Backu
         {
             throw new ProblemException(new Problem(
                 ErrorCode.FailedPrecondition,
-                $"backup {Backup} of VM '{Vm.Name}' stays, because no later one is intact: {e.Message}",
+                $"backup {Backup} of VM '{Vm.Name}' stays, because {e.Message}",
                 ["make a new backup first, or delete the damaged ones, beginning with the latest"],
                 list));
         }
@@ -58,11 +58,16 @@ public sealed record DeleteJob(BackupOrigin Origin, VmIdentity Vm, string? Backu
     private DeletedBackups DeleteAll(TransferContext context, BackupChain chain, Remedy list)
     {
         // The folder of a renamed VM has the old name until its next backup.
-        var owner = new VmIdentity(Vm.Name, BackupDirectory.OwnerOf(chain.Folder, "")?.Instance);
-        if (VmRestore.Occupant(context.Client.ListVms().Value, owner) is { } present)
+        BackupRecord? owner = BackupDirectory.OwnerOf(chain.Folder, "");
+        VmSummary? present = VmRestore.Occupant(context.Client.ListVms().Value, new VmIdentity(Vm.Name, owner?.Instance));
+        string? obstacle = present is not null ? $"VM '{present.Name}' exists"
+            : owner?.Cluster is { } cluster && cluster != context.Client.GetStatus().Value.ClusterId
+                ? $"VM '{Vm.Name}' belongs to another cluster ({cluster}) and may exist there"
+            : null;
+        if (obstacle is not null)
         {
             throw new ProblemException(new Problem(
-                ErrorCode.FailedPrecondition, $"VM '{present.Name}' exists, so its backups can only be deleted singly", [], list));
+                ErrorCode.FailedPrecondition, $"{obstacle}, so its backups can only be deleted singly", [], list));
         }
 
         var deleted = new DeletedBackups(Vm.Name, [.. chain.All.Keys.Select(BackupFolder.NameOf)], chain.Bytes);

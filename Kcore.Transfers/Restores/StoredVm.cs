@@ -5,6 +5,7 @@ using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Manifests;
 using Kcore.Transfers.Offsite;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;
@@ -40,7 +41,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     public static StoredVm Open(BackupPlace place, string folder, string backup, OtherBackups others)
     {
         RefuseDamaged(place, folder, backup, others);
-        StoredVm stored = place.IsRemote
+        StoredVm stored = place.Name != place.Path
             ? Read(backup) with { CheckCommand = Remedy.Run($"kctl backup check {folder} --from {place.From}") }
             : Read(backup);
         stored = stored with { Damaged = (problem, intact) => others.Instead(problem, place, backup, intact) };
@@ -99,6 +100,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     private static void RefuseDamaged(BackupPlace place, string folder, string backup, OtherBackups others)
     {
         string own = Path.GetDirectoryName(backup)!;
+        Remedy? look = place.IsRemote ? null : Remedy.Run($"ls -lR {own}").UnlessOnShare(own);
         try
         {
             var damage = new BackupDamage();
@@ -111,14 +113,14 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
                     ErrorCode.FailedPrecondition,
                     $"the backup of VM '{folder}' is damaged: {found}",
                     [whole is null ? "the VM has no intact backup there" : $"the latest intact backup is {Path.GetFileName(whole)}"],
-                    place.IsRemote ? null : Remedy.Run($"ls -lR {own}"));
+                    look);
                 throw others.Instead(problem, place, backup, whole);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             string message = $"the backup of VM '{folder}' cannot be read: {e.Message}";
-            throw new ProblemException(new Problem(ErrorCode.FailedPrecondition, message, [], Remedy.Run($"ls -lR {own}")));
+            throw new ProblemException(new Problem(ErrorCode.FailedPrecondition, message, [], look));
         }
     }
 

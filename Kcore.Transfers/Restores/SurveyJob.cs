@@ -14,18 +14,24 @@ public sealed record SurveyJob(string Directory)
     public Survey Run(TransferContext context)
     {
         using var place = new BackupPlace(context, new BackupOrigin(Directory));
+
+        // A merge may remove a file during the first attempt. The survey takes no lock, because that would put merges off.
+        SurveyedVm? Read(string folder) => TryVmOf(context, place.Path, folder) ?? TryVmOf(context, place.Path, folder);
         return place.Readable(() =>
+            new Survey(IdOf(place.Path), [.. BackupDirectory.Names(place.Path).Select(Read).OfType<SurveyedVm>()]));
+    }
+
+    private static SurveyedVm? TryVmOf(TransferContext context, string directory, string folder)
+    {
+        try
         {
-            try
-            {
-                return Read(context, place.Path);
-            }
-            catch (IOException)
-            {
-                // A merge may have removed a file meanwhile. The survey takes no lock, because that would put merges off.
-                return Read(context, place.Path);
-            }
-        });
+            return VmOf(context, directory, folder);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Only the backups of this VM are unreachable.
+            return null;
+        }
     }
 
     private static SurveyedVm? VmOf(TransferContext context, string directory, string folder)
@@ -38,9 +44,6 @@ public sealed record SurveyJob(string Directory)
             BackupFolder.DisksOf(last).Where(File.Exists).Sum(disk => new FileInfo(disk).Length),
             new DirectoryInfo(Path.Combine(directory, folder)).EnumerateFiles("*.qcow2", SearchOption.AllDirectories).Sum(d => d.Length));
     }
-
-    private Survey Read(TransferContext context, string directory) =>
-        new(IdOf(directory), [.. BackupDirectory.Folders(directory).Select(vm => VmOf(context, directory, vm)).OfType<SurveyedVm>()]);
 
     private string? IdOf(string directory)
     {

@@ -13,13 +13,16 @@ internal sealed partial class BackupChain
     /// <param name="appends">As for <see cref="LayerMerge.Run"/>.</param>
     /// <returns>Why files of the backup remain. Null if none do.</returns>
     /// <exception cref="IOException">A restore reads the backups, or a file cannot be read. The backup stays.</exception>
-    /// <exception cref="InvalidDataException">All later backups are damaged, and this one is not. It stays.</exception>
+    /// <exception cref="InvalidDataException">Only damaged backups would take the place of this intact one. It stays.</exception>
     public string? Delete(string backup, bool appends)
     {
         bool IsSound(string one) => BackupFolder.IsBackup(one) && Damage.OfBackup(one) is null && IsIntact(one, []);
-        if (After(backup).ToArray() is [var next, ..] later && !later.Any(IsSound) && IsSound(backup))
+        (string side, string[] heirs) = After(backup).Any()
+            ? ("later", After(backup).ToArray())
+            : ("earlier", [.. All.Values.Reverse().Where(other => other != backup)]);
+        if (heirs is [var next, ..] && !heirs.Any(IsSound) && IsSound(backup))
         {
-            throw new InvalidDataException(Damage.OfBackup(next));
+            throw new InvalidDataException($"no {side} one is intact: {Damage.OfBackup(next)}");
         }
 
         // A folder without a backup is not listed, so nothing may remain of the last one.

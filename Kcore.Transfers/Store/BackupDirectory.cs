@@ -122,7 +122,7 @@ public static class BackupDirectory
     }
 
     /// <summary>Leaves out such directories of file systems and servers as lost+found, #recycle and .snapshot, which only root can read.</summary>
-    private static IEnumerable<string> Names(string directory) => (Directory.Exists(directory) ? Directory.GetDirectories(directory) : [])
+    internal static IEnumerable<string> Names(string directory) => (Directory.Exists(directory) ? Directory.GetDirectories(directory) : [])
         .Select(d => Path.GetFileName(d))
         .Where(name => char.IsAsciiLetterOrDigit(name[0]) && !name.Any(c => c is '+' or ' '))
         .Order(StringComparer.Ordinal);

@@ -105,6 +105,7 @@ internal static class FindingKinds
         new("backups", "unshared", "the nodes of schedule {name} do not share its directory"),
         new("backups", "late", "the backups of schedule {name} are late"),
         new("backups", "copy-missing", "the offsite copy of schedule {name} is missing"),
+        new("backups", "copy-warning", "the offsite copy of schedule {name} has a warning"),
         new("networks", "name-servers-silent", "no name server answers", Link | Gateway),
         new("networks", "addresses-low", "network {name} is running out of addresses"),
         new("memory", "overcommitted", "the VMs may run out of memory"),

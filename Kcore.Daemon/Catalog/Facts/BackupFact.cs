@@ -61,4 +61,10 @@ internal sealed record BackupFact(string Schedule, string Vm, string Node)
     public DateTimeOffset? CopyFailed { get; init; }
 
     public string? CopyFailure { get; init; }
+
+    /// <summary>When a copy last had warnings. Later copies leave it, because some warnings appear only once.</summary>
+    public DateTimeOffset? CopyWarned { get; init; }
+
+    /// <summary>The first of these warnings.</summary>
+    public string? CopyWarning { get; init; }
 }

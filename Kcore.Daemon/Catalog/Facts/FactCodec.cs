@@ -226,6 +226,8 @@ internal static partial class FactCodec
         Sight = f.OptionalText(30, v?.Sight?.Place) is { } place ? Sight(ref f, place, v?.Sight) : null,
         Deletions = f.OptionalNumber(37, v?.Deletions),
         Deleted = Time(ref f, 38, v?.Deleted),
+        CopyWarned = Time(ref f, 39, v?.CopyWarned),
+        CopyWarning = f.OptionalText(40, v?.CopyWarning),
     };
 
     private static BackupSight Sight(ref MapFields f, string place, BackupSight? v) =>

@@ -84,6 +84,11 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             yield return Warning("copy-missing", $"schedule '{name}': {copy}", next: Remedy.ShowSchedule(name));
         }
 
+        if (state.CopyWarning is { } warning)
+        {
+            yield return Warning("copy-warning", $"schedule '{name}': {warning}", next: Remedy.ShowEvents);
+        }
+
         Finding Warning(string kind, string text, Remedy next) =>
             new(new("backups", kind, $"schedule/{name}"), Severity.Warning, text, next);
     }

@@ -15,6 +15,12 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
     /// <summary>For this long, the last backup of a VM is still copied after the VM was deleted. Later, a user may have removed its folder.</summary>
     private static readonly TimeSpan CopyAfterDeletion = TimeSpan.FromDays(1);
 
+    /// <summary>Longer than the time between two runs, so that a warning that each copy repeats causes only one alert.</summary>
+    private static readonly TimeSpan WarningLasts = TimeSpan.FromHours(36);
+
+    /// <summary>The latest recent warning of an offsite copy.</summary>
+    public string? CopyWarning { get; init; }
+
     /// <summary>Whether one of the nodes of the schedule is up.</summary>
     public bool HasNode { get; init; } = true;
 
@@ -65,6 +71,8 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
             ])
         {
             HasNode = schedule.Nodes.Any(live.Contains),
+            CopyWarning = byVm.SelectMany(facts => facts)
+                .Where(f => (now - f.CopyWarned)?.Duration() < WarningLasts).MaxBy(f => f.CopyWarned)?.CopyWarning,
         };
 
         VmBackupState StateOf(string vm)
@@ -110,7 +118,8 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
 
             // A backup with a serial number is the latest one for certain, so a copy with a later date is that of an earlier backup.
             bool isCopied = made?.Made == copy?.Copied || (made?.MadeSerial == 0 && BackupOrder.IsSince(copy?.Copied, made.Made, now));
-            if (schedule.Repository is null || creation is null || made?.Made is not { } time || isCopied)
+            if (schedule.Repository is null || creation is null || made?.Made is not { } time || isCopied
+                || byVm[vm].Any(f => f.Deleted == time))
             {
                 return new VmCopyState(copy, null, null, null);
             }

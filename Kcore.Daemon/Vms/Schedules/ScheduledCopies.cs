@@ -14,9 +14,6 @@ namespace Kcore.Daemon.Vms.Schedules;
 internal sealed class ScheduledCopies(
     LocalNode self, CatalogHub catalog, BackupSchedules schedules, TransferWorkers workers, EventLog events, TimeProvider time)
 {
-    /// <summary>The name of a backup has whole seconds.</summary>
-    private static readonly TimeSpan Rounding = TimeSpan.FromSeconds(1);
-
     /// <exception cref="RefusedException">The other site lacks a backup, or the schedule was deleted.</exception>
     public async Task RunAsync(string name, DaemonTask task, CancellationToken token)
     {
@@ -33,6 +30,13 @@ internal sealed class ScheduledCopies(
         foreach (string warning in task.Warnings)
         {
             events.Add("BackupCopyWarning", $"schedule '{name}': {warning}", self.Id.ToString(), name);
+        }
+
+        if (task.Warnings.FirstOrDefault() is { } text)
+        {
+            // The warning is about the whole copy, so the fact of any VM can carry it.
+            BackupFact Warned(BackupFact fact) => fact with { CopyWarned = time.GetUtcNow(), CopyWarning = FactText.Shortened(text) };
+            await schedules.UpdateAsync(name, [new VmIdentity(due[0].Vm, due[0].Instance)], Warned, token);
         }
 
         await RecordAsync(schedule, due, failures, begun, token);
@@ -78,20 +82,19 @@ internal sealed class ScheduledCopies(
             Series = schedule.Name,
             Checks = schedule.Spec.Check == true,
             Continues = due.Any(vm => vm.Copy.Copied is not null),
+            Latest = due.ToImmutableDictionary(vm => vm.Vm, vm => vm.Latest!.Made!.Value, StringComparer.Ordinal),
         };
         try
         {
             ImmutableArray<CopiedVm> copies = (await workers.RunAsync(new WorkerOrder { Copy = job }, JobGrant.OfDaemon, task, token)).Copies!.Value;
-            return due.Zip(copies).ToDictionary(pair => pair.First.Vm, pair => FailureOf(pair.First, pair.Second), StringComparer.Ordinal);
+            return copies.ToDictionary(copy => copy.Vm, FailureOf, StringComparer.Ordinal);
         }
         catch (RefusedException e)
         {
             return Same(due, TextOf(e.Problem, schedule));
         }
 
-        string? FailureOf(VmBackupState vm, CopiedVm copy) => copy.Problem is { } problem ? TextOf(problem, schedule)
-            : copy.Latest + Rounding < vm.Latest!.Made ? $"the directory lacks the latest backup, which node {vm.Latest.Node} has made"
-            : null;
+        string? FailureOf(CopiedVm copy) => copy.Problem is { } problem ? TextOf(problem, schedule) : null;
     }
 
     private Task RecordAsync(

@@ -151,6 +151,17 @@ public sealed class ScheduleStateTests
         Assert.Null(StateOf(copied, _start, first with { Deleted = last.Made }, last).Vms.Single().Copy.Missing);
     }
 
+    [Theory]
+    [InlineData(25, "another repository")]
+    [InlineData(36, null)]
+    [InlineData(-36, null)]
+    public void The_warning_of_a_copy_outlasts_the_next_run_and_then_ends(int hours, string? warning)
+    {
+        var fact = new BackupFact("nightly", "web-01", "node-a") { CopyWarned = _start, CopyWarning = "another repository" };
+
+        Assert.Equal(warning, StateOf(_nightly, _start.AddHours(hours), fact).CopyWarning);
+    }
+
     [Fact]
     public void A_backup_that_is_dated_in_the_future_hides_no_failure()
     {
