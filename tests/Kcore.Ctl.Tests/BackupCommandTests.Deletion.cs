@@ -57,7 +57,8 @@ public sealed partial class BackupCommandTests
     public void The_VM_of_another_cluster_does_not_count_as_deleted()
     {
         string only = BackUp(0).File;
-        (_daemon.Cluster, _daemon.ListsVms) = ("c2", false);
+        _daemon.Cluster = "c2";
+        _daemon.Vms.Clear();
 
         Assert.Contains("another cluster", Run(1, "backup", "delete", Vm, "--from", Share, "--all").Error, StringComparison.Ordinal);
         AssertLeft(only);
