@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Vms;
 internal static class RestoreAdvice
 {
     /// <summary>Returns the command that restores the latest reachable backup of all schedules, or else an offsite copy.</summary>
-    /// <remarks>The command lacks <c>--owner-is-off</c>, so that its refusal explains the risk first.</remarks>
+    /// <remarks>The command lacks <c>--owner-is-off</c> and a password. Its refusals explain both.</remarks>
     /// <returns>Null if there is neither.</returns>
     public static Remedy? CommandFor(VmFact vm, CatalogSnapshot now)
     {
@@ -28,6 +28,6 @@ internal static class RestoreAdvice
             all.Where(s => s.Copied is not null).OrderBy(s => s.Copied).Select(s => s.Schedule.Spec.CopyTo).LastOrDefault();
         return BackupOrder.Latest(all.Select(s => s.Reachable).OfType<BackupFact>()) is { } latest
             ? Remedy.Restore(vm.Name, latest.Schedule)
-            : repository is null ? null : Remedy.Run($"kctl restore vm {vm.Name} --from {ShellWord.Of(repository)} --password-file FILE");
+            : repository is null ? null : Remedy.Run($"kctl restore vm {vm.Name} --from {ShellWord.Of(repository)}");
     }
 }

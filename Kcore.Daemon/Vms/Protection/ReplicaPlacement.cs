@@ -102,7 +102,8 @@ internal static class ReplicaPlacement
     private static void CheckNode(VmRecord vm, NodeId self, NodeId node, CatalogSnapshot now)
     {
         // A move needs the ISO files, and an address for each NIC. The copy needs neither.
-        VmPlacement.Check(vm with { Isos = [], Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Joining)] }, self, node, now);
+        VmPlacement.Check(
+            vm.Replicated() with { Isos = [], Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Joining)] }, self, node, now);
     }
 
     private static IEnumerable<NodeId> Able(VmRecord vm, NodeId self, CatalogSnapshot now)
