@@ -37,7 +37,7 @@ public sealed class DeletedNamesTests
                 }
 
                 CatalogSnapshot now = Snapshot(copies[node]);
-                Assert.True(now.View.Networks.IsEmpty && now.View.Settings.Values.All(s => s.Value.Length == 0), $"seed {seed}, day {day}");
+                Assert.True(now.View.Networks.IsEmpty && now.View.Settings.Values.All(s => s.Value.Length == 0), $"seed {seed}");
                 LocalWrite[] writes = rules[node].Next(now, TimeSpan.FromDays(day));
                 copies[node].RemoveWhere(entry => entry.Origin == node && writes.Any(write => write.Key == entry.Key));
             }
