@@ -116,9 +116,11 @@ internal sealed class BackupPlace : IDisposable
             ErrorCode.NotFound,
             $"{Name} has no backup {name} of VM '{folder}'",
             [],
-            _schedule is null
-                ? Remedy.Run($"kctl backup list {folder} --from {From}")
-                : Remedy.Run($"kctl backup list {folder} --schedule {_schedule}")));
+            ListCommand(folder)));
+
+    public Remedy ListCommand(string vm) => _schedule is null
+        ? Remedy.Run($"kctl backup list {vm} --from {From}")
+        : Remedy.Run($"kctl backup list {vm} --schedule {_schedule}");
 
     /// <summary>Returns all offsite copies of a folder, of which <see cref="Of"/> has only one. Null for a directory.</summary>
     public MirroredFolder? MirrorOf(string folder) => _mirror?[folder];

@@ -21,7 +21,7 @@ public sealed record DeleteJob(BackupOrigin Origin, VmIdentity Vm, string? Backu
         }
 
         string folder = place.DirectoryOf(place.Find(Vm));
-        var list = Remedy.Run($"kctl backup list {Vm.Name} {place.Source}");
+        Remedy list = place.ListCommand(Vm.Name);
         try
         {
             using var chain = new BackupChain(context, Path.GetDirectoryName(folder)!, Path.GetFileName(folder));
