@@ -48,7 +48,7 @@ function textOf({ state, reason, freeBytes }: Result) {
 const toneOf = ({ state, reason }: Result) => state === "Ready" && reason ? "warn" : TONES[state] ?? "bad";
 
 /** Returns a function that tests a directory and throws if a node cannot use it, and the results for the present directory and nodes. */
-export function useDirectoryTest(to: string, nodes: string[]) {
+export function useDirectoryTest(to: string, nodes: string[], sharePassword?: string) {
   const [shown, setShown] = useState<{ to: string; results: Map<string, Result> }>();
 
   /** Returns warnings. */
@@ -57,7 +57,7 @@ export function useDirectoryTest(to: string, nodes: string[]) {
     show();
     await each(names.map(name => ({ name })), async ({ name: node }) => {
       try {
-        results.set(node, await call("testBackupDirectory", {}, { to, node }));
+        results.set(node, await call("testBackupDirectory", {}, { to, node, sharePassword }));
       } catch (error) {
         results.set(node, { state: "Refused", reason: (error as Error).message });
         throw error;

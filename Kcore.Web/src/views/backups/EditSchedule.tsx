@@ -9,7 +9,7 @@ import { Checkbox, More, Row, Select, SwitchRow, TextArea, TextField, useForm } 
 import { listOf, ownZone, words } from "../../kit/format";
 import { attempt, notify } from "../../kit/notices";
 import { directoryRemedy, useDirectoryTest } from "./DirectoryTest";
-import { DEFAULTS, commandOf, retentionOf, type Spec } from "./schedule";
+import { DEFAULTS, commandOf, hasLogin, retentionOf, type Spec } from "./schedule";
 
 const CHECKS = [{ value: "", label: "Do nothing" }, { value: "read", label: "Read all backups" }, { value: "boot", label: "Also boot a temporary clone" }];
 
@@ -24,7 +24,7 @@ function fieldsOf(present: Spec | undefined, addsOffsite: boolean) {
     keepDaily: text(spec.keepDaily), keepWeekly: text(spec.keepWeekly), keepMonthly: text(spec.keepMonthly), keepLast: text(spec.keepLast),
     check: text(spec.boot ? "boot" : spec.check ? "read" : ""), limit: text(spec.limit), first: !present,
     offsite: addsOffsite || Boolean(spec.copyTo), copyTo: text(spec.copyTo), copyKeepDays: text(spec.copyKeepDays),
-    newSecret: !spec.copyTo, password: "", credentials: "", passwordIsKept: false,
+    newSecret: !spec.copyTo, password: "", credentials: "", passwordIsKept: false, sharePassword: "",
   };
 }
 
@@ -41,6 +41,7 @@ function requestOf(values: Fields, chosen: string[]): Spec {
     keepMonthly: number(values.keepMonthly), keepLast: number(values.keepLast),
     limit: values.limit || undefined, check: values.check ? true : undefined, boot: values.check === "boot" || undefined,
     copyTo: offsite ? values.copyTo : undefined, copyKeepDays: offsite ? number(values.copyKeepDays) : undefined,
+    sharePassword: hasLogin(to) && values.sharePassword || undefined,
     copySecret: offsite && values.newSecret ? `${values.password}\n${values.credentials}` : undefined,
   };
 }
@@ -87,23 +88,23 @@ function Further({ form: { values, field } }: { form: Form }) {
 function EditSchedule({ present, addsOffsite }: { present: Spec | undefined; addsOffsite: boolean }) {
   const form = useForm(fieldsOf(present, addsOffsite)), { values, field } = form, others = useQuery("listSchedules", {}).value;
   const [chosen, setChosen] = useState(() => present?.nodes ?? nodes.value.filter(node => !node.witness).slice(0, PRESELECTED_MAX).map(node => node.name));
-  const request = requestOf(values, chosen), { test, results } = useDirectoryTest(values.to, chosen);
+  const request = requestOf(values, chosen), { test, results } = useDirectoryTest(values.to, chosen, request.sharePassword);
   const choices = [...new Set([...present?.nodes ?? [], ...nodes.value.map(node => node.name)])];
   const witnesses = new Set(nodes.value.filter(node => node.witness).map(node => node.name));
 
   async function save(report: Report) {
-    const { name, to = "", copyTo, copySecret } = request, update = Boolean(present);
+    const { name, to = "", copyTo, copySecret, sharePassword } = request, update = Boolean(present);
     if (chosen.length === 0) throw new Refusal({ message: "Choose at least one node that has the directory" });
 
     // A schedule that the daemon refuses must not leave a directory or a repository. A broken share must not prevent other changes.
     await call("createSchedule", { update, dryRun: true }, request);
     report({ state: "Testing the directory" });
-    const doubts = await test(chosen.filter(node => to !== present?.to || !present.nodes?.includes(node)));
+    const doubts = await test(chosen.filter(node => to !== present?.to || sharePassword || !present.nodes?.includes(node)));
 
     // The first node may create the repository, so the others must wait for it.
     for (const node of copySecret ? chosen : []) {
       report({ state: `Opening the repository on ${node}` });
-      await call("testBackupDirectory", {}, { to, node, copyTo, copySecret });
+      await call("testBackupDirectory", {}, { to, node, copyTo, copySecret, sharePassword });
     }
 
     const { warnings = [] } = await call("createSchedule", { update }, request);
@@ -122,8 +123,12 @@ function EditSchedule({ present, addsOffsite }: { present: Spec | undefined; add
         <TextField label="Times of day" required placeholder="01:00, 13:00" {...field("at")}
           hint={`In the time zone ${values.timeZone || "of the node"}.`} />
       </Row>
-      <TextField label="Directory" required placeholder="/mnt/backup" hint="A share or another disk. Each node tests it first." {...field("to")}
-        error={values.to !== "" && !values.to.startsWith("/") && "Enter a path on the nodes that begins with /."} />
+      <TextField label="Share or directory" required placeholder="nfs://nas/backup" {...field("to")}
+        hint="nfs://SERVER/PATH, smb://USER@SERVER/SHARE, or a path on the nodes. Each node tests it first." />
+      {hasLogin(values.to) && (
+        <TextField label="Password of the share" type="password" autocomplete="new-password" {...field("sharePassword")}
+          hint="Kcore never shows it again. Leave it empty if a schedule already has this user and server." />
+      )}
       {results}
       <fieldset class="node-choices">
         <legend>Nodes that have the directory</legend>

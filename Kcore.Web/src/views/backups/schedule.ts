@@ -22,6 +22,9 @@ export const timesOf = ({ spec, timeZone }: Schedule) => `Every day at ${listOf(
 export const hasFailed = (series: Series) =>
   series.state === "Failed" || Boolean(series.failure ?? series.copyFailure ?? series.unreachable);
 
+/** Whether a directory is an SMB share with a user, who has a password. */
+export const hasLogin = (to = "") => /^(smb3?|cifs):\/\/[^/]+@/i.test(to);
+
 /** The command that creates a schedule. */
 export function commandOf(spec: Spec) {
   const option = (name: string, value: string | number | undefined) => value ? [name, String(value)] : [];
@@ -30,5 +33,6 @@ export function commandOf(spec: Spec) {
     ...option("--time-zone", spec.timeZone), ...spec.nodes?.flatMap(node => ["--node", node]) ?? [], ...spec.vms?.flatMap(vm => ["--vm", vm]) ?? [],
     ...option("--keep-daily", spec.keepDaily), ...option("--keep-weekly", spec.keepWeekly), ...option("--keep-monthly", spec.keepMonthly),
     ...option("--keep-last", spec.keepLast), ...option("--limit", spec.limit), spec.boot ? "--boot" : spec.check && "--check",
+    ...hasLogin(spec.to) ? ["--share-password-file", "FILE"] : [],
     ...option("--copy-to", spec.copyTo), ...option("--password-file", spec.copyTo && "FILE"), ...option("--copy-keep-days", spec.copyKeepDays));
 }
