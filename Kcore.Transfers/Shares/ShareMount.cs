@@ -96,8 +96,7 @@ public static class ShareMount
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            string cause = !File.Exists(unit.ErrorFile) ? e.Message
-                : File.ReadLines(unit.ErrorFile).FirstOrDefault() ?? $"the server has not answered within {ShareUnit.TimeoutSeconds} s";
+            string cause = File.Exists(unit.ErrorFile) ? ShareUnit.CauseIn(File.ReadLines(unit.ErrorFile)) : e.Message;
             throw Failure(ErrorCode.Unavailable, $"{unit.Share} cannot be mounted: {cause}", null, HintFor(unit.Share));
         }
     }

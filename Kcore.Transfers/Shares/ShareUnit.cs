@@ -8,7 +8,7 @@ namespace Kcore.Transfers.Shares;
 internal sealed record ShareUnit(ShareAddress Share, string Point)
 {
     /// <summary>For a mount, and for an unmount.</summary>
-    public const int TimeoutSeconds = 20;
+    private const int TimeoutSeconds = 20;
 
     private const int NameMax = 255;
 
@@ -67,6 +67,11 @@ internal sealed record ShareUnit(ShareAddress Share, string Point)
     public static ShareUnit ForTest(ShareAddress share) => new(share, share.MountPoint + "++test");
 
     public static bool CanName(ShareAddress share) => share.MountPoint.Length < NameMax && ForTest(share).Name.Length <= NameMax;
+
+    /// <summary>Reads <see cref="ErrorFile"/>. It also has the output of other programs, because mount.nfs starts rpc.statd.</summary>
+    public static string CauseIn(IEnumerable<string> lines) =>
+        lines.FirstOrDefault(line => line.StartsWith("mount", StringComparison.Ordinal))
+        ?? $"the server has not answered within {TimeoutSeconds} s";
 
     private static string Escaped(byte code) => (char)code switch
     {

@@ -30,6 +30,12 @@ public sealed class ShareTests(ITestOutputHelper output)
         await CreateSchedulesAsync(host);
         await PruneAsync(host, Nfs);
         await PruneAsync(host, Smb);
+
+        // Without a lease, the client passes the locks of QEMU to the server.
+        await nas.RunAsync("echo 'oplocks = no' >> /etc/samba/smb.conf; systemctl restart smbd");
+        await PruneAsync(host, Smb);
+        await nas.RunAsync("sed -i /oplocks/d /etc/samba/smb.conf");
+
         await RestartServersAsync(nas, host);
         await RebootWithoutServersAsync(lan, nas, host);
         await RunAsync(host, $"{Change}; kctl rename vm web shop; {BackUp}");
