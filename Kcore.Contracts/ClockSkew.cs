@@ -9,6 +9,10 @@ public static class ClockSkew
     /// <summary>Whether the date of something that has happened lies in the future. Such a date says nothing about its age.</summary>
     public static bool IsFuture(DateTimeOffset? date, DateTimeOffset now) => date - now > Max;
 
+    /// <summary>Returns a key that sorts dates: first none, then those in the future, then the plausible ones.</summary>
+    public static (bool IsPlausible, DateTimeOffset? Date) Rank(DateTimeOffset? date, DateTimeOffset? now) =>
+        (date is not null && !IsFuture(date, now ?? DateTimeOffset.MaxValue), date);
+
     /// <summary>Whether two clocks show the same time, apart from the usual skew.</summary>
     public static bool Agree(DateTimeOffset one, DateTimeOffset other) => (one - other).Duration() <= Max;
 }

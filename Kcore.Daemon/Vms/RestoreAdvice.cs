@@ -14,19 +14,24 @@ internal static class RestoreAdvice
     public static Remedy? CommandFor(VmFact vm, CatalogSnapshot now)
     {
         HashSet<string> live = BackupSchedules.Live(now);
+        BackupFact[] own =
+            [.. now.View.Backups.Where(f => f.Instance is null || vm.Instance is null ? f.Vm == vm.Name : f.Instance == vm.Instance)];
+
+        // A date after that of the latest backup comes from a wrong clock.
+        DateTimeOffset? last = BackupOrder.Latest(own)?.Made;
         (BackupSchedule Schedule, BackupFact? Reachable, DateTimeOffset? Copied)[] all =
         [
-            .. from fact in now.View.Backups
-               where fact.Instance is null || vm.Instance is null ? fact.Vm == vm.Name : fact.Instance == vm.Instance
+            .. from fact in own
                group fact by fact.Schedule into facts
                let schedule = BackupSchedule.Find(now.View, facts.Key)
                where schedule is not null
                let reach = BackupReach.Of(schedule, [.. facts], BackupOrder.Latest(facts), BackupReach.NodesOf(schedule, live), live)
-               select (schedule, reach.Latest, facts.Where(f => f.Repository == schedule.Repository).Max(f => f.Copied)),
+               let copies = facts.Where(f => f.Repository == schedule.Repository).Select(f => f.Copied)
+               select (schedule, reach.Latest, copies.MaxBy(date => ClockSkew.Rank(date, last))),
         ];
-        string? repository =
-            all.Where(s => s.Copied is not null).OrderBy(s => s.Copied).Select(s => s.Schedule.Spec.CopyTo).LastOrDefault();
-        return BackupOrder.Latest(all.Select(s => s.Reachable).OfType<BackupFact>()) is { } latest
+        string? repository = all.Where(s => s.Copied is not null)
+            .OrderBy(s => ClockSkew.Rank(s.Copied, last)).Select(s => s.Schedule.Spec.CopyTo).LastOrDefault();
+        return BackupOrder.Latest(all.Select(s => s.Reachable).OfType<BackupFact>(), last) is { } latest
             ? Remedy.Restore(vm.Name, latest.Schedule)
             : repository is null ? null : Remedy.Run($"kctl restore vm {vm.Name} --from {ShellWord.Of(repository)}");
     }

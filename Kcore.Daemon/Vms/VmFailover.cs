@@ -126,7 +126,7 @@ internal sealed class VmFailover(
         }
 
         // A VM that has lost its disk has nothing more to lose.
-        if (answer.Obstacle is { } obstacle && disks.FaultOf(vm) is null)
+        if (answer is { Obstacle: { } obstacle, FitsAlone: false } && disks.FaultOf(vm) is null)
         {
             consent.CheckObstacle(vm.Name, obstacle, isRunning: locals.Of(vm).Status.Current.Process is not null);
         }

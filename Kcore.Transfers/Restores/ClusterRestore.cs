@@ -28,11 +28,12 @@ internal sealed class ClusterRestore
     private readonly StoredVm? _newest;
     private readonly Dictionary<string, StoredVm> _described;
     private readonly Dictionary<string, string> _places = [];
+    private readonly SortedDictionary<string, Problem> _unreadable = new(StringComparer.Ordinal);
 
     public ClusterRestore(TransferContext context, ReceiptWarnings notes, RestoreJob job, BackupPlace place)
     {
         (_context, _notes, _job, _place) = (context, notes, job, place);
-        LatestBackup[] latest = place.Readable(ReadLatest);
+        LatestBackup[] latest = ReadLatest();
         (_status, _nodes, _present) = (context.Client.GetStatus().Value, context.Client.ListNodes().Value, context.Client.ListVms().Value);
         _state = LastState.Of(latest, _status.ClusterId, [.. _present.Select(VmRestore.IdentityOf)]);
         _newest = _state.Newest is null ? null : TryRead(_state.Newest.File);
@@ -45,14 +46,17 @@ internal sealed class ClusterRestore
         }
     }
 
-    public ImmutableArray<string> Vms => [.. _state.Vms.Select(vm => vm.Name)];
+    public ImmutableArray<string> Vms => [.. _state.Vms.Select(vm => vm.Name).Union(_unreadable.Keys, StringComparer.Ordinal)];
 
     private bool IsElsewhere => _newest is not null && _newest.Record.Cluster != _status.ClusterId;
 
     /// <summary>A restore with other networks or stopped VMs is a test, which must not write to the directories of the real cluster.</summary>
     private bool WantsSchedules => _job is { Networks.IsEmpty: true, IsStopped: false, As: null };
 
-    public VmPlan PlanOf(string name) => new(_state.Vms.First(vm => vm.Name == name), _places.GetValueOrDefault(name), _newest);
+    /// <exception cref="ProblemException">The folder with this name cannot be read, so another one may be outdated.</exception>
+    public VmPlan PlanOf(string name) => _unreadable.TryGetValue(name, out Problem? problem)
+        ? throw new ProblemException(problem)
+        : new(_state.Vms.First(vm => vm.Name == name), _places.GetValueOrDefault(name), _newest);
 
     /// <summary>Reports the plan. In a new cluster, creates the groups, the schedules, and the networks that no VM brings along.</summary>
     public void Begin()
@@ -95,15 +99,31 @@ internal sealed class ClusterRestore
     private LatestBackup[] ReadLatest()
     {
         DateTimeOffset plausible = _context.Time.GetUtcNow() + ClockError;
-        IEnumerable<LatestBackup> oldestFirst =
-            from folder in _place.Folders()
-            let file = _place.Choose(folder, name: null)
-            let record = BackupRecord.Of(file)
-            let written = new DateTimeOffset(File.GetLastWriteTimeUtc(BackupFolder.ManifestOf(file)))
-            let time = BackupFolder.TimeOf(record.Clock ?? "") ?? BackupFolder.TimeOf(file) ?? written
-            orderby time <= plausible, time, written
-            select new LatestBackup(folder, file, time, 0, record);
+        List<(LatestBackup Backup, DateTimeOffset Written)> found = [];
+        foreach (string folder in _place.Folders())
+        {
+            try
+            {
+                found.Add(_place.Readable(() => LatestIn(folder)));
+            }
+            catch (ProblemException failure)
+            {
+                _unreadable[folder] = failure.Problem;
+            }
+        }
+
+        IEnumerable<LatestBackup> oldestFirst = found.OrderBy(f => (f.Backup.Time <= plausible, f.Backup.Time, f.Written))
+            .Select(f => f.Backup);
         return [.. oldestFirst.Select((backup, rank) => backup with { Rank = rank })];
+    }
+
+    private (LatestBackup Backup, DateTimeOffset Written) LatestIn(string folder)
+    {
+        string file = _place.Choose(folder, name: null);
+        var record = BackupRecord.Of(file);
+        var written = new DateTimeOffset(File.GetLastWriteTimeUtc(BackupFolder.ManifestOf(file)));
+        DateTimeOffset time = BackupFolder.TimeOf(record.Clock ?? "") ?? BackupFolder.TimeOf(file) ?? written;
+        return (new LatestBackup(folder, file, time, 0, record), written);
     }
 
     /// <summary>Returns the VM that stays in the place of a restored one.</summary>
@@ -177,7 +197,8 @@ internal sealed class ClusterRestore
         }
 
         // The directory of one VM is not expected to have the others.
-        foreach (string vm in _place.HasOneVm ? [] : _state.WithoutBackup.Except(_present.Select(vm => vm.Name), StringComparer.Ordinal))
+        IEnumerable<string> known = _present.Select(vm => vm.Name).Concat(_unreadable.Keys);
+        foreach (string vm in _place.HasOneVm ? [] : _state.WithoutBackup.Except(known, StringComparer.Ordinal))
         {
             _notes.Warn($"VM '{vm}' existed, but {_place.Name} has no backup of it");
         }

@@ -41,8 +41,9 @@ internal sealed class OtherBackups(TransferContext context, BackupOrigin origin,
     {
         // Only a restore finds damaged data. The suggestions lead back in time, so that two damaged backups do not name each other.
         DateTimeOffset? before = isNamed ? TimeOf(damaged) : null, after = TimeOf(intact);
+        bool Fits(SingleBackup b) => b.File != damaged && !(b.Time >= before) && RankOf(b.Time).CompareTo(RankOf(after)) > 0;
         return new ProblemException(
-            Latest(s => !IsOwn(s), b => b.File != damaged && !(b.Time >= before || b.Time <= after)) is (var name, var backup)
+            Latest(s => !IsOwn(s), Fits) is (var name, var backup)
                 ? Suggesting(problem, name, backup)
                 : intact is null ? problem : problem with { Remedy = again(place.SourceOf(intact)) });
     }
@@ -69,6 +70,8 @@ internal sealed class OtherBackups(TransferContext context, BackupOrigin origin,
         Remedy = again($"--schedule {schedule} --backup {backup.Name}"),
     };
 
+    private (bool, DateTimeOffset?) RankOf(DateTimeOffset? date) => ClockSkew.Rank(date, context.Time.GetUtcNow());
+
     private bool IsOwn(BackupSummary schedule) =>
         origin.Schedule is { } name ? schedule.Name == name : schedule.Spec.To == origin.From.TrimEnd('/');
 
@@ -80,7 +83,7 @@ internal sealed class OtherBackups(TransferContext context, BackupOrigin origin,
             where isAsked(schedule) && schedule.Vms.OrEmpty().Any(series => series.Vm == vm && series.Latest is not null)
             let backup = OrNone(() => context.Client.ListBackups(schedule.Name, vm)).LastOrDefault(b => b.Damage is null && fits(b))
             where backup is not null
-            orderby ClockSkew.IsFuture(backup.Time, context.Time.GetUtcNow()), backup.Time descending
+            orderby RankOf(backup.Time) descending
             select ((string, SingleBackup)?)(schedule.Name, backup)).FirstOrDefault();
     }
 }

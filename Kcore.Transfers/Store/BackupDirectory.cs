@@ -76,8 +76,8 @@ public static class BackupDirectory
         Remedy.Run($"ls -ld {ShellWord.Of(directory)}").UnlessOnShare(directory),
         "an NFS server may treat root as the user nobody (root_squash)");
 
-    /// <summary>Returns the names of all folders that have a complete backup.</summary>
-    internal static string[] Folders(string directory) => [.. Names(directory).Where(folder => !BackupFolder.All(directory, folder).IsEmpty)];
+    /// <summary>Returns the names of all folders that have a complete backup, or that cannot be listed.</summary>
+    internal static string[] Folders(string directory) => [.. Names(directory).Where(folder => MayHaveBackups(directory, folder))];
 
     /// <summary>Returns the description of the latest backup in a folder that says whose it is. Null if there is none.</summary>
     internal static BackupRecord? OwnerOf(string directory, string folder) =>
@@ -126,6 +126,19 @@ public static class BackupDirectory
         .Select(d => Path.GetFileName(d))
         .Where(name => char.IsAsciiLetterOrDigit(name[0]) && !name.Any(c => c is '+' or ' '))
         .Order(StringComparer.Ordinal);
+
+    private static bool MayHaveBackups(string directory, string folder)
+    {
+        try
+        {
+            return !BackupFolder.All(directory, folder).IsEmpty;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Only a command that needs this folder fails.
+            return true;
+        }
+    }
 
     private static bool IsOf(string directory, string folder, string instance)
     {

@@ -34,7 +34,7 @@ internal sealed record ClockState(DateTimeOffset Time)
     /// <summary>For how long the daemon has run with the fault <see cref="ClockFault.SetBack"/>.</summary>
     public TimeSpan Doubted { get; init; }
 
-    /// <summary>The period that the latest leap has skipped. Nothing has happened in it, so a return to it is a correction.</summary>
+    /// <summary>The part of the latest leap that has not passed since. A return to it is a correction.</summary>
     public (DateTimeOffset From, DateTimeOffset To) Skipped { get; init; }
 
     /// <param name="elapsed">Monotonic time since this state.</param>
@@ -43,7 +43,7 @@ internal sealed record ClockState(DateTimeOffset Time)
     /// <param name="isSynchronised">Whether a time server has set the clock of this host.</param>
     public ClockState Next(TimeSpan elapsed, DateTimeOffset host, IEnumerable<DateTimeOffset> peers, bool isSynchronised)
     {
-        DateTimeOffset expected = Time + elapsed;
+        DateTimeOffset expected = Time + elapsed, passed = Skipped.From + elapsed;
         DateTimeOffset[] others = [.. peers.Where(peer => peer >= Earliest)], votes = host >= Earliest ? [host, .. others] : others;
         if (others.Length > 0 && HasMajority(host))
         {
@@ -55,7 +55,7 @@ internal sealed record ClockState(DateTimeOffset Time)
             return Accept(agreed, ClockFault.Outvoted);
         }
 
-        bool isCorrection = !ClockSkew.IsFuture(Skipped.From, host) && host < Skipped.To;
+        bool isCorrection = !ClockSkew.IsFuture(passed, host) && host < Skipped.To;
         bool isSetBack = host < Earliest || (ClockSkew.IsFuture(Time - Doubted, host) && !isCorrection && Doubted < DoubtMax);
         return isSetBack && !isSynchronised
             ? this with { Time = expected > host ? expected : host, Fault = ClockFault.SetBack, Doubted = Doubted + elapsed }
@@ -66,7 +66,8 @@ internal sealed record ClockState(DateTimeOffset Time)
         ClockState Accept(DateTimeOffset time, ClockFault fault) => new(time)
         {
             Fault = fault,
-            Skipped = time - expected > Leap ? (expected, time) : time < Skipped.To ? default : Skipped,
+            Skipped = time - expected > Leap ? (expected, time)
+                : passed < Skipped.To && Skipped.To <= time ? (passed, Skipped.To) : default,
         };
     }
 }

@@ -73,7 +73,8 @@ internal sealed class ReplicaConfirmations(
             obstacle = $"it could not start on node {self.Name}: {e.Message}";
         }
 
-        return new ReplicaAnswer(obstacle ?? (vm.IsWanted ? LackOfMemory(Together(vm, now), self.Name, free) : null), comparedAt);
+        string? lack = obstacle is null && vm.IsWanted ? LackOfMemory(Together(vm, now), self.Name, free) : null;
+        return new ReplicaAnswer(obstacle ?? lack, comparedAt, FitsAlone: lack is not null && vm.Spec.MemoryBytes <= free);
     }
 
     private VmRecord[] Together(VmRecord vm, CatalogSnapshot now) =>

@@ -19,8 +19,7 @@ internal static class BackupOrder
     {
         BackupFact[] made = [.. facts.Where(b => b.Made is not null)];
         ulong highest = made.Select(b => b.MadeSerial).DefaultIfEmpty().Max();
-        return made.Where(b => b.MadeSerial == 0 || b.MadeSerial == highest)
-            .MaxBy(b => (!ClockSkew.IsFuture(b.Made, now ?? DateTimeOffset.MaxValue), b.Made));
+        return made.Where(b => b.MadeSerial == 0 || b.MadeSerial == highest).MaxBy(b => ClockSkew.Rank(b.Made, now));
     }
 
     /// <summary>Whether something is dated at or after a moment. A date in the future does not prove that.</summary>

@@ -35,7 +35,7 @@ internal sealed record BackupReach(ulong Revision, ImmutableArray<BackupReader> 
     public static bool Covers(DateTimeOffset? found, DateTimeOffset? made) => made - found < Rounding;
 
     /// <param name="facts">What all nodes have published about the VM and the schedule.</param>
-    /// <param name="made">The one with the latest backup.</param>
+    /// <param name="made">The one with the latest backup. Any later date comes from a wrong clock.</param>
     /// <param name="nodes">As from <see cref="NodesOf"/>.</param>
     public static BackupReach Of(BackupSchedule schedule, BackupFact[] facts, BackupFact? made, string[] nodes, IReadOnlySet<string> live)
     {
@@ -46,7 +46,7 @@ internal sealed record BackupReach(ulong Revision, ImmutableArray<BackupReader> 
         [
             .. nodes.Union(facts.Where(f => f.Made is not null).Select(f => f.Node).Where(live.Contains), StringComparer.Ordinal)
                 .Select(ReaderOf)
-                .OrderByDescending(r => (r.Latest?.Made == made?.Made, r.Latest?.Made))
+                .OrderByDescending(r => (r.Latest?.Made == made?.Made, ClockSkew.Rank(r.Latest?.Made, made?.Made)))
                 .ThenByDescending(r => (r.Sight?.Revision == revision, r.Node == made?.Node)),
         ];
         return new(revision, readers) { Unreachable = isDeleted || readers.Any(r => r.Latest?.Made == made?.Made) ? null : made };

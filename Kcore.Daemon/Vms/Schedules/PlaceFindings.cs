@@ -29,8 +29,8 @@ internal static class PlaceFindings
             yield return new Finding(
                 new("backups", "unreachable", $"schedule/{name}"),
                 Severity.Warning,
-                $"schedule '{name}': no live node finds the latest backup of VM '{first.Vm}'{more}, "
-                    + $"which node {first.Reach.Unreachable!.Node} has written to {to}",
+                $"schedule '{name}': no live node finds the latest backup of VM '{first.Vm}'{more} in {to}; "
+                    + $"node {first.Reach.Unreachable!.Node} has made it",
                 Remedy.ShowSchedule(name))
             {
                 Vms = [.. lost.Select(vm => vm.Vm)],
@@ -46,7 +46,7 @@ internal static class PlaceFindings
            where reader.Node == node && reader.Sight is not null
            let lags = reader.Latest?.Made != vm.Reach.Latest?.Made && now - vm.Reach.Latest?.Made > Caching
            group reader by (reader.Sight!.Directory, lags) into same
-           orderby same.Max(reader => reader.Latest?.Made) descending, same.Key.Directory is null
+           orderby same.Max(reader => ClockSkew.Rank(reader.Latest?.Made, now)) descending, same.Key.Directory is null
            select same.Select(reader => reader.Node).ToArray(),
     ];
 }

@@ -80,4 +80,6 @@ const collator = new Intl.Collator("en", { numeric: true });
 export const compare = (a: string | number, b: string | number) => typeof a === "number" && typeof b === "number" ? a - b : collator.compare(`${a}`, `${b}`);
 
 /** A date more than 5 minutes ahead comes from a wrong clock, and has no age. */
-export const ago = (time: string) => Date.parse(time) - Date.now() > 300_000 ? "dated in the future" : `${age(time)} ago`;
+export const isFuture = (time: string) => Date.parse(time) - Date.now() > 300_000;
+
+export const ago = (time: string) => isFuture(time) ? "dated in the future" : `${age(time)} ago`;

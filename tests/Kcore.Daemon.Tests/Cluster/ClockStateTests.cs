@@ -51,6 +51,14 @@ public sealed class ClockStateTests
     }
 
     [Fact]
+    public void A_weekend_without_power_excuses_no_clock_that_returns_to_it_much_later()
+    {
+        ClockState later = Alone(Alone(_right, 0, _now.AddDays(2)), 100, _now.AddDays(102));
+
+        Assert.Equal(later with { Fault = ClockFault.SetBack }, Alone(later, 0, _now));
+    }
+
+    [Fact]
     public void A_time_server_counts_more_than_other_nodes() => Assert.Equal(
         _right with { Fault = ClockFault.Disputed },
         _right.Next(TimeSpan.Zero, _now, [_now.AddYears(1), _now.AddYears(1)], isSynchronised: true));

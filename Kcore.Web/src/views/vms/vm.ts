@@ -1,7 +1,7 @@
 // What the views need to know about a VM.
 
 import type { Schema, Vm } from "../../api/types";
-import { size } from "../../kit/format";
+import { isFuture, size } from "../../kit/format";
 
 /** A backup is recent if it is not older than this. The longest interval of a schedule is a day. */
 const RECENT = 36 * 3600_000;
@@ -26,7 +26,7 @@ export const capacityOf = (vm: Vm) => vm.untilRestart ?? vm;
 export const sizeLine = ({ cpu, memoryBytes }: Schema<"VmSize">) => `${cpu} vCPU · ${size(memoryBytes)}`;
 
 /** A date in the future comes from a wrong clock, so every other backup is preferred. */
-const rankOf = ({ latest }: LatestBackup) => !latest ? 0 : Date.parse(latest) > Date.now() + RECENT ? 1 : Date.parse(latest);
+const rankOf = ({ latest }: LatestBackup) => !latest ? 0 : isFuture(latest) ? 1 : Date.parse(latest);
 
 const allSeries = (schedules: Schema<"BackupSummary">[]) =>
   schedules.flatMap(schedule => schedule.vms.map((backups): LatestBackup => ({ ...backups, schedule })));
@@ -39,7 +39,7 @@ export const seriesOf = (schedules: Schema<"BackupSummary">[], name: string) =>
 export const latestBackups = (schedules: Schema<"BackupSummary">[] = []) =>
   new Map(allSeries(schedules).sort((a, b) => rankOf(a) - rankOf(b)).map(backups => [backups.vm, backups]));
 
-export const lacksBackup = (backups: LatestBackup | undefined) => !backups?.latest || Date.now() - Date.parse(backups.latest) > RECENT;
+export const lacksBackup = (backups: LatestBackup | undefined) => !backups || Date.now() - rankOf(backups) > RECENT;
 
 const DISTRIBUTIONS = new Map([["debian", "Debian"], ["ubuntu", "Ubuntu"], ["fedora", "Fedora"], ["rocky", "Rocky Linux"], ["alpine", "Alpine"]]);
 

@@ -39,4 +39,23 @@ public sealed class OtherBackupTests
         await Until.SeenAsync("the backup is unreachable", () => Task.FromResult(
             Usb().Vms.Single(vm => vm.Vm == "db") is var db && db is { Latest: null, Unreachable: not null } ? null : $"{db}"));
     }
+
+    [Trait("Category", "long")]
+    [SkippableFact]
+    public async Task An_unreadable_folder_fails_only_the_restore_of_its_own_VM()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        string share = bench.PathOf("share"), broken = $"{Directory.CreateDirectory($"{share}/broken").FullName}/20260301T000000Z";
+        await bench.CreateAsync("db", "--stopped");
+        await bench.WriteAsync("db", "saved");
+        await bench.RunAsync($"backup vm db --to {share} --new");
+        await bench.RunAsync("delete vm db");
+        await File.WriteAllTextAsync($"{broken}.qcow2", "");
+        File.CreateSymbolicLink($"{broken}.yaml", bench.PathOf("nowhere"));
+
+        KctlResult result = await bench.TryAsync($"restore vm --all --from {share}");
+
+        Assert.Contains($"{broken}.yaml", result.Stderr, StringComparison.Ordinal);
+        Assert.Equal(["disk0 saved"], await bench.TextsAsync("db"));
+    }
 }

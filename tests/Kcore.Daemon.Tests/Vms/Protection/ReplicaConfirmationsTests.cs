@@ -61,6 +61,15 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
         _node.Know(other == "has no row" ? [] : [_node.RowOf(huge)]);
 
         Assert.Equal(counts ? "2 VMs of its node need" : null, (await ObstacleAsync())?[..22]);
+        Assert.Equal(counts, (await _node.Confirmations.AcceptAsync(Report, default)).FitsAlone);
+    }
+
+    [Fact]
+    public async Task A_VM_that_is_too_large_does_not_fit_alone()
+    {
+        Change(vm => vm.With(s => s with { MemoryBytes = 1L << 50 }));
+
+        Assert.True(await _node.Confirmations.AcceptAsync(Report, default) is { Obstacle: not null, FitsAlone: false });
     }
 
     [Fact]

@@ -36,6 +36,7 @@ public sealed class BackupReachTests
     [InlineData("two", null, true, "nas")]
     [InlineData("two", 30, false, "usb")]
     [InlineData("two", 90, false, "nas")]
+    [InlineData("two", -9000, false, "nas")]
     public void The_advice_names_the_latest_backup_that_a_survivor_has(string directory, int? minutesOlder, bool isStale, string schedule)
     {
         BackupSight sight = Sight(directory, minutesOlder is { } minutes ? _made.AddMinutes(-minutes) : null);
@@ -52,7 +53,18 @@ public sealed class BackupReachTests
         VmBackups shown = BackupReports.Summarise(state).Vms.Single();
         Assert.Equal(("Unreachable", null, _made, null), (shown.State, shown.Latest, shown.Unreachable, state.LastSuccess));
         Finding finding = Assert.Single(PlaceFindings.Of(state, _made));
-        Assert.Contains("which node node-b has written to /mnt/usb", finding.Text, StringComparison.Ordinal);
+        Assert.Contains("in /mnt/usb; node node-b has made it", finding.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_reader_with_a_wrong_date_comes_after_others_that_have_a_backup()
+    {
+        var made = new BackupFact("usb", "db", "dead") { Made = _made, Sight = Sight("one", _made) };
+        static BackupFact Reader(string node, DateTimeOffset? latest) => new("usb", "db", node) { Sight = Sight(node, latest) };
+        BackupFact[] facts = [made, Reader("none", null), Reader("ahead", _made.AddYears(1)), Reader("right", _start)];
+        HashSet<string> live = ["none", "ahead", "right"];
+
+        Assert.Equal(["right", "ahead", "none"], BackupReach.Of(_usb, facts, made, [.. live], live).Readers.Select(r => r.Node));
     }
 
     [Fact]
