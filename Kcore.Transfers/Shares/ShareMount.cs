@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using Kcore.Client;
 using Kcore.Contracts;
@@ -14,6 +13,7 @@ namespace Kcore.Transfers.Shares;
 public static class ShareMount
 {
     private const string Units = "/run/systemd/system";
+    private const string Journal = "journalctl -u 'run-kcore*' -u 'kcore-share-*' can show more";
 
     /// <summary>Returns the full path of a directory on this host. If it is a share, mounts it.</summary>
     /// <param name="place">A path, or a <see cref="ShareAddress"/>.</param>
@@ -25,12 +25,8 @@ public static class ShareMount
             return Path.GetFullPath(place);
         }
 
-        // This service needs the mount, and ends with this process.
-        Start(context, new ShareUnit(share, share.MountPoint), "systemd-run", [
-            "--quiet", "--collect", $"--unit=kcore-share-{Guid.NewGuid():n}", $"--description=Kcore uses {share}",
-            $"--property=RequiresMountsFor=\"{share.MountPoint}\"",
-            "tail", "--follow", "--pid", Environment.ProcessId.ToString(CultureInfo.InvariantCulture), "/dev/null",
-        ]);
+        var unit = new ShareUnit(share, share.MountPoint);
+        Start(context, unit, "start", unit.HolderName(Environment.ProcessId));
         Verify(share.MountPoint);
         return share.MountPoint;
     }
@@ -53,7 +49,7 @@ public static class ShareMount
     internal static void TestPassword(TransferContext context, ShareAddress share)
     {
         var unit = ShareUnit.ForTest(share);
-        Start(context, unit, "systemctl", ["--quiet", "restart", unit.Name]);
+        Start(context, unit, "restart", unit.Name);
     }
 
     /// <summary>Checks a result of <see cref="PathOf"/>. Without its share, files there would exist only in memory.</summary>
@@ -70,24 +66,22 @@ public static class ShareMount
 
     private static bool IsOnShare(string path) => path.StartsWith(ShareAddress.Root, StringComparison.Ordinal);
 
-    /// <summary>Writes a unit, and runs a program that starts it.</summary>
-    private static void Start(TransferContext context, ShareUnit unit, string program, string[] arguments)
+    /// <summary>Writes the units of a share, and starts one. systemd-run would refuse while the share is being unmounted.</summary>
+    private static void Start(TransferContext context, ShareUnit unit, string verb, string name)
     {
         byte[]? credentials = CredentialsOf(context, unit.Share);
         CheckHost(unit);
         context.Report.Activity($"mounting {unit.Share}");
         try
         {
-            // systemd reads a new unit when it is first needed, without a reload.
-            string draft = Path.Combine(PrivateFiles.CreateDirectory(ShareAddress.Root), Path.GetRandomFileName());
-            File.WriteAllText(draft, unit.Text);
-            File.Move(draft, Path.Combine(Units, unit.Name), overwrite: true);
+            Install(unit.Name, unit.Text);
+            Install(unit.HolderName(process: null), unit.HolderText);
             using FileStream? login = credentials is null ? null
                 : FileLock.Wait(context, $"another command mounts {unit.Share}", () => FileLock.Exclusive(unit.CredentialsFile));
             try
             {
                 Fill(login, credentials);
-                ChildProgram.Run(context, program, arguments);
+                ChildProgram.Run(context, "systemctl", verb, name);
             }
             finally
             {
@@ -97,7 +91,19 @@ public static class ShareMount
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             string cause = File.Exists(unit.ErrorFile) ? ShareUnit.CauseIn(File.ReadLines(unit.ErrorFile)) : e.Message;
-            throw Failure(ErrorCode.Unavailable, $"{unit.Share} cannot be mounted: {cause}", null, HintFor(unit.Share));
+            throw Failure(ErrorCode.Unavailable, $"{unit.Share} cannot be mounted: {cause}", null, HintFor(unit.Share), Journal);
+        }
+    }
+
+    /// <summary>systemd reads a new unit when it is first needed, without a reload.</summary>
+    private static void Install(string name, string text)
+    {
+        string path = Path.Combine(Units, name);
+        string draft = Path.Combine(PrivateFiles.CreateDirectory(ShareAddress.Root), Path.GetRandomFileName());
+        if (!File.Exists(path) || File.ReadAllText(path) != text)
+        {
+            File.WriteAllText(draft, text);
+            File.Move(draft, path, overwrite: true);
         }
     }
 

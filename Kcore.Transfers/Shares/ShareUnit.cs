@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Security.Cryptography;
 using System.Text;
 
 namespace Kcore.Transfers.Shares;
@@ -54,6 +55,21 @@ internal sealed record ShareUnit(ShareAddress Share, string Point)
 
         """);
 
+    /// <summary>The template of a service that needs the mount, and ends with the process that its instance names.</summary>
+    public string HolderText => $"""
+        # Written by Kcore.
+        [Unit]
+        Description=Kcore process %i uses {Share}
+        Requires={Name}
+        After={Name}
+        CollectMode=inactive-or-failed
+
+        [Service]
+        Slice=system.slice
+        ExecStart=tail --follow --pid %i /dev/null
+
+        """;
+
     public string Type => Share.IsSmb ? "cifs" : "nfs";
 
     public string Package => Share.IsSmb ? "cifs-utils" : "nfs-common";
@@ -72,6 +88,11 @@ internal sealed record ShareUnit(ShareAddress Share, string Point)
     public static string CauseIn(IEnumerable<string> lines) =>
         lines.FirstOrDefault(line => line.StartsWith("mount", StringComparison.Ordinal))
         ?? $"the server has not answered within {TimeoutSeconds} s";
+
+    /// <param name="process">Null names the template.</param>
+    public string HolderName(int? process) => string.Create(
+        CultureInfo.InvariantCulture,
+        $"kcore-share-{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(Point)), 0, 8)}@{process}.service");
 
     private static string Escaped(byte code) => (char)code switch
     {

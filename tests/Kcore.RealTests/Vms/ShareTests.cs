@@ -28,6 +28,7 @@ public sealed class ShareTests(ITestOutputHelper output)
         await Task.WhenAll(ServeAsync(nas), InstallAsync(host, package));
 
         await CreateSchedulesAsync(host);
+        await ListWhileUnmountingAsync(host);
         await PruneAsync(host, Nfs);
         await PruneAsync(host, Smb);
 
@@ -109,6 +110,24 @@ public sealed class ShareTests(ITestOutputHelper output)
             """);
         await RefusedAsync(host, $"kctl set schedule nfs --to {Nfs}/missing", "No such file or directory");
         await RefusedAsync(host, $"kctl set schedule nfs --to {Nfs}/.closed", "root_squash");
+    }
+
+    /// <summary>A helper of umount(8) holds the unmount until the next job has asked for the share.</summary>
+    private async Task ListWhileUnmountingAsync(RealHost host)
+    {
+        await host.UntilAsync("! grep kcore-shares /proc/mounts");
+        await RunAsync(host, $"""
+            cat > /sbin/umount.cifs <<'TEXT'
+            #!/bin/sh
+            rm "$0"
+            until systemctl list-jobs | grep -q kcore-share-; do sleep 0.5; done
+            exec umount --internal-only "$@"
+            TEXT
+            chmod +x /sbin/umount.cifs
+            kctl backup list --from {Smb}
+            while [ -e /sbin/umount.cifs ]; do sleep 0.2; done
+            kctl backup list --from {Smb}
+            """);
     }
 
     private async Task PruneAsync(RealHost host, string share)
