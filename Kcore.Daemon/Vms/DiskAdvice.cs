@@ -32,10 +32,10 @@ internal sealed record DiskAdvice(string Text, Remedy? Next)
         }
 
         Remedy? restore = now.View.Vms.FirstOrDefault(v => v.Fact.Id == vm.Id) is { } hosted
-            ? RestoreAdvice.CommandFor(hosted.Fact, now)
+            ? RestoreAdvice.CommandFor(hosted.Fact, now, replaces: true)
             : null;
         return new DiskAdvice(
             disks.ShortOf(vm)?.Advice ?? "a backup or a snapshot can replace it; if the guest still runs, save its newer data first",
-            restore is null ? Remedy.Run("kctl restore vm --help") : Remedy.Run($"{restore.Command} --replace").Anywhere());
+            restore?.Anywhere() ?? Remedy.Run("kctl restore vm --help"));
     }
 }

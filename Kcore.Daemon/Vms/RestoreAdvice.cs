@@ -10,8 +10,9 @@ internal static class RestoreAdvice
 {
     /// <summary>Returns the command that restores the latest reachable backup of all schedules, or else an offsite copy.</summary>
     /// <remarks>The command lacks <c>--owner-is-off</c> and a password. Its refusals explain both.</remarks>
+    /// <param name="replaces">Whether the VM stays on its node, and only gets the disks.</param>
     /// <returns>Null if there is neither.</returns>
-    public static Remedy? CommandFor(VmFact vm, CatalogSnapshot now)
+    public static Remedy? CommandFor(VmFact vm, CatalogSnapshot now, bool replaces = false)
     {
         HashSet<string> live = BackupSchedules.Live(now);
         BackupFact[] own =
@@ -31,8 +32,13 @@ internal static class RestoreAdvice
         ];
         string? repository = all.Where(s => s.Copied is not null)
             .OrderBy(s => ClockSkew.Rank(s.Copied, last)).Select(s => s.Schedule.Spec.CopyTo).LastOrDefault();
-        return BackupOrder.Latest(all.Select(s => s.Reachable).OfType<BackupFact>(), last) is { } latest
-            ? Remedy.Restore(vm.Name, latest.Schedule)
-            : repository is null ? null : Remedy.Run($"kctl restore vm {vm.Name} --from {ShellWord.Of(repository)}");
+        if (BackupOrder.Latest(all.Select(s => s.Reachable).OfType<BackupFact>(), last) is { Schedule: var name })
+        {
+            return replaces ? Remedy.Run($"kctl restore vm {vm.Name} --schedule {name} --replace") : Remedy.Restore(vm.Name, name);
+        }
+
+        return repository is null ? null
+            : replaces ? Remedy.Run($"kctl restore vm {vm.Name} --from {ShellWord.Of(repository)} --replace")
+            : Remedy.Run($"kctl restore vm {vm.Name} --from {ShellWord.Of(repository)}");
     }
 }
