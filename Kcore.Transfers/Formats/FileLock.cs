@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Text;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Transfers.Formats;
@@ -11,6 +12,7 @@ internal static class FileLock
 
     private const int Denied = 13; // EACCES
     private const int ForReading = 1, ForWriting = 2, AtOnce = 4, Unlock = 8;
+    private const long CifsMagic = 0xFF534D42, Smb2Magic = 0xFE534D42;
     private static readonly TimeSpan Poll = TimeSpan.FromSeconds(1);
 
     /// <summary>Creates the file if it is missing.</summary>
@@ -22,7 +24,12 @@ internal static class FileLock
     public static FileStream Shared(string path) => Confirmed(File.OpenRead(path), ForReading);
 
     /// <summary>On SMB, locks are mandatory: a shared one makes all writes fail, also those of its owner.</summary>
-    public static bool IsOnSmb(string path) => new DriveInfo(path).DriveFormat is "cifs" or "smb2" or "smb3";
+    public static bool IsOnSmb(string path)
+    {
+        // DriveInfo misses a mount point that has a space. The type is the first of the 15 words that statfs(2) returns.
+        long[] words = new long[15];
+        return StatFs(Encoding.UTF8.GetBytes(path + '\0'), words) == 0 && words[0] is CifsMagic or Smb2Magic;
+    }
 
     /// <summary>Tries to take a lock until it is free.</summary>
     /// <exception cref="OperationCanceledException">The job was cancelled.</exception>
@@ -57,4 +64,7 @@ internal static class FileLock
 
     [DllImport("libc", EntryPoint = "flock", SetLastError = true)]
     private static extern int Flock(SafeFileHandle file, int operation);
+
+    [DllImport("libc", EntryPoint = "statfs")]
+    private static extern int StatFs(byte[] path, [Out] long[] result);
 }
