@@ -44,7 +44,7 @@ internal sealed class Storm(NodeLan lan, List<PowerCutHost> hosts, Random random
     {
         await DemandAsync($"create network {Network} --type vxlan --gateway-ip 10.92.0.1 --wait");
         Directory.CreateDirectory(Path.Combine(lan.Directory, "backups"));
-        string image = BootSector.WriteImage(Path.Combine(lan.Directory, "guest.raw"), BootSector.WritesRecords);
+        string image = BootSector.WriteImage(Path.Combine(lan.Directory, "guest.raw"), BootSector.WritesRecords(ticks: 3));
         for (; Stopwatch.GetElapsedTime(_begun) < duration; _round++)
         {
             if (_round % RoundsOfOneVm == 0)

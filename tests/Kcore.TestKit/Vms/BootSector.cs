@@ -101,11 +101,12 @@ public static class BootSector
     ]);
 
     /// <summary>
-    /// Writes six records a second until the power button is pressed. A record has a number of 2 bytes, which continues that in sector 1, and 4 random
+    /// Writes records until the power button is pressed. A record has a number of 2 bytes, which continues that in sector 1, and 4 random
     /// bytes. It goes to page 1 + number % 4096 of the disk, to sector 1, and then to the console as 12 letters. QEMU flushes each write, because the BIOS
     /// does not ask for a write cache.
     /// </summary>
-    public static byte[] WritesRecords { get; } = Make(
+    /// <param name="ticks">The pause before each record, in units of 55 ms. A record costs about 15 ms of CPU time without KVM.</param>
+    public static byte[] WritesRecords(byte ticks) => Make(
     [
         0x31, 0xc0,                   //       xor ax, ax
         0x8e, 0xd8,                   //       mov ds, ax
@@ -113,9 +114,7 @@ public static class BootSector
         0xb8, 0x00, 0x01,             //       mov ax, 0x100
         0xef,                         //       out dx, ax
         0xfb,                         // next: sti
-        0xf4,                         //       hlt
-        0xf4,                         //       hlt
-        0xf4,                         //       hlt
+        0xe8, 0x7f, 0x00,             //       call wait
         0xba, 0x00, 0x06,             //       mov dx, 0x600
         0xed,                         //       in ax, dx
         0xf6, 0xc4, 0x01,             //       test ah, 1
@@ -162,6 +161,10 @@ public static class BootSector
         // pack: its size, one sector, at 0000:8000, the number of the sector
         0x10, 0x00, 0x01, 0x00, 0x00, 0x80, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
         .. PowerOff,                  // off:
+        0xb9, ticks, 0x00,            // wait: mov cx, ticks
+        0xf4,                         // tick: hlt
+        0xe2, 0xfd,                   //       loop tick
+        0xc3,                         //       ret
     ]);
 
     /// <summary>Writes a disk image of 1 MiB, from which a VM boots in a fraction of a second.</summary>

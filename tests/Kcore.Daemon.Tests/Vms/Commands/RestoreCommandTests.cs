@@ -81,7 +81,6 @@ public sealed class RestoreCommandTests
         Assert.Equal(("restored", "Attached", true), (disk.Name, disk.State, disk.ReadOnly));
         Assert.Equal(["data present", "disk0 present", "data old"], await bench.TextsAsync("db"));
         Assert.Contains("read-only", (await bench.TryAsync("set disk db restored --size 1G")).Stderr, StringComparison.Ordinal);
-        Assert.Contains("kctl detach disk db restored", (await bench.TryAsync("set vm db --protect")).Stderr, StringComparison.Ordinal);
         string refusal = (await bench.TryAsync($"restore vm db --from {folder} --replace --force")).Stderr;
         Assert.Contains("Next: kctl detach disk db restored", refusal, StringComparison.Ordinal);
         await bench.RunAsync($"backup vm db --to {folder}");

@@ -68,7 +68,7 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
     private async Task CreateVmsAsync()
     {
         // The random data makes a replica too large for HoldReplicaAsync.
-        string image = BootSector.WriteImage(Path.Combine(drill.Lan.Directory, "guest.raw"), BootSector.WritesRecords);
+        string image = BootSector.WriteImage(Path.Combine(drill.Lan.Directory, "guest.raw"), BootSector.WritesRecords(ticks: 40));
         await File.AppendAllBytesAsync(image, RandomNumberGenerator.GetBytes(6 << 20));
         await CreateAsync(Victim, "web");
         _protected = row.HasReplica ? await CreateAsync(Victim, "db") : null;

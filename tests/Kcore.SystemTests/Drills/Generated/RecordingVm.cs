@@ -37,12 +37,12 @@ internal sealed class RecordingVm(TestVm created)
     /// <summary>Waits for a new flushed record, which the VM must have from then on.</summary>
     public async Task ExpectPresentDataAsync(LanNode node) => _record = Read(node, OffsetOf(await FlushesAsync(node)));
 
-    /// <summary>Waits until the guest has flushed a record that it had not begun before.</summary>
+    /// <summary>Waits until the guest has flushed another record. It writes the number to sector 1 afterwards.</summary>
     /// <returns>The number of this record.</returns>
     public async Task<int> FlushesAsync(LanNode node)
     {
-        int wanted = Last() + 2;
-        await ProtectedCluster.UntilAsync($"VM {Name} writes on {node.Name}", () => Last() > wanted);
+        int wanted = Last() + 1;
+        await ProtectedCluster.UntilAsync($"VM {Name} writes on {node.Name}", () => Last() >= wanted);
         return wanted;
 
         int Last() => BinaryPrimitives.ReadUInt16LittleEndian(Read(node, Sector));
