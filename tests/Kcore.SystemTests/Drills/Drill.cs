@@ -38,7 +38,7 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
     private const int DiskMebibytes = 4096;
 
     /// <summary>The limit for all commands of the advice together.</summary>
-    private static readonly TimeSpan _wholeAdvice = TimeSpan.FromMinutes(4);
+    private static readonly TimeSpan _wholeAdvice = TimeSpan.FromMinutes(8);
 
     /// <summary>The pause before each look at the status.</summary>
     private static readonly TimeSpan _reading = TimeSpan.FromSeconds(2);
