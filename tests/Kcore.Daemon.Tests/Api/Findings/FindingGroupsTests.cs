@@ -129,6 +129,15 @@ public sealed class FindingGroupsTests
             .Select(finding => $"{finding.Category}: {finding.Title}"));
 
     [Fact]
+    public void The_advice_for_two_dead_nodes_begins_with_the_one_whose_VMs_are_down()
+    {
+        Assert.Equal("kctl describe node node-b", Assert.Single(Summary(Cluster(B, C), Lost("node-c"), Lost("node-b"))).Action?.Command);
+
+        static FindingInfo Lost(string node) =>
+            FindingInfos.Of(new Finding(FindingKey.OfNode("members", "dead", node), Severity.Failure, "dead", Remedy.ShowNode(node)), null);
+    }
+
+    [Fact]
     public void No_finding_is_lost_and_no_failure_hides_below_a_warning()
     {
         FindingInfo[] possible =

@@ -180,7 +180,8 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
     private async Task RecoverAsync()
     {
         await (row.LosesCluster ? drill.RebuildAsync(Other) : drill.ReportsFailureAsync(Other));
-        await drill.FollowAdviceAsync(Other, stopBefore: row.Second == SecondMishap.ReturnBeforeRemoval ? "kctl node remove " : null);
+        string? stopBefore = row.Second == SecondMishap.ReturnBeforeRemoval ? $"kctl node remove {Victim.Name}" : null;
+        await drill.FollowAdviceAsync(Other, stopBefore);
         await CheckVmsAsync();
         if (row.Second is SecondMishap.ReturnBeforeRemoval or SecondMishap.ReturnAfterRemoval)
         {
