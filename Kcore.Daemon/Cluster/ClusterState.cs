@@ -33,9 +33,6 @@ internal sealed record ClusterState(ClusterPhase Phase, ClusterRef? Cluster, Imm
     /// <summary>Whether the cluster may have gone on without this member, which has not greeted the others since its return.</summary>
     public bool MayBeOutdated { get; init; }
 
-    /// <summary>Whether the node was removed while it did not answer, so that its VMs may run elsewhere by now.</summary>
-    public bool WasAway { get; init; }
-
     /// <summary>Null unless a later epoch of the cluster has told this daemon that it has given up some of its VMs.</summary>
     public LaterEpoch? Later { get; init; }
 }

@@ -38,7 +38,4 @@ internal enum Departure
 
     /// <summary>Other nodes removed it. Its guests may still be running, so everything that they need stays.</summary>
     Removed = 2,
-
-    /// <summary>The node has learned of its removal at its return. Versions up to 0.2.0 read this as <see cref="Removed"/>.</summary>
-    RemovedWhileAway = 3,
 }

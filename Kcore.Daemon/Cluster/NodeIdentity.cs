@@ -146,9 +146,9 @@ internal sealed partial class NodeIdentity
     }
 
     /// <summary>Records that this node is no longer in its cluster.</summary>
-    public void Depart(Departure removal = Departure.Removed)
+    public void Depart()
     {
-        Departure departure = Duty == Duty.Leaving ? Departure.Left : removal;
+        Departure departure = Duty == Duty.Leaving ? Departure.Left : Departure.Removed;
         _meta.Set((DepartureKey, (ulong)departure));
         Volatile.Write(ref _departure, (int)departure);
     }

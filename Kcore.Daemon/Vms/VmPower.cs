@@ -69,7 +69,7 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports,
 
     private void CheckStartable(VmRecord vm)
     {
-        if (permit.WhyGivenUp(vm, isRunning: false) is { } reason)
+        if (permit.WhyGivenUp(vm) is { } reason)
         {
             throw Errors.Precondition($"VM '{vm.Name}' cannot start: {reason}", Remedy.ShowStatus);
         }

@@ -55,7 +55,8 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
         {
             throw Errors.Precondition(
                 $"node '{name}' is alive",
-                Remedy.Run($"kctl node leave {name}"), "--force removes it nevertheless, which cuts its guests off from the others");
+                Remedy.Run($"kctl node leave {name}"),
+                "--force removes it nevertheless, which ends its VMs and cuts its other guests off");
         }
 
         ImmutableArray<string> nics = NicsOf(node, now);

@@ -97,10 +97,7 @@ internal sealed partial class ClusterLoop
             null,
             [],
             $"this node {(departure == Departure.Left ? "has left" : "was removed from")} its cluster "
-                + "(kctl node reset, or kctl cluster join TOKEN)")
-        {
-            WasAway = departure == Departure.RemovedWhileAway,
-        });
+                + "(kctl node reset, or kctl cluster join TOKEN)"));
         View.Replace(NoMembers);
         Announce(null);
         while (true)
@@ -260,6 +257,15 @@ internal sealed partial class ClusterLoop
 
     private void RememberEnd(ClusterRef cluster) => _ended = [cluster.Id, .. _ended.Take(HelloMessage.EndedMax - 1)];
 
+    /// <summary>
+    /// Members are normally contacted by gossip, and seem alive as long as they answer at all. But they answer another copy of this node
+    /// instead of this one, and give a removed node neither their catalog nor all acknowledgements. Only a greeting reveals the cause.
+    /// </summary>
+    private IPEndPoint[] MembersToGreet(bool isUnheard) =>
+        isUnheard ? [.. Met()]
+        : View.Current is { HasAgreed: false } or { HealthScore: > 0 } ? [.. Met().Skip(_random.Next(Met().Count)).Take(1)]
+        : [];
+
     /// <summary>Contacts other nodes. Returns true if one of them reports that this cluster has dissolved.</summary>
     private async Task<bool> MeetOthersAsync(ClusterRef cluster, GossipLoop gossip, CancellationToken token)
     {
@@ -269,20 +275,14 @@ internal sealed partial class ClusterLoop
             return false;
         }
 
-        // Members are normally contacted by gossip. But if another copy of this node runs, the members answer that copy instead. This node then has
-        // to ask them on a stream what is wrong. Gossip may not notice the problem, because members still answer its pings on streams.
         bool isUnheard = IsUnheard(gossip);
-        if (isUnheard)
-        {
-            foreach (IPEndPoint member in Met())
-            {
-                _rendezvous.Add(member);
-            }
-        }
+        IPEndPoint[] asked = MembersToGreet(isUnheard);
+        Array.ForEach(asked, _rendezvous.Add);
+        HashSet<IPEndPoint> met = asked is [] ? Met() : [.. Met().Except(asked)];
 
         // A cluster that may still dissolve for another one looks for others more often.
         TimeSpan pause = parts.Ledger.HasNeverAllocated ? VirginPause : MemberPause;
-        List<Encounter> encounters = await AskAsync(_rendezvous.DueForMember(Searchers(gossip), isUnheard ? [] : Met(), Now()), pause, token);
+        List<Encounter> encounters = await AskAsync(_rendezvous.DueForMember(Searchers(gossip), met, Now()), pause, token);
         if (isUnheard)
         {
             OutlastTwin(encounters);
@@ -298,7 +298,7 @@ internal sealed partial class ClusterLoop
 
         if (encounters.Exists(e => e.Hello is { Removed: true, Cluster: { } theirs } && theirs.Id == cluster.Id))
         {
-            parts.Identity.Depart(parts.Ledger.IsRemoved(parts.Identity.Id) ? Departure.Removed : Departure.RemovedWhileAway);
+            parts.Identity.Depart();
             return false;
         }
 

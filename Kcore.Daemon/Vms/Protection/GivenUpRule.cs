@@ -8,8 +8,7 @@ namespace Kcore.Daemon.Vms.Protection;
 internal static class GivenUpRule
 {
     /// <summary>Returns why the VM must be off, as the text after its name. Null if it may run.</summary>
-    /// <param name="isRunning">Whether it has a guest now. A node that is removed while it answers keeps its guests until they end.</param>
-    public static string? ReasonOf(UInt128 vm, bool isRunning, NodeId self, ClusterState state, CatalogSnapshot now)
+    public static string? ReasonOf(UInt128 vm, NodeId self, ClusterState state, CatalogSnapshot now)
     {
         // The log of the later epoch is more recent than the greeting, and may give the VM to this node again.
         bool isReplaced = state.Later is { } later && now.Gossip.Log.Epoch < later.Epoch && later.GivenUp.Contains(vm);
@@ -19,6 +18,6 @@ internal static class GivenUpRule
         }
 
         bool isRemoved = state.Phase == ClusterPhase.Removed || now.View.Removals.ContainsKey(self);
-        return isRemoved && (state.WasAway || !isRunning) ? "its node was removed from the cluster, which may run it elsewhere" : null;
+        return isRemoved ? "its node was removed from the cluster, which may run it elsewhere" : null;
     }
 }

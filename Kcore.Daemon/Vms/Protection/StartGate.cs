@@ -36,8 +36,8 @@ internal sealed class StartGate(
 
     public bool IsWaiting(VmRecord vm) => _waiting.Contains(vm.Id);
 
-    public string? WhyGivenUp(VmRecord vm, bool isRunning, Watch? read = null) =>
-        GivenUpRule.ReasonOf(vm.Id, isRunning, self.Id, read?.Read(cluster.State) ?? cluster.State.Current, catalog.Current.Current);
+    public string? WhyGivenUp(VmRecord vm, Watch? read = null) =>
+        GivenUpRule.ReasonOf(vm.Id, self.Id, read?.Read(cluster.State) ?? cluster.State.Current, catalog.Current.Current);
 
     public string? NewOwnerOf(VmRecord vm)
     {
@@ -112,7 +112,7 @@ internal sealed class StartGate(
     private async Task UntilHeldAsync(CancellationToken token)
     {
         while (runner.Restarts && table.Current.Current.Records.Values
-            .Any(vm => WhyGivenUp(vm, isRunning: false) is not null && VmRunner.IsStartable(directories.Of(vm.Name))))
+            .Any(vm => WhyGivenUp(vm) is not null && VmRunner.IsStartable(directories.Of(vm.Name))))
         {
             await Task.Delay(Look, Time, token);
         }

@@ -16,7 +16,7 @@ internal interface IRunPermit
 
     /// <summary>Returns why a VM that the cluster has given up must be off. Null for all other VMs.</summary>
     /// <param name="read">Is notified when this node learns that the cluster has gone on without it.</param>
-    string? WhyGivenUp(VmRecord vm, bool isRunning, Watch? read = null);
+    string? WhyGivenUp(VmRecord vm, Watch? read = null);
 
     /// <summary>Returns the name of the node that has taken over a protected VM, or null.</summary>
     string? NewOwnerOf(VmRecord vm);

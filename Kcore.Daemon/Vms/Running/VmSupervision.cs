@@ -73,7 +73,7 @@ internal sealed partial class VmSupervision(
     {
         bool hasJob = HasJob(local.Watch.Read(jobs.Current, HasJob));
         VmRun run = await LookAsync(vm, token);
-        if (protection.WhyGivenUp(vm, run.Process is not null, local.Watch) is { } reason)
+        if (protection.WhyGivenUp(vm, local.Watch) is { } reason)
         {
             return await KeepOffAsync(vm, reason, token);
         }

@@ -45,6 +45,7 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
 
     private readonly List<PowerCutHost> _hosts = [];
     private readonly DrillShell _shell = new(lan, output);
+    private LanNode[] _cutOff = [];
 
     public static TimeSpan Patience { get; } = TimeSpan.FromMinutes(3);
 
@@ -59,7 +60,8 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
 
     public string Share => Path.Combine(lan.Directory, "share");
 
-    public LanNode[] Survivors => [.. lan.Nodes.Where(n => n.IsRunning)];
+    /// <summary>The hosts that run and have their cable.</summary>
+    public LanNode[] Survivors => [.. lan.Nodes.Where(n => n.IsRunning).Except(_cutOff)];
 
     public static Task RunAsync(DrillSite site, ITestOutputHelper output, Func<Drill, Task> test)
     {
@@ -112,12 +114,12 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
     }
 
     /// <summary>Pulls the cables of these hosts, and connects all others.</summary>
-    public Task CutOffAsync(LanNode[] nodes) => nodes.Length == 0 ? lan.HealAsync() : lan.PartitionAsync(nodes);
+    public Task CutOffAsync(LanNode[] nodes) => (_cutOff = nodes).Length == 0 ? lan.HealAsync() : lan.PartitionAsync(nodes);
 
     public async Task BootAsync(params LanNode[] nodes)
     {
         await CutOffAsync([.. lan.Nodes.Except(nodes).Except(Survivors)]);
-        foreach (LanNode node in nodes)
+        foreach (LanNode node in nodes.Where(node => !node.IsRunning))
         {
             node.Start();
         }
@@ -134,6 +136,7 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
     public async Task RebuildAsync(LanNode spare)
     {
         await AddHostAsync(spare, VmNodes.BiosSettings with { SharedKey = false });
+        await CutOffAsync([.. _cutOff.Except([spare])]);
         await spare.AnswersAsync(Patience);
         await new AdviceFollower(_shell.RunAsync).FollowAsync(spare.Name, Commands("All hosts")[0]);
     }

@@ -90,28 +90,25 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAs
         Assert.True(PassAsync().IsCompletedSuccessfully);
     }
 
-    [Theory]
-    [InlineData(false, false, true)]
-    [InlineData(false, true, false)]
-    [InlineData(true, true, true)]
-    public async Task A_removed_node_starts_no_VM_and_ends_its_guests_if_it_was_away(bool wasAway, bool isRunning, bool isOff)
+    [Fact]
+    public async Task A_removed_node_runs_no_VM()
     {
-        _state.Replace(new ClusterState(ClusterPhase.Removed, null, [], null) { WasAway = wasAway });
+        _state.Replace(new ClusterState(ClusterPhase.Removed, null, [], null));
 
         await OpensAsync();
-        Assert.Equal(isOff, _gate.WhyGivenUp(Existing, isRunning) is not null);
+        Assert.NotNull(_gate.WhyGivenUp(Existing));
     }
 
     [Fact]
     public void A_later_epoch_holds_only_the_VMs_that_it_names_and_only_until_its_log_has_arrived()
     {
         _state.Replace(Member with { Later = new LaterEpoch(2, [Existing.Id]) });
-        Assert.NotNull(_gate.WhyGivenUp(Existing, isRunning: true));
-        Assert.Null(_gate.WhyGivenUp(Existing with { Id = 8 }, isRunning: false));
+        Assert.NotNull(_gate.WhyGivenUp(Existing));
+        Assert.Null(_gate.WhyGivenUp(Existing with { Id = 8 }));
 
         _catalog.Replace(new CatalogSnapshot(_catalog.Current.Gossip with { Log = new(2, 1) }, _catalog.Current.View));
 
-        Assert.Null(_gate.WhyGivenUp(Existing, isRunning: false));
+        Assert.Null(_gate.WhyGivenUp(Existing));
     }
 
     [Fact]
@@ -150,7 +147,7 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAs
         _answer.SetResult(new ConfirmedView(_catalog.Current, null));
         _state.Replace(Member);
         await Until.SeenAsync("the log was read", () => Task.FromResult(_gate.IsWaiting(Existing) ? "not yet" : null));
-        Assert.Equal((true, true), (_gate.WhyGivenUp(Existing, isRunning: true) is not null, File.Exists(_directories.StartsWait)));
+        Assert.Equal((true, true), (_gate.WhyGivenUp(Existing) is not null, File.Exists(_directories.StartsWait)));
 
         await _runner.HoldAsync(Existing, files, "it was deleted", default);
         _time.Advance(TimeSpan.FromSeconds(1));

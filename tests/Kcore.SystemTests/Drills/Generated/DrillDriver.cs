@@ -165,8 +165,11 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
                 break;
         }
 
-        await drill.CutPowerAsync(off);
-        await drill.BootAsync([.. off.Except(Dead)]);
+        if (row.First != FirstMishap.CableLost)
+        {
+            await drill.CutPowerAsync(off);
+            await drill.BootAsync([.. off.Except(Dead)]);
+        }
     }
 
     /// <summary>A guest keeps its deleted file until it ends. That of the protected VM runs on, and the other one crashes.</summary>
@@ -185,7 +188,7 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
         await CheckVmsAsync();
         if (row.Second is SecondMishap.ReturnBeforeRemoval or SecondMishap.ReturnAfterRemoval)
         {
-            await Task.WhenAll(_vms.Select(async vm => await vm.ExpectPresentDataAsync((await vm.HostsAsync(drill.Lan)).Single())));
+            await Task.WhenAll(_vms.Select(async vm => await vm.ExpectPresentDataAsync((await vm.HostsAsync(drill)).Single())));
             await drill.BootAsync(Dead);
             await VictimRunsNoVmAsync();
             await drill.FollowAdviceAsync(Other);
@@ -196,7 +199,7 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
         await drill.AttachAsync(Other, "added");
     }
 
-    private Task CheckVmsAsync() => Task.WhenAll(_vms.Select(vm => vm.CheckAsync(drill.Lan, Other)));
+    private Task CheckVmsAsync() => Task.WhenAll(_vms.Select(vm => vm.CheckAsync(drill, Other)));
 
     /// <summary>This needs no operator. A host that learns late of a restore may have started the VM, and must stop it.</summary>
     private Task<TimeSpan> VictimRunsNoVmAsync()
@@ -204,7 +207,7 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
         var without = Stopwatch.StartNew();
         return Until.SeenAsync(Drill.Patience, $"{Victim.Name} runs none of its former VMs", async () =>
         {
-            if ((await Task.WhenAll(Hit.Select(vm => vm.HostsAsync(drill.Lan)))).Any(hosts => hosts.Contains(Victim)))
+            if ((await Task.WhenAll(Hit.Select(vm => vm.HostsAsync(drill)))).Any(hosts => hosts.Contains(Victim)))
             {
                 without.Restart();
             }

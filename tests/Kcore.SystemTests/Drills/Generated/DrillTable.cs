@@ -15,6 +15,9 @@ public enum FirstMishap
     HostDies,
     LearnerDies,
 
+    /// <summary>The host loses its cable, and runs on. The operator takes it for dead.</summary>
+    CableLost,
+
     /// <summary>All hosts lose their power, and the others boot again.</summary>
     PowerCut,
 
@@ -60,13 +63,16 @@ internal sealed record DrillCase(Shape Shape, FirstMishap First, SecondMishap Se
         First switch
         {
             FirstMishap.LearnerDies => Hosts == 2,
-            FirstMishap.PowerCut => Hosts > 1,
+            FirstMishap.CableLost or FirstMishap.PowerCut => Hosts > 1,
             FirstMishap.TwoHostsDie => Hosts == 3,
             _ => true,
         }
         && Second switch
         {
             SecondMishap.ReturnBeforeRemoval or SecondMishap.ReturnAfterRemoval => First != FirstMishap.DisksLost && !LosesCluster,
+
+            // Until the host returns, this is the same as its death.
+            _ when First == FirstMishap.CableLost => false,
             SecondMishap.ReplicaDamaged or SecondMishap.ReplicaUnfinished => HasReplica,
             SecondMishap.Renamed => !LosesCluster,
             _ => true,

@@ -48,6 +48,14 @@ public sealed class LearnerDiesDrills(ITestOutputHelper output) : GeneratedDrill
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }
 
+public sealed class CableLostDrills(ITestOutputHelper output) : GeneratedDrills(output)
+{
+    [Trait("Category", "slow")]
+    [SkippableTheory]
+    [MemberData(nameof(After), FirstMishap.CableLost)]
+    public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
+}
+
 public sealed class PowerCutDrills(ITestOutputHelper output) : GeneratedDrills(output)
 {
     [Trait("Category", "slow")]

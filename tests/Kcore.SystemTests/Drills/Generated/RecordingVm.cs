@@ -48,11 +48,11 @@ internal sealed class RecordingVm(TestVm created)
         int Last() => BinaryPrimitives.ReadUInt16LittleEndian(Read(node, Sector));
     }
 
-    /// <summary>Returns the node of each hypervisor of the VM, also under an earlier name.</summary>
-    public async Task<List<LanNode>> HostsAsync(NodeLan lan)
+    /// <summary>Returns the node of each hypervisor of the VM in the LAN, also under an earlier name.</summary>
+    public async Task<List<LanNode>> HostsAsync(Drill drill)
     {
         List<LanNode> hosts = [];
-        foreach ((LanNode node, string name) in lan.Nodes.SelectMany(node => _names.Select(name => (node, name))))
+        foreach ((LanNode node, string name) in drill.Survivors.SelectMany(node => _names.Select(name => (node, name))))
         {
             hosts.AddRange((await node.HypervisorsAsync(name)).Select(_ => node));
         }
@@ -61,12 +61,12 @@ internal sealed class RecordingVm(TestVm created)
     }
 
     /// <summary>Asserts that the VM runs exactly once, with its name, its address and the expected data.</summary>
-    public async Task CheckAsync(NodeLan lan, LanNode asked)
+    public async Task CheckAsync(Drill drill, LanNode asked)
     {
         List<LanNode> hosts = [];
         await Until.SeenAsync($"VM {Name} runs once, at {created.Address}", async () =>
         {
-            hosts = await HostsAsync(lan);
+            hosts = await HostsAsync(drill);
             VmSummary[] listed = [.. (await asked.VmsAsync()).Where(vm => _names.Contains(vm.Name))];
             bool runsOnce = (hosts, listed) is ([var host], [{ State: "Running" } one])
                 && (one.Name, one.Node, one.Address) == (Name, host.Name, created.Address);
