@@ -106,7 +106,7 @@ internal static class BackupTargets
         {
             string text = Encoding.UTF8.GetString(bytes);
             ShareAddress? share = ShareAddress.Parse(text) ?? ShareAddress.ParseOtherForm(text, _ => false);
-            return share is null || (ShareAddress.Parse(share.MountPoint) == share && !share.MountPoint.AsSpan().ContainsAny("\n,%\\\"'"))
+            return share is null || (ShareAddress.Parse(share.MountPoint) == share && !share.MountPoint.Any("\n,%\\\"'".Contains))
                 ? share
                 : throw new FuzzFailureException("The mount point is ambiguous, or is not plain text in a unit.", bytes);
         })
