@@ -53,7 +53,8 @@ internal sealed class BackupVm
             "kctl backup vm --all --to /mnt/backup --keep-daily 7 --keep-weekly 4",
             "kctl backup vm --all --to /mnt/backup --copy-to sftp:backup@far.example:/srv/kcore --password-file /root/restic-password")
         {
-            flags._names, flags._all, flags._to, flags._sharePasswordFile, flags._schedule, flags._wait, flags._new, flags._series, flags._limit,
+            flags._names, flags._all, flags._to, flags._sharePasswordFile, flags._schedule, flags._wait, flags._new, flags._series,
+            flags._limit,
         };
         var keep = new KeepOptions(command);
         Array.ForEach<Option>([flags._copyTo, flags._passwordFile, flags._copyKeepDays], command.Add);

@@ -10,6 +10,7 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Transfers.Programs;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Tasks;
@@ -45,7 +46,8 @@ internal sealed class StuckException(TimeSpan silence, string? activity) : Refus
 
 /// <summary>Runs each job of <c>Kcore.Transfers</c> in a process of its own.</summary>
 internal sealed partial class TransferWorkers(
-    WorkerProgram program, NodeOptions options, SharePasswordSource passwords, TimeProvider time, ILogger logger)
+    WorkerProgram program, NodeOptions options, SharePasswordSource passwords, IHostApplicationLifetime daemon, TimeProvider time,
+    ILogger logger)
 {
     /// <summary>For jobs that read no disk. The drives of a NAS may have to spin up first.</summary>
     private static readonly TimeSpan ListingSilenceMax = TimeSpan.FromMinutes(2);
@@ -61,6 +63,9 @@ internal sealed partial class TransferWorkers(
     /// <exception cref="RefusedException">The problem of the job. A <see cref="StuckException"/> if it was silent.</exception>
     public async Task<WorkerLine> RunAsync(WorkerOrder order, JobGrant grant, DaemonTask? task, CancellationToken token)
     {
+        // A backup can be due at the start, before the API listens on the socket that the worker needs.
+        await Task.Delay(Timeout.InfiniteTimeSpan, time, daemon.ApplicationStarted).WaitAsync(token)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         token.ThrowIfCancellationRequested();
         string credential = $"job-{RandomNumberGenerator.GetHexString(64)}";
         using Process worker = Start();

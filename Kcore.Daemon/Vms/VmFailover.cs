@@ -40,7 +40,9 @@ internal sealed class VmFailover(
             : (name, row.Copy);
 
         Remedy? Restore() =>
-            now.View.Vms.FirstOrDefault(v => v.Node == node && v.Fact.Name == name) is { } vm ? RestoreAdvice.CommandFor(vm.Fact, now) : null;
+            now.View.Vms.FirstOrDefault(v => v.Node == node && v.Fact.Name == name) is { } vm
+                ? RestoreAdvice.CommandFor(vm.Fact, now)
+                : null;
     }
 
     /// <param name="name">A VM of this node, or one whose replica is here.</param>

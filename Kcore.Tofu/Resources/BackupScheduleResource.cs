@@ -11,7 +11,8 @@ internal sealed class BackupScheduleResource(Cluster cluster) : SpecResource<Cre
     public static Block Schema { get; } = new(
         new Field("id", new Shape.Text(), "The name.").ReadOnly(),
         Spec.Attribute("name", "The name of the schedule.").Required().Replacing(),
-        Spec.Attribute("to", "The directory for the backups on each of `nodes`, `nfs://nas/backup` or `smb://user@nas/backup`.").Required(),
+        Spec.Attribute(
+            "to", "The directory for the backups on each of `nodes`, `nfs://nas/backup` or `smb://user@nas/backup`.").Required(),
         Spec.Attribute("share_password", "The password of the user of an SMB share. An import cannot read it.").Kept().Sensitive(),
         Spec.Attribute("nodes", "The nodes that can write to the directory. The first one that is up makes the backups.").Chosen().NotEmpty(),
         Spec.Attribute("vms", "The VMs to back up. Null means all, also later ones.").Or(Value.Null).Unordered().NotEmpty(),

@@ -125,7 +125,8 @@ public static class ShareMount
         if (!Environment.IsPrivilegedProcess)
         {
             throw Failure(
-                ErrorCode.PermissionDenied, $"only root can mount {unit.Share}", Remedy.ListSchedules, "with --schedule, a node mounts it");
+                ErrorCode.PermissionDenied, $"only root can mount {unit.Share}", Remedy.ListSchedules,
+                "with --schedule, a node mounts it");
         }
 
         if (!Directory.Exists(Units))

@@ -166,7 +166,8 @@ public sealed partial class BackupCommandTests
         if (JobRecorder.ProgramOf(start) == "restic" && start.ArgumentList.IndexOf("backup") is > 0 and var verb)
         {
             start.Environment["TZ"] = "UTC";
-            start.ArgumentList.Insert(verb + 1, _start.AddDays(day).ToString("'--time='yyyy-MM-dd HH:mm:ss", CultureInfo.InvariantCulture));
+            start.ArgumentList.Insert(
+                verb + 1, _start.AddDays(day).ToString("'--time='yyyy-MM-dd HH:mm:ss", CultureInfo.InvariantCulture));
         }
     };
 

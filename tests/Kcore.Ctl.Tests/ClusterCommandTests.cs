@@ -12,9 +12,9 @@ public sealed class ClusterCommandTests
         Assert.Equal(ExitCode.Done, code);
         Assert.Equal(
             """
-            KEY       GENERATION  STATE     HELD BY  USED BY  ACTIVE  RETIRES
-            885b6818           0  retiring        2        0  -       in 325d
-            93ee502d           1  active          2        2  0s      -
+            KEY       GENERATION  STATE     HELD BY  USED BY  ACTIVE   RETIRES
+            885b6818           0  retiring        2        0  -        in 325d
+            93ee502d           1  active          2        2  in 324d  -
 
             NODE    STATUS  HOLDS              USES
             node-a  alive   885b6818 93ee502d  93ee502d
@@ -110,7 +110,7 @@ public sealed class ClusterCommandTests
         Assert.Equal(
             """
             ID        ADDRESS   KEY               OURS  CLUSTER   HEARD
-            bbbbbbbb  10.0.0.2  8899aabbccddeeff  no    01234567  0s
+            bbbbbbbb  10.0.0.2  8899aabbccddeeff  no    01234567  in 324d
 
             """,
             output);

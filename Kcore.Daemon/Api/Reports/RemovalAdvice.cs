@@ -14,14 +14,14 @@ internal sealed record RemovalAdvice(string Text, Remedy Next)
     /// <summary>Advice for a user who looks at the node. It suggests no failover, because a VM with a current replica starts by itself.</summary>
     public static RemovalAdvice ForDead(NodeId node, CatalogSnapshot now) => AtRisk(node, now) is { } row
         ? new RemovalAdvice($"do not remove the node yet: {TextOf(row, now)}", Remedy.ListVms)
-        : Restore(node, now, "start the host again, or restore its VMs before you remove the node")
+        : Leaving(node, now) ?? Restore(node, now, "start the host again, or restore its VMs before you remove the node")
             ?? new RemovalAdvice(
                 "start the host again; remove the node only if it is gone for good", Remedy.Run($"kctl node remove {now.NameOf(node)}"));
 
     /// <summary>Advice after a removal was refused because the node has guests.</summary>
     public static RemovalAdvice ForRefusal(NodeId node, CatalogSnapshot now) => AtRisk(node, now) is { } row
         ? new RemovalAdvice($"{TextOf(row, now)}; --force gives the VM up", Remedy.FailOver(row.Name))
-        : Restore(node, now, "--force removes the node with its VMs") ?? new RemovalAdvice(
+        : Leaving(node, now) ?? Restore(node, now, "--force removes the node with its VMs") ?? new RemovalAdvice(
             "--force is for a node that does not come back: it ends these guests, and only NICs with the same names can request their addresses again"
                 + ManualRestore(node, now),
             Remedy.Run($"kctl node remove {now.NameOf(node)} --force"));
@@ -38,6 +38,14 @@ internal sealed record RemovalAdvice(string Text, Remedy Next)
         .Where(row => row.Owner == node || (row.Copy == node && now.MemberOf(row.Owner) is not { Status: MemberStatus.Alive }))
         .Where(row => !UnusableReplica.IsReported(row, now.View))
         .MinBy(row => row.Name, StringComparer.Ordinal);
+
+    /// <summary>Finds a VM that the Raft log has given to a live node, which does not list it yet.</summary>
+    private static RemovalAdvice? Leaving(NodeId node, CatalogSnapshot now) => (
+        from vm in now.View.Vms
+        let row = now.View.Protections.GetValueOrDefault(vm.Fact.Id)
+        where vm.Node == node && row is { Ending: CopyEnding.None } && row.Owner != node && now.MemberOf(row.Owner) is { IsActive: true }
+        select new RemovalAdvice($"wait until VM {row.Name} has failed over to node {now.NameOf(row.Owner)}", Remedy.ListVms))
+        .FirstOrDefault();
 
     private static RemovalAdvice? Restore(NodeId node, CatalogSnapshot now, string text) => (
         from vm in now.View.Vms

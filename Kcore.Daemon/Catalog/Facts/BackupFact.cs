@@ -34,6 +34,9 @@ internal sealed record BackupFact(string Schedule, string Vm, string Node)
     /// <summary>When the latest attempt failed. Null if it succeeded.</summary>
     public DateTimeOffset? Failed { get; init; }
 
+    /// <summary>The id of the node that had the VM at <see cref="Failed"/>. Null from older nodes.</summary>
+    public string? FailedOn { get; init; }
+
     public string? Failure { get; init; }
 
     /// <summary>A command that helps on this node.</summary>

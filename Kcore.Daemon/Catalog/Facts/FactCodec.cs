@@ -223,6 +223,7 @@ internal static partial class FactCodec
         MadeSerial = f.OptionalNumber(18, v?.MadeSerial),
         RequestSerial = f.OptionalNumber(19, v?.RequestSerial),
         CancelSerial = f.OptionalNumber(20, v?.CancelSerial),
+        FailedOn = f.OptionalText(21, v?.FailedOn),
         Sight = f.OptionalText(30, v?.Sight?.Place) is { } place ? Sight(ref f, place, v?.Sight) : null,
         Deletions = f.OptionalNumber(37, v?.Deletions),
         Deleted = Time(ref f, 38, v?.Deleted),

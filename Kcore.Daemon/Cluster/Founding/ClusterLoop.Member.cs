@@ -46,7 +46,8 @@ internal sealed partial class ClusterLoop
             Recall(gossip, isBack);
             await parts.Ledger.OpenAsync(cluster, token);
             _conflicts.Clear();
-            State.Replace(new ClusterState(ClusterPhase.Member, cluster, [], null) { MayBeOutdated = isBack, Later = State.Current.Later });
+            State.Replace(
+                new ClusterState(ClusterPhase.Member, cluster, [], null) { MayBeOutdated = isBack, Later = State.Current.Later });
             dissolved = await WatchAsync(cluster, gossip, running, advertised, sightings, token);
         }
         finally

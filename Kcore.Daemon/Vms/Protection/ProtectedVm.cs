@@ -155,7 +155,8 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     /// <summary>The date is from the clock of another node, so it counts only until this daemon has compared the replica itself.</summary>
     /// <returns>Null if the other node has not answered yet. A date in the future counts like one in the past.</returns>
-    public TimeSpan? SinceComparison(DateTimeOffset now, TimeSpan uptime) => (uptime - _comparedAtUptime) ?? (now - ComparedAt)?.Duration();
+    public TimeSpan? SinceComparison(DateTimeOffset now, TimeSpan uptime) =>
+        (uptime - _comparedAtUptime) ?? (now - ComparedAt)?.Duration();
 
     /// <summary>Whether the node with the replica has the configuration of this record.</summary>
     public bool IsAnnounced(VmRecord vm)

@@ -11,10 +11,15 @@ internal sealed class Machines(CatalogView view)
 
     private readonly ILookup<string?, string> _byInstance = view.Vms.ToLookup(v => v.Fact.Instance, v => v.Fact.Name, StringComparer.Ordinal);
 
+    private readonly ILookup<UInt128, HostedVm> _byId = view.Vms.ToLookup(v => v.Fact.Id);
+
     public IEnumerable<string> Names => _byName.Keys;
 
     /// <summary>If two nodes have a VM of this name, returns the older one.</summary>
     public VmFact? Find(string name) => _byName.GetValueOrDefault(name);
+
+    /// <summary>Returns the id of the node that has a VM.</summary>
+    public string HostOf(VmFact vm) => _byId[vm.Id].First().Node.ToString();
 
     /// <summary>Returns the present name of a machine. A deleted one keeps its name, unless another machine has taken it.</summary>
     /// <param name="name">The name that it had.</param>

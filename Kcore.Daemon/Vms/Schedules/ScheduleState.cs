@@ -88,12 +88,17 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
                 && !BackupOrder.IsSince(creation, last, now) && !BackupOrder.IsSince(made?.Made, last, now);
             DateTimeOffset? regular = isOverdue && !byVm[vm].Any(b => BackupOrder.IsSince(b.Cancelled, last, now)) ? last : null;
             DateTimeOffset? due = BackupOrder.OpenRequests([.. byVm[vm]], now).Append(regular).Max();
-            bool HasFailed(string node) =>
-                byVm[vm].Any(b => b.Node == node && (b.Failed >= due || due > now) && (now - b.Failed)?.Duration() < Retry);
+
+            // The cause may have been the node of the VM, so a failover or a restore ends the pause.
+            string host = machines.HostOf(machine);
+            bool HasMoved(BackupFact fact) => (fact.FailedOn ?? host) != host && machine.State is VmState.Running or VmState.Stopped;
+            bool HasFailed(string node) => byVm[vm].Any(
+                b => b.Node == node && !HasMoved(b) && (b.Failed >= due || due > now) && (now - b.Failed)?.Duration() < Retry);
             string? worker = due is null ? null : schedule.Nodes.FirstOrDefault(node => live.Contains(node) && !HasFailed(node));
             return new VmBackupState(vm, Exists: true, made, due, worker)
             {
                 Instance = machine.Instance,
+                Host = host,
                 IsScheduled = scheduled.Contains(vm),
                 IsByHand = due is not null && !isOverdue,
                 Overdue = isOverdue ? FirstAfter(made?.Made ?? creation, last!.Value) : null,
@@ -142,6 +147,9 @@ internal sealed record VmBackupState(string Vm, bool Exists, BackupFact? Latest,
 {
     /// <inheritdoc cref="VmFact.Instance"/>
     public string? Instance { get; init; }
+
+    /// <summary>The id of the node that has the VM.</summary>
+    public string? Host { get; init; }
 
     /// <summary>False if the schedule does not include the VM, so that it has only the backups that a user has requested.</summary>
     public bool IsScheduled { get; init; } = true;

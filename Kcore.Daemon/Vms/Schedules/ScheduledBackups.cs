@@ -50,8 +50,8 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
         };
     }
 
-    public static Func<BackupFact, BackupFact> Failed(Problem problem, DateTimeOffset ended) =>
-        fact => fact with { Failed = ended, Failure = FactText.Shortened(problem.Message), Remedy = RemedyOf(problem) };
+    public static Func<BackupFact, BackupFact> Failed(Problem problem, DateTimeOffset ended, string? host) =>
+        fact => fact with { Failed = ended, FailedOn = host, Failure = FactText.Shortened(problem.Message), Remedy = RemedyOf(problem) };
 
     /// <summary>Works until no backup of the schedule is due on this node. Each VM gets the settings that the schedule has at its turn.</summary>
     /// <exception cref="RefusedException">A VM has no new backup, or the schedule was deleted.</exception>
@@ -71,7 +71,8 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
             {
                 // Each further VM would wait as long for a directory that hangs.
                 ImmutableArray<VmBackupState> affected = e is StuckException ? due : [next];
-                await schedules.UpdateAsync(name, affected.Select(IdentityOf), Failed(e.Problem, time.GetUtcNow()), token);
+                string? host = e is StuckException ? null : next.Host;
+                await schedules.UpdateAsync(name, affected.Select(IdentityOf), Failed(e.Problem, time.GetUtcNow(), host), token);
                 Event("VmBackupFailed", next.Vm, $"was not backed up: {e.Problem.Message}");
                 failures.AddRange(affected.Select(vm => $"VM '{vm.Vm}': {e.Problem.Message}"));
                 tried.UnionWith(affected.Select(vm => vm.Vm));

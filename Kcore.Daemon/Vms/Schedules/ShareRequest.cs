@@ -11,7 +11,8 @@ namespace Kcore.Daemon.Vms.Schedules;
 internal sealed record ShareRequest(ShareAddress Address, string? Password)
 {
     /// <summary>These are directories on each node, and no names of servers.</summary>
-    private static readonly HashSet<string> Standard = ["/home", "/media", "/mnt", "/opt", "/root", "/run", "/srv", "/tmp", "/usr", "/var"];
+    private static readonly HashSet<string> Standard =
+        ["/home", "/media", "/mnt", "/opt", "/root", "/run", "/srv", "/tmp", "/usr", "/var"];
 
     /// <summary>Refuses the forms of other programs and changes none, because clients compare the stored text with theirs.</summary>
     /// <returns>Null if the directory is no share.</returns>

@@ -6,6 +6,7 @@ using Kcore.Daemon.Tasks;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.Transfers.Restores;
+using Microsoft.Extensions.Hosting.Internal;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Tasks;
@@ -16,10 +17,25 @@ public sealed class TransferWorkersTests : IDisposable
     private const string Activity = """echo '{"Report":{"State":"reading"}}'""";
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-worker-");
+    private readonly ApplicationLifetime _daemon = new(NullLogger<ApplicationLifetime>.Instance);
     private readonly SteppedTime _time = new();
     private readonly DaemonTask _task = new(new TaskInfo("a-000000", "backup", "nightly", "back up", "a", null, "running", default), _ => Task.CompletedTask);
 
     public void Dispose() => _directory.Delete(recursive: true);
+
+    [Fact]
+    public async Task A_worker_starts_only_when_the_API_listens()
+    {
+        string started = Path.Combine(_directory.FullName, "started");
+        Task job = Script($"touch {started}", isStarted: false).RunAsync(new WorkerOrder(), JobGrant.OfDaemon, null, default);
+        await Task.Delay(300);
+        Assert.False(File.Exists(started));
+
+        _daemon.NotifyStarted();
+
+        await Assert.ThrowsAnyAsync<RefusedException>(() => job);
+        Assert.True(File.Exists(started));
+    }
 
     [Fact]
     public async Task A_worker_may_run_for_hours_while_it_reports_and_is_ended_when_it_falls_silent()
@@ -98,9 +114,14 @@ public sealed class TransferWorkersTests : IDisposable
         await Until.SeenAsync("the worker has ended", () => Task.FromResult(worker.HasExited ? null : "it runs"));
     }
 
-    private TransferWorkers Script(string text)
+    private TransferWorkers Script(string text, bool isStarted = true)
     {
+        if (isStarted)
+        {
+            _daemon.NotifyStarted();
+        }
+
         string path = Executable.Write(Path.Combine(_directory.FullName, "worker"), $"#!/bin/sh\n{text}\n");
-        return new TransferWorkers(WorkerProgram.Own with { Path = path }, new NodeOptions(), () => [], _time, NullLogger.Instance);
+        return new(WorkerProgram.Own with { Path = path }, new NodeOptions(), () => [], _daemon, _time, NullLogger.Instance);
     }
 }

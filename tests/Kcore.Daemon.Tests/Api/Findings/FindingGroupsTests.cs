@@ -134,7 +134,8 @@ public sealed class FindingGroupsTests
         Assert.Equal("kctl describe node node-b", Assert.Single(Summary(Cluster(B, C), Lost("node-c"), Lost("node-b"))).Action?.Command);
 
         static FindingInfo Lost(string node) =>
-            FindingInfos.Of(new Finding(FindingKey.OfNode("members", "dead", node), Severity.Failure, "dead", Remedy.ShowNode(node)), null);
+            FindingInfos.Of(
+                new Finding(FindingKey.OfNode("members", "dead", node), Severity.Failure, "dead", Remedy.ShowNode(node)), null);
     }
 
     [Fact]

@@ -15,6 +15,14 @@ public sealed class RemovalAdviceTests
     private static readonly ProtectionFact Row = new(1, "db", Owner: B, Copy: C, IsComplete: false, IsClaimed: false);
 
     [Fact]
+    public void A_VM_that_is_just_failing_over_is_neither_restored_nor_given_up()
+    {
+        CatalogSnapshot now = With(Row with { Owner = A, Copy = B }, Vm(B, VmFact(1, "db")));
+        Assert.Equal("kctl get vms", RemovalAdvice.ForDead(B, now).Next.Command);
+        Assert.Equal("kctl get vms", RemovalAdvice.ForRefusal(B, now).Next.Command);
+    }
+
+    [Fact]
     public void Neither_node_of_a_VM_that_is_down_is_removed_even_if_the_replica_is_outdated() => Assert.All([B, C], node =>
     {
         Assert.Equal("kctl get vms", RemovalAdvice.ForDead(node, With(Row)).Next?.Command);

@@ -20,6 +20,16 @@ public sealed class ScheduleHistoryTests
     private (string Name, string Instance) _vm = ("db", "i1");
 
     [Fact]
+    public void A_failed_backup_is_repeated_at_once_when_the_VM_is_on_another_node()
+    {
+        _live.Remove("node-b");
+        BackupFact failed = new("nightly", "db", "node-a") { Failed = _due, FailedOn = TestFacts.A.ToString() };
+
+        Assert.Null(StateOf(_nightly, _due.AddMinutes(1), failed).Vms.Single().Node);
+        Assert.Equal("node-a", StateOf(_nightly, _due.AddMinutes(1), failed with { FailedOn = TestFacts.B.ToString() }).Vms.Single().Node);
+    }
+
+    [Fact]
     public void A_renamed_VM_keeps_its_backups_and_a_new_VM_with_its_name_gets_none_of_them()
     {
         _vm = ("shop", "i1");

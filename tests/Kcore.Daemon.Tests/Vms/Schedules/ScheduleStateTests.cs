@@ -253,7 +253,7 @@ public sealed class ScheduleStateTests
         Assert.Equal(new BackupFact("nightly", "web-01", "node-a") { Made = begun, Bytes = 5, Count = 3, TotalBytes = 9 }, made);
 
         var problem = new Problem(ErrorCode.InvalidArgument, "/mnt/backup does not exist", [], Remedy.Run("mkdir /mnt/backup"));
-        BackupFact failed = ScheduledBackups.Failed(problem, ended)(before);
+        BackupFact failed = ScheduledBackups.Failed(problem, ended, host: null)(before);
         Assert.Equal(before with { Failed = ended, Failure = "/mnt/backup does not exist", Remedy = "mkdir /mnt/backup" }, failed);
     }
 

@@ -30,7 +30,8 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
 
     private LanNode[] Servers => row.Hosts == 1 ? [Victim] : [Victim, Other];
 
-    private LanNode[] Dead => row.First switch { FirstMishap.DisksLost => [], FirstMishap.TwoHostsDie => [Victim, drill.C], _ => [Victim] };
+    private LanNode[] Dead =>
+        row.First switch { FirstMishap.DisksLost => [], FirstMishap.TwoHostsDie => [Victim, drill.C], _ => [Victim] };
 
     private RecordingVm[] Hit => [.. _vms.Where(vm => vm.Home == Victim)];
 

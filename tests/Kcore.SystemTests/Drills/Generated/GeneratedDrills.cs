@@ -10,7 +10,8 @@ public abstract class GeneratedDrills(ITestOutputHelper output)
     public static TheoryData<Shape, FirstMishap, SecondMishap> After(FirstMishap first) =>
         RowsOf(DrillTable.Slow.Where(drill => drill.First == first));
 
-    protected Task RunAsync(Shape shape, FirstMishap first, SecondMishap second) => DrillDriver.RunAsync(new(shape, first, second), output);
+    protected Task RunAsync(Shape shape, FirstMishap first, SecondMishap second) =>
+        DrillDriver.RunAsync(new(shape, first, second), output);
 
     private static TheoryData<Shape, FirstMishap, SecondMishap> RowsOf(IEnumerable<DrillCase> drills)
     {
