@@ -14,7 +14,7 @@ internal sealed record ShareUnit(ShareAddress Share, string Point)
     private const int NameMax = 255;
 
     /// <summary>
-    /// With <c>soft</c>, a dead server fails a request after 90 s. That loses no data silently, because each file is flushed and each flush
+    /// With <c>soft</c>, a dead server fails a request after 90 s. No data is lost silently, because each file is flushed and each flush
     /// is checked. Missing files are not cached, because another node may create them.
     /// </summary>
     private const string NfsOptions = "soft,timeo=300,retrans=2,retry=0,lookupcache=positive";

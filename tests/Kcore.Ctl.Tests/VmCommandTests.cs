@@ -334,7 +334,10 @@ public sealed class VmCommandTests : IDisposable
     [Fact]
     public void Images_are_listed_pulled_and_deleted()
     {
-        const string Image = """{"name":"debian-12","sha256":"0123456789abcdef","state":"Ready","sizeBytes":2147483648,"source":"https://example.org/d","node":"node-a","pulledAt":"2026-01-01T00:00:00Z"}""";
+        const string Image = """
+            {"name":"debian-12","sha256":"0123456789abcdef","state":"Ready","sizeBytes":2147483648,
+            "source":"https://example.org/d","node":"node-a","pulledAt":"2026-01-01T00:00:00Z"}
+            """;
         Assert.Equal(
             """
             NAME       STATE  SIZE     NODE    AGE  SHA256

@@ -4,7 +4,7 @@ using Kcore.Daemon.Catalog;
 
 namespace Kcore.Daemon.Vms.Records;
 
-/// <summary>Carries the machine type and the PCI ports of a VM through a backup. Guests name NICs and disks by their ports. Pure.</summary>
+/// <summary>Carries the machine type and PCI ports of a VM through a backup. Guests name NICs and disks by their ports. Pure.</summary>
 internal static class VmLayouts
 {
     public static VmLayout Of(VmRecord vm) => new(

@@ -101,7 +101,7 @@ internal static class BackupTargets
     private static FuzzTarget Shares() => new(
         "share-address",
         new ByteMutator(isBigEndian: true),
-        ["nfs://[fd00::1]:2049/a/b"u8.ToArray(), "smb://OFFICE;me@nas/my%20vms$"u8.ToArray(), "nas:/a"u8.ToArray(), @"\\nas\a"u8.ToArray()],
+        ["nfs://[fd00::1]:2049/a/b"u8.ToArray(), "smb://OFFICE;me@nas/my%20vm$"u8.ToArray(), "nas:/a"u8.ToArray(), @"\\nas\a"u8.ToArray()],
         bytes =>
         {
             string text = Encoding.UTF8.GetString(bytes);

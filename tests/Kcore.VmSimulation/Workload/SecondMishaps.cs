@@ -10,7 +10,7 @@ using Kcore.VmSimulation.Runtime;
 
 namespace Kcore.VmSimulation.Workload;
 
-/// <summary>Ends a story whose cluster is healthy again: the failover of a VM is impossible, so it is given up. Its host returns.</summary>
+/// <summary>Ends a story with a healthy cluster: the failover of a VM is impossible, so it is given up. Its host returns.</summary>
 internal sealed class SecondMishaps(SimulatedCluster cluster, Promises promises)
 {
     private Scheduler Scheduler => cluster.Scheduler;
