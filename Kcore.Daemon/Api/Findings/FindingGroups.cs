@@ -44,7 +44,8 @@ internal static class FindingGroups
     private static FindingGroup GroupOf(FindingInfo[] own, FindingInfo[] following, ILookup<string?, AffectedVm> fates, string self)
     {
         // Of several dead nodes, the advice begins with one whose VMs are down.
-        FindingInfo lead = own.MaxBy(f => LostNodes.IsLoss(f) && fates[f.Object].Any(vm => vm.State == "down"))!;
+        FindingInfo lead = own.Where(f => f.Severity == own[0].Severity)
+            .MaxBy(f => LostNodes.IsLoss(f) && fates[f.Object].Any(vm => vm.State == "down"))!;
 
         // A node without a link cannot know what has become of the others and their VMs, so only the quorum takes them over.
         FindingInfo[] voters = lead.Check == "quorum" ? [.. following.Where(LostNodes.IsLoss)] : [];
