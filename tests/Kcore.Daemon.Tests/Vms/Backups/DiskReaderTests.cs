@@ -70,21 +70,6 @@ public sealed class DiskReaderTests : IAsyncLifetime
         Task ReadAsync() => _reader.ReadAsync(_vm, null, null, _ => Task.FromResult(++begun), CancellationToken.None);
     }
 
-    [Fact]
-    public async Task A_snapshot_and_a_resize_wait_for_each_other()
-    {
-        RunningJob running = await _jobs.BeginAsync(_vm.Name, Job.Resize, CancellationToken.None);
-        foreach (Job job in (Job[])[Job.Snapshot, Job.Resize])
-        {
-            Task<RunningJob> next = _jobs.BeginAsync(_vm.Name, job, CancellationToken.None);
-            Assert.False(next.IsCompleted);
-            running.Dispose();
-            running = await next;
-        }
-
-        running.Dispose();
-    }
-
     private async Task<Problem> RefusalAsync(Task waiting)
     {
         _time.Advance(TimeSpan.FromMinutes(1));

@@ -13,8 +13,8 @@ public sealed class VmJobsTests
     private const string Expected = """
         Read       w.w.....x..
         ServeFile  .w......x..
-        Resize     w.w.....x..
-        Snapshot   ...x....x..
+        Resize     w.ww....x..
+        Snapshot   ..wx....x..
         Change     ....wxxxx..
         Replicate  ....c.c.x..
         Failover   ....xxxxx..
