@@ -15,9 +15,9 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Renames a stopped VM. The new name is stored first, so after a crash the daemon continues. Until the end, the VM occupies both names.</summary>
 internal sealed class VmRename(
     LocalNode self, ICatalog catalog, VmAdmission admission, VmTable table, LocalVms locals, VmJobs jobs, VmReports reports, VmRunner runner, NicRenames nics,
-    IVmReferences references, VmDirectories directories)
+    IVmReferences references, VmDirectories directories, TimeProvider time)
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60), Publication = TimeSpan.FromSeconds(5);
 
     private readonly VmFolders _folders = new(directories);
 
@@ -42,6 +42,9 @@ internal sealed class VmRename(
         VmRecord renamed = after.Find(vm.Id) is { } found && found.Name == newName ? found : locals.Find(newName);
         LocalVm next = locals.Of(renamed);
         await next.WithinAsync(t => next.Status.WhenAsync(s => s.State != VmState.Starting, t), Limit, token);
+
+        // The next command may give the old name to another VM, and checks it in the catalog. A late catalog is no error.
+        await catalog.Current.WhenAsync(now => !vm.Nics.Any(nic => Lists(now, nic.Network, nic.NameIn(name))), Publication, time, token);
         return new VmReceipt("renamed", reports.Summarise(renamed), [], [.. warnings, .. ReferencesOf(vm, newName).Stale]);
     }
 
@@ -90,6 +93,9 @@ internal sealed class VmRename(
         _folders.CheckRename(vm, newName);
         return vm with { Phase = VmPhase.Renaming, NewName = newName };
     }
+
+    private bool Lists(CatalogSnapshot now, string network, string nic) => now.View.AllNetworks
+        .Any(found => found.Name == network && now.View.NicsOf(found.Uid).Any(n => n.Node == self.Id && n.Fact.Name == nic));
 
     private ReferenceRules ReferencesOf(VmRecord vm, string newName) => new(vm, newName, self.Id, catalog.Current.Current);
 }
