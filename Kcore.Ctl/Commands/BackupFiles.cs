@@ -35,7 +35,10 @@ internal sealed class BackupFiles
                 string[] names = parsed.GetValue(flags._names) is [_, ..] given
                     ? given
                     : throw CommandFailure.Invalid("--schedule needs the name of a VM", Remedy.ShowSchedule(scheduled));
-                Print(session, [.. names.SelectMany(vm => session.Client.ListBackups(scheduled, vm.Trim()).Value)]);
+
+                // The node may have to wait for a share that does not answer.
+                var client = session.Client.Within(TimeSpan.FromMinutes(2));
+                Print(session, [.. names.SelectMany(vm => client.ListBackups(scheduled, vm.Trim()).Value)]);
                 return;
             }
 
