@@ -46,7 +46,9 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
 
         if (path.Contains(command, StringComparer.Ordinal))
         {
-            throw new BadAdviceException($"the advice leads in a circle: {string.Join(" → ", path)} → {command}");
+            // A daemon that has just started says to look again. If that lasts, the caller's timeout reports this text.
+            string circle = $"the advice leads in a circle: {string.Join(" → ", path)} → {command}";
+            return path.All(IsView) ? circle : throw new BadAdviceException(circle);
         }
 
         // A finding outlasts its cause by a few seconds. If it stays, the caller's timeout reports this text.

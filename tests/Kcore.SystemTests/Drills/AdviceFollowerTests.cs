@@ -19,6 +19,10 @@ public sealed class AdviceFollowerTests
         Assert.Equal(["kctl status", "kctl failover", "kctl failover --force", "kctl status"], _run);
     }
 
+    [Fact]
+    public async Task The_advice_to_look_again_is_not_a_healthy_status() =>
+        Assert.Contains("leads in a circle", await Follower(("kctl status", 9, "kctl status")).StepAsync("a"), StringComparison.Ordinal);
+
     [Theory]
     [InlineData(null, "refused without advice")]
     [InlineData("kctl get nodes", "still refused")]
