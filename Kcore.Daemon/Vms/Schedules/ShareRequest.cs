@@ -10,19 +10,15 @@ namespace Kcore.Daemon.Vms.Schedules;
 /// <param name="Password">Null if the request has none.</param>
 internal sealed record ShareRequest(ShareAddress Address, string? Password)
 {
-    /// <summary>These are directories on each node, and no names of servers.</summary>
-    private static readonly HashSet<string> Standard =
-        ["/home", "/media", "/mnt", "/opt", "/root", "/run", "/srv", "/tmp", "/usr", "/var"];
-
     /// <summary>Refuses the forms of other programs and changes none, because clients compare the stored text with theirs.</summary>
-    /// <returns>Null if the directory is no share.</returns>
+    /// <returns>Null if the directory is no share. <c>//data/x</c> is a path, as in all released versions.</returns>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static ShareRequest? Of(string? to, string? password = null)
     {
         try
         {
             ShareAddress? share = ShareAddress.Parse(to ?? "");
-            if (share is null && ShareAddress.ParseOtherForm(to ?? "", Standard.Contains) is { } url)
+            if (share is null && ShareAddress.ParseOtherForm(to ?? "", isLocal: _ => true) is { } url)
             {
                 throw Errors.Invalid($"a share is written as a URL: {url}", "a path on the nodes begins with a single '/'");
             }

@@ -13,10 +13,10 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
     /// <summary>These commands change nothing, so the operator may repeat them while the cluster works by itself.</summary>
     private static readonly string[] _views = ["kctl status", "kctl doctor", "kctl cluster status", "kctl get ", "kctl describe ", "kctl events", "kctl top"];
 
-    private readonly List<string> _changes = [];
+    private readonly List<(string Node, string Command)> _changes = [];
 
     /// <summary>The commands other than views that have run, also refused ones, in order.</summary>
-    public IReadOnlyList<string> Changes => _changes;
+    public IReadOnlyList<string> Changes => [.. _changes.Select(change => change.Command)];
 
     /// <summary>The operator goes away instead of running a command that begins with this text.</summary>
     public string? StopBefore { get; init; }
@@ -52,14 +52,14 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
         }
 
         // A finding outlasts its cause by a few seconds. If it stays, the caller's timeout reports this text.
-        if (_changes.Contains(command, StringComparer.Ordinal))
+        if (_changes.Contains((node, command)))
         {
             return $"the advice leads in a circle: '{command}' has already run";
         }
 
         if (!IsView(command))
         {
-            _changes.Add(command);
+            _changes.Add((node, command));
         }
 
         CommandResult result = await shell(node, command);
