@@ -18,7 +18,7 @@ public sealed class SharePasswordTests
         var first = new CreateBackupRequest { Name = "first", To = "smb://me@nas.invalid/a" };
 
         Assert.EndsWith("needs the password of smb://me@nas.invalid/a", Refusal(first), StringComparison.Ordinal);
-        Assert.EndsWith("as a URL: smb://nas.invalid/a", Refusal(first with { To = "//nas.invalid/a" }), StringComparison.Ordinal);
+        Assert.EndsWith("as a URL: smb://nas.invalid/a", Refusal(first with { To = @"\\nas.invalid\a" }), StringComparison.Ordinal);
         Assert.Contains("takes no password", Refusal(first with { To = "/mnt", SharePassword = "horse" }), StringComparison.Ordinal);
         client.CreateSchedule(first with { SharePassword = "horse" }, dryRun: true);
         Assert.Empty(stored());
