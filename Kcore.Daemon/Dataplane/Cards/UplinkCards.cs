@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.HostBridges;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Netlink.Monitor;
 using Microsoft.Extensions.Logging;
@@ -14,7 +15,8 @@ namespace Kcore.Daemon.Dataplane.Cards;
 
 /// <summary>Reads the devices of the host for <see cref="CardRules"/>, and stores the card of each network. Not thread-safe.</summary>
 internal sealed partial class UplinkCards(
-    JsonRecordFile<Dictionary<string, CardMemory>> file, LocalNode self, EventLog events, TimeProvider time, ILogger logger) : IDisposable
+    JsonRecordFile<Dictionary<string, CardMemory>> file, LanBridgeRecords bridges, LocalNode self, EventLog events, TimeProvider time,
+    ILogger logger) : IDisposable
 {
     /// <summary>A host can have thousands of devices, and each new guest changes them.</summary>
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(500);
@@ -45,7 +47,7 @@ internal sealed partial class UplinkCards(
         // After an error, the next call reads again.
         _underlay = null;
         _news ??= networks.Length == 0 ? null : KernelNews.Open();
-        ImmutableArray<HostInterface> devices = networks.Length == 0 ? [] : HostInterfaceReader.Read();
+        ImmutableArray<HostInterface> devices = networks.Length == 0 ? [] : AsBridged(HostInterfaceReader.Read());
 
         // The catalog is empty for a moment after the start.
         HashSet<string> present = [.. view.AllNetworks.Select(n => n.Uid.ToString())];
@@ -65,6 +67,15 @@ internal sealed partial class UplinkCards(
     public UplinkChoice? LastOf(NetworkUid network) => Volatile.Read(ref _choices).GetValueOrDefault(network);
 
     public void Dispose() => _news?.Dispose();
+
+    /// <summary>A card leaves Kcore's bridge while the host configures it again. The guests stay on the bridge meanwhile.</summary>
+    private ImmutableArray<HostInterface> AsBridged(ImmutableArray<HostInterface> devices) =>
+    [
+        .. from device in devices
+           let bridge = bridges.All.FirstOrDefault(b => b.IsProven && b.Card == device.Name)?.Bridge
+           let isReleased = bridge is not null && device.Master is null && devices.Any(d => d.Name == bridge)
+           select isReleased ? device with { Master = bridge } : device,
+    ];
 
     private UplinkChoice Choose(Network network, Underlay underlay, ImmutableArray<HostInterface> devices, Dictionary<string, CardMemory> memory)
     {

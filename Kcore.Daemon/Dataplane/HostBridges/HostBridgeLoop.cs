@@ -20,14 +20,11 @@ namespace Kcore.Daemon.Dataplane.HostBridges;
 internal sealed partial class HostBridgeLoop(
     JsonRecordFile<HostBridge> file, LocalNode self, CatalogHub catalog, NetworkService networks, DeletionGate gate, DataplaneFeed feed,
     Published<Underlay> underlay, HostBridgeMover mover, HostBridgeScript script, BridgeFirewall firewall, EventLog events,
-    TimeProvider time, ILogger logger)
+    LanBridgeTrial trial, TimeProvider time, ILogger logger)
     : HostUpkeep("the address of this host", time, logger, Recheck), IDisposable
 {
     /// <summary>How long the host waits for a confirmation.</summary>
     public static readonly TimeSpan ConfirmWithin = TimeSpan.FromSeconds(60);
-
-    /// <summary>After this time without a confirmation, the address moves back also if the daemon is dead.</summary>
-    private static readonly TimeSpan TrialLimit = ConfirmWithin + TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(1);
 
@@ -36,6 +33,9 @@ internal sealed partial class HostBridgeLoop(
 
     private readonly SemaphoreSlim _turn = new(1, 1);
     private HostBridge? _present = file.Read();
+    private volatile Finding? _failure;
+
+    public override IEnumerable<Finding> Findings => _failure is { } failure ? [.. base.Findings, failure] : base.Findings;
 
     /// <summary>Moves the address, and returns the request for a network on the new bridge.</summary>
     /// <exception cref="RefusedException">The address cannot be moved. Nothing has changed.</exception>
@@ -89,8 +89,7 @@ internal sealed partial class HostBridgeLoop(
         // The caller may lose its connection now, which must not stop the move.
         var moved = new HostBridge(name, card, bridge, HostBoot.Id, Environment.TickCount64, IsConfirmed: false) { Iaid = HostBridgeMover.IaidOf(card) };
         Save(moved);
-        if ((await mover.MoveAsync(bridge, card, moved.Iaid, TrialLimit, CancellationToken.None)
-            ?? await script.AwaitLeaseAsync(bridge, card, CancellationToken.None)) is { } failure)
+        if (await trial.RunAsync(TrialOf(moved), [], ConfirmWithin, CancellationToken.None) is { Cause: var failure })
         {
             await BackAsync(moved, CancellationToken.None);
             throw Errors.Precondition($"the address moved back from {bridge} to {card}, because {failure}");
@@ -134,22 +133,10 @@ internal sealed partial class HostBridgeLoop(
     {
         CatalogSnapshot now = catalog.Current.Current;
         bool isWanted = now.View.LocalNetworks.Any(n => n.Home == self.Id && n.Name == present.Network && n.Spec.Uplink == present.Bridge);
-        if (present.Boot != HostBoot.Id)
+        if (present.Boot != HostBoot.Id && !present.IsConfirmed)
         {
             // The reboot has moved the address back.
-            if (isWanted && present.IsConfirmed && HostBridgeMover.Find(present.Card) is { Master: null, Mac: not null } && underlay.Current.Obstacle is null)
-            {
-                Save(present with { Boot = HostBoot.Id, MovedAt = Environment.TickCount64 });
-                if (await mover.MoveAsync(present.Bridge, present.Card, present.Iaid, trial: null, token) is { } failure)
-                {
-                    await BackAsync(present, token);
-                    throw new DataplaneException(failure);
-                }
-            }
-            else if (!present.IsConfirmed)
-            {
-                await GiveUpAsync(present, token);
-            }
+            await GiveUpAsync(present, token);
         }
         else if (!present.IsConfirmed && TimeSpan.FromMilliseconds(Environment.TickCount64 - present.MovedAt) >= ConfirmWithin)
         {
@@ -162,11 +149,37 @@ internal sealed partial class HostBridgeLoop(
         {
             await BackAsync(present, token);
         }
-        else if (present.IsConfirmed)
+        else if (present.IsConfirmed && _failure is null)
         {
-            await mover.RepairAsync(present.Bridge, present.Card, present.Iaid, token);
+            await mover.RepairAsync(present.Bridge, present.Card, token);
+            if (isWanted && (script.IsReleased(present.Bridge) || !script.IsMoved(present.Bridge)))
+            {
+                await RestoreAsync(present, token);
+            }
         }
     }
+
+    /// <summary>Moves the address again after a reboot or a restart of the network.</summary>
+    private async Task RestoreAsync(HostBridge present, CancellationToken token)
+    {
+        HostCard card = await mover.ReadAsync(present.Bridge, present.Card, token);
+        if ((card.Obstacle(present.Bridge) ?? card.WaitForAddress()) is { } obstacle)
+        {
+            throw new DataplaneException($"{obstacle.Cause}; {obstacle.WayOut}");
+        }
+
+        if (await trial.RunAsync(TrialOf(present), [], confirmWithin: null, token) is { IsFinal: true, Cause: var cause })
+        {
+            _failure = new Finding(
+                FindingKey.OfNetwork(FindingInfo.NotConnected, present.Network),
+                Severity.Failure,
+                $"network {present.Network} is not connected: the address of the host moved back to {present.Card}, because {cause}",
+                Remedy.Run("systemctl restart kcored"));
+        }
+    }
+
+    private static LanBridge TrialOf(HostBridge own) =>
+        new(own.Network, Uid: "", own.Card, own.Card, own.Bridge) { IsProven = own.IsConfirmed, Iaid = own.Iaid };
 
     /// <summary>If the address has just moved back, <see cref="Underlay"/> still names the bridge that is gone.</summary>
     private async Task<string> AdvertisedCardAsync(CancellationToken token) =>
@@ -204,6 +217,7 @@ internal sealed partial class HostBridgeLoop(
     {
         file.Write(bridge);
         _present = bridge;
+        _failure = null;
     }
 
     private static partial class Log

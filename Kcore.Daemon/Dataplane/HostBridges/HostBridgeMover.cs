@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net.Sockets;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Netlink.Route;
@@ -5,8 +6,11 @@ using Kcore.Netlink.Route;
 namespace Kcore.Daemon.Dataplane.HostBridges;
 
 /// <summary>Moves the addresses, the routes and the DHCP client of a card to a bridge and back. The callers decide when.</summary>
-internal sealed class HostBridgeMover(HostBridgeScript script, NetworkdPorts ports)
+internal sealed class HostBridgeMover(HostBridgeScript script, NetworkdPorts ports, BridgeReturnCheck returns, TimeProvider time)
 {
+    private readonly ConcurrentDictionary<string, long> _bareSince = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, DateTime[]> _followed = new(StringComparer.Ordinal);
+
     public static LinkInfo? Find(string device)
     {
         using RouteSocket socket = RouteSocket.Open();
@@ -32,32 +36,44 @@ internal sealed class HostBridgeMover(HostBridgeScript script, NetworkdPorts por
 
     public async Task<HostCard> ReadAsync(string bridge, string card, CancellationToken token)
     {
-        bool canBePort = Find(card) is { Kind: not "bridge", Master: null, Mac: not null };
+        LinkInfo? link = Find(card);
+        bool canBePort = link is { Kind: not "bridge", Master: null, Mac: not null };
         AddressInfo? first = AddressesOf(card).FirstOrDefault();
-        CardClient client = canBePort ? await script.ClientAsync(bridge, card, token) : CardClient.None;
-        return new HostCard(card, client, first?.Address, first?.Flags.HasFlag(AddressFlags.Permanent) == false)
+        CardUsers users = canBePort ? await script.InspectAsync(bridge, card, token) : new(CardClient.None);
+        if (first is not null)
         {
+            _bareSince.TryRemove(card, out _);
+        }
+
+        return new HostCard(card, users, first?.Address, first?.Flags.HasFlag(AddressFlags.Permanent) == false)
+        {
+            Mac = string.Join(':', (link?.Mac?.GetAddressBytes() ?? []).Select(b => Convert.ToHexStringLower([b]))),
+            BareFor = first is null ? time.GetElapsedTime(_bareSince.GetOrAdd(card, time.GetTimestamp())) : TimeSpan.Zero,
             CanBePort = canBePort,
+            IsSwitchedOff = script.IsReleased(bridge) && link is { IsUp: false },
             IsWireless = canBePort && Directory.Exists($"/sys/class/net/{card}/phy80211"),
-            IsNameTaken = Find(bridge) is not null,
+            IsNameTaken = Find(bridge) is not null && !script.IsMoved(bridge),
         };
     }
 
-    /// <summary>Returns the cause of a failure, or null. After a failure, the caller must call <see cref="BackAsync"/>.</summary>
+    /// <summary>Starts a trial (<see cref="LanBridgeTrial"/>). Returns the cause of a failure, or null.</summary>
     /// <param name="iaid">The IAID of an earlier move. It is used if the card has no lease now.</param>
-    /// <param name="trial">After this time, the move is undone also without the daemon, unless <see cref="HostBridgeScript.KeepAsync"/> is called.</param>
-    public async Task<string?> MoveAsync(string bridge, string card, uint? iaid, TimeSpan? trial, CancellationToken token)
+    public async Task<string?> MoveAsync(string bridge, string card, uint? iaid, TimeSpan trial, CancellationToken token)
     {
-        string? networkd = Find(card) is { } link && await script.ClientAsync(bridge, card, token) == CardClient.Networkd
+        string? networkd = Find(card) is { } link && await script.InspectAsync(bridge, card, token) is { Client: CardClient.Networkd }
             ? NetworkdConfiguration.ForBridge(bridge, NetworkdFiles.Of(card, link.Index), IaidOf(card) ?? iaid)
             : null;
         script.Prepare(bridge, card, networkd);
+        _bareSince.TryRemove(card, out _);
         return await script.MoveAsync(bridge, card, trial, token);
     }
 
-    /// <summary>Moves again if another program has configured the card again, taken it from the bridge, or deleted the bridge.</summary>
-    /// <exception cref="DataplaneException">The repair failed.</exception>
-    public async Task RepairAsync(string bridge, string card, uint? iaid, CancellationToken token)
+    /// <summary>
+    /// Releases the card if another program has configured it again, taken it from the bridge, or deleted the bridge. The caller then
+    /// moves it again.
+    /// </summary>
+    /// <exception cref="DataplaneException">The script failed.</exception>
+    public async Task RepairAsync(string bridge, string card, CancellationToken token)
     {
         if (Find(card) is not { } link)
         {
@@ -72,10 +88,15 @@ internal sealed class HostBridgeMover(HostBridgeScript script, NetworkdPorts por
         }
 
         // A card that is a port of another device stays there, because an administrator has put it there.
-        bool isBroken = isPort ? AddressesOf(card).Length > 0 : link.Master is null;
-        if (isBroken && await MoveAsync(bridge, card, iaid, trial: null, token) is { } failure)
+        DateTime[] written = [.. FilesToFollow(bridge, link.Index).Select(File.GetLastWriteTimeUtc)];
+        if (isPort ? AddressesOf(card).Length > 0 : link.Master is null)
         {
-            throw new DataplaneException(failure);
+            await script.ReleaseAsync(bridge, card, token);
+        }
+        else if (!_followed.TryGetValue(bridge, out DateTime[]? known) || !known.SequenceEqual(written))
+        {
+            await script.FollowAsync(bridge, card, token);
+            _followed[bridge] = written;
         }
     }
 
@@ -88,11 +109,26 @@ internal sealed class HostBridgeMover(HostBridgeScript script, NetworkdPorts por
             script.Prepare(bridge, card, networkd: null);
         }
 
+        bool isOnBridge = script.IsMoved(bridge) && !script.IsReleased(bridge) && !script.IsOnTrial(bridge) && Find(bridge) is not null;
+        HostNetworking? before = isOnBridge ? await script.ShowAsync(bridge, card, bridge, token) : null;
+
         // Older versions wrote a drop-in for the card.
         ports.Release(card);
         if (await script.BackAsync(bridge, card, token) is { } failure)
         {
             throw new DataplaneException(failure);
         }
+
+        if (before is not null)
+        {
+            returns.Expect(bridge, card, before);
+        }
     }
+
+    /// <summary>The leases of the bridge, and the state of the card in systemd-networkd.</summary>
+    private static string[] FilesToFollow(string bridge, int card) =>
+    [
+        $"/var/lib/dhcp/dhclient.{bridge}.leases", $"/var/lib/dhcp/dhclient6.{bridge}.leases",
+        $"/var/lib/dhcpcd/{bridge}.lease", $"/var/lib/dhcpcd/{bridge}.lease6", $"/run/systemd/netif/links/{card}",
+    ];
 }

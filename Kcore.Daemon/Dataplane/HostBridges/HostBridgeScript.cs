@@ -3,17 +3,6 @@ using Kcore.Daemon.Programs;
 
 namespace Kcore.Daemon.Dataplane.HostBridges;
 
-/// <summary>The program that configures a network card of the host.</summary>
-internal enum CardClient
-{
-    /// <summary>No known program runs for the card. This is the case for a static address of ifupdown.</summary>
-    None,
-    Dhclient,
-    Dhcpcd,
-    Networkd,
-    NetworkManager,
-}
-
 /// <summary>Runs host-bridge.sh, which describes its verbs. A cancelled call leaves the script running, so that no step ends in the middle.</summary>
 /// <param name="directory">A directory that a reboot empties. postrm of the package looks for the script there.</param>
 internal sealed class HostBridgeScript(string directory, UnitCommands commands)
@@ -28,19 +17,22 @@ internal sealed class HostBridgeScript(string directory, UnitCommands commands)
 
     private string Script => Path.Combine(directory, Resource);
 
-    /// <summary>True from the start of a move until the address is back on the card, or the host reboots.</summary>
+    /// <summary>True from the start of a move until the bridge is deleted, or the host reboots.</summary>
     public bool IsMoved(string bridge) => File.Exists(FileOf(bridge, "card"));
+
+    /// <summary>True while the address is on the card, although the bridge stays for the guests.</summary>
+    public bool IsReleased(string bridge) => File.Exists(FileOf(bridge, "released"));
 
     /// <summary>True while the move is undone unless <see cref="KeepAsync"/> is called.</summary>
     public bool IsOnTrial(string bridge) => File.Exists(FileOf(bridge, "trial"));
 
     /// <summary>Records that a bridge belongs to a card.</summary>
-    /// <param name="networkd">The configuration of systemd-networkd for the bridge. The first one stays, because later the card is only a port.</param>
+    /// <param name="networkd">The configuration of systemd-networkd for the bridge.</param>
     public void Prepare(string bridge, string card, string? networkd)
     {
         Install();
         Directory.CreateDirectory(Path.Combine(directory, bridge));
-        if (networkd is not null && !File.Exists(FileOf(bridge, "bridge.network")))
+        if (networkd is not null)
         {
             File.WriteAllText(FileOf(bridge, "bridge.network"), networkd);
         }
@@ -48,18 +40,21 @@ internal sealed class HostBridgeScript(string directory, UnitCommands commands)
         File.WriteAllText(FileOf(bridge, "card"), card);
     }
 
-    /// <exception cref="DataplaneException">The script failed.</exception>
-    public async Task<CardClient> ClientAsync(string bridge, string card, CancellationToken token) =>
-        await RunAsync(["client", bridge, card], token) is (var output, null) && Enum.TryParse(output.Trim(), ignoreCase: true, out CardClient client)
-            ? client
-            : throw new DataplaneException($"the program that configures {card} could not be determined");
+    /// <exception cref="DataplaneException">The script failed. The same applies to the next three verbs.</exception>
+    public async Task<CardUsers> InspectAsync(string bridge, string card, CancellationToken token) =>
+        CardUsers.Parse(await OutputAsync(["inspect", bridge, card], token), card);
 
-    /// <returns>The cause of a failure, or null. The same applies to the other verbs.</returns>
-    public async Task<string?> MoveAsync(string bridge, string card, TimeSpan? trial, CancellationToken token)
-    {
-        string[] seconds = trial is { } t ? [((int)t.TotalSeconds).ToString(CultureInfo.InvariantCulture)] : [];
-        return (await RunAsync(["move", bridge, card, .. seconds], token)).Failure;
-    }
+    /// <param name="device">The bridge or the card.</param>
+    public async Task<HostNetworking> ShowAsync(string bridge, string card, string device, CancellationToken token) =>
+        HostNetworking.Parse(await OutputAsync(["show", bridge, card, device], token), device);
+
+    public Task FollowAsync(string bridge, string card, CancellationToken token) => OutputAsync(["follow", bridge, card], token);
+
+    public Task ReleaseAsync(string bridge, string card, CancellationToken token) => OutputAsync(["release", bridge, card], token);
+
+    /// <returns>The cause of a failure, or null. The same applies to the remaining verbs.</returns>
+    public async Task<string?> MoveAsync(string bridge, string card, TimeSpan trial, CancellationToken token) =>
+        (await RunAsync(["move", bridge, card, ((int)trial.TotalSeconds).ToString(CultureInfo.InvariantCulture)], token)).Failure;
 
     public async Task<string?> AwaitLeaseAsync(string bridge, string card, CancellationToken token) =>
         (await RunAsync(["leased", bridge, card], token)).Failure;
@@ -70,6 +65,12 @@ internal sealed class HostBridgeScript(string directory, UnitCommands commands)
 
     private string FileOf(string bridge, string name) => Path.Combine(directory, bridge, name);
 
+    private async Task<string> OutputAsync(string[] arguments, CancellationToken token)
+    {
+        (string output, string? failure) = await RunAsync(arguments, token);
+        return failure is null ? output : throw new DataplaneException($"{Resource} {string.Join(' ', arguments)} failed: {failure}");
+    }
+
     private async Task<(string Output, string? Failure)> RunAsync(string[] arguments, CancellationToken token)
     {
         Install();
@@ -78,7 +79,7 @@ internal sealed class HostBridgeScript(string directory, UnitCommands commands)
         return (output, failure?.Replace("sh failed: ", "", StringComparison.Ordinal));
     }
 
-    /// <summary>Replaces the file by a rename, because a shell may be reading the old one.</summary>
+    /// <summary>Replaces each file by a rename, because a shell may be reading the old one.</summary>
     private void Install()
     {
         using Lock.Scope one = _installing.EnterScope();
@@ -88,13 +89,17 @@ internal sealed class HostBridgeScript(string directory, UnitCommands commands)
         }
 
         Directory.CreateDirectory(directory);
-        using (Stream source = typeof(HostBridgeScript).Assembly.GetManifestResourceStream(Resource)!)
-        using (FileStream target = File.Create(Script + ".new"))
+        foreach (string name in new[] { "host-bridge-kernel.sh", "host-bridge-dhcp.sh", "host-bridge-networkd.sh", Resource })
         {
-            source.CopyTo(target);
+            using (Stream source = typeof(HostBridgeScript).Assembly.GetManifestResourceStream(name)!)
+            using (FileStream target = File.Create(Script + ".new"))
+            {
+                source.CopyTo(target);
+            }
+
+            File.Move(Script + ".new", Path.Combine(directory, name), overwrite: true);
         }
 
-        File.Move(Script + ".new", Script, overwrite: true);
         _isInstalled = true;
     }
 }

@@ -9,7 +9,7 @@ internal enum LanBridgeStep
     /// <summary>The first move to the bridge. It needs a turn.</summary>
     Move,
 
-    /// <summary>The move after a reboot. It needs no turn, so that guests start without the cluster.</summary>
+    /// <summary>The move after a reboot or a restart of the network. It needs no turn, so that guests start without the cluster.</summary>
     Restore,
 
     /// <summary>Compares the kernel with the record.</summary>
@@ -42,8 +42,8 @@ internal sealed record LanHost
     /// <summary>The card exists and is not a port of another device.</summary>
     public bool IsCardFree { get; init; }
 
-    /// <summary>The card has an address, or has had enough time to get one. Its DHCP server may be a guest that needs the bridge.</summary>
-    public bool IsCardSettled { get; init; }
+    /// <inheritdoc cref="HostBridgeScript.IsReleased"/>
+    public bool IsReleased { get; init; }
 
     /// <summary>The catalog has been compared with that of a peer since the start.</summary>
     public bool IsCatalogCurrent { get; init; }
@@ -54,16 +54,14 @@ internal static class LanBridgeRule
 {
     public static LanBridgeStep Next(WantedLan? wanted, LanBridge? record, LanHost host) => record switch
     {
-        null => wanted?.Device?.Use == LanDeviceUse.HostCard && host is { IsCardSettled: true, IsCatalogCurrent: true }
-            ? LanBridgeStep.Move
-            : LanBridgeStep.None,
+        null => wanted?.Device?.Use == LanDeviceUse.HostCard && host.IsCatalogCurrent ? LanBridgeStep.Move : LanBridgeStep.None,
         { Failure: not null } => host.IsCatalogCurrent && (wanted?.Uid != record.Uid || wanted.Uplink != record.Uplink)
             ? LanBridgeStep.Forget
             : LanBridgeStep.None,
         _ when !record.IsProven || host.IsOnTrial => LanBridgeStep.Abort,
         _ when !IsWanted(wanted, record) => !host.IsCatalogCurrent ? LanBridgeStep.None : host.IsMoved ? LanBridgeStep.Return : LanBridgeStep.Forget,
-        _ when host.IsMoved => LanBridgeStep.Repair,
-        _ => !host.IsCardFree ? LanBridgeStep.Forget : host.IsCardSettled ? LanBridgeStep.Restore : LanBridgeStep.None,
+        _ when host is { IsMoved: true, IsReleased: false } => LanBridgeStep.Repair,
+        _ => host.IsCardFree ? LanBridgeStep.Restore : host.IsMoved ? LanBridgeStep.Return : LanBridgeStep.Forget,
     };
 
     /// <summary>The card stays while the network names the same device. The node's own choice would change whenever the bridge has lost its lease.</summary>

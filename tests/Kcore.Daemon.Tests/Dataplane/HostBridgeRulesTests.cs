@@ -12,9 +12,9 @@ public sealed class HostBridgeRulesTests
     private static readonly IPAddress Gateway = IPAddress.Parse("192.0.2.1"), NodeA = IPAddress.Parse("192.0.2.11"), NodeB = IPAddress.Parse("192.0.2.12");
     private static readonly WantedLan Wanted = new("uid", null, new LanDevice("eth0", LanDeviceUse.HostCard));
     private static readonly LanBridge Proven = new("lan", "uid", null, "eth0", "kbr-lan") { IsProven = true };
-    private static readonly LanHost Booted = new() { IsCardFree = true, IsCardSettled = true }, Ready = Booted with { IsCatalogCurrent = true };
+    private static readonly LanHost Booted = new() { IsCardFree = true }, Ready = Booted with { IsCatalogCurrent = true };
     private static readonly LanHost Moved = new() { IsMoved = true, IsCatalogCurrent = true };
-    private static readonly HostCard Card = new("eth0", CardClient.Dhclient, NodeA, IsLeased: true);
+    private static readonly HostCard Card = new("eth0", new(CardClient.Dhclient), NodeA, IsLeased: true);
 
     [Fact]
     public void Only_the_first_move_waits_for_the_cluster()
@@ -22,7 +22,6 @@ public sealed class HostBridgeRulesTests
         Assert.Equal(LanBridgeStep.None, LanBridgeRule.Next(Wanted, null, Booted));
         Assert.Equal(LanBridgeStep.Move, LanBridgeRule.Next(Wanted, null, Ready));
         Assert.Equal(LanBridgeStep.Restore, LanBridgeRule.Next(Wanted, Proven, Booted));
-        Assert.Equal(LanBridgeStep.None, LanBridgeRule.Next(Wanted, Proven, Booted with { IsCardSettled = false }));
         Assert.Equal(LanBridgeStep.None, LanBridgeRule.Next(Wanted with { Device = new LanDevice("eth1", LanDeviceUse.SpareCard) }, null, Ready));
     }
 
@@ -118,11 +117,44 @@ public sealed class HostBridgeRulesTests
     {
         Assert.Null(Card.ObstacleWithoutConfirmation("kbr-lan"));
         Assert.Contains("Wi-Fi", (Card with { IsWireless = true }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
-        Assert.Contains("DHCP client", (Card with { Client = CardClient.None }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
-        Assert.Contains("NetworkManager", (Card with { Client = CardClient.NetworkManager }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
-        HostCard fixedByManager = Card with { Client = CardClient.NetworkManager, IsLeased = false };
+        Assert.Contains("DHCP client", (Card with { Users = new(CardClient.None) }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
+        Assert.Contains("NetworkManager", (Card with { Users = new(CardClient.NetworkManager) }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
+        HostCard fixedByManager = Card with { Users = new(CardClient.NetworkManager), IsLeased = false };
         Assert.Null(fixedByManager.Obstacle("kbr-lan"));
         Assert.NotNull(fixedByManager.ObstacleWithoutConfirmation("kbr-lan"));
+    }
+
+    [Fact]
+    public void A_released_card_moves_again_unless_the_host_has_put_it_into_another_bridge()
+    {
+        Assert.Equal(LanBridgeStep.Restore, LanBridgeRule.Next(Wanted, Proven, Booted with { IsMoved = true, IsReleased = true }));
+        Assert.Equal(LanBridgeStep.Return, LanBridgeRule.Next(Wanted, Proven, Moved with { IsReleased = true }));
+    }
+
+    [Fact]
+    public void A_card_waits_for_ifup_and_for_some_time_for_its_address()
+    {
+        HostCard bare = Card with { Address = null, IsLeased = false }, late = bare with { BareFor = HostCard.AddressWithin };
+        HostCard[] waiting = [bare, late with { IsSwitchedOff = true }, late with { Users = CardUsers.Parse("busy\n", "eth0") }];
+        Assert.All(waiting, card => Assert.True(card.ObstacleWithoutConfirmation("kbr-lan")?.IsPassing));
+        Assert.Null(late.ObstacleWithoutConfirmation("kbr-lan"));
+    }
+
+    [Theory]
+    [InlineData("vrrp eth0", "VRRP (keepalived)")]
+    [InlineData("socket raw 192.0.2.11%eth0:112", "VRRP (keepalived)")]
+    [InlineData("socket raw [::]:112", "VRRP (keepalived)")]
+    [InlineData("socket raw 0.0.0.0:112\nvrrp eth1", null)]
+    [InlineData("socket raw 0.0.0.0:112\nsocket raw 192.0.2.11%eth1:112", null)]
+    [InlineData("stacked macvlan shim", "the macvlan device shim")]
+    [InlineData("socket udp 0.0.0.0%eth0:67", "a DHCP server")]
+    [InlineData("socket tcp *%eth0:22", "the server on TCP port 22")]
+    [InlineData("socket udp 192.0.2.11%eth0:68\nsocket tcp [fe80::1]%eth0:53\nsocket udp 0.0.0.0%kbr-default:67", null)]
+    public void What_needs_the_card_itself_is_refused_with_the_lines_for_a_bridge(string users, string? dependant)
+    {
+        HostCard card = Card with { Users = CardUsers.Parse($"client dhclient\n{users}\n", "eth0") };
+        Assert.Equal(dependant, card.Users.Dependant);
+        Assert.Equal(dependant is null ? null : true, card.Obstacle("kbr-lan")?.WayOut.Contains("bridge_ports", StringComparison.Ordinal));
     }
 
     [Fact]
