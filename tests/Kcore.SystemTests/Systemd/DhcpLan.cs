@@ -5,15 +5,6 @@ using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;
 
-/// <summary>How a host configures its only card.</summary>
-internal enum CardSetup
-{
-    IfupdownDhcp,
-    IfupdownStatic,
-    NetworkdDhcp,
-    NetworkdStatic,
-}
-
 /// <summary>A cluster in a LAN whose router is a DHCP server and sends router advertisements. The server knows a client only by its client id.</summary>
 internal sealed class DhcpLan : IAsyncDisposable
 {
@@ -44,31 +35,13 @@ internal sealed class DhcpLan : IAsyncDisposable
     /// <summary>The log of the DHCP server.</summary>
     public string Log => File.ReadAllText(Path.Combine(_directory, "log"));
 
-    public static async Task<DhcpLan> BootAsync(params (DebianRelease Release, CardSetup Setup)[] hosts)
-    {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
-        var lan = new DhcpLan(await SystemdLan.BootAsync([.. hosts.Select(h => h.Release)]));
-        try
-        {
-            // Hosts drop their default route if the router does not forward (RFC 4861, 7.2.5).
-            await lan.RouterAsync($"echo 1 > /proc/sys/net/ipv6/conf/all/forwarding; ip address add {Router6}/64 dev lan nodad");
-            lan.StartServer();
-            string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
-            await Task.WhenAll(lan.Hosts.Select(async (host, i) =>
-            {
-                await ConfigureAsync(host, hosts[i].Setup);
-                await InstalledCluster.InstallAsync(host, PackageFile.Find(), key);
-            }));
-            await Until.SeenAsync("the hosts are one cluster", async () =>
-                (await lan.Hosts[0].TryAsync("kctl", "get", "nodes")).Stdout is var nodes && nodes.Split(" alive ").Length == hosts.Length + 1 ? null : nodes);
-            return lan;
-        }
-        catch
-        {
-            await lan.DisposeAsync();
-            throw;
-        }
-    }
+    public static Task<DhcpLan> BootAsync(params (DebianRelease Release, CardSetup Setup)[] hosts) => BootAsync(hosts, InstallAsync);
+
+    public static Task<DhcpLan> BootWithoutKcoreAsync(params (DebianRelease Release, CardSetup Setup)[] hosts) =>
+        BootAsync(hosts, _ => Task.CompletedTask);
+
+    public static async Task<string> LogsAsync(SystemdHost host) =>
+        (await host.TryAsync("cat", $"/run/kcore/host-bridges/{Bridge}.log")).Stdout + await host.JournalAsync("kcore*");
 
     /// <summary>Returns the IPv4 addresses and routes of a device, without its name. networkd 252 resets the metric of the subnet's route.</summary>
     public static async Task<string> ConfigurationAsync(SystemdHost host, string device) => (await host.TryAsync(
@@ -81,6 +54,18 @@ internal sealed class DhcpLan : IAsyncDisposable
         RouterAsync("nft 'add table ip silent; add chain ip silent input { type filter hook input priority 0; udp dport 67 drop; }'");
 
     public Task ResumeServerAsync() => RouterAsync("nft delete table ip silent");
+
+    /// <summary>The DHCP server returns after the hosts and without its leases. Only a host that asks for its address keeps it.</summary>
+    public async Task CutPowerAsync(TimeSpan serverDelay)
+    {
+        await Task.WhenAll(Hosts.Select(host => host.PowerOffAsync()));
+        await _server!.DisposeAsync();
+        File.Delete(Path.Combine(_directory, "leases"));
+        Task boots = Task.WhenAll(Hosts.Select(host => host.PowerOnAsync(Until.Patience + serverDelay)));
+        await Task.Delay(serverDelay);
+        StartServer(first: 50);
+        await boots;
+    }
 
     /// <summary>Waits until the server has renewed the lease of each host once more.</summary>
     public async Task RenewedAsync(IEnumerable<SystemdHost> hosts)
@@ -101,31 +86,63 @@ internal sealed class DhcpLan : IAsyncDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
+    private static async Task<DhcpLan> BootAsync((DebianRelease Release, CardSetup Setup)[] hosts, Func<DhcpLan, Task> finish)
+    {
+        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        var lan = new DhcpLan(await SystemdLan.BootAsync([.. hosts.Select(h => h.Release)]));
+        try
+        {
+            // Hosts drop their default route if the router does not forward (RFC 4861, 7.2.5).
+            await lan.RouterAsync($"""
+                echo 1 > /proc/sys/net/ipv6/conf/all/forwarding; echo 1 > /proc/sys/net/ipv6/conf/lan/addr_gen_mode
+                ip -6 address flush dev lan; ip address add fe80::1/64 dev lan nodad; ip address add {Router6}/64 dev lan nodad
+                """);
+            lan.StartServer(first: 100);
+            await Task.WhenAll(lan.Hosts.Select((host, i) => ConfigureAsync(host, hosts[i].Setup)));
+            await finish(lan);
+            return lan;
+        }
+        catch
+        {
+            await lan.DisposeAsync();
+            throw;
+        }
+    }
+
+    private static async Task InstallAsync(DhcpLan lan)
+    {
+        string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
+        await Task.WhenAll(lan.Hosts.Select(host => InstalledCluster.InstallAsync(host, PackageFile.Find(), key)));
+        await Until.SeenAsync("the hosts are one cluster", async () =>
+            (await lan.Hosts[0].TryAsync("kctl", "get", "nodes")).Stdout is var nodes && nodes.Split(" alive ").Length > lan.Hosts.Count
+                ? null
+                : nodes);
+    }
+
     private static async Task ConfigureAsync(SystemdHost host, CardSetup setup)
     {
-        string address = $"{host.Address}/{SystemdLan.PrefixLength}", networkd = $"[Match]\nName={Card}\n[Network]\n";
-        (string file, string text) = setup switch
-        {
-            CardSetup.IfupdownDhcp => ("/etc/network/interfaces.d/lan", $"auto {Card}\niface {Card} inet dhcp\n"),
-            CardSetup.IfupdownStatic =>
-                ("/etc/network/interfaces.d/lan", $"auto {Card}\niface {Card} inet static\n address {address}\n gateway {SystemdLan.Router}\n"),
-            CardSetup.NetworkdDhcp => ("/etc/systemd/network/10-lan.network", $"{networkd}DHCP=ipv4\nIPv6AcceptRA=yes\n"),
-            _ => ("/etc/systemd/network/10-lan.network", $"{networkd}Address={address}\nGateway={SystemdLan.Router}\nIPv6AcceptRA=yes\n"),
-        };
-        string service = setup is CardSetup.IfupdownDhcp or CardSetup.IfupdownStatic ? "networking" : "systemd-networkd";
-        await File.WriteAllTextAsync(host.PathOf(file), text);
+        string text = setup.Text.Replace("ADDRESS", host.Address.ToString(), StringComparison.Ordinal);
+        await File.WriteAllTextAsync(host.PathOf(setup.File), text);
         await File.WriteAllTextAsync(host.PathOf("/etc/systemd/system/unconfigure.service"), Unconfigure);
-        await host.RunAsync("sh", "-ec", $"systemctl enable --now unconfigure; systemctl enable {service}; systemctl restart {service}");
+
+        // A container has no device units. With the same secret, dhcpcd gives twins the same IPv6 addresses.
+        await host.RunAsync("sh", "-ec", $"""
+            grep -v sys-subsystem /lib/systemd/system/ifup@.service > /etc/systemd/system/ifup@.service
+            mkdir -p /var/lib/dhcpcd; seq -s : 10 73 > /var/lib/dhcpcd/secret
+            systemctl enable --now unconfigure; systemctl enable {setup.Service}; systemctl restart {setup.Service}
+            [ {setup.Service} != networking ] || ifup {Card}
+            """);
         await Until.SeenAsync($"{host.Name} has an address", async () =>
             await ConfigurationAsync(host, Card) is var now && now.Contains("default via", StringComparison.Ordinal) ? null : now);
     }
 
     /// <summary>Clients renew their leases every 8 s.</summary>
-    private void StartServer() => _server = BackgroundProcess.Start(
+    private void StartServer(int first) => _server = BackgroundProcess.Start(
         "nsenter",
         InSwitch(
             "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--port=0", "--interface=lan", "--no-ping", "--dhcp-authoritative",
-            $"--dhcp-leasefile={_directory}/leases", $"--dhcp-range={SystemdLan.AddressOf(100)},{SystemdLan.AddressOf(200)},10m", "--dhcp-sequential-ip",
+            $"--dhcp-leasefile={_directory}/leases",
+            $"--dhcp-range={SystemdLan.AddressOf(first)},{SystemdLan.AddressOf(200)},10m", "--dhcp-sequential-ip",
             "--dhcp-option=option:T1,8", $"--dhcp-option=option:dns-server,{SystemdLan.Router}", "--dhcp-range=fd77::,ra-only"),
         Path.Combine(_directory, "log"));
 

@@ -22,7 +22,7 @@ internal sealed class HostImage
     [
         "systemd", "systemd-sysv", "libpam-systemd", "dbus", "udev", "kmod", "init-system-helpers",
         "iproute2", "nftables", "dnsmasq-base", "wireguard-go", "libsqlite3-0", "libssl3", "libstdc++6", "libgcc-s1", "ca-certificates",
-        "iputils-ping", "iputils-arping", "procps",
+        "iputils-ping", "iputils-arping", "procps", "netplan.io",
     ];
 
     // Only the tests with Debian 12 use network software that runs beside Kcore. The lintian of Debian 13 knows all rules of the older one that still apply.
@@ -32,6 +32,7 @@ internal sealed class HostImage
         [
             .. Common, "docker.io", "docker-compose", "crun", "jq", "iptables", "libvirt-daemon-system", "libvirt-clients", "wireguard-tools", "busybox-static",
             "ufw", "firewalld", "openssh-server", "curl", "podman", "containernetworking-plugins", "needrestart", "swtpm-tools",
+            "keepalived",
         ],
         [DebianRelease.Trixie] =
         [

@@ -130,9 +130,6 @@ public sealed class LanHostTests
 
     private static Task<string[]> EachAsync(IEnumerable<SystemdHost> hosts, string script) => Task.WhenAll(hosts.Select(host => ShellAsync(host, script)));
 
-    private static async Task<string> LogsAsync(SystemdHost host) =>
-        (await host.TryAsync("cat", $"/run/kcore/host-bridges/{Bridge}.log")).Stdout + await host.JournalAsync("kcore*");
-
     private static async Task RebootAsync(SystemdHost host)
     {
         await host.ShutDownAsync("reboot", Until.Patience);
