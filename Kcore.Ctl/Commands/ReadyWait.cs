@@ -5,7 +5,7 @@ using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
 
-/// <summary>Waits until a network is ready on every live node.</summary>
+/// <summary>Waits until a network is ready on every live node, or until a node has given up.</summary>
 /// <param name="home">The node of a nat or bridge network. Null for a network that is on several nodes.</param>
 /// <param name="everywhere">
 /// True if the user named no node. An overlay must then become ready on every live node that allows VXLAN. This includes nodes that do not know the network yet
@@ -38,6 +38,7 @@ internal sealed class ReadyWait(Session session, string name, string? home, bool
                     return new Outcome(network, body.Json, nodes.Any(n => n.State != "Ready"));
                 }
 
+                ThrowIfGivenUp(network, nodes);
                 Progress(missing, nodes.Count(n => n.State == "Ready"), surroundings.Time.GetElapsedTime(start));
             }
             catch (ProblemException failure) when (failure.ExitCode == ExitCode.NotReachable)
@@ -66,6 +67,33 @@ internal sealed class ReadyWait(Session session, string name, string? home, bool
             {
                 throw Interrupted();
             }
+        }
+    }
+
+    /// <summary>
+    /// The state Failed alone ends no wait, because a NIC that was just switched on has no link for some seconds. The finding tells the
+    /// difference, and has the complete cause and the remedy.
+    /// </summary>
+    private void ThrowIfGivenUp(NetworkDetail network, ImmutableArray<NetworkNode> nodes)
+    {
+        string[] failed = [.. nodes.Where(n => n.State == "Failed").Select(n => n.Node)];
+        if (network.AllNodes != true || failed is [])
+        {
+            return;
+        }
+
+        FindingInfo[] causes =
+        [
+            .. (session.Client.GetStatus().Value.Findings ?? []).Where(f =>
+                f.Kind == "not-connected" && f.Object == $"network/{name}" && failed.Contains(f.Node, StringComparer.Ordinal)),
+        ];
+        if (causes is [var first, ..])
+        {
+            throw new CommandFailure(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"network '{name}' was created but has failed on {string.Join(", ", causes.Select(f => f.Node))}",
+                [.. causes.Select(f => $"{f.Node}: {f.OwnText ?? f.Text}")],
+                first.Action));
         }
     }
 

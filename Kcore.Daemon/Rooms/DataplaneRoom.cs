@@ -80,6 +80,7 @@ internal static class DataplaneRoom
         .AddSingleton<ReachProbe>()
         .AddSingleton<LanBridgeTrial>()
         .AddSingleton<LanBridgeRecords>()
+        .AddSingleton(new Published<LanFailures>(LanFailures.None))
         .AddSingleton<BridgeFirewall>()
         .AddUpkeep<BridgeFirewallCheck>()
         .AddUpkeep<HostBridgeLoop>()

@@ -33,6 +33,26 @@ public sealed class ReadyWaitTests
         Assert.Contains("was created but is not ready everywhere after 2 s\n  node-b: Failed\n", error, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("Failed", "not-connected", "private", true)]
+    [InlineData("Failed", "not-working", "private", false)]
+    [InlineData("Failed", "not-connected", "other", false)]
+    [InlineData("Pending", "not-connected", "private", false)]
+    public void It_ends_with_the_cause_only_if_a_host_has_given_up_this_network(string state, string kind, string network, bool ends)
+    {
+        string status = Samples.Status().Insert(1, $$$"""
+            "findings":[{"check":"networks","severity":"failure","kind":"{{{kind}}}","object":"network/{{{network}}}","node":"node-b",
+             "text":"node node-b: it is Wi-Fi","ownText":"it is Wi-Fi","action":{"command":"ssh root@10.0.0.2 ip link"}}],
+            """);
+        Func<string, byte[]> others = Answer(() => Samples.Network(state).Insert(1, "\"allNodes\":true,"));
+
+        (ExitCode code, _, string error) =
+            Kctl.Against(line => line == "GET /v1/status" ? Reply(status) : others(line), [.. Create, "--timeout", "2s"]);
+
+        const string Cause = "was created but has failed on node-b\n  node-b: it is Wi-Fi\nNext: ssh root@10.0.0.2 ip link\n";
+        Assert.Equal((ends ? 4 : 7, ends), ((int)code, error.EndsWith(Cause, StringComparison.Ordinal)));
+    }
+
     [Fact]
     public void Nobody_waits_for_the_dead_but_the_outcome_is_partial() =>
         Assert.Equal(ExitCode.Partial, Kctl.Against(Answer(() => Samples.Network("Pending", "dead")), Create).Code);

@@ -38,6 +38,7 @@ internal sealed partial class DataplaneFeed(
     DataplaneReports reports,
     Published<ServiceStatus> services,
     Published<HostObservations> hosts,
+    Published<LanFailures> lans,
     MeshKeys keys,
     Published<MeshStatus> mesh,
     NodeIdentity identity,
@@ -60,7 +61,7 @@ internal sealed partial class DataplaneFeed(
     /// <summary>What the facts of this node are computed from.</summary>
     private sealed record OwnState(
         CatalogSnapshot Facts, Underlay Link, AttachmentSet Nics, ReconcileStatus Kernel, ServiceStatus Services, MeshKeys.Holding Key, MeshStatus Mesh, NodeDuty Duty,
-        ImmutableDictionary<AttachmentId, LeaseRefusal> Refusals, bool Votes, UInt128 Store);
+        ImmutableDictionary<AttachmentId, LeaseRefusal> Refusals, bool Votes, UInt128 Store, LanFailures Lans);
 
     /// <summary>The wanted state of this node's kernel. Null until the node is in a cluster.</summary>
     public Published<IntendedState> Intended { get; } = new(new IntendedState(null));
@@ -127,7 +128,7 @@ internal sealed partial class DataplaneFeed(
         // Skip the comparison if none of its inputs has changed since the catalog was last found up to date.
         var now = new OwnState(
             facts, link, wanted, read.Read(reports.Status), read.Read(services), read.Read(keys.Current), read.Read(mesh), read.Read(identity.Duties),
-            read.Read(faults.Refusals), ledger.Votes, ledger.Store);
+            read.Read(faults.Refusals), ledger.Votes, ledger.Store, read.Read(lans));
         if (now != _stated)
         {
             _stated = await StateAsync(now, token) ? now : null;
@@ -154,7 +155,8 @@ internal sealed partial class DataplaneFeed(
         }
 
         ImmutableArray<LocalWrite> writes = OwnFacts.Difference(
-            self, now.Link, now.Facts, now.Nics, now.Kernel, now.Refusals, now.Votes, now.Store, now.Services, now.Duty.Duty, ledger.DivergedAt,
+            self, now.Link, now.Facts, now.Nics, now.Lans.AppliedTo(now.Kernel), now.Refusals, now.Votes, now.Store,
+            now.Services, now.Duty.Duty, ledger.DivergedAt,
             now.Key.Key?.Public, now.Key.Failure is { } failure ? now.Mesh with { IsUp = false, Failure = failure } : now.Mesh, _nics);
         if (writes.IsEmpty)
         {

@@ -31,6 +31,7 @@ internal sealed partial class LanBridgeLoop(
     HostBridgeScript script,
     BridgeFirewall firewall,
     LanBridgeTrial trial,
+    Published<LanFailures> failures,
     EventLog events,
     TimeProvider time,
     ILogger logger) : HostUpkeep("the bridge to the LAN", time, logger, TimeSpan.FromSeconds(10))
@@ -48,16 +49,20 @@ internal sealed partial class LanBridgeLoop(
     public override IEnumerable<Finding> Findings =>
     [
         .. base.Findings,
-        .. records.All.Where(b => b.Failure is not null).Select(b => new Finding(
-            FindingKey.OfNetwork("not-connected", b.Network),
+        .. Failures.Select(f => new Finding(
+            FindingKey.OfNetwork("not-connected", f.Network),
             Severity.Failure,
-            $"network {b.Network} is not connected: the address of the host moved back from {b.Bridge} to {b.Card}, because {b.Failure}",
-            Remedy.RetryBridge)),
-        .. Volatile.Read(ref _obstacles).Select(o => new Finding(
-            FindingKey.OfNetwork("not-connected", o.Key),
-            Severity.Failure,
-            $"network {o.Key} is not connected: {o.Value.Obstacle.Cause}; {o.Value.Obstacle.WayOut}",
-            o.Value.Obstacle.Next)),
+            $"network {f.Network} is not connected: {f.Cause}",
+            f.Next)),
+    ];
+
+    /// <summary>Each of these needs the user, so it ends <c>--wait</c>.</summary>
+    private IEnumerable<(string Network, string Cause, Remedy Next)> Failures =>
+    [
+        .. records.All.Where(b => b.Failure is not null).Select(b =>
+            (b.Network, $"the address of the host moved back from {b.Bridge} to {b.Card}, because {b.Failure}", Remedy.RetryBridge)),
+        .. Volatile.Read(ref _obstacles).Select(o =>
+            (o.Key, $"{o.Value.Obstacle.Cause}; {o.Value.Obstacle.WayOut}", o.Value.Obstacle.Next)),
     ];
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
@@ -104,7 +109,17 @@ internal sealed partial class LanBridgeLoop(
         }
 
         Volatile.Write(ref _obstacles, _obstacles.RemoveRange(_obstacles.Keys.Except(toMove, StringComparer.Ordinal)));
+        PublishFailures();
         await TakeTurnAsync(inTurn, phase, token);
+    }
+
+    private void PublishFailures()
+    {
+        ImmutableArray<(string, string)> present = [.. Failures.Select(f => (f.Network, f.Cause))];
+        if (!present.SequenceEqual(failures.Current.All))
+        {
+            failures.Replace(new LanFailures(present));
+        }
     }
 
     private async Task TakeTurnAsync(Func<Task>? step, ClusterPhase phase, CancellationToken token)

@@ -173,6 +173,20 @@ public sealed class OwnFactsTests
     }
 
     [Fact]
+    public void A_network_that_waits_for_a_bridge_fails_if_the_host_has_given_up_the_move()
+    {
+        var network = Snapshot([Claim(Prod)]).View.Networks["prod"];
+        ReconcileStatus ready = Kernel(null, null);
+        NetworkHealth waits = ready.Networks["prod"] with { Failure = "waits", IsPending = true };
+        ReconcileStatus waiting = ready with { Networks = ready.Networks.SetItem("prod", waits) };
+        var failures = new LanFailures([("deleted", "no gateway"), ("prod", "it is Wi-Fi")]);
+
+        Assert.Equal((ObjectState.Pending, "waits"), OwnFacts.StateOf(network, LanFailures.None.AppliedTo(waiting)));
+        Assert.Equal((ObjectState.Failed, "it is Wi-Fi"), OwnFacts.StateOf(network, failures.AppliedTo(waiting)));
+        Assert.Same(ready, failures.AppliedTo(ready));
+    }
+
+    [Fact]
     public void A_reason_of_any_length_can_be_told()
     {
         LocalWrite write = OwnFacts.Difference(Self, At("192.0.2.10"), Snapshot([Claim(Prod)]), Set([]), Kernel(new string('€', 10_000), null), NoRefusals, false, 0)
