@@ -6,7 +6,8 @@ using Kcore.Daemon.Reconciliation;
 namespace Kcore.Daemon.Dataplane.Facts;
 
 /// <summary>Finds problems of this host's kernel configuration, and of the programs that serve its networks.</summary>
-internal sealed class KernelFindings(DataplaneReports kernel, Published<ServiceStatus> services, Published<MeshStatus> mesh) : IFindingSource
+internal sealed class KernelFindings(
+    DataplaneReports kernel, Published<ServiceStatus> services, Published<MeshStatus> mesh, Published<LanFailures> lans) : IFindingSource
 {
     public IEnumerable<Finding> Findings
     {
@@ -27,7 +28,7 @@ internal sealed class KernelFindings(DataplaneReports kernel, Published<ServiceS
                     new("fights", "changed-back", f.Object), Severity.Failure, $"DriftFight: {f}") { TextInCheck = f.ToString() }),
                 .. Networks(pass, services.Current, mesh.Current).Select(text => new Finding(
                     FindingKey.OfSubject("networks", "not-working", text), Severity.Failure, text)),
-                .. pass.Networks.Where(n => n.Value.IsPending).Select(n => new Finding(
+                .. lans.Current.AppliedTo(pass).Networks.Where(n => n.Value.IsPending).Select(n => new Finding(
                     FindingKey.OfNetwork("pending", n.Key), Severity.Warning, $"network {n.Key}: {n.Value.Failure}")),
                 .. Spoofing(pass, [.. kernel.RecentDrops]),
                 .. pass.Advisories.Select(text => new Finding(FindingKey.OfSubject("host", "advisory", text), Severity.Warning, text)),
