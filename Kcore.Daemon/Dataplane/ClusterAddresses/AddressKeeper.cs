@@ -18,11 +18,15 @@ internal sealed class AddressKeeper(NodeId self, IAddressKernel kernel, Func<Can
     /// <summary>Each renewal is announced for this long, and later one in this time. Clients that missed an announcement would use the former node.</summary>
     private static readonly TimeSpan _announcing = TimeSpan.FromSeconds(10);
 
+    /// <summary>A former holder whose daemon has stopped answers until the lifetime of its address ends, so it is no stranger.</summary>
+    private static readonly TimeSpan _lastingAnswer = StopLifetime + TimeSpan.FromSeconds(2);
+
     private Tenure? _tenure;
+    private long? _answeredSince;
     private long? _unconfirmedSince;
 
-    /// <summary>The machine that answered for the address at the last attempt to take it, and since when one does.</summary>
-    public (PhysicalAddress Mac, long Since)? Rival { get; private set; }
+    /// <summary>Another machine that has answered for the address for longer than any hand-over takes.</summary>
+    public PhysicalAddress? Stranger { get; private set; }
 
     private bool LacksQuorum => _unconfirmedSince is { } since && time.GetElapsedTime(since) >= Lifetime;
 
@@ -59,14 +63,19 @@ internal sealed class AddressKeeper(NodeId self, IAddressKernel kernel, Func<Can
         if (!kernel.Has(card, address))
         {
             Release();
-            if (await kernel.ProbeAsync(card, address, token) is { } rival)
+            if (await IsAnsweredAsync(card, address, token))
             {
-                Rival = (rival, Rival?.Since ?? begun);
                 return own with { Holds = false, Obstacle = null };
             }
         }
 
-        Renew(card, address);
+        // The holder keeps the address beside a stranger. Otherwise any machine in the LAN could end all its connections.
+        bool isAnnounced = Renew(card, address);
+        if (election.Holder?.Node == self && (isAnnounced || _answeredSince is not null))
+        {
+            await IsAnsweredAsync(card, address, token);
+        }
+
         return election.Holder?.Node == self ? own : new ClusterAddressFact(address, election.NextTerm, Holds: true, Obstacle: null);
     }
 
@@ -89,20 +98,34 @@ internal sealed class AddressKeeper(NodeId self, IAddressKernel kernel, Func<Can
     private ClusterAddressFact StandBy(ClusterAddressFact own, string? obstacle)
     {
         Release();
-        Rival = null;
+        (_answeredSince, Stranger) = (null, null);
         return own with { Holds = false, Obstacle = obstacle };
     }
 
-    private void Renew(LanCard card, IPAddress address)
+    /// <summary>Probes for another machine with the address, and updates <see cref="Stranger"/>.</summary>
+    private async Task<bool> IsAnsweredAsync(LanCard card, IPAddress address, CancellationToken token)
+    {
+        long asked = time.GetTimestamp();
+        PhysicalAddress? other = await kernel.ProbeAsync(card, address, token);
+        _answeredSince = other is null ? null : _answeredSince ?? time.GetTimestamp();
+        Stranger = _answeredSince is { } since && time.GetElapsedTime(since, asked) > _lastingAnswer ? other : null;
+        return other is not null;
+    }
+
+    /// <returns>Whether the renewal was announced.</returns>
+    private bool Renew(LanCard card, IPAddress address)
     {
         long now = time.GetTimestamp();
         kernel.Lease(card, address, Lifetime);
-        (_tenure, Rival) = (_tenure ?? new Tenure(card, address, now, now), null);
+        _tenure ??= new Tenure(card, address, now, now);
         if (time.GetElapsedTime(_tenure.Since) < _announcing || time.GetElapsedTime(_tenure.AnnouncedAt) >= _announcing)
         {
             kernel.Announce(card, address);
             _tenure = _tenure with { AnnouncedAt = now };
+            return true;
         }
+
+        return false;
     }
 
     private sealed record Tenure(LanCard Card, IPAddress Address, long Since, long AnnouncedAt);

@@ -23,7 +23,7 @@ internal interface IAddressKernel
     /// <summary>Tells the machines in the LAN that the address is here.</summary>
     void Announce(LanCard card, IPAddress address);
 
-    /// <summary>Returns the machine that answers ARP probes for an address (RFC 5227), or null.</summary>
+    /// <summary>Returns another machine that answers ARP probes for an address (RFC 5227), or null.</summary>
     Task<PhysicalAddress?> ProbeAsync(LanCard card, IPAddress address, CancellationToken token);
 }
 
@@ -73,20 +73,29 @@ internal sealed class AddressKernel(HomeNamespace home, TimeProvider time) : IAd
     {
         using ArpSocket socket = home.Run(() => ArpSocket.Open(card.Index));
         byte[] frame = new byte[64];
+
+        // A second NIC of this host in the same LAN answers too, and a switch can reflect an announcement.
+        Lazy<HashSet<PhysicalAddress>> own = new(OwnMacs);
         for (int probe = 0; probe < Probes; probe++)
         {
             socket.Send(ArpFrame.Probe(card.Mac, address));
             await Task.Delay(_probeWait, time, token);
             for (int count = 0; count < FramesMax && socket.Receive(frame) is > 0 and int length; count++)
             {
-                if (ArpFrame.SenderOf(frame.AsSpan(0, length)) is { } sender && sender.Address.Equals(address))
+                if (ArpFrame.SenderOf(frame.AsSpan(0, length)) is var (mac, used) && used.Equals(address) && !own.Value.Contains(mac))
                 {
-                    return sender.Mac;
+                    return mac;
                 }
             }
         }
 
         return null;
+    }
+
+    private HashSet<PhysicalAddress> OwnMacs()
+    {
+        using RouteSocket route = home.OpenRoute();
+        return [.. route.DumpLinks().Select(link => link.Mac).OfType<PhysicalAddress>()];
     }
 
     private static void Remove(RouteSocket route, Func<AddressInfo, bool> isSuperfluous)

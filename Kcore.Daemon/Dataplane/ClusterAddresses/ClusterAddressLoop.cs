@@ -115,10 +115,10 @@ internal sealed class ClusterAddressLoop(
             { IsClusterWide = true };
         }
 
-        // A host whose daemon has stopped answers until the lifetime of its address ends.
-        if (_keeper.Rival is { } rival && Time.GetElapsedTime(rival.Since) > AddressKeeper.StopLifetime + _pace)
+        if (_keeper.Stranger is { } stranger)
         {
-            string text = $"the machine {DerivedNames.MacText(rival.Mac)} uses the address {election.Address} of the cluster: change one of the two";
+            string mac = DerivedNames.MacText(stranger);
+            string text = $"the machine {mac} uses the address {election.Address} of the cluster: change one of the two";
             yield return new Finding(new(Check, "cluster-address-in-use"), Severity.Failure, text, Remedy.Run("kctl set cluster --help"));
         }
     }

@@ -26,7 +26,8 @@ internal sealed class ReloadCheck(DataplaneLoop kernel, TimeProvider time, ILogg
                    select Warning(
                        file.Path,
                        table.Line,
-                       $"the next reload of the firewall fails, because only kcored may change the table {table.Table}. Delete it there");
+                       $"'nft -f' refuses this file, because only kcored may change the table {table.Table}. Delete the table there. "
+                           + "Until then, nftables.service skips it, unless you have changed the commands of this service");
         }
 
         string[] tables = [.. files.SelectMany(f => f.File.Tables).Select(t => t.Table).Distinct().Except(own)];

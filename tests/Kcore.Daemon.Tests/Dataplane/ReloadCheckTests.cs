@@ -1,6 +1,7 @@
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Reconciliation;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Dataplane;
 
@@ -49,7 +50,7 @@ public sealed class ReloadCheckTests : IDisposable
         Write(Enabled, "");
         Write("etc/nftables.conf", "flush ruleset\ntable inet kcore { # progname kcored\n}\n");
 
-        Assert.StartsWith("/etc/nftables.conf, line 2: the next reload", Assert.Single(Findings(Locking.On)).Text, StringComparison.Ordinal);
+        Assert.StartsWith("/etc/nftables.conf, line 2: 'nft -f' refuses", Assert.Single(Findings(Locking.On)).Text, StringComparison.Ordinal);
     }
 
     [SkippableFact]
@@ -66,6 +67,32 @@ public sealed class ReloadCheckTests : IDisposable
         KernelLab.In(lab.Underlay, $"nft -f {_root}/etc/nftables.conf");
         Assert.Equal("table inet kcore\ntable inet filter\n", KernelLab.In(lab.Underlay, "nft list tables"));
         Assert.Empty(Findings(Locking.OldKernel));
+    }
+
+    [SkippableFact]
+    public async Task The_loader_skips_only_the_tables_of_Kcore_also_in_included_files_and_changes_no_file()
+    {
+        const string Saved = """
+            table ip before { }
+            table inet kcore { # progname kcored {
+                flags owner,unknown
+                set a { type ifname; elements = { "a",
+                    "b" }
+            }
+              }
+            table inet kcore2 { }
+            table bridge kcore { }
+            table ip kcore { }
+
+            """;
+        await using KernelLab lab = new();
+        Write("etc/nftables.conf", $"flush ruleset\ninclude \"{_root}/etc/my rules/*.nft\"\n");
+        Write("etc/my rules/saved.nft", Saved);
+
+        KernelLab.In(lab.Underlay, $"{Repository.Root}/packaging/nftables/load-firewall {_root}/etc/nftables.conf");
+
+        Assert.Equal("table ip before\ntable inet kcore2\ntable ip kcore\n", KernelLab.In(lab.Underlay, "nft list tables"));
+        Assert.Equal(Saved, await File.ReadAllTextAsync($"{_root}/etc/my rules/saved.nft"));
     }
 
     [Fact]

@@ -92,6 +92,31 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
         await client.GetsWebUiAsync();
     });
 
+    [Trait("Category", "slow")]
+    [SkippableFact]
+    public Task A_stranger_at_the_address_is_a_finding_until_it_leaves() => OnAsync(async (lan, client) =>
+    {
+        const string Mac = "02:00:00:00:00:64", Uses = $"uses the address {ClusterAddress} of the cluster";
+        LanNode holder = await SetAsync(lan), other = lan.Nodes.First(n => n != holder);
+
+        // This NIC answers the probes of its own host.
+        await lan.AddCardAsync(holder, "eth1");
+        (await Netns.ExecAsync(holder.Namespace, "ip", "link", "set", "eth1", "up")).OrThrow();
+
+        (await Netns.ExecAsync(client.Namespace, "ip", "link", "set", "eth0", "address", Mac)).OrThrow();
+        (await Netns.ExecAsync(client.Namespace, "ip", "address", "add", $"{ClusterAddress}/32", "dev", "eth0")).OrThrow();
+        await Until.SeenAsync(2 * _patience, "another node names the stranger", async () =>
+            (await other.KctlAsync("status")).Stdout is var shown && shown.Contains($"{Mac} {Uses}", StringComparison.Ordinal)
+                ? null
+                : shown);
+        Assert.Equal([holder], await OwnersAsync(lan.Nodes));
+
+        (await Netns.ExecAsync(client.Namespace, "ip", "address", "delete", $"{ClusterAddress}/32", "dev", "eth0")).OrThrow();
+        await Until.SeenAsync(_patience, "the finding ends", async () =>
+            (await other.KctlAsync("status")).Stdout is var shown && shown.Contains(Uses, StringComparison.Ordinal) ? shown : null);
+        await client.GetsWebUiAsync();
+    });
+
     private static async Task RefusedAsync(LanNode node, string address, string cause)
     {
         KctlResult refused = await node.KctlAsync("set", "cluster", "--address", address);

@@ -141,6 +141,57 @@ public sealed class LanFirewallTests
         Assert.DoesNotContain("is no longer needed", await ShellAsync(host, "kctl events"), StringComparison.Ordinal);
     });
 
+    [SkippableFact]
+    public Task Guests_on_a_bridge_of_the_user_pass_Docker_and_a_missing_rule_is_named() => OnHostAsync(async host =>
+    {
+        const string Rule = "DOCKER-USER -i vmbr0 -o vmbr0 -j ACCEPT", Ping = "ip netns exec pc ping -c 1 -W 1 192.168.7.20";
+        await ShellAsync(host, """
+            ip netns add pc; ip netns add guest
+            ip link add vmbr0 up type bridge; ip link add wire up master vmbr0 type veth peer eth0 netns pc
+            ip -n pc address add 192.168.7.1/24 dev eth0; ip -n pc link set eth0 up
+            kctl create network lan --type bridge --all-nodes --uplink vmbr0 --gateway-ip 192.168.7.1 --wait
+            kctl attach nic guest --network lan --netns guest
+            ip -n guest address add 192.168.7.20/24 dev eth0
+            sysctl net.bridge.bridge-nf-call-iptables=1
+            iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER; iptables -P FORWARD DROP
+            """);
+        await PassesAsync(host, $"{Ping}; kctl status");
+        await ShellAsync(host, "iptables -F DOCKER-USER");
+        await PassesAsync(host, $"{Ping}; kctl status");
+        Assert.Equal($"-A {Rule}", (await ShellAsync(host, "iptables -S | grep vmbr0")).Trim());
+
+        await ShellAsync(host, "rm /etc/systemd/system/kcored.service.d/firewall.conf; systemctl daemon-reload; systemctl restart kcored");
+        await ShowsAsync(host, "kctl doctor", "guests of vmbr0 to their LAN", $"iptables -I {Rule}");
+        await ShellAsync(host, $"! {Ping}");
+        await ShellAsync(host, $"iptables -I {Rule}");
+        await PassesAsync(host, $"{Ping}; ! kctl doctor | grep 'guests of vmbr0'");
+    });
+
+    [SkippableFact]
+    public Task A_saved_ruleset_is_loaded_by_a_restart_a_reload_and_a_boot() => OnHostAsync(async host =>
+    {
+        await ShellAsync(host, """
+            systemctl enable --now nftables
+            nft add rule inet filter input tcp dport 5432 drop
+            """);
+        await PassesAsync(host, "(echo flush ruleset; nft list ruleset) >/etc/nftables.conf; grep 'table inet kcore' /etc/nftables.conf");
+        await ShellAsync(host, """
+            systemctl restart nftables; nft list table inet filter | grep 5432
+            sed -i 's/dport 5432/dport 3306/' /etc/nftables.conf
+            systemctl reload nftables; nft list table inet filter | grep 3306
+            """);
+        await host.RebootAsync();
+        await PassesAsync(host, "systemctl is-active nftables; nft list table inet filter | grep 3306; kctl status");
+
+        // A mistake of the user is still an error, and a command of the user is not replaced.
+        await ShellAsync(host, "echo mistake >>/etc/nftables.conf; ! systemctl reload nftables");
+        await ShellAsync(host, """
+            echo 'add table ip other' >/etc/other.nft
+            sed s/nftables.conf/other.nft/ /lib/systemd/system/nftables.service >/etc/systemd/system/nftables.service
+            systemctl daemon-reload; systemctl restart nftables; nft list table ip other
+            """);
+    });
+
     private static async Task OnHostAsync(Func<SystemdHost, Task> test)
     {
         Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());

@@ -92,11 +92,34 @@ public sealed class AddressKeeperTests
     public async Task No_node_takes_an_address_for_which_another_machine_answers()
     {
         _hasStranger = true;
-        Assert.Equal("", await RunAsync(10));
-        Assert.NotNull(_hosts[0].Keeper.Rival);
+        Assert.Equal("", await RunAsync(40));
+        Assert.NotNull(_hosts[0].Keeper.Stranger);
         _hasStranger = false;
         Assert.Equal("a", await RunAsync(1));
-        Assert.Null(_hosts[0].Keeper.Rival);
+        Assert.Null(_hosts[0].Keeper.Stranger);
+    }
+
+    [Fact]
+    public async Task The_holder_keeps_the_address_and_names_a_stranger_until_it_leaves()
+    {
+        await RunAsync(60);
+        _hasStranger = true;
+        Assert.Equal("a", await RunAsync(45));
+        Assert.NotNull(_hosts[0].Keeper.Stranger);
+        _hasStranger = false;
+        Assert.Equal("a", await RunAsync(1));
+        Assert.Null(_hosts[0].Keeper.Stranger);
+    }
+
+    [Fact]
+    public async Task A_stopped_holder_that_returns_from_a_split_is_no_stranger()
+    {
+        await RunAsync(4);
+        _hosts[0].Stop();
+        _hosts[0].Side = 1;
+        Assert.Equal("ab", await RunAsync(1, allowsTwo: true));
+        _hosts[0].Side = 0;
+        Assert.Equal("b", await RunAsync(60, allowsTwo: true));
     }
 
     [Fact]
@@ -138,6 +161,7 @@ public sealed class AddressKeeperTests
             {
                 host.Fact = await host.Keeper.FollowAsync(ElectionOf(host), default);
                 Assert.True(allowsTwo || Owners.Length <= 1, $"{Owners} have the address");
+                Assert.True(_hasStranger || host.Keeper.Stranger is null, $"{host.Name} takes a node for a stranger");
             }
         }
 
