@@ -62,15 +62,7 @@ internal static class Announcements
         foreach ((string bridge, LocalNicIntent nic, bool isPhysical) in intent.Overlays.Where(o => networks.Contains(o.Name)).SelectMany(o => Arrived(o.LocalNics).Select(n => (o.Bridge, n, false)))
             .Concat(intent.Locals.Where(l => networks.Contains(l.Name)).SelectMany(l => Arrived(l.LocalNics).Select(n => (l.Bridge, n, l.Nat is null)))))
         {
-            told.Add(new Announcement(bridge, nic.Mac, V4(nic.Address)));
-            if (isPhysical)
-            {
-                // Some switches filter ARP announcements but always flood RARP, so send both. Hypervisors do the same.
-                told.Add(new Announcement(bridge, nic.Mac, null));
-
-                // Switches learn a MAC for each VLAN separately.
-                told.UnionWith(Announced(nic.Vlans ?? default).Select(id => new Announcement(bridge, nic.Mac, null) { Vlan = id }));
-            }
+            told.UnionWith(Of(bridge, nic, isPhysical));
         }
 
         return told;
@@ -78,6 +70,18 @@ internal static class Announcements
         // A NIC that waits for its hand-over is still announced by the node that has it.
         IEnumerable<LocalNicIntent> Arrived(ImmutableArray<LocalNicIntent> nics) => nics.Where(n => arrived.Contains(n.Device) && !n.Arriving);
     }
+
+    /// <summary>
+    /// Announces the NICs whose former node has now let them go. Until then, each frame from there has directed the switches back to it.
+    /// </summary>
+    /// <param name="before">The previous value of <see cref="DataplaneIntent.StillAtSource"/>.</param>
+    public static IEnumerable<Announcement> AfterRelease(ImmutableArray<PhysicalAddress> before, DataplaneIntent intent) =>
+        from mac in before.Except(intent.StillAtSource)
+        from network in intent.Locals
+        from nic in network.LocalNics
+        where nic.Mac.Equals(mac) && !nic.Arriving
+        from told in Of(network.Bridge, nic, isPhysical: true)
+        select told;
 
     /// <summary>
     /// Returns the announcements that are no longer true. They would direct switches to a node that the NIC has left, or guests to the
@@ -89,6 +93,14 @@ internal static class Announcements
         from told in bridge
         where !nics.TryGetValue(told.Mac, out IPAddress? address) || told.Address?.Equals(address) == false
         select told;
+
+    private static IEnumerable<Announcement> Of(string bridge, LocalNicIntent nic, bool isPhysical)
+    {
+        // Some switches filter ARP announcements but always flood RARP, so send both. Hypervisors do the same.
+        // Switches learn a MAC for each VLAN separately.
+        Announcement arp = new(bridge, nic.Mac, V4(nic.Address)), rarp = arp with { Address = null };
+        return isPhysical ? [arp, rarp, .. Announced(nic.Vlans ?? default).Select(id => rarp with { Vlan = id })] : [arp];
+    }
 
     private static IEnumerable<(PhysicalAddress Mac, IPAddress? Address)> NicsBehind(string bridge, DataplaneIntent intent)
     {
@@ -120,6 +132,7 @@ internal sealed class AnnouncementQueue
 
     private readonly PriorityQueue<(Announcement Announcement, bool Last), TimeSpan> _waiting = new();
     private readonly HashSet<Announcement> _known = [];
+    private ImmutableArray<PhysicalAddress> _stillAtSource = [];
     private TimeSpan _notBefore;
 
     /// <summary>When the next announcement is due. Null if the queue is empty.</summary>
@@ -140,16 +153,23 @@ internal sealed class AnnouncementQueue
         }
     }
 
-    /// <summary>Removes the announcements that contradict a new intent. If their NIC returns, it is announced at once again.</summary>
-    public void RemoveOutdated(DataplaneIntent intent)
+    /// <summary>
+    /// Removes the announcements that contradict a new intent. If their NIC returns, it is announced at once again. Those of a NIC that its
+    /// former node has let go start anew.
+    /// </summary>
+    public void Follow(DataplaneIntent intent, TimeSpan now)
     {
-        _known.ExceptWith([.. Announcements.Outdated(_known, intent)]);
+        Announcement[] anew = [.. Announcements.AfterRelease(_stillAtSource, intent)];
+        _stillAtSource = intent.StillAtSource;
+        _known.ExceptWith([.. Announcements.Outdated(_known, intent), .. anew]);
         if (_known.Count < _waiting.Count)
         {
             ((Announcement, bool), TimeSpan)[] kept = [.. _waiting.UnorderedItems.Where(w => _known.Contains(w.Element.Announcement))];
             _waiting.Clear();
             _waiting.EnqueueRange(kept);
         }
+
+        Add(anew, now);
     }
 
     public ImmutableArray<Announcement> Due(TimeSpan now)

@@ -242,7 +242,7 @@ internal sealed partial class DataplaneLoop(
     {
         if (newIntent is not null)
         {
-            _announcements.RemoveOutdated(newIntent);
+            _announcements.Follow(newIntent, time.GetElapsedTime(_start));
         }
 
         foreach (Announcement announcement in _announcements.Due(time.GetElapsedTime(_start)))

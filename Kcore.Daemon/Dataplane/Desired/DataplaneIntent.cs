@@ -41,6 +41,9 @@ internal sealed record DataplaneIntent(
 
     public ImmutableArray<ClusterPortIntent> ClusterPorts { get; init; } = [];
 
+    /// <summary>The MACs of the NICs in a LAN that were handed over to this node, and that their former node has not let go yet.</summary>
+    public ImmutableArray<PhysicalAddress> StillAtSource { get; init; } = [];
+
     /// <summary>The NICs on this node, with the names of their networks.</summary>
     public IEnumerable<(string Network, LocalNicIntent Nic)> NicsHere =>
         Overlays.SelectMany(o => o.LocalNics.Select(n => (o.Name, n))).Concat(Locals.SelectMany(l => l.LocalNics.Select(n => (l.Name, n))));

@@ -99,10 +99,14 @@ internal sealed class IntentBuilder
             Routed = routed,
             Transit = !routed.IsEmpty || overlays.Any(o => !o.Isolated) ? Transit(self.Id, view, ways, hasIpv6) : null,
             Groups = _groups,
+            StillAtSource = [.. view.Moves.Where(m => m.Nic.To == self.Id && IsStillAtSource(m, view)).Select(m => m.Nic.Mac)],
             Locals = new LocalIntents(self, underlay, node, view, attachments, _groups, mtuOf, uplinks ?? []).Build(),
         };
         return intent with { ClusterPorts = ClusterPortIntent.Of(intent, catalog) };
     }
+
+    private static bool IsStillAtSource(MoveFact move, CatalogView view) =>
+        move is { IsPending: false, SourceKnows: false } && view.NetworksByUid.GetValueOrDefault(move.Nic.Network) is { IsOverlay: false };
 
     /// <summary>
     /// Updates an intent if the catalog, the underlay, the attachments and the hosts have not changed. Only the remaining inputs are evaluated. The overlays

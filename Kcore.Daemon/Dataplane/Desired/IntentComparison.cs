@@ -10,6 +10,7 @@ internal static class IntentComparison
         && a.Groups == b.Groups
         && a.VtepMembers.SequenceEqual(b.VtepMembers)
         && a.Routed.SequenceEqual(b.Routed)
+        && a.StillAtSource.SequenceEqual(b.StillAtSource)
         && a.ClusterPorts.SequenceEqual(b.ClusterPorts)
         && (a.Overlays == b.Overlays
             || (a.Overlays.Length == b.Overlays.Length && a.Overlays.Zip(b.Overlays).All(p => Same(p.First, p.Second))))

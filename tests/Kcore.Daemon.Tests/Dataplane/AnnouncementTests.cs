@@ -81,11 +81,29 @@ public sealed class AnnouncementTests
         queue.Add([leaves, leaves with { Vlan = 20 }, stays], TimeSpan.Zero);
         Assert.Equal(3, queue.Due(TimeSpan.FromSeconds(1)).Length);
 
-        queue.RemoveOutdated(Intents.With() with { Locals = [Intents.Office with { LocalNics = [pc with { Arriving = true }, other] }] });
+        LocalNetworkIntent office = Intents.Office with { LocalNics = [pc with { Arriving = true }, other] };
+        queue.Follow(Intents.With() with { Locals = [office] }, TimeSpan.FromSeconds(1));
         queue.Add([leaves], TimeSpan.FromSeconds(2));
 
         Assert.Equal(leaves, Assert.Single(queue.Due(TimeSpan.FromSeconds(2))));
         Assert.Equal(stays, Assert.Single(queue.Due(TimeSpan.FromSeconds(3))));
+    }
+
+    [Fact]
+    public void A_NIC_is_announced_anew_when_its_former_node_has_let_it_go()
+    {
+        LocalNicIntent pc = Intents.Tap("pc", 8) with { Address = null };
+        DataplaneIntent here = Intents.With() with { Locals = [Intents.Office with { LocalNics = [pc, Intents.Tap("other", 9)] }] };
+        Announcement told = new("kbr-office", pc.Mac, null);
+        AnnouncementQueue queue = new();
+        queue.Add([told], TimeSpan.Zero);
+        queue.Follow(here with { StillAtSource = [pc.Mac] }, TimeSpan.Zero);
+        Assert.Equal(told, Assert.Single(queue.Due(TimeSpan.Zero)));
+
+        queue.Follow(here, TimeSpan.FromSeconds(1));
+        Assert.Equal(told, Assert.Single(queue.Due(TimeSpan.FromSeconds(1))));
+        queue.Follow(here, TimeSpan.FromSeconds(2));
+        Assert.Equal(TimeSpan.FromSeconds(3), queue.Next);
     }
 
     [Fact]
