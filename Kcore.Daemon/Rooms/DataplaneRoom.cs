@@ -83,6 +83,7 @@ internal static class DataplaneRoom
         .AddSingleton(new Published<LanFailures>(LanFailures.None))
         .AddSingleton<BridgeFirewall>()
         .AddUpkeep<BridgeFirewallCheck>()
+        .AddUpkeep<BridgeReturnCheck>()
         .AddUpkeep<HostBridgeLoop>()
         .AddUpkeep<LanBridgeLoop>();
 

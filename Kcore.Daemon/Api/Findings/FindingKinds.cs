@@ -75,6 +75,7 @@ internal static class FindingKinds
         new("address", "mtu-too-small", "the MTU is too small"),
         new("networks", "conflict", "network {name} conflicts with another one"),
         new("networks", "not-connected", "network {name} is not connected to the LAN"),
+        new("networks", "not-restored", "NIC {name} has not got its configuration back"),
         new("networks", "not-working", "a network does not work", Uplink),
         new("vms", "not-running", "VM {name} does not run as it should", Quorum),
         new("vms", "unknown", "VM {name} has no record"),

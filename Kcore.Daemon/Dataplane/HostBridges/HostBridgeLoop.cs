@@ -171,7 +171,7 @@ internal sealed partial class HostBridgeLoop(
         if (await trial.RunAsync(TrialOf(present), [], confirmWithin: null, token) is { IsFinal: true, Cause: var cause })
         {
             _failure = new Finding(
-                FindingKey.OfNetwork(FindingInfo.NotConnected, present.Network),
+                FindingKey.OfNetwork("not-connected", present.Network),
                 Severity.Failure,
                 $"network {present.Network} is not connected: the address of the host moved back to {present.Card}, because {cause}",
                 Remedy.Run("systemctl restart kcored"));

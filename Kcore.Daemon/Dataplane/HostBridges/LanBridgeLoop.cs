@@ -20,7 +20,7 @@ namespace Kcore.Daemon.Dataplane.HostBridges;
 /// Creates the bridge of a network on all nodes if its card has the address of the host. <see cref="LanBridgeRule"/> decides the steps, and
 /// <see cref="BridgeTurns"/> their time. The data plane only adds the ports of guests to such a bridge.
 /// </summary>
-internal sealed partial class LanBridgeLoop(
+internal sealed class LanBridgeLoop(
     LanBridgeRecords records,
     LocalNode self,
     CatalogHub catalog,
@@ -39,11 +39,11 @@ internal sealed partial class LanBridgeLoop(
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RecheckObstacle = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a card may take to get its address after the start.</summary>
-    private static readonly TimeSpan AddressWithin = TimeSpan.FromSeconds(45);
+    /// <summary>An obstacle that usually passes is a failure after this time.</summary>
+    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
 
     private readonly BridgeTurns _turns = new(self.Id);
-    private ImmutableDictionary<string, (CardObstacle Obstacle, TimeSpan At)> _obstacles = ImmutableDictionary<string, (CardObstacle, TimeSpan)>.Empty;
+    private ImmutableDictionary<string, Seen> _obstacles = ImmutableDictionary<string, Seen>.Empty;
     private HostBridgeFact? _published;
 
     public override IEnumerable<Finding> Findings =>
@@ -61,7 +61,7 @@ internal sealed partial class LanBridgeLoop(
     [
         .. records.All.Where(b => b.Failure is not null).Select(b =>
             (b.Network, $"the address of the host moved back from {b.Bridge} to {b.Card}, because {b.Failure}", Remedy.RetryBridge)),
-        .. Volatile.Read(ref _obstacles).Select(o =>
+        .. Volatile.Read(ref _obstacles).Where(o => o.Value.IsReported).Select(o =>
             (o.Key, $"{o.Value.Obstacle.Cause}; {o.Value.Obstacle.WayOut}", o.Value.Obstacle.Next)),
     ];
 
@@ -88,13 +88,14 @@ internal sealed partial class LanBridgeLoop(
                     inTurn ??= await IsPossibleAsync(bridge, token) ? () => MoveAsync(bridge, token) : null;
                     break;
                 case LanBridgeStep.Return:
-                    inTurn ??= () => ReturnAsync(bridge, token);
+                    inTurn ??= () => ReturnAsync(bridge, "the network no longer uses this NIC", token);
                     break;
                 case LanBridgeStep.Restore:
-                    await MoveAsync(bridge with { Uid = wanted!.Uid }, token);
+                    toMove.Add(name);
+                    await (await IsPossibleAsync(bridge, token) ? MoveAsync(bridge with { Uid = wanted!.Uid }, token) : Task.CompletedTask);
                     break;
                 case LanBridgeStep.Repair:
-                    await mover.RepairAsync(bridge.Bridge, bridge.Card, bridge.Iaid, token);
+                    await mover.RepairAsync(bridge.Bridge, bridge.Card, token);
                     break;
                 case LanBridgeStep.Abort when !bridge.IsProven:
                     await FailAsync(bridge, "kcored or the host stopped during the check", token);
@@ -176,21 +177,25 @@ internal sealed partial class LanBridgeLoop(
     {
         IsMoved = script.IsMoved(bridge.Bridge),
         IsOnTrial = script.IsOnTrial(bridge.Bridge),
-        IsCardFree = HostBridgeMover.Find(bridge.Card) is { Master: null } && HostBridgeMover.Find(bridge.Bridge) is null,
-        IsCardSettled = Now >= AddressWithin || HostBridgeMover.AddressesOf(bridge.Card).Length > 0,
+        IsCardFree = HostBridgeMover.Find(bridge.Card) is { Master: null }
+            && (script.IsMoved(bridge.Bridge) || HostBridgeMover.Find(bridge.Bridge) is null),
+        IsReleased = script.IsReleased(bridge.Bridge),
         IsCatalogCurrent = isCurrent,
     };
 
     private async Task<bool> IsPossibleAsync(LanBridge bridge, CancellationToken token)
     {
-        if (_obstacles.TryGetValue(bridge.Network, out var known) && Now - known.At < RecheckObstacle)
+        if (_obstacles.TryGetValue(bridge.Network, out Seen? known) && known.IsReported && Now - known.At < RecheckObstacle)
         {
             return false;
         }
 
+        // The firewall can be incomplete during a boot. BridgeFirewallCheck compares it afterwards.
         CardObstacle? obstacle = (await mover.ReadAsync(bridge.Bridge, bridge.Card, token)).ObstacleWithoutConfirmation(bridge.Bridge)
-            ?? await firewall.ObstacleAsync(bridge.Bridge, bridge.Card, token);
-        Volatile.Write(ref _obstacles, obstacle is null ? _obstacles.Remove(bridge.Network) : _obstacles.SetItem(bridge.Network, (obstacle, Now)));
+            ?? (bridge.IsProven ? null : await firewall.ObstacleAsync(bridge.Bridge, bridge.Card, token));
+        Volatile.Write(ref _obstacles, obstacle is null
+            ? _obstacles.Remove(bridge.Network)
+            : _obstacles.SetItem(bridge.Network, new Seen(obstacle, known?.Since ?? Now, Now)));
         return obstacle is null;
     }
 
@@ -200,47 +205,44 @@ internal sealed partial class LanBridgeLoop(
         bridge = bridge with { Iaid = HostBridgeMover.IaidOf(bridge.Card) ?? bridge.Iaid };
         records.Put(bridge);
         IEnumerable<Member> others = catalog.Current.Current.Gossip.Members.Members.Where(m => m.Id != self.Id && m.Status == MemberStatus.Alive);
-        string? failure;
-        try
+        switch (await trial.RunAsync(bridge, others.Select(m => m.Endpoint.Address), confirmWithin: null, token))
         {
-            failure = await trial.RunAsync(bridge, others.Select(m => m.Endpoint.Address), token);
+            case null:
+                records.Put(bridge with { IsProven = true });
+                string message = $"the address of {bridge.Card} moved to {bridge.Bridge}";
+                events.Add("HostAddressMoved", message, self.Id.ToString(), bridge.Network);
+                break;
+            case { IsFinal: true } failure:
+                await FailAsync(bridge, failure.Cause, token);
+                break;
+            case { } failure when bridge.IsProven:
+                Report(bridge, failure.Cause);
+                break;
+            case { } failure:
+                await ReturnAsync(bridge, failure.Cause, token);
+                break;
         }
-        catch (Exception e) when (e is DataplaneException or IOException or UnauthorizedAccessException)
-        {
-            failure = e.Message;
-        }
-
-        if (failure is not null)
-        {
-            await FailAsync(bridge, failure, token);
-            return;
-        }
-
-        records.Put(bridge with { IsProven = true });
-        events.Add("HostAddressMoved", $"the address of {bridge.Card} moved to {bridge.Bridge}", self.Id.ToString(), bridge.Network);
     }
 
     private async Task FailAsync(LanBridge bridge, string cause, CancellationToken token)
     {
-        Log.MovesBack(Logger, bridge.Card, bridge.Bridge, cause);
         await mover.BackAsync(bridge.Bridge, bridge.Card, token);
         records.Put(bridge with { Failure = cause });
         Report(bridge, cause);
     }
 
-    private async Task ReturnAsync(LanBridge bridge, CancellationToken token)
+    private async Task ReturnAsync(LanBridge bridge, string cause, CancellationToken token)
     {
         await mover.BackAsync(bridge.Bridge, bridge.Card, token);
         records.Remove(bridge.Network);
-        Report(bridge, "the network no longer uses this NIC");
+        Report(bridge, cause);
     }
 
     private void Report(LanBridge bridge, string cause) => events.Add(
         "HostAddressReturned", $"the address moved back from {bridge.Bridge} to {bridge.Card}, because {cause}", self.Id.ToString(), bridge.Network);
 
-    private static partial class Log
+    private sealed record Seen(CardObstacle Obstacle, TimeSpan Since, TimeSpan At)
     {
-        [LoggerMessage(5302, LogLevel.Warning, "The address of {Card} moves back from {Bridge}, because {Cause}")]
-        public static partial void MovesBack(ILogger logger, string card, string bridge, string cause);
+        public bool IsReported => !Obstacle.IsPassing || At - Since >= Grace;
     }
 }
