@@ -137,6 +137,7 @@ internal static class FindingKinds
         new("groups", "missing-group", "firewall group {name} does not exist"),
         new("names", "same-name", "another node has the name of {peers}"),
         new("names", "same-mac", "two NICs have the MAC {name}"),
+        new("names", "same-address", "two guests have the address {name}"),
         new("names", "same-but-case", "the names of two guests differ only in case"),
         new("backups", "no-vms", "schedule {name} has no VMs"),
         new("backups", "unknown-zone", "the time zone of schedule {name} is unknown on {nodes}"),

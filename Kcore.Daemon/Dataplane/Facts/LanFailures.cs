@@ -9,10 +9,11 @@ internal sealed record LanFailures(ImmutableArray<(string Network, string Cause)
 
     /// <summary>Marks these networks as failed. The data plane only knows that their bridges are missing, and waits for them.</summary>
     public ReconcileStatus AppliedTo(ReconcileStatus kernel) => All.Aggregate(kernel, (status, failure) =>
-        status.Networks.GetValueOrDefault(failure.Network) is { IsPending: true } health
-            ? status with
-            {
-                Networks = status.Networks.SetItem(failure.Network, health with { Failure = failure.Cause, IsPending = false }),
-            }
+        status.Networks.GetValueOrDefault(failure.Network) is { } health
+            ? status with { Networks = status.Networks.SetItem(failure.Network, Failed(health, failure.Cause)) }
             : status);
+
+    /// <summary>After ifdown, the bridge still exists and only lacks its uplink.</summary>
+    private static NetworkHealth Failed(NetworkHealth health, string cause) =>
+        health.IsPending ? health with { Failure = cause, IsPending = false } : health.IsReady ? health with { Outage = cause } : health;
 }

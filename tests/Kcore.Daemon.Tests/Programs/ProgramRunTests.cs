@@ -41,7 +41,7 @@ public sealed class ProgramRunTests : IDisposable
     public async Task A_cancelled_call_lets_the_script_of_a_host_bridge_finish()
     {
         _host.Script("sh", ": > hangs; while [ -e hangs ]; do sleep 0.01; done; echo moved; : > finished");
-        await CancelAsync(token => new HostBridgeScript(_host.PathOf("bridges"), Commands).MoveAsync("br0", "eth0", null, token));
+        await CancelAsync(token => new HostBridgeScript(_host.PathOf("bridges"), Commands).MoveAsync("br0", "eth0", default, token));
         File.Delete(_host.PathOf("hangs"));
         await ExistsAsync("finished");
     }

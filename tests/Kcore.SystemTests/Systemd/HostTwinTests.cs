@@ -1,6 +1,6 @@
 using Kcore.TestKit;
 using static Kcore.SystemTests.Systemd.CardSetup;
-using static Kcore.SystemTests.Systemd.DebianRelease;
+using static Kcore.TestKit.DebianRelease;
 
 namespace Kcore.SystemTests.Systemd;
 

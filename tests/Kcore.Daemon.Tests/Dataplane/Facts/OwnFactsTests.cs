@@ -183,7 +183,7 @@ public sealed class OwnFactsTests
 
         Assert.Equal((ObjectState.Pending, "waits"), OwnFacts.StateOf(network, LanFailures.None.AppliedTo(waiting)));
         Assert.Equal((ObjectState.Failed, "it is Wi-Fi"), OwnFacts.StateOf(network, failures.AppliedTo(waiting)));
-        Assert.Same(ready, failures.AppliedTo(ready));
+        Assert.Equal((ObjectState.Failed, "it is Wi-Fi"), OwnFacts.StateOf(network, failures.AppliedTo(ready)));
     }
 
     [Fact]
