@@ -110,6 +110,12 @@ public sealed record NicInfo(
     /// <summary>Null if <see cref="Ipv6Address"/> is null.</summary>
     public string? Ipv6Gateway { get; init; }
 
+    /// <summary>The IPv4 address that a guest in a LAN was last seen to use, without a prefix length. It grants no rights.</summary>
+    public string? LearntAddress { get; init; }
+
+    /// <summary>As <see cref="LearntAddress"/>, for IPv6.</summary>
+    public string? LearntIpv6Address { get; init; }
+
     /// <summary>Whether the guest may send with addresses other than its own. Null for a NIC on another node, because only that node knows.</summary>
     public bool? AllowSpoofing { get; init; }
 

@@ -16,6 +16,9 @@ public sealed record VmSummary(
     /// <summary>IPv6 address of the first NIC. Null if it has none, and from older nodes.</summary>
     public string? Ipv6Address { get; init; }
 
+    /// <summary>True if the addresses are those that the guest was last seen to use in a LAN. Null otherwise, and in receipts.</summary>
+    public bool? AddressLearnt { get; init; }
+
     /// <summary>Name of the node from which <c>kctl node drain --move</c> moved the VM. Null for all other VMs.</summary>
     public string? DrainedFrom { get; init; }
 
@@ -158,6 +161,12 @@ public sealed record VmNicInfo(string Network, string Mac, string? Address, stri
 
     /// <inheritdoc cref="NicInfo.Ipv6Address"/>
     public string? Ipv6Address { get; init; }
+
+    /// <inheritdoc cref="NicInfo.LearntAddress"/>
+    public string? LearntAddress { get; init; }
+
+    /// <inheritdoc cref="NicInfo.LearntIpv6Address"/>
+    public string? LearntIpv6Address { get; init; }
 }
 
 /// <param name="UsedBytes">Space that the disk file occupies on the host.</param>
@@ -175,7 +184,7 @@ public sealed record VmDiskInfo(string Path, long SizeBytes, long UsedBytes, str
 /// <summary>Whether the guest answers an ICMP echo request. <c>kctl --wait</c> repeats the request until it does.</summary>
 /// <param name="Address">The address that received the echo request, which is that of the first NIC. Null while it is not known.</param>
 /// <param name="State">Same values as in <see cref="VmSummary"/>. A VM that does not run cannot answer.</param>
-/// <param name="Reason">Why the VM does not run, or why its address is not known. Null otherwise.</param>
+/// <param name="Reason">Why the VM does not run, or why its node will not learn its address. Null otherwise.</param>
 public sealed record VmPing(string? Address, bool Answers, string State, string? Reason);
 
 /// <param name="TotalBytes">Null if the sender does not report the total size.</param>

@@ -12,12 +12,11 @@ internal static class AnswerWait
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>
-    /// Maximum time to wait for the address of a running VM. On a bridge network, an external DHCP server assigns the address, and the node may never learn it.
-    /// </summary>
+    /// <summary>Maximum time to wait for the address of a running VM, if its node gives a reason why it will not learn it.</summary>
     private static readonly TimeSpan AddressMax = TimeSpan.FromSeconds(30);
 
-    public static void Run(Session session, string vm, TimeSpan timeout)
+    /// <returns>The address that has answered.</returns>
+    public static string? Run(Session session, string vm, TimeSpan timeout)
     {
         Surroundings surroundings = session.Surroundings;
         long start = surroundings.Time.GetTimestamp();
@@ -31,7 +30,7 @@ internal static class AnswerWait
                 VmPing ping = session.Client.PingVm(vm).Value;
                 if (ping.Answers)
                 {
-                    return;
+                    return ping.Address;
                 }
 
                 if (ping.State is "Failed" or "Stopped" or "Deleting")
@@ -42,13 +41,15 @@ internal static class AnswerWait
                 }
 
                 waitingFor = ping.Address is { } address ? $"an answer from {address}" : "its address";
-                unaddressed = ping is { Address: null, State: "Running" } ? unaddressed ?? surroundings.Time.GetTimestamp() : null;
+                unaddressed = ping is { Address: null, State: "Running", Reason: not null }
+                    ? unaddressed ?? surroundings.Time.GetTimestamp()
+                    : null;
                 if (unaddressed is { } since && surroundings.Time.GetElapsedTime(since) >= AddressMax)
                 {
                     throw new CommandFailure(
                         new Problem(
                             ErrorCode.Unavailable,
-                            $"VM '{vm}' runs, but its node cannot ping it: {ping.Reason ?? "its address is not known"}", [],
+                            $"VM '{vm}' runs, but its node cannot ping it: {ping.Reason}", [],
                             Remedy.OpenConsole(vm)),
                         ExitCode.TimedOut);
                 }

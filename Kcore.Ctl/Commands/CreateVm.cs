@@ -114,7 +114,11 @@ internal sealed class CreateVm
 
         if (wait is { } timeout)
         {
-            AnswerWait.Run(session, request.Name, timeout);
+            string? address = AnswerWait.Run(session, request.Name, timeout);
+            if (session.IsText && receipt.Vm.Address is null)
+            {
+                session.Out.WriteLine(Printable.Of($"VM '{request.Name}' answers at {address}"));
+            }
         }
 
         if (!session.IsText)

@@ -58,8 +58,11 @@ internal static class InventoryCommand
             : reachesGuests && (vm.Node == serving || vm.Networks is not [var first, ..] || !nat.Contains(first)) ? entrance
             : [.. entrance, .. nodes.Where(n => n.Name == vm.Node).Take(1).Select(n => $"root@{n.Address}")];
 
-        return [.. client.Vms().Where(vm => vm.Address is not null).Select(vm => new InventoryVm(vm, UserOf(client, vm), JumpsTo(vm)))];
+        return [.. client.Vms().Where(HasAddress).Select(vm => new InventoryVm(vm, UserOf(client, vm), JumpsTo(vm)))];
     }
+
+    /// <summary>The lease of a VM that is off may have gone to another computer, on which no playbook may run.</summary>
+    private static bool HasAddress(VmSummary vm) => vm.Address is not null && (vm.AddressLearnt != true || vm.State is "Running" or "Moving");
 
     private static string? UserOf(KcoreClient client, VmSummary vm)
     {

@@ -25,9 +25,8 @@ internal static class SshCommand
                     ErrorCode.FailedPrecondition, $"VM '{vm}' does not run: its state is {detail.Summary.State}", [], Remedy.Start(vm)));
             }
 
-            string address = detail.Nics.OrEmpty().Select(n => n.Address).FirstOrDefault(a => a is not null)?.Split('/')[0]
-                ?? throw CommandFailure.Invalid(
-                    $"Kcore knows no address of VM '{vm}'; in a LAN, the DHCP server has it", Remedy.ShowVm(vm));
+            string address = AddressOf(detail) ?? throw CommandFailure.Invalid(
+                $"Kcore knows no address of VM '{vm}' yet; in a LAN, it learns the address when the guest uses it", Remedy.ShowVm(vm));
             string? login = parsed.GetValue(user) ?? UserOf(detail.Disks.OrEmpty().Select(d => d.Image).FirstOrDefault());
             return session.Surroundings.Run(new ProgramCall(
                 "ssh",
@@ -40,6 +39,13 @@ internal static class SshCommand
         });
         return command;
     }
+
+    /// <summary>Prefers an assigned address, which the guest cannot choose. Beside older nodes, only the summary has a learnt one.</summary>
+    private static string? AddressOf(VmDetail vm) => vm.Nics.OrEmpty().Select(n => n.Address?.Split('/')[0])
+        .Append(vm.Summary.Address)
+        .Concat(vm.Nics.OrEmpty().Select(n => n.LearntAddress))
+        .Concat(vm.Nics.OrEmpty().Select(n => n.LearntIpv6Address))
+        .FirstOrDefault(address => address is not null);
 
     /// <summary>Returns the user that cloud-init creates. In the images of the catalogue, it has the name of the distribution. For others, ssh decides.</summary>
     internal static string? UserOf(string? image) => image?.Split('-') is [var name, _, ..] && !image.Contains('/', StringComparison.Ordinal)

@@ -20,11 +20,11 @@ internal static class NicText
             [new("BRIDGE"), new("GATEWAY"), new("MTU", Right: true), new("NETNS"), new("IFNAME"), new("ATTACHMENT"), new("DROPPED"), new("REASON")];
 
         // Most clusters have no IPv6.
-        bool hasIpv6 = wide && nics.Any(n => n.Ipv6Address is not null);
+        bool hasIpv6 = wide && nics.Any(n => (n.Ipv6Address ?? n.LearntIpv6Address) is not null);
         Table.Write(
             output,
             [.. columns, .. wide ? more : [], .. hasIpv6 ? [new Column("IPV6")] : Array.Empty<Column>()],
-            nics.Select(n => hasIpv6 ? [.. Row(n, wide), n.Ipv6Address ?? ""] : Row(n, wide)));
+            nics.Select(n => hasIpv6 ? [.. Row(n, wide), n.Ipv6Address ?? Learnt(n.LearntIpv6Address) ?? ""] : Row(n, wide)));
     }
 
     /// <summary>Writes the data of a new NIC that the user needs to configure a guest.</summary>
@@ -66,12 +66,15 @@ internal static class NicText
         }
     }
 
+    /// <summary>Marks an address that Kcore has not assigned.</summary>
+    public static string? Learnt(string? address) => address is null ? null : $"{address} (learnt)";
+
     private static void WriteDevice(TextWriter output, NicInfo nic)
     {
         Labels labels = new Labels()
-            .Add("Address", nic.Address ?? "-")
+            .Add("Address", nic.Address ?? Learnt(nic.LearntAddress) ?? "-")
             .Add("Gateway", nic.Gateway);
-        if (nic.Ipv6Address is { } second)
+        if ((nic.Ipv6Address ?? Learnt(nic.LearntIpv6Address)) is { } second)
         {
             labels.Add("IPv6 address", second).Add("IPv6 gateway", nic.Ipv6Gateway ?? "-");
         }
@@ -110,8 +113,8 @@ internal static class NicText
 
     private static ImmutableArray<string> Row(NicInfo n, bool wide)
     {
-        ImmutableArray<string> row =
-            [n.Name ?? "", n.Network ?? "", n.Address ?? "", n.Mac ?? "", n.Node ?? "", n.Device ?? "", n.State ?? ""];
+        string address = n.Address ?? Learnt(n.LearntAddress) ?? "";
+        ImmutableArray<string> row = [n.Name ?? "", n.Network ?? "", address, n.Mac ?? "", n.Node ?? "", n.Device ?? "", n.State ?? ""];
         return wide
             ? [.. row, n.Bridge ?? "", n.Gateway ?? "", $"{n.Mtu}", n.Netns ?? "", n.Ifname ?? "", n.AttachmentId ?? "", Dropped(n), n.Reason ?? ""]
             : row;

@@ -13,7 +13,7 @@ internal static class VmText
     /// <summary>The wide table has each of these columns if one of its VMs has a value.</summary>
     private static readonly ImmutableArray<(Column Column, Func<VmSummary, string?> Cell)> _optionalColumns =
     [
-        (new("IPV6"), v => v.Ipv6Address),
+        (new("IPV6"), v => Marked(v, v.Ipv6Address)),
         (new("PROTECTED"), v => v.Protected switch { true => "yes", false => "not now", null => null }),
         (new("LABELS"), v => LabelText.Write(v.Labels)),
         (new("DESCRIPTION"), v => v.Description),
@@ -158,12 +158,13 @@ internal static class VmText
             labels.Add("IP", first switch
             {
                 { Address: { } address } => $"{address.Split('/')[0]} ({AssignmentOf(first)})",
+                _ when summary.Address is { } learnt => $"{learnt} (learnt from the guest)",
                 { Assignment: "dhcp", State: "Ready" } => $"from the DHCP server of the LAN, for MAC {first.Mac}",
                 _ => "not known yet",
             });
         }
 
-        if (summary.Ipv6Address is { } second)
+        if (Marked(summary, summary.Ipv6Address) is { } second)
         {
             labels.Add("IPv6", second);
         }
@@ -234,10 +235,14 @@ internal static class VmText
             ? $"no: the disk is being replicated to node {copy.Node} ({ByteSize.Text(progress.DoneBytes, total)})"
         : "no: its replica is not complete yet";
 
+    private static string? Marked(VmSummary vm, string? address) => vm.AddressLearnt == true ? NicText.Learnt(address) : address;
+
     private static string AssignmentOf(VmNicInfo nic) => nic.Assignment == "static" ? "static vxlan assignment" : nic.Assignment ?? "";
 
     private static string Line(VmNicInfo nic) =>
-        $"{nic.Network}  {nic.Address ?? "-"}{(nic.Ipv6Address is null ? "" : $"  {nic.Ipv6Address}")}  {nic.Mac}  {nic.Device}  "
+        $"{nic.Network}  {nic.Address ?? NicText.Learnt(nic.LearntAddress) ?? "-"}  "
+        + ((nic.Ipv6Address ?? NicText.Learnt(nic.LearntIpv6Address)) is { } second ? $"{second}  " : "")
+        + $"{nic.Mac}  {nic.Device}  "
         + (nic.Name is null ? "" : $"named {nic.Name}  ")
         + (nic.Link is null ? "" : $"link {nic.Link}  ")
         + (nic.Vlans is null ? "" : $"VLANs {nic.Vlans}  ")
@@ -270,7 +275,10 @@ internal static class VmText
     {
         VmSize size = v.UntilRestart ?? new VmSize(v.Cpu, v.MemoryBytes);
         ImmutableArray<string> row =
-            [v.Name ?? "", $"{size.Cpu}", ByteSize.Text(size.MemoryBytes), ByteSize.Text(v.DiskBytes), v.State ?? "", v.Node ?? "", v.Address ?? "", times.Of(v.CreatedAt)];
+        [
+            v.Name ?? "", $"{size.Cpu}", ByteSize.Text(size.MemoryBytes), ByteSize.Text(v.DiskBytes), v.State ?? "", v.Node ?? "",
+            Marked(v, v.Address) ?? "", times.Of(v.CreatedAt),
+        ];
         return times.IsExact ? [.. row, v.Id ?? "", string.Join(',', v.Networks ?? []), v.Reason ?? ""] : row;
     }
 }

@@ -124,6 +124,9 @@ internal sealed record AttachmentRecord
     /// </summary>
     public bool UsesIpv6 { get; init; }
 
+    /// <summary>Stored, because a guest may stay silent for days after a restart of the daemon.</summary>
+    public LearntAddresses Learnt { get; init; }
+
     /// <summary>
     /// The move for which this node has already created the device, while the NIC still belongs to another node. Null for a NIC of this node.
     /// </summary>
@@ -182,7 +185,7 @@ internal static class AttachmentJson
             r.Grant, r.Instead is { } instead ? instead.ToString() : null,
             r.PreparedFor is { } move ? move.ToString() : null, r.Since, r.NetnsIdentity, r.Keep, r.Port,
             r.Rest is { } rest ? (int)rest.TotalSeconds : null, r.HasRested, r.Owner, r.Prefix6?.ToString(), r.Aliases, r.UsesIpv6, r.Queues,
-            r.Vlans.Text),
+            r.Vlans.Text, r.Learnt.V4?.ToString(), r.Learnt.V6?.ToString(), r.Learnt.IsDefended),
         RowContext.Default.Row);
 
     /// <summary>Returns null if the row is damaged.</summary>
@@ -206,8 +209,8 @@ internal static class AttachmentJson
                 Netns = row.Netns,
                 NetnsIdentity = row.NetnsIdentity,
                 Ifname = row.Ifname,
-                Wanted = row.Wanted is null ? null : IPAddress.Parse(row.Wanted),
-                Address = row.Address is null ? null : IPAddress.Parse(row.Address),
+                Wanted = AddressIn(row.Wanted),
+                Address = AddressIn(row.Address),
                 Releasing = row.Releasing,
                 Local = row.Local,
                 AllowSpoofing = row.AllowSpoofing,
@@ -220,11 +223,12 @@ internal static class AttachmentJson
                 Rest = row.RestSeconds is { } rest ? TimeSpan.FromSeconds(rest) : null,
                 HasRested = row.HasRested,
                 Owner = row.Owner,
-                Prefix6 = row.Prefix6 is null ? null : IPAddress.Parse(row.Prefix6),
+                Prefix6 = AddressIn(row.Prefix6),
                 Aliases = row.Aliases,
                 UsesIpv6 = row.UsesIpv6,
                 Queues = row.Queues,
                 Vlans = VlanList.Read(row.Vlans).List,
+                Learnt = new(AddressIn(row.Learnt), AddressIn(row.Learnt6), row.IsDefended),
             };
         }
         catch (Exception e) when (e is JsonException or FormatException or OverflowException)
@@ -233,12 +237,17 @@ internal static class AttachmentJson
         }
     }
 
+    private static IPAddress? AddressIn(string? text) => text is null ? null : IPAddress.Parse(text);
+
     internal sealed record Row(
         string Id, string Network, string NetworkName, string Name, string Mac, string Device, string? Netns, string? Ifname,
         string? Wanted, string? Address, bool Releasing, bool Local = false, bool AllowSpoofing = false,
         ulong? Grant = null, string? Instead = null, string? PreparedFor = null, ulong Since = 0, string? NetnsIdentity = null,
         bool Keep = false, string? Port = null, int? RestSeconds = null, bool HasRested = false, string? Owner = null, string? Prefix6 = null, string? Aliases = null,
-        bool UsesIpv6 = false, int Queues = 1, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Vlans = null);
+        bool UsesIpv6 = false, int Queues = 1, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Vlans = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Learnt = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Learnt6 = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsDefended = false);
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

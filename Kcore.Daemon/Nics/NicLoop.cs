@@ -121,6 +121,7 @@ internal sealed partial class NicLoop(
                 Vlans = VlanList.Read(nic.Vlans).List,
                 Prefix6 = before?.Prefix6 ?? (there is { HasIpv6: true } ? network.Prefix6?.BaseAddress : null),
                 UsesIpv6 = before?.UsesIpv6 ?? there is { UsesIpv6: true },
+                Learnt = there?.Learnt ?? before?.Learnt ?? default,
                 PreparedFor = move.Move,
             };
         });

@@ -394,6 +394,8 @@ internal sealed partial class NicService(
         {
             Ipv6Address = fact is { HasIpv6: true, Address: { } address } && network?.Prefix6 is { } prefix ? $"{Ipv6.AddressOf(prefix, address)}/{Ipv6.PrefixLength}" : null,
             Ipv6Gateway = fact is { HasIpv6: true, Address: not null } && network?.Prefix6 is { } own ? Ipv6.AddressOf(own, network.Spec.Gateway).ToString() : null,
+            LearntAddress = fact.Learnt.V4?.ToString(),
+            LearntIpv6Address = fact.Learnt.V6?.ToString(),
             Vlans = fact.Vlans,
             Aliases = fact.Aliases is { } aliases ? [.. aliases.Split(' ')] : null,
         };

@@ -1,6 +1,7 @@
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Nics.Learning;
 using Kcore.Daemon.Nics.Reserve;
 using Microsoft.Extensions.DependencyInjection;
 
@@ -22,6 +23,7 @@ internal static class NicRoom
         .AddSingleton<NicFaults>()
         .AddSingleton<ReserveHelp>()
         .AddUpkeep<LeaseLoop>()
+        .AddUpkeep<LearningLoop>()
         .AddUpkeep<NicLoop>()
         .AddUpkeep<SubnetLoop>()
         .AddUpkeep<SubnetBridgeLoop>()

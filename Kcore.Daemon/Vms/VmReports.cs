@@ -40,6 +40,7 @@ internal sealed class VmReports(
                 Protected = protection.Describe(v)?.IsComplete,
                 StartedAt = locals.Of(v).Status.Current.StartedAt,
                 InstanceId = nics.InstanceOf(v),
+                AddressLearnt = IsLearnt(v),
                 ReplicaNode = ReplicaNodeOf(v.Id, now),
             }));
         var byAttachment = now.View.Nics.ToDictionary(n => n.Fact.AttachmentId, n => n.Fact);
@@ -73,9 +74,9 @@ internal sealed class VmReports(
         NicInfo? first = nics.Of(vm).FirstOrDefault();
         return new VmSummary(
             vm.ShortId, vm.Name, vm.Spec.Cpus, vm.Spec.MemoryBytes, vm.DiskBytes ?? 0, status.State.ToString(), status.Reason, self.Name,
-            first?.Address?.Split('/')[0])
+            first?.Address?.Split('/')[0] ?? first?.LearntAddress)
         {
-            Ipv6Address = first?.Ipv6Address?.Split('/')[0],
+            Ipv6Address = first?.Ipv6Address?.Split('/')[0] ?? first?.LearntIpv6Address,
             DrainedFrom = vm.DrainedFrom is { } node ? catalog.Current.Current.NameOf(node) : null,
             CreatedAt = vm.CreatedAt,
             Networks = [.. vm.Nics.Select(n => n.Network).Distinct(StringComparer.Ordinal)],
@@ -93,9 +94,15 @@ internal sealed class VmReports(
         string disk = Path.GetFullPath(directories.Of(vm.Name).Disk);
         VmCopyInfo? copyInfo = protection.Describe(vm);
         CatalogSnapshot now = catalog.Current.Current;
+        bool marksLearnt = !now.AnyLacks(Feature.LearntAddresses);
         return new VmDetail
         {
-            Summary = Summarise(vm) with { Protected = copyInfo?.IsComplete, StartedAt = status.StartedAt },
+            Summary = Summarise(vm) with
+            {
+                Protected = copyInfo?.IsComplete,
+                StartedAt = status.StartedAt,
+                AddressLearnt = marksLearnt ? IsLearnt(vm) : null,
+            },
             DesiredState = vm.IsWanted ? "running" : "stopped",
             Restart = VmRequest.NameOf(vm.Spec.Restart),
             Hypervisor = NameOf(RunningKind(vm, status)) + (status.HypervisorVersion is { } version ? $", {version}" : ""),
@@ -113,6 +120,8 @@ internal sealed class VmReports(
                         Name = nic.Number == 0 ? null : info.Name,
                         Link = nic.IsLinkDown == true ? "down" : null,
                         Ipv6Address = info.Ipv6Address,
+                        LearntAddress = marksLearnt ? info.LearntAddress : null,
+                        LearntIpv6Address = marksLearnt ? info.LearntIpv6Address : null,
                         AllowSpoofing = nic.AllowSpoofing ? true : null,
                         Vlans = nic.Vlans.Text,
                     }),
@@ -182,12 +191,15 @@ internal sealed class VmReports(
         VmSummary summary = Summarise(vm);
         if (summary.Address is not { } address)
         {
-            return new VmPing(null, false, summary.State, summary.Reason ?? "its address is not known on this network");
+            string? obstacle = vm.Nics is [{ IsLinkDown: not true }, ..] ? null : "its first NIC is missing, or has its link down";
+            return new VmPing(null, false, summary.State, summary.Reason ?? obstacle);
         }
 
         bool answers = summary.State == nameof(VmState.Running) && await AnswersAsync(IPAddress.Parse(address), token);
         return new VmPing(address, answers, summary.State, summary.Reason);
     }
+
+    private bool? IsLearnt(VmRecord vm) => nics.Of(vm) is [{ LearntAddress: not null } or { LearntIpv6Address: not null }, ..] ? true : null;
 
     private async Task<bool> AnswersAsync(IPAddress address, CancellationToken token)
     {
@@ -224,7 +236,7 @@ internal sealed class VmReports(
         {
             null => $"VM '{order.Vm}' does not exist, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
             { Address: null } =>
-                $"Kcore knows no address of VM '{order.Vm}' to ping, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
+                $"Kcore knows no address of VM '{order.Vm}' to ping yet; until then, each start of VM '{vm.Name}' waits for {order.Seconds} s",
             _ => null,
         };
 
@@ -298,13 +310,18 @@ internal sealed class VmReports(
     {
         bool isHeard = now.Gossip.Members.Find(vm.Node) is { Status: MemberStatus.Alive or MemberStatus.Suspect };
         NicFact?[] nics = [.. vm.Fact.Attachments.Select(a => byAttachment.GetValueOrDefault(a))];
+        NicFact? first = nics.FirstOrDefault();
         return new VmSummary(
             "vm-" + vm.Fact.Id.ToString("x32", CultureInfo.InvariantCulture)[..8], vm.Fact.Name, vm.Fact.Cpus, vm.Fact.MemoryBytes, vm.Fact.DiskBytes,
             isHeard ? vm.Fact.State.ToString() : nameof(VmState.Unknown),
             isHeard ? vm.Fact.Reason : FailoverText.Of(vm, now, RestoreAdvice.CommandFor(vm.Fact, now)?.Command),
-            now.NameOf(vm.Node), nics is [var first, ..] ? first?.Address?.ToString() : null)
+            now.NameOf(vm.Node), (first?.Address ?? first?.Learnt.V4)?.ToString())
         {
-            Ipv6Address = nics is [{ HasIpv6: true, Address: { } own } nic, ..] && now.View.NetworksByUid.GetValueOrDefault(nic.Network)?.Prefix6 is { } prefix ? Ipv6.AddressOf(prefix, own).ToString() : null,
+            Ipv6Address = first is { HasIpv6: true, Address: { } own }
+                && now.View.NetworksByUid.GetValueOrDefault(first.Network)?.Prefix6 is { } prefix
+                ? Ipv6.AddressOf(prefix, own).ToString()
+                : first?.Learnt.V6?.ToString(),
+            AddressLearnt = (first?.Learnt.V4 ?? first?.Learnt.V6) is null ? null : true,
             DrainedFrom = vm.Fact.DrainedFrom is { } node ? now.NameOf(node) : null,
             CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(vm.Fact.CreatedAt),
             Networks = [.. nics.OfType<NicFact>().Select(n => now.View.NetworksByUid.GetValueOrDefault(n.Network)?.Name).OfType<string>().Distinct()],

@@ -25,6 +25,16 @@ public sealed class InventoryTests
         Assert.Equal("%(directory)s/vm-de45f78e-%%r", (string?)vm["ansible_control_path"]);
     }
 
+    [Theory]
+    [InlineData("Running", 1)]
+    [InlineData("Stopped", 0)]
+    public void A_learnt_address_counts_only_while_its_VM_runs(string state, int hosts)
+    {
+        string vm = """{"addressLearnt":true,""" + Samples.Vm("web")[1..].Replace("Running", state, StringComparison.Ordinal);
+
+        Assert.Equal(hosts, Read("bridge", vm)["_meta"]!["hostvars"]!.AsObject().Count);
+    }
+
     private static JsonObject Read(string networkType, string vms)
     {
         using var daemon = new FakeDaemon(line => FakeDaemon.Reply(line switch

@@ -23,6 +23,24 @@ public sealed class PlanTests
         Assert.Equal(("i-1", "10.0.0.2"), (Created.State["id"].AsText, Created.State["nics"].Items[0]["ip"].AsText));
     }
 
+    [Fact]
+    public void A_learnt_address_is_awaited_and_refreshed_but_never_becomes_the_ip_of_a_NIC()
+    {
+        Snapshot refreshed = Snapshot.None.Applied(Vm, Plan.Of(Vm, Value.Null, Config).State, Observe(InLan(null)))
+            .Refreshed(Vm, Observe(InLan("10.0.0.7")));
+
+        Assert.True(new ObservedVm(InLan(null)).AwaitsAddress);
+        Assert.Equal("10.0.0.7", refreshed.State["address"].AsText);
+        Assert.True(refreshed.State["nics"].Items[0]["ip"].IsNull);
+        Assert.Empty(Differences(refreshed.State, Plan.Of(Vm, refreshed.State, Config).State));
+
+        static VmDetail InLan(string? address) => Detail with
+        {
+            Summary = Detail.Summary with { Address = address },
+            Nics = [Detail.Nics[0] with { Address = null, LearntAddress = address }],
+        };
+    }
+
     [Theory]
     [InlineData("{}")]
     [InlineData("{'memory_bytes': '4G', 'cpu': 2, 'restart': 'On-Failure', 'labels': {}, 'isos': []}")]

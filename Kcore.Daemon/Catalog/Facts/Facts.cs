@@ -126,6 +126,8 @@ internal sealed record NicFact(
     /// <summary>True if names can lead to the IPv6 address of the guest.</summary>
     public bool UsesIpv6 => HasIpv6 && !NeverUsedIpv6;
 
+    public LearntAddresses Learnt { get; init; }
+
     /// <summary>Further names of the guest in the DNS, separated by spaces.</summary>
     public string? Aliases { get; init; }
 }

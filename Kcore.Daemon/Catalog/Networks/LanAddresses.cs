@@ -16,13 +16,17 @@ internal static class LanAddresses
     /// <exception cref="RefusedException">AlreadyExists: a guest in the LAN would cut off a host, or the address of the cluster.</exception>
     public static void CheckGuest(IPAddress address, Network network, CatalogView view)
     {
-        if (network.Spec.AllNodes && (address.Equals(ClusterAddress.Of(view)) ? "the cluster" : NodeWith(address, view)) is { } user)
+        if (network.Spec.AllNodes && HostWith(address, view) is { } user)
         {
             throw Errors.Exists(
                 $"ip {address} is the address of {user}",
                 Remedy.ShowNetwork(network.Name), "without --ip, the guest asks the DHCP server of the LAN");
         }
     }
+
+    /// <summary>Returns the node that has an address, "the cluster", or null.</summary>
+    public static string? HostWith(IPAddress address, CatalogView view) =>
+        address.Equals(ClusterAddress.Of(view)) ? "the cluster" : NodeWith(address, view);
 
     private static string? NodeWith(IPAddress address, CatalogView view) =>
         view.Nodes.Values.FirstOrDefault(n => n.Vtep.Equals(address) || n.CardAddresses.All.Contains(address)) is { } node ? $"node {node.Name}" : null;

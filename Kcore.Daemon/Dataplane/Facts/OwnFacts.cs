@@ -116,6 +116,7 @@ internal static class OwnFacts
             HasIpv6 = hasIpv6,
             NeverUsedIpv6 = hasIpv6 && !record.UsesAddressIn(prefix),
             Aliases = record.Aliases,
+            Learnt = record.Learnt,
         };
     }
 

@@ -6,7 +6,6 @@ using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Programs;
 using Kcore.Netlink;
 using Kcore.Netlink.Packet;
-using Kcore.Netlink.Route;
 
 namespace Kcore.Daemon.Dataplane.Floating;
 
@@ -18,13 +17,13 @@ internal sealed class GuestListeners(HomeNamespace home, TimeProvider time) : ID
     /// <summary>A guest announces all its addresses within this time. It also limits the work that a flood of ARP frames causes.</summary>
     private static readonly TimeSpan _batch = TimeSpan.FromMilliseconds(50);
 
-    private readonly Dictionary<Port, Listener> _open = [];
+    private readonly PortListeners<Port> _ports = new(home, _batch, time);
 
-    /// <summary>True if the device of a guest does not exist or is down.</summary>
-    public bool IsIncomplete { get; private set; }
+    /// <inheritdoc cref="PortListeners{TPort}.IsIncomplete"/>
+    public bool IsIncomplete => _ports.IsIncomplete;
 
-    /// <summary>Each task ends when its guest has sent something to report.</summary>
-    public IEnumerable<Task> Pending => _open.Values.Select(l => l.Frames);
+    /// <inheritdoc cref="PortListeners{TPort}.Pending"/>
+    public IEnumerable<Task> Pending => _ports.Pending;
 
     /// <summary>Opens and closes sockets as the intent requires, and returns what each guest has sent since the last call.</summary>
     /// <exception cref="NetlinkException">The daemon may not open packet sockets.</exception>
@@ -36,89 +35,36 @@ internal sealed class GuestListeners(HomeNamespace home, TimeProvider time) : ID
             wanted[new Port(network, AttachmentId.Parse(nic.AttachmentId), nic.Device, nic.Address!, nic.Gateway)] = nic.Name;
         }
 
-        foreach (Port port in _open.Keys.Where(p => !wanted.ContainsKey(p)).ToArray())
-        {
-            Close(port);
-        }
-
-        Dictionary<Port, ImmutableArray<IPAddress>> senders = [];
-        foreach ((Port port, Listener listener) in _open.Where(l => l.Value.Frames.IsCompleted).ToArray())
-        {
-            if (await listener.Frames is { } addresses)
-            {
-                senders[port] = addresses;
-                _open[port] = listener with { Frames = listener.Socket.ReceiveAsync(_batch, time) };
-            }
-            else
-            {
-                Close(port);
-            }
-        }
-
-        if (_open.Count < wanted.Count)
-        {
-            using RouteSocket route = home.OpenRoute();
-            foreach (Port port in wanted.Keys.Where(p => !_open.ContainsKey(p)))
-            {
-                Open(port, route);
-            }
-        }
-
-        IsIncomplete = _open.Count < wanted.Count;
-        return [.. _open.Keys.Select(p => new ArpReport(p.Network, p.Nic, wanted[p], senders.GetValueOrDefault(p, [])))];
+        return
+        [
+            .. from port in await _ports.ReadAsync(wanted.Keys)
+               let senders = port.Value.Select(frame => ArpFrame.SenderOf(frame)?.Address).OfType<IPAddress>().Distinct()
+               select new ArpReport(port.Key.Network, port.Key.Nic, wanted[port.Key], [.. senders]),
+        ];
     }
 
     /// <summary>Asks guests for addresses, as their gateway would. No other guest receives the requests.</summary>
     public void Probe(IEnumerable<(AttachmentId Nic, IPAddress Address)> probes)
     {
         ILookup<AttachmentId, IPAddress> addresses = probes.ToLookup(p => p.Nic, p => p.Address);
-        foreach ((Port port, Listener listener) in _open)
+        foreach ((Port port, PortListener socket, PhysicalAddress gateway) in _ports.Sockets)
         {
             foreach (IPAddress address in addresses[port.Nic])
             {
-                listener.Socket.Send(ArpFrame.Request(listener.GatewayMac, port.Gateway, address));
+                socket.Send(ArpFrame.Request(gateway, port.Gateway, address));
             }
         }
     }
 
-    public void Dispose()
-    {
-        foreach (Port port in _open.Keys.ToArray())
-        {
-            Close(port);
-        }
-    }
+    public void Dispose() => _ports.Dispose();
 
     private static IEnumerable<(NetworkUid Network, LocalNicIntent Nic)> Guests(DataplaneIntent intent) =>
         from network in intent.Overlays.Select(o => (o.Uid, o.LocalNics)).Concat(intent.Locals.Select(l => (l.Uid, l.LocalNics)))
         from nic in network.LocalNics.Where(n => n is { AllowSpoofing: true, Arriving: false, Address: not null })
         select (network.Uid, nic);
 
-    private void Open(Port port, RouteSocket route)
+    private sealed record Port(NetworkUid Network, AttachmentId Nic, string Device, IPAddress Address, IPAddress Gateway) : IListenedPort
     {
-        if (route.FindLink(port.Device) is not { IsUp: true, Master: { } bridge } link || route.FindLink(bridge) is not { Mac: { } gateway })
-        {
-            return;
-        }
-
-        try
-        {
-            ArpListener socket = home.Run(() => ArpListener.Open(link.Index, port.Address));
-            _open[port] = new Listener(socket, gateway, socket.ReceiveAsync(_batch, time));
-        }
-        catch (NetlinkException e) when (e.Errno == Errno.ENODEV)
-        {
-            // The device was deleted in the meantime.
-        }
+        public FrameFilter Filter() => FrameFilter.Arp(Address);
     }
-
-    private void Close(Port port)
-    {
-        _open[port].Socket.Dispose();
-        _open.Remove(port);
-    }
-
-    private sealed record Port(NetworkUid Network, AttachmentId Nic, string Device, IPAddress Address, IPAddress Gateway);
-
-    private sealed record Listener(ArpListener Socket, PhysicalAddress GatewayMac, Task<ImmutableArray<IPAddress>?> Frames);
 }

@@ -13,6 +13,8 @@ internal sealed class ObservedVm(VmDetail detail)
     /// <summary>The identity of the VM. Null until a new VM has its first NIC.</summary>
     public string? Id => detail.InstanceId;
 
+    public bool AwaitsAddress => detail is { Summary: { Address: null, State: "Starting" or "Running" }, Nics: [{ Link: null }, ..] };
+
     public bool HasPorts => detail.Published is { IsEmpty: false };
 
     /// <exception cref="ProblemException">The node does not report the settings.</exception>

@@ -67,6 +67,10 @@ internal sealed class VmFinder(Cluster cluster)
         return vm ?? throw Missing(name);
     }
 
+    /// <summary>Waits for at most a minute until a guest in a LAN has shown its address, because other resources may refer to it.</summary>
+    public ObservedVm Addressed(ObservedVm vm) =>
+        vm.AwaitsAddress ? cluster.Poll(() => Settled(vm.Summary.Name), found => !found.AwaitsAddress) : vm;
+
     /// <summary>Waits until the serving node has dropped a deleted VM and its NICs. Until then, it refuses the name and keeps the networks.</summary>
     public void AwaitRemoval(VmSummary vm) => cluster.Poll(
         () => cluster.Client.ListVms().Value.Any(other => other.Id == vm.Id && other.Node == vm.Node)

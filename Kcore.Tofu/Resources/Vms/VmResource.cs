@@ -43,7 +43,7 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
 
     public Value Complete(Value planned, Warn warn)
     {
-        ObservedVm vm = _finder.Settled(NameOf(planned));
+        ObservedVm vm = _finder.Addressed(_finder.Settled(NameOf(planned)));
         SetPorts(VmPorts.Of(vm.Summary, Value.Null, planned, vm.NicName));
         return vm.Summary is { State: "Failed" } failed
             ? throw new ProblemException(new Problem(
@@ -93,7 +93,7 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
             SetPorts(VmPorts.Of(vm.Summary, prior, planned, vm.NicName));
         }
 
-        return vm.ToState(NetworkSpecs.Read(Client));
+        return (planned["address"].IsUnknown ? _finder.Addressed(vm) : vm).ToState(NetworkSpecs.Read(Client));
     }
 
     public void Delete(Value state, Warn warn)

@@ -48,7 +48,7 @@ internal static class VmSchema
     public static Block Vm { get; } = new(
         new Field("id", new Shape.Text(), "The identity of the VM. It stays through migrations, failovers, renames and restores.").ReadOnly(),
         new Field("node", new Shape.Text(), "The node that has the VM now.").ReadOnly(Migrates),
-        new Field("address", new Shape.Text(), "The IPv4 address of the first NIC.").ReadOnly(ChangesFirstNic),
+        new Field("address", new Shape.Text(), "The IPv4 address of the first NIC. In a LAN, it can change.").ReadOnly(ChangesFirstNic),
         new Field("ipv6_address", new Shape.Text(), "The IPv6 address of the first NIC.").ReadOnly(ChangesFirstNic),
         Spec.Attribute("name", "The name. A stopped VM without high availability can be renamed.").Required(),
         Spec.Attribute("description", "One line for people."),

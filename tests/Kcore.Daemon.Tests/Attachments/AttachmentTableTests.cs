@@ -40,6 +40,7 @@ public sealed class AttachmentTableTests : IDisposable
             PreparedFor = new MoveId(UInt128.MaxValue - 1),
             Since = 77,
             UsesIpv6 = true,
+            Learnt = new(IPAddress.Parse("10.88.0.3"), IPAddress.Parse("fd00::3"), IsDefended: true),
         };
         var table = new AttachmentTable(_test.Database);
         table.Change(_ => Record(1, "least"));

@@ -31,11 +31,16 @@ public sealed class LanNetworkTests(ThreeNodes three, ITestOutputHelper output) 
             guests.Add(await Lan.AttachAsync(A, Network, "pc"));
             await Until.SeenAsync("every node knows the NIC", async () => (await C.NicsAsync(Network)).Length == 1 ? null : "not yet");
             Assert.NotEqual(0, (await C.KctlAsync("attach", "nic", "pc", "--network", Network)).ExitCode);
+            await IsLearntAsync(guests[0]);
             Guest pc = await Lan.MoveAsync(C, guests[0], B);
             guests.Add(pc);
+            Assert.Equal("10.77.0.78", (await B.NicsAsync(Network)).Single(n => n.Node == B.Name).LearntAddress);
             Assert.Equal((B.Name, guests[0].Nic.Mac), (Assert.Single(await C.NicsAsync(Network)).Node, pc.Nic.Mac));
             await Command.OutputAsync("ip", "-n", pc.Namespace, "addr", "add", "10.77.0.79/24", "dev", "eth0");
             await pc.PingAsync("10.77.0.254");
+            await KnowsAsync(pc, "10.77.0.79");
+            guests.Add(await Lan.AttachAsync(A, Network, "twin"));
+            await ConflictsAsync(guests[^1]);
 
             (await C.KctlAsync("set", "network", Network, "--uplink", "lan2", "--target-node", B.Name)).OrThrow();
             await HasAsync("lan2", "Ready");
@@ -62,6 +67,7 @@ public sealed class LanNetworkTests(ThreeNodes three, ITestOutputHelper output) 
             foreach (LanNode node in Lan.Nodes)
             {
                 await node.KctlAsync("detach", "nic", "pc", "--network", Network);
+                await node.KctlAsync("detach", "nic", "twin", "--network", Network);
             }
 
             await Until.SeenAsync("the network is deleted", async () =>
@@ -84,6 +90,34 @@ public sealed class LanNetworkTests(ThreeNodes three, ITestOutputHelper output) 
     }
 
     private static string PortOf(LanNode node, string card) => $"{card}p{node.Address.Split('.')[^1]}";
+
+    private async Task IsLearntAsync(Guest guest, string address = "10.77.0.78")
+    {
+        await Command.OutputAsync("ip", "-n", guest.Namespace, "addr", "add", $"{address}/24", "dev", "eth0");
+        await KnowsAsync(guest, address);
+    }
+
+    /// <summary>The guest asks for an unused address, which changes no cache. It repeats this, because its node may not listen yet.</summary>
+    private Task KnowsAsync(Guest guest, string? address) => Until.SeenAsync($"every node knows '{address}' for {guest.Name}", async () =>
+    {
+        await Command.RunAsync("ip", ["-n", guest.Namespace, "neigh", "replace", "10.77.0.77", "dev", "eth0", "use"]);
+        NicInfo?[] nics = await Task.WhenAll(
+            Lan.Nodes.Select(async node => (await node.NicsAsync(Network)).FirstOrDefault(n => n.Name == guest.Name)));
+        return nics.All(n => n is { Address: null } && n.LearntAddress == address) ? null : string.Join<NicInfo?>(", ", nics);
+    });
+
+    private async Task ConflictsAsync(Guest twin)
+    {
+        const string Finding = "have the same address 10.77.0.79";
+        await IsLearntAsync(twin, "10.77.0.79");
+        await Until.SeenAsync("the conflict is a finding", async () =>
+            (await C.KctlAsync("status")).Stdout is var status && status.Contains(Finding, StringComparison.Ordinal) ? null : status);
+        Assert.Contains("10.77.0.79 (learnt)", (await C.KctlAsync("get", "nics")).Stdout, StringComparison.Ordinal);
+
+        await Command.OutputAsync("ip", "-n", twin.Namespace, "addr", "flush", "dev", "eth0");
+        await KnowsAsync(twin, null);
+        await Command.OutputAsync("ip", "-n", Lan.Switch, "neigh", "flush", "10.77.0.79");
+    }
 
     private Task HasAsync(string uplink, string state) => Until.SeenAsync($"the network is {state} on {uplink} of {B.Name}", async () =>
     {

@@ -80,7 +80,7 @@ export function Addresses({ network: { name, type } }: { network: Schema<"Networ
       <Button needs="reserveAddress" onClick={() => openDialog(<Reserve pool={known} />)}>Reserve an address</Button>
     </>}>
       <Loaded answer={answer}>{pool => <>
-        {type === "bridge" ? <p>Kcore knows only the addresses that were set for its guests: {pool.leases.map(lease => lease.address).join(", ")}.</p> : <>
+        {type === "bridge" ? <p>These addresses are fixed: {pool.leases.map(lease => lease.address).join(", ")}.</p> : <>
           <Picture pool={pool} />
           <p>{pool.used} of {pool.size} in use, {pool.free} free{released > 0 && `, ${released} of deleted guests`}.</p>
         </>}

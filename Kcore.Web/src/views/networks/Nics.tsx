@@ -7,6 +7,7 @@ import { Empty, Link, Loaded } from "../../kit/Layout";
 import { href } from "../../kit/route";
 import { List, type Column } from "../../kit/Table";
 import { SectionTitle } from "../sections";
+import { addressesOf, NicAddresses } from "./NicAddresses";
 
 type Nic = Schema<"NicInfo">;
 
@@ -23,7 +24,7 @@ export function NicList({ rows }: { rows: Nic[] }) {
       },
     },
     { title: "Network", value: nic => nic.network, cell: nic => <Link page="networks" name={nic.network} /> },
-    { title: "Address", value: nic => `${nic.address ?? ""} ${nic.ipv6Address ?? ""}`, cell: nic => <>{nic.address}<small>{nic.ipv6Address}</small></> },
+    { title: "Address", value: nic => addressesOf(nic).join(" "), cell: nic => <NicAddresses nic={nic} /> },
     { title: "MAC", value: nic => nic.mac },
     { title: "Node", value: nic => nic.node, cell: nic => <Link page="nodes" name={nic.node} /> },
     { title: "State", kind: "text", value: nic => nic.state, cell: nic => <><State of={nic.state} /><small>{nic.reason}</small></> },

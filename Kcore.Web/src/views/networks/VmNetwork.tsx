@@ -11,6 +11,7 @@ import { command } from "../../kit/format";
 import { Card, Link, Loaded } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { Table, type Column } from "../../kit/Table";
+import { NicAddresses } from "./NicAddresses";
 import { networkChoices } from "./choices";
 import { serves, useForwarding } from "./forwarding";
 import { PortsCard } from "./Ports";
@@ -92,7 +93,7 @@ const COLUMNS: Column<Nic>[] = [
       <Link page="networks" name={network} /><small>{[vlans && `VLANs ${vlans}`, allowSpoofing && "Spoofing allowed"].filter(Boolean).join(" · ")}</small>
     </>,
   },
-  { title: "Address", cell: nic => <>{nic.address ?? "Not known"}<small>{nic.ipv6Address}</small></> },
+  { title: "Address", cell: nic => <NicAddresses nic={nic} /> },
   { title: "MAC", value: nic => nic.mac },
   {
     title: "State", kind: "text",

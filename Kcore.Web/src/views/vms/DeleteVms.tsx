@@ -20,7 +20,7 @@ export function DeleteVms({ vms }: { vms: Vm[] }) {
     const taken = snapshots.value?.snapshots.filter(isOf(vm)).length;
     return `${vm.name}: ${listOf([
       `its disk of ${size(vm.diskBytes)} with everything on it`, ...taken ? [count(taken, "snapshot")] : [],
-      ...vm.address ? [`the address ${vm.address}`] : [],
+      ...vm.address && !vm.addressLearnt ? [`the address ${vm.address}`] : [],
       ...isOn(vm) ? ["what the running guest has not saved"] : [],
     ])}`;
   }

@@ -10,6 +10,7 @@ import { href } from "../../kit/route";
 import { LastBackup } from "../backups/VmBackups";
 import { Load } from "../Load";
 import { forwardPort } from "../networks/Ports";
+import { Learnt } from "../networks/NicAddresses";
 import { HighAvailability } from "./HighAvailability";
 import { capacityOf, isOn, systemOf } from "./vm";
 
@@ -52,7 +53,8 @@ function Access({ vm, detail }: Props) {
           </Fact>
         ))}
         <Fact name="Address" action={vm.address && <CopyButton text={vm.address} />}>
-          {vm.address ?? (isLan ? "From the DHCP server" : "None yet")} {name && <small>in the network “{name}”</small>}
+          {vm.address ?? (isLan ? "From the DHCP server" : "None yet")} {vm.address && vm.addressLearnt && <Learnt />}
+          {" "}{name && <small>in the network “{name}”</small>}
         </Fact>
         <Fact name="IPv6" action={vm.ipv6Address && <CopyButton text={vm.ipv6Address} />}>{vm.ipv6Address}</Fact>
         <Fact name="MAC">{isLan && detail?.nics[0]?.mac}</Fact>

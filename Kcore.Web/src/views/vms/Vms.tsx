@@ -13,6 +13,7 @@ import { List, type Column } from "../../kit/Table";
 import { useUsage } from "../nodes/usage";
 import { SectionTitle } from "../sections";
 import { importVm } from "../storage/ImportVm";
+import { Learnt } from "../networks/NicAddresses";
 import { bulkActions, furtherActions, powerActions } from "./actions";
 import { createVm } from "./CreateVm";
 import { capacityOf, isOn, isTroubled, labelsOf, lacksBackup, latestBackups, sizeLine, type LatestBackup } from "./vm";
@@ -59,7 +60,7 @@ export function VmList({ rows }: { rows: Vm[] }) {
     },
     { title: "State", value: stateOf, cell: vm => <span title={vm.reason}><State of={stateOf(vm)} /></span> },
     { title: "Node", value: vm => vm.node, cell: vm => <Link page="nodes" name={vm.node} /> },
-    { title: "Address", value: vm => vm.address },
+    { title: "Address", value: vm => vm.address, cell: vm => <>{vm.address}{vm.address && vm.addressLearnt && <Learnt />}</> },
     { title: "CPU", kind: "number", order: vm => loadOf(vm) ?? -1, cell: vm => loadOf(vm) !== undefined && `${loadOf(vm)}%` },
     { title: "High availability", order: vm => Number(vm.protected ?? 2), cell: vm => <Protection of={vm} /> },
     { title: "Last backup", order: vm => Date.parse(backups.get(vm.name)?.latest ?? "1970"), cell: vm => schedules && <Backup of={backups.get(vm.name)} /> },
