@@ -62,7 +62,8 @@ internal static class InventoryCommand
     }
 
     /// <summary>The lease of a VM that is off may have gone to another computer, on which no playbook may run.</summary>
-    private static bool HasAddress(VmSummary vm) => vm.Address is not null && (vm.AddressLearnt != true || vm.State is "Running" or "Moving");
+    private static bool HasAddress(VmSummary vm) =>
+        vm.Address is not null && (vm.AddressLearnt != true || vm.State is "Running" or "Moving");
 
     private static string? UserOf(KcoreClient client, VmSummary vm)
     {

@@ -40,7 +40,7 @@ internal static class SshCommand
         return command;
     }
 
-    /// <summary>Prefers an assigned address, which the guest cannot choose. Beside older nodes, only the summary has a learnt one.</summary>
+    /// <summary>Prefers an address that the guest cannot choose. Beside older nodes, only the summary has a learnt one.</summary>
     private static string? AddressOf(VmDetail vm) => vm.Nics.OrEmpty().Select(n => n.Address?.Split('/')[0])
         .Append(vm.Summary.Address)
         .Concat(vm.Nics.OrEmpty().Select(n => n.LearntAddress))

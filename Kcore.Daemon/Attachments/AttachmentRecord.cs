@@ -244,7 +244,8 @@ internal static class AttachmentJson
         string? Wanted, string? Address, bool Releasing, bool Local = false, bool AllowSpoofing = false,
         ulong? Grant = null, string? Instead = null, string? PreparedFor = null, ulong Since = 0, string? NetnsIdentity = null,
         bool Keep = false, string? Port = null, int? RestSeconds = null, bool HasRested = false, string? Owner = null, string? Prefix6 = null, string? Aliases = null,
-        bool UsesIpv6 = false, int Queues = 1, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Vlans = null,
+        bool UsesIpv6 = false, int Queues = 1,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Vlans = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Learnt = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Learnt6 = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsDefended = false);

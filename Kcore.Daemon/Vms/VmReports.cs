@@ -199,7 +199,8 @@ internal sealed class VmReports(
         return new VmPing(address, answers, summary.State, summary.Reason);
     }
 
-    private bool? IsLearnt(VmRecord vm) => nics.Of(vm) is [{ LearntAddress: not null } or { LearntIpv6Address: not null }, ..] ? true : null;
+    private bool? IsLearnt(VmRecord vm) =>
+        nics.Of(vm) is [{ LearntAddress: not null } or { LearntIpv6Address: not null }, ..] ? true : null;
 
     private async Task<bool> AnswersAsync(IPAddress address, CancellationToken token)
     {
@@ -236,7 +237,7 @@ internal sealed class VmReports(
         {
             null => $"VM '{order.Vm}' does not exist, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
             { Address: null } =>
-                $"Kcore knows no address of VM '{order.Vm}' to ping yet; until then, each start of VM '{vm.Name}' waits for {order.Seconds} s",
+                $"Kcore knows no address of VM '{order.Vm}' yet; until then, each start of VM '{vm.Name}' waits for {order.Seconds} s",
             _ => null,
         };
 

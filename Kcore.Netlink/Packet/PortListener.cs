@@ -7,8 +7,8 @@ using Kcore.Netlink.Interop;
 namespace Kcore.Netlink.Packet;
 
 /// <summary>
-/// Receives some frames that enter a bridge through one port, and sends frames out of this port. The bridge takes the frames of its ports before an
-/// <see cref="ArpSocket"/> gets them. So this socket asks for all protocols, and a filter in the kernel selects them (packet(7), socket(7)).
+/// Receives frames that enter a bridge through one port, and sends frames out of this port. The bridge takes the frames of its ports
+/// before an <see cref="ArpSocket"/> gets them. So this socket asks for all protocols, and has a <see cref="FrameFilter"/> (packet(7)).
 /// </summary>
 public sealed class PortListener : IDisposable
 {

@@ -85,8 +85,9 @@ internal sealed class AddressLearner(LearntAddresses known)
         return new LearntAddresses(v4, Choose(Known.V6, AddressFamily.InterNetworkV6) ?? Known.V6, isDefended);
     }
 
-    private IPAddress? Choose(IPAddress? present, AddressFamily family) =>
-        present is not null && _missed[present] <= Lost ? present : _missed.Keys.FirstOrDefault(a => a.AddressFamily == family && Answers(a));
+    private IPAddress? Choose(IPAddress? present, AddressFamily family) => present is not null && _missed[present] <= Lost
+        ? present
+        : _missed.Keys.FirstOrDefault(a => a.AddressFamily == family && Answers(a));
 
     private bool Answers(IPAddress? address) => address is not null && _missed.TryGetValue(address, out int missed) && missed == 0;
 

@@ -13,7 +13,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Nics.Learning;
 
-/// <summary>Listens at the ports of this node's guests in LANs, and stores what <see cref="AddressLearner"/> decides with each NIC.</summary>
+/// <summary>Listens at the ports of this node's guests in LANs, and stores what <see cref="AddressLearner"/> decides.</summary>
 internal sealed class LearningLoop(
     ICatalog catalog, AttachmentTable table, Published<ReconcileStatus> kernel, HomeNamespace home, TimeProvider time, ILogger logger)
     : HostUpkeep("addresses of guests in LANs", time, logger), IDisposable

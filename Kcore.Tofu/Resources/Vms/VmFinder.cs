@@ -67,7 +67,7 @@ internal sealed class VmFinder(Cluster cluster)
         return vm ?? throw Missing(name);
     }
 
-    /// <summary>Waits for at most a minute until a guest in a LAN has shown its address, because other resources may refer to it.</summary>
+    /// <summary>Waits up to a minute until a guest in a LAN has shown its address, because other resources may refer to it.</summary>
     public ObservedVm Addressed(ObservedVm vm) =>
         vm.AwaitsAddress ? cluster.Poll(() => Settled(vm.Summary.Name), found => !found.AwaitsAddress) : vm;
 

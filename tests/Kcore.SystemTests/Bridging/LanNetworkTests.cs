@@ -97,7 +97,7 @@ public sealed class LanNetworkTests(ThreeNodes three, ITestOutputHelper output) 
         await KnowsAsync(guest, address);
     }
 
-    /// <summary>The guest asks for an unused address, which changes no cache. It repeats this, because its node may not listen yet.</summary>
+    /// <summary>The guest asks for an unused address again and again, because its node may not listen yet.</summary>
     private Task KnowsAsync(Guest guest, string? address) => Until.SeenAsync($"every node knows '{address}' for {guest.Name}", async () =>
     {
         await Command.RunAsync("ip", ["-n", guest.Namespace, "neigh", "replace", "10.77.0.77", "dev", "eth0", "use"]);

@@ -40,7 +40,8 @@ public sealed class AddressFramesKernelTests
             return Task.FromResult(received.IsCompleted ? null : "no frame");
         });
 
-        Assert.Equal([new AddressClaim(IPAddress.Parse(news), true)], (await received)!.Value.Select(f => AddressFrames.Read(f)).Distinct());
+        AddressClaim? claim = Assert.Single((await received)!.Value.Select(frame => AddressFrames.Read(frame)).Distinct());
+        Assert.Equal(new AddressClaim(IPAddress.Parse(news), IsInUse: true), claim);
     }
 
     private static PortListener Open(string netns, string device)
@@ -48,6 +49,7 @@ public sealed class AddressFramesKernelTests
         using NetworkNamespace ns = NetworkNamespace.Named(netns);
         using RouteSocket route = RouteSocket.Open(ns);
         int index = route.FindLink(device)!.Index;
-        return ns.Run(() => PortListener.Open(index, FrameFilter.Addresses(_mac, IPAddress.Parse("10.0.0.5"), IPAddress.Parse("fd00::5"))));
+        var filter = FrameFilter.Addresses(_mac, IPAddress.Parse("10.0.0.5"), IPAddress.Parse("fd00::5"));
+        return ns.Run(() => PortListener.Open(index, filter));
     }
 }

@@ -60,14 +60,19 @@ public sealed class AddressLearnerTests
     public void A_guest_that_changes_all_the_time_causes_few_changes_and_its_last_address_counts()
     {
         int changes = 0;
-        for (int second = 0; second < 600; second++)
+        for (byte i = 0; i < 100; i++)
         {
-            IPAddress[] addresses = [.. Enumerable.Range(0, 100).Select(i => new IPAddress([10, 1, (byte)second, (byte)i]))];
-            Array.ForEach(addresses, address => _learner.Note(new AddressClaim(address, IsInUse: true)));
-            changes += Run(1, addresses).Count;
+            _learner.Note(new AddressClaim(new IPAddress([10, 2, 0, i]), IsInUse: true));
         }
 
-        Assert.InRange(changes, 1, AddressLearner.ChangesAtOnce + (_now / AddressLearner.ChangePause));
+        for (byte i = 0; i < 250; i++)
+        {
+            var lease = new IPAddress([10, 1, 0, i]);
+            _learner.Note(new AddressClaim(lease, IsInUse: false));
+            changes += Run(3, lease).Count;
+        }
+
+        Assert.InRange(changes, AddressLearner.ChangesAtOnce, AddressLearner.ChangesAtOnce + (_now / AddressLearner.ChangePause));
         Run(16);
         _learner.Note(new AddressClaim(_new, IsInUse: true));
         Run(60, _new);
