@@ -40,13 +40,13 @@ internal sealed class Kctl : IDisposable
 
     public string Error => _error.ToString();
 
-    public static (ExitCode Code, string Out, string Error) Run(string socket, params string[] args)
+    public static KctlResult Run(string socket, params string[] args)
     {
         using var kctl = new Kctl();
-        return (kctl.Invoke(socket, args), kctl.Out, kctl.Error);
+        return new KctlResult(kctl.Invoke(socket, args), kctl.Out, kctl.Error);
     }
 
-    public static (ExitCode Code, string Out, string Error) Against(Func<string, byte[]> answer, params string[] args)
+    public static KctlResult Against(Func<string, byte[]> answer, params string[] args)
     {
         using var daemon = new FakeDaemon(answer);
         return Run(daemon.Path, args);

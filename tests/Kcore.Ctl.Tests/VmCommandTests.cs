@@ -347,7 +347,7 @@ public sealed class VmCommandTests : IDisposable
             Kctl.Against(_ => Reply($"[{Image}]"), "get", "images").Out);
         using var daemon = new FakeDaemon(line => line.StartsWith("DELETE", StringComparison.Ordinal)
             ? Reply("""{"verb":"deleted","kind":"Image","name":"debian-12","node":"node-a"}""")
-            : Chunked($$"""{"image":{{Image}}}"""));
+            : Chunked($$"""{"image":{{Image.ReplaceLineEndings("")}}}"""));
         Assert.StartsWith("pulled Image 'debian-12' on node node-a\n", Kctl.Run(daemon.Path, "pull", "image", "debian-12", "--target-node", "node-a").Out, StringComparison.Ordinal);
         Assert.Equal("""{"image":"debian-12","targetNode":"node-a"}""", daemon.LastBody);
         Assert.Equal("deleted Image 'debian-12' on node node-a\n", Kctl.Run(daemon.Path, "delete", "image", "debian-12").Out);
