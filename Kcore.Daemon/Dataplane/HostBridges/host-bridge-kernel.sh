@@ -56,6 +56,8 @@ show() {
 # The next router advertisement creates its own routes.
 save() {
   addresses_of "$1" >"$state/addresses"
+  # networkd 252 resets the metric of a leased address that it has not added itself. With this flag, the route of the subnet keeps its own.
+  [ "$(saved client)" != networkd ] || sed -i '/ inet /s/ dynamic / dynamic noprefixroute /' "$state/addresses"
   routes_of "$1" | grep -v ' proto ra ' >"$state/routes"
   neighbours_of "$1" >"$state/neighbours"
 }

@@ -43,11 +43,11 @@ internal sealed class DhcpLan : IAsyncDisposable
     public static async Task<string> LogsAsync(SystemdHost host) =>
         (await host.TryAsync("cat", $"/run/kcore/host-bridges/{Bridge}.log")).Stdout + await host.JournalAsync("kcore*");
 
-    /// <summary>Returns the IPv4 addresses and routes of a device, without its name. networkd 252 resets the metric of the subnet's route.</summary>
+    /// <summary>Returns the IPv4 addresses and routes of a device, without its name.</summary>
     public static async Task<string> ConfigurationAsync(SystemdHost host, string device) => (await host.TryAsync(
         "sh",
         "-c",
-        $"ip -o -4 address show dev {device} | awk '{{ print $4 }}'; ip -4 route show dev {device} | sed '/proto kernel/s/ metric [0-9]*//' | sort")).Stdout;
+        $"ip -o -4 address show dev {device} | awk '{{ print $4 }}'; ip -4 route show dev {device} | sort")).Stdout;
 
     /// <summary>Drops all requests to the DHCP server, until <see cref="ResumeServerAsync"/> is called.</summary>
     public Task SilenceServerAsync() =>

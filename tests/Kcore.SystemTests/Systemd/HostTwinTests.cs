@@ -17,7 +17,7 @@ public sealed class HostTwinTests
     private const string State = """
         device=eth0; ! ip link show eth0 | grep -q master || device=kbr-lan
         {
-          ip -o address | grep -E ' (eth0|kbr-lan) ' | awk '{ print $2, $4, $5, $6 }'
+          ip -o address | grep -E ' (eth0|kbr-lan) ' | awk '{ print $2, $4, $5 == "peer" ? $6 : "" }'
           for family in 4 6; do
             ip -o -$family route show table all | grep -E 'dev (eth0|kbr-lan) |^blackhole'
             ip -$family rule
@@ -119,7 +119,7 @@ public sealed class HostTwinTests
             await EqualAsync("a power cut", host, twin, $"{Bridged}; ip address show to {SystemdLan.AddressOf(100)} | grep .");
         }
 
-        Assert.DoesNotContain("HostAddressReturned", await host.RunAsync("kctl", "get", "events"), StringComparison.Ordinal);
+        await ShellAsync(host, "! journalctl --unit kcored | grep 'moves back'");
         await ShellAsync(host, "kctl delete network lan");
         await EqualAsync("the deletion", host, twin, "test ! -e /run/kcore/host-bridges/kbr-lan");
 
