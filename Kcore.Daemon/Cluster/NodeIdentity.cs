@@ -19,6 +19,7 @@ internal sealed partial class NodeIdentity
     private const string EpochKey = "cluster.epoch";
     private const string NameKey = "node.name";
     private const string EverKey = "cluster.ever";
+    private const string TokenKey = "cluster.token";
     private const string DutyKey = "node.duty";
     private const string DepartureKey = "node.departure";
     private const string ResetKey = "node.reset";
@@ -29,6 +30,7 @@ internal sealed partial class NodeIdentity
 
     // Boxed, so that other threads read either value completely.
     private volatile object? _cluster;
+    private volatile object? _tokenCluster;
 
     private NodeIdentity(MetaStore meta, NodeId id, uint boot, ulong nonce, string machine)
     {
@@ -38,6 +40,7 @@ internal sealed partial class NodeIdentity
         BootNonce = nonce;
         MachineId = machine;
         Duties = new(new NodeDuty((Duty)(meta.Number(DutyKey) ?? 0)));
+        _tokenCluster = meta.Id(TokenKey);
         _departure = (int)(meta.Number(DepartureKey) ?? 0);
         _cluster = meta.Id(ClusterKey) is { } cluster ? new ClusterRef(cluster, (uint)(meta.Number(EpochKey) ?? 1)) : null;
     }
@@ -78,7 +81,21 @@ internal sealed partial class NodeIdentity
     /// <summary>The cluster of the last run. Null if there is none.</summary>
     public ClusterRef? Cluster => (ClusterRef?)_cluster;
 
-    /// <summary>A node that was ever a member never founds a cluster automatically again.</summary>
+    /// <summary>The cluster that a token has named, until this node has joined it. The node joins no other.</summary>
+    public UInt128? TokenCluster
+    {
+        get => (UInt128?)_tokenCluster;
+        set
+        {
+            if (value != TokenCluster)
+            {
+                _meta.Set((TokenKey, value));
+                _tokenCluster = value;
+            }
+        }
+    }
+
+    /// <summary>A node that was a member founds no cluster automatically, except after <see cref="LeaveCluster"/>.</summary>
     public bool WasEverMember => _meta.Number(EverKey) is > 0;
 
     /// <summary>The name under which this identity first was a member. A copied disk contains it too. Null before that.</summary>
@@ -171,7 +188,7 @@ internal sealed partial class NodeIdentity
             case ResetScope.JoinAnew:
                 List<string> contacts = meta.Contacts();
                 deleteFiles(false);
-                meta.StartAfresh((EverKey, 1UL));
+                meta.StartAfresh((EverKey, 1UL), (TokenKey, meta.Id(TokenKey)));
                 meta.SetContacts(contacts);
                 break;
             case var scope:
@@ -190,10 +207,10 @@ internal sealed partial class NodeIdentity
         }
     }
 
-    /// <summary>Called when the cluster has dissolved. The node then looks for another cluster and founds none.</summary>
+    /// <summary>Called when the cluster has dissolved. Without a token, the node may then found another one.</summary>
     public void LeaveCluster()
     {
-        _meta.Set((ClusterKey, null), (EpochKey, null));
+        _meta.Set((ClusterKey, null), (EpochKey, null), (EverKey, TokenCluster is null ? 0UL : 1UL));
         _cluster = null;
     }
 

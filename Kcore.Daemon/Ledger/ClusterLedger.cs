@@ -87,6 +87,15 @@ internal sealed partial class ClusterLedger(
 
     public bool HasNeverAllocated => _catalog?.Current.Current.View.Pools.Count == 0 && (Open is not { } open || open.State.HasNeverAllocated);
 
+    public bool IsInUse => !HasNeverAllocated || (_catalog is { } catalog && ClusterUse.IsIn(catalog.Current.Current.View));
+
+    public bool KnowsUse => _catalog is { } catalog && ClusterUse.IsKnown(catalog.Current.Current, Leads);
+
+    public bool HasOtherNodes => _catalog?.Current.Current.View.Admissions.Any(a => a.Node != identity.Id) ?? false;
+
+    public int VoterCount => Math.Max(
+        1, Status is { IsMember: true } status ? status.Voters.Length : _catalog?.Current.Current.View.Voters.Length ?? 0);
+
     // The catalog follows gossip with a short delay. Right after a change of clusters it may still contain the dissolve of the previous cluster.
     // The caller ignores that entry, because its target is the current cluster.
     public UInt128? DissolvedInto => Open?.State.DissolvedInto ?? _catalog?.Current.Current.View.Dissolved?.Target;

@@ -115,6 +115,7 @@ internal static class ClusterRoom
             Observer = p.GetRequiredService<GossipReports>(),
             CanWait = FactUrgency.CanWait,
             Forgotten = RemovalLoop.Forgotten,
+            Events = p.GetRequiredService<EventLog>(),
             Twins = p.GetRequiredService<DuplicateNodeDetector>(),
             Time = p.GetRequiredService<TimeProvider>(),
             Logger = p.GetRequiredService<ILogger>(),

@@ -29,10 +29,11 @@ internal sealed partial class ClusterLoop
 
     private async Task<ClusterRef> FindAsync(SightingFeed sightings, CancellationToken token)
     {
-        _moves = false;
+        bool isKeyNew = parts.KeyWasMade && _ended.IsEmpty;
+        TimeSpan listen = _ended.IsEmpty ? ListenBeforeFounding : MeetingRule.ListenAfterDissolving;
         bool mayFound = parts.Options.Found == "auto" && !parts.Identity.WasEverMember;
         TimeSpan began = Now();
-        TimeSpan foundAt = parts.KeyWasMade ? began : began + ListenBeforeFounding;
+        TimeSpan foundAt = isKeyNew ? began : began + listen;
         State.Replace(new ClusterState(mayFound ? ClusterPhase.Founding : ClusterPhase.Joining, null, [], null));
         Announce(null);
         parts.Discovery?.SetMembers(1);
@@ -77,7 +78,7 @@ internal sealed partial class ClusterLoop
 
             foreach (Encounter met in await AskAsync(_rendezvous.DueForSeeker(Now()), SeekingPause, token))
             {
-                if (met.Hello.Cluster is not { } other || _ended.Contains(other.Id))
+                if (met.Hello.Cluster is not { } other || _ended.Contains(other.Id) || !MayJoin(met.Hello))
                 {
                     continue;
                 }
@@ -89,7 +90,7 @@ internal sealed partial class ClusterLoop
 
                 // The existing cluster did not admit this node. Do not found another one with the same key yet: the two would compete, and the
                 // existing one might even dissolve for it.
-                foundAt = Now() + ListenBeforeFounding;
+                foundAt = Now() + listen;
             }
 
             // Without an address or a name server, the node cannot find an existing cluster, so postpone founding. If this node created the key
@@ -97,13 +98,13 @@ internal sealed partial class ClusterLoop
             bool hasAddress = parts.Underlay.Current.HasAddress;
             addressSince = hasAddress ? addressSince : Now();
             bool isUnsure = !areSeedsKnown || MayMissCluster();
-            if (!parts.KeyWasMade && (!hasAddress || (isUnsure && Now() < addressSince + SeedPatience)))
+            if (!isKeyNew && (!hasAddress || (isUnsure && Now() < addressSince + SeedPatience)))
             {
-                foundAt = Now() + ListenBeforeFounding;
+                foundAt = Now() + listen;
             }
 
-            TimeSpan listened = parts.KeyWasMade ? foundAt : foundAt + (lateness * ListenPerLateness);
-            if (mayFound && Now() >= listened && !SmallerIsAboutToFound(listened))
+            TimeSpan listened = isKeyNew ? foundAt : foundAt + (lateness * ListenPerLateness);
+            if (mayFound && Now() >= listened && (isKeyNew || !SmallerIsAboutToFound(listened)))
             {
                 return await FoundAsync(token);
             }
@@ -115,6 +116,8 @@ internal sealed partial class ClusterLoop
             lateness = late < lateness ? lateness : late < Pace ? late : Pace;
         }
     }
+
+    private bool MayJoin(HelloMessage other) => parts.Identity.TokenCluster is not { } named || other.Continues(named);
 
     /// <summary>Sends a hello to the other nodes. Does nothing while this node has no address at which they could answer.</summary>
     private async Task<List<Encounter>> AskAsync(List<Candidate> due, TimeSpan longestPause, CancellationToken token)
@@ -137,7 +140,7 @@ internal sealed partial class ClusterLoop
     private bool SmallerIsAboutToFound(TimeSpan foundAt)
     {
         TimeSpan patience = YieldToSmaller + LargeCluster.Pause(_rendezvous.Candidates.Count, YieldPerCandidate, SeedPatience);
-        return !parts.KeyWasMade && Now() < foundAt + patience && _rendezvous.Candidates.Any(c =>
+        return Now() < foundAt + patience && _rendezvous.Candidates.Any(c =>
             c.Seeker is { } seeker && seeker.CompareTo(parts.Identity.Id) < 0 && c.SeekerHeard > Now() - patience);
     }
 
@@ -154,6 +157,11 @@ internal sealed partial class ClusterLoop
         await parts.Ledger.CloseAsync(discard: false);
         parts.Identity.JoinCluster(cluster);
         Log.Founded(_logger, cluster.Id);
+        if (!_ended.IsEmpty)
+        {
+            Event("ClusterFounded", $"this node founded cluster {cluster.Id:x32}, because no other one admitted it");
+        }
+
         return cluster;
     }
 
@@ -186,7 +194,9 @@ internal sealed partial class ClusterLoop
             _refused.Remove(wanted.Id);
             parts.Identity.RememberContacts([contact.ToString(), .. reply.Contacts]);
             parts.Identity.JoinCluster(cluster);
+            parts.Identity.TokenCluster = null;
             Log.Joined(_logger, cluster.Id, contact);
+            Event("ClusterJoined", $"this node joined cluster {cluster.Id:x32}, epoch {cluster.Epoch}, through {contact}");
             return cluster;
         }
         catch (Exception e) when (e is IOException or WireFormatException)

@@ -192,8 +192,7 @@ internal sealed partial class ClusterLoop
             // one.
             if (parts.Ledger.DissolvedInto is { } target && target != cluster.Id)
             {
-                Log.Dissolved(_logger, cluster.Id, target);
-                RememberEnd(cluster);
+                RememberEnd(cluster, target);
                 return true;
             }
 
@@ -222,7 +221,6 @@ internal sealed partial class ClusterLoop
             await IntroduceTwinsAsync(token);
             if (await MeetOthersAsync(cluster, gossip, token))
             {
-                RememberEnd(cluster);
                 return true;
             }
 
@@ -256,7 +254,12 @@ internal sealed partial class ClusterLoop
         }
     }
 
-    private void RememberEnd(ClusterRef cluster) => _ended = [cluster.Id, .. _ended.Take(HelloMessage.EndedMax - 1)];
+    private void RememberEnd(ClusterRef cluster, UInt128 target)
+    {
+        _ended = [cluster.Id, .. _ended.Take(HelloMessage.EndedMax - 1)];
+        Log.Dissolved(_logger, cluster.Id, target);
+        Event("ClusterDissolved", $"cluster {cluster.Id:x32} has dissolved, and its nodes join cluster {target:x32}");
+    }
 
     /// <summary>
     /// Members are normally contacted by gossip, and seem alive as long as they answer at all. But they answer another copy of this node
@@ -293,7 +296,7 @@ internal sealed partial class ClusterLoop
         // cannot be committed again, so rely on a node that saw it. Only a cluster that never allocated anything can have dissolved.
         if (parts.Ledger.HasNeverAllocated && encounters.Find(e => e.Hello is { Cluster: not null, Ended.IsDefault: false } hello && hello.Ended.Contains(cluster.Id)) is { } witness)
         {
-            Log.Dissolved(_logger, cluster.Id, witness.Hello.Cluster!.Value.Id);
+            RememberEnd(cluster, witness.Hello.Cluster!.Value.Id);
             return true;
         }
 
@@ -328,15 +331,15 @@ internal sealed partial class ClusterLoop
                 continue;
             }
 
-            switch (MeetingRule.Decide(
-                cluster.Id, parts.Ledger.HasNeverAllocated, other.Id, encounter.Hello.Virgin, _moves, encounter.Hello.Moves))
+            bool knowsUse = parts.Ledger.KnowsUse;
+            switch (MeetingRule.Decide(OwnHello().Standing, encounter.Hello.Standing, MayJoin(encounter.Hello)))
             {
-                case MeetingOutcome.Yield:
+                case MeetingOutcome.Yield when knowsUse:
                     await parts.Ledger.DissolveAsync(other.Id, token);
                     break;
                 case MeetingOutcome.Conflict:
                     _conflicts[encounter.Endpoint] = $"cluster {other.Id:x32} (node {encounter.Hello.Name} at {encounter.Endpoint}) "
-                        + "has the same key and addresses of its own";
+                        + "has the same key and is in use too";
                     break;
                 default:
                     break;

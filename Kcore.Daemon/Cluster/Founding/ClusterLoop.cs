@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Cluster.Founding;
 /// <summary>
 /// Manages the membership of this node. It looks for a cluster or founds one, takes part in it, and leaves it if it dissolves for another one.
 /// Discovery only gives hints; the cluster key establishes trust. Safety never depends on a timeout. If two clusters are founded at the same time,
-/// they find each other later, and one that has never allocated anything dissolves.
+/// they find each other later, and one that is not in use dissolves.
 /// </summary>
 internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
 {
@@ -63,9 +63,6 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     private TimeSpan? _undecidedSince;
     private volatile bool _resetAsked;
 
-    // The node received a token of another cluster, and has not found that cluster yet.
-    private volatile bool _moves;
-
     public Published<ClusterState> State { get; } = new(ClusterState.Initial);
 
     /// <summary>Members and facts. Keeps its last value while the node changes clusters.</summary>
@@ -74,16 +71,9 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// <summary>Whether <see cref="Reset"/> was called. The new start has another instance of this loop.</summary>
     public bool IsResetting => _resetAsked;
 
-    /// <summary>The node's cluster has never allocated an address.</summary>
-    public bool HasNeverAllocated => parts.Ledger.HasNeverAllocated;
-
-    /// <param name="moves">
-    /// True if this node leaves its cluster when it finds the one whose token it received. Otherwise the other cluster might dissolve for this one.
-    /// </param>
-    public void MoveOnMeeting(bool moves) => _moves = moves;
-
-    /// <summary>This node has a join token, but is still in its own cluster.</summary>
-    public bool IsMoving => _moves;
+    /// <summary>This node has a join token, but is still in its own cluster, which it can give up.</summary>
+    public bool IsMoving => parts.Identity is { TokenCluster: { } named, Cluster: { } own } && named != own.Id
+        && parts.Ledger is { HasNeverAllocated: true, HasOtherNodes: false };
 
     /// <summary>This node has stored addresses of other members.</summary>
     public bool HasContacts => parts.Identity.RememberedContacts().Count > 0;
@@ -153,6 +143,9 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
             {
                 parts.Identity.LeaveCluster();
                 parts.Catalog.RemoveRaftOrigin();
+
+                // Otherwise the next cluster could take the dissolution for its own.
+                View.Replace(View.Current with { Origins = View.Current.Origins.RemoveAll(o => o.Origin == NodeId.Raft) });
             }
         }
     }
@@ -195,7 +188,9 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         JoinReply answer;
         if (State.Current is { Phase: ClusterPhase.Member, Cluster: { } cluster })
         {
-            string? refusal = _moves ? "this node is about to move to another cluster" : await parts.Ledger.AdmitAsync(peer, request, token);
+            string? refusal = IsMoving
+                ? "this node is about to move to another cluster"
+                : await parts.Ledger.AdmitAsync(peer, request, token);
 
             // Admission can take a while. If this node has left the cluster meanwhile, the new node would be alone in it.
             refusal ??= State.Current.Cluster == cluster ? null : "this node has just changed to another cluster";
@@ -213,6 +208,8 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
 
     public Task HandleGossipAsync(NodeId peer, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token) =>
         _gossip is { } gossip ? gossip.ServeStreamAsync(peer, body, reply, token) : throw new IOException("this node is in no cluster");
+
+    private void Event(string type, string message) => parts.Events.Add(type, message, parts.Identity.Id.ToString());
 
     private GossipView NoMembers => NoMembersOf(parts);
 
@@ -236,13 +233,14 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     private HelloMessage OwnHello() => new(
         parts.NodeName,
         State.Current.Cluster,
-        State.Current.Cluster is null || parts.Ledger.HasNeverAllocated,
+        State.Current.Cluster is null || IsMoving || !parts.Ledger.IsInUse,
         new IPEndPoint(parts.Underlay.Current.Advertised.Address, parts.Options.GossipPort),
         _ended)
     {
         BootNonce = parts.Identity.BootNonce,
         Decides = State.Current.Phase == ClusterPhase.Member && parts.Ledger is { Decides: true, VotesAlone: false },
-        Moves = _moves,
+        Moves = IsMoving,
+        Voters = parts.Ledger.VoterCount,
     };
 
     /// <summary>Ends this start if a new one is needed.</summary>

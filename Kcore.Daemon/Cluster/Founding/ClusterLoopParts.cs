@@ -6,6 +6,7 @@ using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 using Microsoft.Extensions.Logging;
@@ -54,6 +55,8 @@ internal sealed record ClusterLoopParts
     public required Func<IReadOnlyList<CatalogEntry>, IEnumerable<NodeId>> Forgotten { get; init; }
 
     public required DuplicateNodeDetector Twins { get; init; }
+
+    public required EventLog Events { get; init; }
 
     public required TimeProvider Time { get; init; }
 

@@ -20,7 +20,7 @@ internal readonly record struct KnownStart(uint Epoch, ulong BootNonce)
 /// <summary>The greeting between two nodes with the same key. It contains the sender's name and cluster.</summary>
 /// <param name="Name">The sender's name.</param>
 /// <param name="Cluster">Null while the sender has no cluster.</param>
-/// <param name="Virgin">The cluster has never committed a network or lease, so it may dissolve.</param>
+/// <param name="Virgin">The cluster may dissolve: it is not in use, or its only node moves.</param>
 /// <param name="Endpoint">Address and port at which the sender accepts streams, so that the receiver can contact it too.</param>
 /// <param name="Ended">Dissolved clusters that the sender knows. Members of such a cluster may have no other way to learn of its end.</param>
 internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgin, IPEndPoint Endpoint, ImmutableArray<UInt128> Ended = default)
@@ -54,6 +54,14 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
     /// <summary>In an answer to an earlier epoch: the ids of the receiver's VMs that were abandoned, or have failed over.</summary>
     public ImmutableArray<UInt128> GivenUp { get; init; }
 
+    /// <summary>The number of voters in the sender's cluster. 0 from older versions.</summary>
+    public int Voters { get; init; }
+
+    public Standing Standing => new(Cluster?.Id ?? 0, IsInUse: !Virgin, Voters, Moves && Virgin);
+
+    /// <summary>Whether the sender is in this cluster, or was in it until it dissolved.</summary>
+    public bool Continues(UInt128 cluster) => Cluster?.Id == cluster || (!Ended.IsDefault && Ended.Contains(cluster));
+
     public ReadOnlyMemory<byte> Encode() => MapFields.Write(this, Fields);
 
     /// <exception cref="WireFormatException">The bytes are not a valid greeting.</exception>
@@ -73,6 +81,7 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
         Decides = f.OptionalFlag(12, v?.Decides),
         Moves = f.OptionalFlag(13, v?.Moves),
         GivenUp = Ids(ref f, 14, v?.GivenUp, GivenUpMax),
+        Voters = (int)f.OptionalNumber(15, (ulong?)v?.Voters, int.MaxValue),
     };
 
     private static ImmutableArray<UInt128> Ids(ref MapFields f, ulong key, ImmutableArray<UInt128>? ids, int max) =>

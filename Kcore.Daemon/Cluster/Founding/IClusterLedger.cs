@@ -9,6 +9,18 @@ internal interface IClusterLedger
     /// <summary>False as soon as this node knows of a committed address pool. The log makes the final decision.</summary>
     bool HasNeverAllocated { get; }
 
+    /// <summary>Whether the cluster has allocated an address, or has something that a user made.</summary>
+    bool IsInUse { get; }
+
+    /// <summary>False while <see cref="IsInUse"/> may be false only because this node lacks the catalog.</summary>
+    bool KnowsUse { get; }
+
+    /// <summary>Whether the cluster has admitted other nodes, which need not run.</summary>
+    bool HasOtherNodes { get; }
+
+    /// <summary>At least 1.</summary>
+    int VoterCount { get; }
+
     /// <summary>The cluster for which this one dissolved, according to this node's copy of the log. Null if it has not dissolved.</summary>
     UInt128? DissolvedInto { get; }
 

@@ -5,10 +5,10 @@ internal enum MeetingOutcome
     /// <summary>There is nothing to do: the clusters are the same, or the other one has to dissolve.</summary>
     Nothing,
 
-    /// <summary>This node's cluster has never allocated anything and ranks lower, so it dissolves for the other one.</summary>
+    /// <summary>This node's cluster is empty and ranks lower, or a token says so: it dissolves for the other one.</summary>
     Yield,
 
-    /// <summary>Both clusters have allocated addresses, so neither may dissolve automatically.</summary>
+    /// <summary>Both clusters are in use, so neither may dissolve automatically.</summary>
     Conflict,
 
     /// <summary>The same cluster continued in a later epoch, to which this node changes.</summary>
@@ -16,12 +16,17 @@ internal enum MeetingOutcome
 }
 
 /// <summary>
-/// Decides what to do when two clusters with the same key find each other. A cluster that never allocated anything dissolves for one that did. If
-/// neither did, a node that received a token moves, or else the cluster with the larger id dissolves. This is a strict total order, so clusters cannot
-/// dissolve for each other in a circle.
+/// Decides what to do when two clusters with the same key find each other. A cluster in use dissolves only for the one that a token names.
+/// An empty cluster dissolves for one in use, else for one with several voters, else for one with a smaller id.
 /// </summary>
 internal static class MeetingRule
 {
+    /// <summary>
+    /// How long the nodes of a dissolved cluster look for another one before they found a new one. The other cluster may have been switched
+    /// off. It may also have dissolved at the same time, because the order of two clusters changes when one gains voters or comes into use.
+    /// </summary>
+    public static readonly TimeSpan ListenAfterDissolving = TimeSpan.FromSeconds(30);
+
     /// <summary>
     /// Returns the id of a new cluster. It begins with the time, so that an established cluster does not dissolve for a node that has overlooked it.
     /// </summary>
@@ -41,21 +46,15 @@ internal static class MeetingRule
         : otherDecides ? MeetingOutcome.Conflict
         : MeetingOutcome.Nothing;
 
-    /// <param name="mineMoves">This node is alone in its cluster and received a token of another one.</param>
-    /// <param name="otherMoves">The same for the other node.</param>
-    public static MeetingOutcome Decide(UInt128 mine, bool mineVirgin, UInt128 other, bool otherVirgin, bool mineMoves = false, bool otherMoves = false)
-    {
-        if (mine == other)
-        {
-            return MeetingOutcome.Nothing;
-        }
+    /// <param name="isNamed">The token of this node names the other cluster.</param>
+    public static MeetingOutcome Decide(Standing mine, Standing other, bool isNamed = false) =>
+        mine.Id == other.Id || other.Moves ? MeetingOutcome.Nothing
+        : mine.Moves ? (isNamed ? MeetingOutcome.Yield : MeetingOutcome.Nothing)
+        : mine.IsInUse ? (other.IsInUse ? MeetingOutcome.Conflict : MeetingOutcome.Nothing)
+        : other.IsInUse || RanksLower(mine, other) ? MeetingOutcome.Yield
+        : MeetingOutcome.Nothing;
 
-        return (mineVirgin, otherVirgin) switch
-        {
-            (false, false) => MeetingOutcome.Conflict,
-            (true, false) => MeetingOutcome.Yield,
-            (false, true) => MeetingOutcome.Nothing,
-            (true, true) => (mineMoves == otherMoves ? mine > other : mineMoves) ? MeetingOutcome.Yield : MeetingOutcome.Nothing,
-        };
-    }
+    /// <summary>An older node compares only the ids, and both sides must come to the same result.</summary>
+    private static bool RanksLower(Standing mine, Standing other) =>
+        other.Voters == 0 || (mine.Voters > 1) == (other.Voters > 1) ? mine.Id > other.Id : other.Voters > 1;
 }

@@ -15,7 +15,9 @@ namespace Kcore.Daemon.Cluster.Trust;
 internal sealed record KeyRefusal(string Text, ImmutableArray<string> Details, bool IsAtHome = false);
 
 /// <summary>Requests that concern the keys of this node: an operator starts a rotation or brings a key, and other members fetch keys.</summary>
-internal sealed partial class KeyRequests(OwnKeys keys, PeerKeys peers, NodeIdentity identity, ClusterLoop cluster, EventLog events, TimeProvider time, ILogger logger)
+internal sealed partial class KeyRequests(
+    OwnKeys keys, PeerKeys peers, NodeIdentity identity, ClusterLoop cluster, IClusterLedger ledger, EventLog events,
+    TimeProvider time, ILogger logger)
 {
     /// <summary>Starts a rotation. Creates a new key on this node, and the other members fetch it. Returns null on success, otherwise the reason.</summary>
     public KeyRefusal? Rotate(TimeSpan overlap)
@@ -47,12 +49,18 @@ internal sealed partial class KeyRequests(OwnKeys keys, PeerKeys peers, NodeIden
         RingContent own = keys.Content;
         RingKey key = joining.Key with { ActiveSince = time.GetUtcNow() };
         var next = new RingContent([key], key.Secret.KeyId);
+        ClusterRef? here = cluster.State.Current.Cluster;
         if (own.Active == key.Secret.KeyId)
         {
+            // With the same key, an empty cluster merges by itself. A lone node in use needs the token, which also replaces an earlier one.
+            if (identity.TokenCluster is not null || ledger is { IsInUse: true, HasNeverAllocated: true, HasOtherNodes: false })
+            {
+                identity.TokenCluster = here?.Id == joining.Cluster ? null : joining.Cluster;
+            }
+
             return null;
         }
 
-        ClusterRef? here = cluster.State.Current.Cluster;
         if (here?.Id == joining.Cluster)
         {
             // The cluster has rotated its key. No member uses the older keys any more, so keep only the new one.
@@ -62,19 +70,21 @@ internal sealed partial class KeyRequests(OwnKeys keys, PeerKeys peers, NodeIden
         }
 
         ImmutableArray<string> others = [.. cluster.View.Current.Members.Members.Where(m => m.Id != identity.Id && m.Status != MemberStatus.Left).Select(m => $"member {m.Name}")];
-        if (here is not null && (!others.IsEmpty || !cluster.HasNeverAllocated))
+        others = others.IsEmpty && ledger.HasOtherNodes ? ["members that do not answer"] : others;
+        if (here is not null && (!others.IsEmpty || !ledger.HasNeverAllocated))
         {
             return new KeyRefusal($"this node is at home in cluster {here.Value.Id:x32}", others.IsEmpty ? ["networks with addresses"] : others, IsAtHome: true);
         }
 
-        // Announce the move before the other cluster can recognise the key. A node without a cluster has nothing to leave: it joins the one that it finds.
-        cluster.MoveOnMeeting(here is not null);
+        // Store the move before the other cluster can recognise the key. Otherwise that cluster might dissolve for this one.
+        UInt128? before = identity.TokenCluster;
+        identity.TokenCluster = joining.Cluster;
         if (keys.TryChange(own, next))
         {
             return null;
         }
 
-        cluster.MoveOnMeeting(false);
+        identity.TokenCluster = before;
         return NotStored();
     }
 

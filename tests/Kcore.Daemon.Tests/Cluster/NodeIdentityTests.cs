@@ -139,11 +139,34 @@ public sealed class NodeIdentityTests : IDisposable
         node = Load();
         Assert.Equal(Home, node.Cluster);
 
+        node.TokenCluster = 7;
         node.LeaveCluster();
         _test.Reopen();
         node = Load();
         Assert.Null(node.Cluster);
         Assert.True(node.WasEverMember);
+        Assert.Equal((UInt128)7, node.TokenCluster);
+    }
+
+    [Fact]
+    public void Without_a_token_the_node_of_a_dissolved_cluster_may_found_again()
+    {
+        Load().JoinCluster(Home);
+        Load().LeaveCluster();
+
+        Assert.False(Load().WasEverMember);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Only_the_reset_for_a_join_keeps_the_cluster_of_the_token(bool joins)
+    {
+        Load().TokenCluster = 7;
+        Load().AskForReset(joins ? ResetScope.JoinAnew : ResetScope.WithKey);
+        NodeIdentity.WipeIfAsked(new MetaStore(_test.Database), _ => { });
+
+        Assert.Equal(joins, Load().TokenCluster is not null);
     }
 
     [Fact]

@@ -56,6 +56,46 @@ public sealed class TokenTests(ITestOutputHelper output)
     });
 
     [SkippableFact]
+    public Task Clusters_in_use_stay_apart_until_a_token_moves_one_also_after_a_restart() => OwnLan.OnAsync(2, output, async lan =>
+    {
+        LanNode spare = lan.Nodes[0], home = lan.Nodes[1];
+        await lan.PartitionAsync(spare);
+        foreach ((LanNode node, LanNode other) in ((LanNode, LanNode)[])[(spare, home), (home, spare)])
+        {
+            node.Start(new DaemonSettings { Mdns = false, Join = [other.Address] });
+            await node.AnswersAsync();
+            await NodeLan.OneClusterAsync([node], TimeSpan.FromSeconds(60));
+
+            // Such a network leaves no trace in the Raft log.
+            (await node.KctlAsync("create", "network", node.Name, "--type", "nat", "--gateway-ip", "10.93.0.1")).OrThrow();
+        }
+
+        string cluster = (await home.StatusAsync()).ClusterId!;
+        await lan.HealAsync();
+        await Until.SeenAsync("both report the conflict", async () => await HasConflictAsync(home) && await HasConflictAsync(spare)
+            ? null
+            : "not yet");
+
+        await lan.PartitionAsync(spare);
+        (await spare.KctlAsync("cluster", "join", (await home.KctlAsync("cluster", "token")).OrThrow().Stdout.Trim())).OrThrow();
+        await spare.TerminateAsync();
+        await lan.HealAsync();
+        spare.Start(spare.Settings);
+        await spare.AnswersAsync();
+
+        await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
+        Assert.Equal(cluster, (await spare.StatusAsync()).ClusterId);
+        await Until.SeenAsync("the conflict is over", async () => await HasConflictAsync(home) ? "not yet" : null);
+        await Until.SeenAsync("the events tell of the change", async () =>
+            (await spare.EventsAsync()).Any(e => e.Type == "ClusterJoined" && e.Message.Contains(cluster, StringComparison.Ordinal))
+                ? null
+                : "not yet");
+
+        static async Task<bool> HasConflictAsync(LanNode node) =>
+            ((await node.StatusAsync()).Findings ?? []).Any(f => f is { Check: "cluster", Kind: "conflict" });
+    });
+
+    [SkippableFact]
     public Task A_node_that_is_joining_is_not_alone_and_can_leave() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode first = lan.Nodes[0], late = lan.Nodes[1];

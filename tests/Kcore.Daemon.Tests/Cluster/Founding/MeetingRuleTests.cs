@@ -16,23 +16,37 @@ public sealed class MeetingRuleTests
     [InlineData(false, false, nameof(MeetingOutcome.Conflict), nameof(MeetingOutcome.Conflict))]
     public void A_virgin_yields_to_one_that_is_not_and_of_two_virgins_the_larger_yields(bool smallVirgin, bool largeVirgin, string small, string large)
     {
-        Assert.Equal(small, MeetingRule.Decide(Small, smallVirgin, Large, largeVirgin).ToString());
-        Assert.Equal(large, MeetingRule.Decide(Large, largeVirgin, Small, smallVirgin).ToString());
+        Assert.Equal(small, MeetingRule.Decide(new(Small, !smallVirgin), new(Large, !largeVirgin)).ToString());
+        Assert.Equal(large, MeetingRule.Decide(new(Large, !largeVirgin), new(Small, !smallVirgin)).ToString());
     }
 
     [Fact]
-    public void A_node_with_a_token_moves_also_to_a_cluster_with_a_larger_id()
+    public void A_node_with_a_token_moves_only_to_the_named_cluster_and_nobody_moves_to_it()
     {
-        Assert.Equal(MeetingOutcome.Yield, MeetingRule.Decide(Small, true, Large, true, mineMoves: true));
-        Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(Large, true, Small, true, otherMoves: true));
-        Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(Small, false, Large, true, mineMoves: true));
+        Standing mover = new(Small, IsInUse: true, Moves: true), empty = new(Large, IsInUse: false);
+
+        Assert.Equal(MeetingOutcome.Yield, MeetingRule.Decide(mover, empty, isNamed: true));
+        Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(mover, empty with { IsInUse = true }));
+        Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(empty, mover));
+        Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(mover, empty with { Moves = true }, isNamed: true));
+        Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(mover with { Moves = false }, empty, isNamed: true));
+    }
+
+    [Fact]
+    public void Several_voters_outrank_a_smaller_id_unless_the_other_node_compares_only_ids()
+    {
+        Standing three = new(Large, IsInUse: false, Voters: 3), spare = new(Small, IsInUse: false);
+
+        Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(three, spare));
+        Assert.Equal(MeetingOutcome.Yield, MeetingRule.Decide(spare, three));
+        Assert.Equal(MeetingOutcome.Yield, MeetingRule.Decide(three, spare with { Voters = 0 }));
     }
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public void A_cluster_has_nothing_to_decide_with_itself(bool virgin) =>
-        Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(Small, virgin, Small, !virgin));
+        Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(new(Small, !virgin), new(Small, virgin)));
 
     [Fact]
     public void Two_clusters_never_both_yield_and_always_agree_on_a_conflict() =>
@@ -48,7 +62,7 @@ public sealed class MeetingRuleTests
     public void Yielding_never_goes_in_a_circle_so_any_number_of_clusters_ends_in_one_or_in_a_conflict() =>
         Prop.ForAll(Clusters(8), clusters =>
         {
-            List<(UInt128 Id, bool Virgin, bool Moves)> left = [.. clusters];
+            List<Standing> left = [.. clusters];
             while (left.FirstOrDefault(c => left.Any(o => Decide(c, o) == MeetingOutcome.Yield)) is var yields && yields.Id != UInt128.Zero)
             {
                 // A cluster may yield only if there is another one that does not have to yield itself.
@@ -56,7 +70,7 @@ public sealed class MeetingRuleTests
                 left.Remove(yields);
             }
 
-            return left.Count == Math.Max(1, clusters.Count(c => !c.Virgin));
+            return left.Count == Math.Max(1, clusters.Count(c => c.IsInUse));
         }).QuickCheckThrowOnFailure();
 
     [Theory]
@@ -77,15 +91,14 @@ public sealed class MeetingRuleTests
         Assert.Equal(MeetingOutcome.Nothing, MeetingRule.DecideEpochs(2, true, 1, false, isReplaced: true));
     }
 
-    private static MeetingOutcome Decide((UInt128 Id, bool Virgin, bool Moves) mine, (UInt128 Id, bool Virgin, bool Moves) other) =>
-        MeetingRule.Decide(mine.Id, mine.Virgin, other.Id, other.Virgin, mine.Moves, other.Moves);
+    private static MeetingOutcome Decide(Standing mine, Standing other) => MeetingRule.Decide(mine, other);
 
-    private static Arbitrary<(UInt128 Id, bool Virgin, bool Moves)[]> Clusters(int count) =>
+    private static Arbitrary<Standing[]> Clusters(int count) =>
         (from ids in Gen.ArrayOf(ArbMap.Default.GeneratorFor<UInt128>(), count)
          from virgin in Gen.ArrayOf(ArbMap.Default.GeneratorFor<bool>(), count)
-         from moves in Gen.ArrayOf(ArbMap.Default.GeneratorFor<bool>(), count)
+         from voters in Gen.ArrayOf(Gen.Choose(1, 3), count)
          where ids.Append(UInt128.Zero).Distinct().Count() == count + 1
-         select ids.Select((id, i) => (Id: id, Virgin: virgin[i], Moves: moves[i])).ToArray()).ToArbitrary();
+         select ids.Select((id, i) => new Standing(id, !virgin[i], voters[i])).ToArray()).ToArbitrary();
 
     [Fact]
     public void Of_two_clusters_without_addresses_the_younger_one_dissolves()
@@ -95,8 +108,8 @@ public sealed class MeetingRuleTests
         {
             (UInt128 older, UInt128 younger) = (MeetingRule.NewClusterId(founded), MeetingRule.NewClusterId(founded.AddSeconds(seconds)));
 
-            Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(older, true, younger, true));
-            Assert.Equal(MeetingOutcome.Yield, MeetingRule.Decide(younger, true, older, true));
+            Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(new(older, false), new(younger, false)));
+            Assert.Equal(MeetingOutcome.Yield, MeetingRule.Decide(new(younger, false), new(older, false)));
         }
     }
 }

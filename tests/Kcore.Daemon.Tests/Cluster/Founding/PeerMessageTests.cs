@@ -18,6 +18,15 @@ public sealed class PeerMessageTests
     private static readonly IPEndPoint Endpoint = new(new IPAddress([192, 0, 2, 10]), 7946);
 
     [Fact]
+    public void A_hello_has_the_standing_of_its_cluster_and_continues_those_that_dissolved()
+    {
+        HelloMessage hello = HelloMessage.Decode(new HelloMessage("node-a", Home, false, Endpoint, [7]) { Voters = 3 }.Encode());
+
+        Assert.Equal(new Standing(Home.Id, IsInUse: true, Voters: 3), hello.Standing);
+        Assert.Equal((true, true, false), (hello.Continues(Home.Id), hello.Continues(7), hello.Continues(8)));
+    }
+
+    [Fact]
     public void A_hello_is_read_as_it_was_said()
     {
         HelloMessage[] messages = [new("node-a", Home, true, Endpoint) { BootNonce = 77, Twin = new IPEndPoint(IPAddress.Loopback, 5) }, new("node-a", Home, true, Endpoint) { Known = new KnownStart(uint.MaxValue, 3) }, new("node-a", Home, true, Endpoint), new("node-a", Home, false, Endpoint) { Removed = true }, new("node-a", Home, false, Endpoint) { Decides = true }, new("", null, false, Endpoint), new("node-a", Home with { Epoch = uint.MaxValue }, false, Endpoint)];

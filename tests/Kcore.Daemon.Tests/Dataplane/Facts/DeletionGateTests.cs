@@ -1,5 +1,8 @@
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Tests.Storage;
 using Kcore.Gossip;
@@ -14,13 +17,29 @@ public sealed class DeletionGateTests : IDisposable
     private readonly TestDatabase _test = new();
     private readonly SteppedTime _time = new();
     private readonly GossipReports _gossip;
-    private readonly DeletionGate _gate;
+    private readonly NodeIdentity _identity;
+    private DeletionGate _gate;
 
     public DeletionGateTests()
     {
         _gossip = new GossipReports(new EventLog(_test.Database, _time, "node-a", NullLogger.Instance), (_, _) => { }, () => { }, _time, NullLogger.Instance);
-        _gate = new DeletionGate(_gossip, _time);
+        _identity = NodeIdentity.Load(new MetaStore(_test.Database), "machine", NullLogger.Instance);
+        _gate = new DeletionGate(_gossip, _identity, _time);
     }
+
+    [Fact]
+    public void A_node_that_had_peers_is_not_alone_before_it_could_meet_them()
+    {
+        _identity.RememberContacts(["192.0.2.11:7946"]);
+        _gate = new DeletionGate(_gossip, _identity, _time);
+
+        Assert.NotNull(HeldBack());
+        _time.Advance(MissingNodes.Grace);
+        Assert.Null(HeldBack());
+    }
+
+    [Fact]
+    public void Nothing_is_deleted_before_gossip_has_loaded_the_catalog() => Assert.NotNull(_gate.HeldBack(new MembershipView(0, A, [])));
 
     [Fact]
     public void A_node_that_knows_of_nobody_else_obeys_at_once() => Assert.Null(HeldBack());
