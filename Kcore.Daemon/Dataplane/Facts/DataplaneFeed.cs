@@ -110,7 +110,7 @@ internal sealed partial class DataplaneFeed(
             return;
         }
 
-        string? heldBack = gate.HeldBack(facts.Gossip.Members);
+        string? heldBack = gate.HeldBack(facts.Gossip);
         ImmutableDictionary<NetworkUid, UplinkChoice> uplinks = cards.Of(facts.View, link);
 
         // While an address of the host conflicts with an IPv6 prefix, rebuild the intent every time. No input signals the removal of that address.

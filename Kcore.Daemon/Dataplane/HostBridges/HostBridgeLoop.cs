@@ -145,7 +145,7 @@ internal sealed partial class HostBridgeLoop(
             await BackAsync(present, token);
             await GiveUpAsync(present, token);
         }
-        else if (!isWanted && present.IsConfirmed && gate.HeldBack(now.Gossip.Members) is null)
+        else if (!isWanted && present.IsConfirmed && gate.HeldBack(now.Gossip) is null)
         {
             await BackAsync(present, token);
         }

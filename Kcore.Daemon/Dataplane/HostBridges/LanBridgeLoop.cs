@@ -73,7 +73,7 @@ internal sealed class LanBridgeLoop(
 
         // A node that has left has no networks. A node that was removed keeps them, because its guests may be running.
         Network[] networks = phase == ClusterPhase.Left ? [] : [.. now.View.LanNetworks.Where(n => n.Spec.VlanId == 0 && LocalIntents.IsHere(n, self))];
-        bool isCurrent = phase == ClusterPhase.Left || (phase == ClusterPhase.Member && gate.HeldBack(now.Gossip.Members) is null);
+        bool isCurrent = phase == ClusterPhase.Left || (phase == ClusterPhase.Member && gate.HeldBack(now.Gossip) is null);
         List<string> toMove = [];
         Func<Task>? inTurn = null;
         foreach (string name in networks.Select(n => n.Name).Union(records.All.Select(b => b.Network), StringComparer.Ordinal))

@@ -1,9 +1,7 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Tests.Storage;
 using Kcore.Gossip;
 using Kcore.TestKit;
@@ -16,22 +14,20 @@ public sealed class DeletionGateTests : IDisposable
 {
     private readonly TestDatabase _test = new();
     private readonly SteppedTime _time = new();
-    private readonly GossipReports _gossip;
     private readonly NodeIdentity _identity;
     private DeletionGate _gate;
 
     public DeletionGateTests()
     {
-        _gossip = new GossipReports(new EventLog(_test.Database, _time, "node-a", NullLogger.Instance), (_, _) => { }, () => { }, _time, NullLogger.Instance);
         _identity = NodeIdentity.Load(new MetaStore(_test.Database), "machine", NullLogger.Instance);
-        _gate = new DeletionGate(_gossip, _identity, _time);
+        _gate = new DeletionGate(_identity, _time);
     }
 
     [Fact]
     public void A_node_that_had_peers_is_not_alone_before_it_could_meet_them()
     {
         _identity.RememberContacts(["192.0.2.11:7946"]);
-        _gate = new DeletionGate(_gossip, _identity, _time);
+        _gate = new DeletionGate(_identity, _time);
 
         Assert.NotNull(HeldBack());
         _time.Advance(MissingNodes.Grace);
@@ -39,7 +35,7 @@ public sealed class DeletionGateTests : IDisposable
     }
 
     [Fact]
-    public void Nothing_is_deleted_before_gossip_has_loaded_the_catalog() => Assert.NotNull(_gate.HeldBack(new MembershipView(0, A, [])));
+    public void Nothing_is_deleted_before_gossip_has_loaded_the_catalog() => Assert.NotNull(_gate.HeldBack(Snapshot([]).Gossip));
 
     [Fact]
     public void A_node_that_knows_of_nobody_else_obeys_at_once() => Assert.Null(HeldBack());
@@ -48,29 +44,13 @@ public sealed class DeletionGateTests : IDisposable
     public void A_node_whose_others_have_all_left_is_alone() => Assert.Null(HeldBack(Member(B, MemberStatus.Left)));
 
     [Fact]
-    public void A_peer_that_agrees_for_a_while_opens_the_gate()
+    public void A_peer_that_answers_opens_the_gate_only_when_the_catalogs_were_equal()
     {
-        Assert.NotNull(HeldBack(Member(B)));
-        _time.Advance(TimeSpan.FromSeconds(1.4));
-        Assert.NotNull(HeldBack(Member(B)));
-        _time.Advance(TimeSpan.FromSeconds(0.1));
-        Assert.Null(HeldBack(Member(B)));
-    }
-
-    [Fact]
-    public void A_peer_that_differs_keeps_it_shut_and_agreement_counts_from_anew()
-    {
-        HeldBack(Member(B));
-        _time.Advance(TimeSpan.FromSeconds(1));
-        _gossip.Observe(new GossipEffect.DigestDiverged(B));
         Assert.NotNull(HeldBack(Member(B)));
         _time.Advance(TimeSpan.FromSeconds(30));
         Assert.NotNull(HeldBack(Member(B)));
 
-        _gossip.Observe(new GossipEffect.DigestAgreed(B));
-        Assert.NotNull(HeldBack(Member(B)));
-        _time.Advance(TimeSpan.FromSeconds(1.5));
-        Assert.Null(HeldBack(Member(B)));
+        Assert.Null(_gate.HeldBack(Snapshot([], Member(A), Member(B)).Gossip with { HasAgreed = true }));
     }
 
     [Theory]
@@ -89,7 +69,6 @@ public sealed class DeletionGateTests : IDisposable
     public void Once_open_it_stays_open()
     {
         Assert.Null(HeldBack());
-        _gossip.Observe(new GossipEffect.DigestDiverged(B));
 
         Assert.Null(HeldBack(Member(B, MemberStatus.Dead)));
     }
@@ -97,5 +76,5 @@ public sealed class DeletionGateTests : IDisposable
     public void Dispose() => _test.Dispose();
 
     private string? HeldBack(params Member[] others) =>
-        _gate.HeldBack(new MembershipView(1, A, [Member(A), .. others]));
+        _gate.HeldBack(Snapshot([], [Member(A), .. others]).Gossip);
 }
