@@ -25,6 +25,7 @@ internal static class CatalogRoom
         .AddSingleton<IFindingSource>(p => new GuestFindings(p.GetRequiredService<CatalogHub>()))
         .AddSingleton<IFindingSource, FloatingFindings>()
         .AddSingleton<CatalogFindings>()
+        .AddSingleton<IFindingSource, SearchFindings>()
         .AddWitnessCheck(options.Node)
         .AddSingleton<GroupService>()
         .AddSingleton<IFindingSource>(p => p.GetRequiredService<CatalogFindings>())

@@ -10,7 +10,9 @@ internal static class Checks
     private static readonly ImmutableArray<Check> Known =
     [
         new("cluster", Remedy.ShowStatus),
-        new("members", Remedy.ListNodes, "UDP and TCP port 7946 must be open between all nodes in both directions"),
+        new(
+            "members", Remedy.ListNodes, "UDP and TCP port 7946 must be open between all nodes in both directions",
+            "without multicast, hosts that all have new addresses need the setting join in /etc/kcore/kcored.yaml"),
         new(
             "address", Remedy.Run("ip address"),
             "the setting node.advertise in /etc/kcore/kcored.yaml selects another address after a restart of kcored"),

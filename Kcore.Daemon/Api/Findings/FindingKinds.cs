@@ -83,6 +83,7 @@ internal static class FindingKinds
         new("cluster-address", "cluster-address-in-use", "{nodes} found another machine at the address of the cluster"),
         new("address", "gateway-silent", "the default gateway does not answer", Link),
         new("members", "silence", "no other node answers {nodes}", Link | Quorum),
+        new("members", "not-found", "{nodes} finds no other node: it may need the setting join", Link | Quorum),
         new("paths", "broken", "the tunnel from {nodes} to {peers} loses packets", Link),
         new("networks", "vlan-silent", "nothing answers in the VLAN of network {name}", Link),
         new("networks", "transit-range-taken", "another cluster uses the transit range"),

@@ -75,6 +75,10 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     public bool IsMoving => parts.Identity is { TokenCluster: { } named, Cluster: { } own } && named != own.Id
         && parts.Ledger is { HasNeverAllocated: true, HasOtherNodes: false };
 
+    /// <summary>The addresses at which this node looks for others. Thread-safe.</summary>
+    public IReadOnlyList<IPAddress> Tried =>
+        [.. _rendezvous.Places.Known.Concat(_rendezvous.Places.Guessed).Except([parts.Underlay.Current.Advertised.Address])];
+
     /// <summary>This node has stored addresses of other members.</summary>
     public bool HasContacts => parts.Identity.RememberedContacts().Count > 0;
 

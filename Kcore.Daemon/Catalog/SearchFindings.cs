@@ -1,0 +1,43 @@
+using System.Net;
+using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Catalog;
+
+/// <summary>Says where this node looks for its cluster, as long as it has met no other node of it.</summary>
+internal sealed class SearchFindings(ClusterLoop cluster, NodeIdentity identity, ICatalog catalog) : IFindingSource
+{
+    private const int Shown = 5;
+
+    public IEnumerable<Finding> Findings =>
+        Sought(cluster.State.Current.Phase, cluster.IsMoving, identity.TokenCluster, catalog.Current.Current) is { } sought
+            ? [Of(sought, cluster.Tried)]
+            : [];
+
+    /// <returns>Null if the node looks for nobody, or has only just begun.</returns>
+    internal static string? Sought(ClusterPhase phase, bool isMoving, UInt128? token, CatalogSnapshot now) => phase switch
+    {
+        _ when token is not null && (isMoving || phase == ClusterPhase.Joining) => $"cluster {token:x32}, which its token names",
+        ClusterPhase.Joining => "a cluster that admits it",
+        ClusterPhase.Member when now.Gossip.Members.Members.Length == 1 && now.Missing.Any(m => m.Status == MemberStatus.Dead) =>
+            $"{Listed(now.Missing.Select(m => m.Name))} since its start",
+        _ => null,
+    };
+
+    internal static Finding Of(string sought, IReadOnlyList<IPAddress> tried) => new Finding(
+        new("members", "not-found"),
+        Severity.Warning,
+        $"this node has not found {sought}, and {(tried is [] ? "knows no address" : $"tries {Listed(tried.Select(a => $"{a}"))}")}; "
+            + "if a member runs at another address, add it to join under cluster in /etc/kcore/kcored.yaml, then systemctl restart kcored")
+    {
+        IsClusterWide = true,
+    };
+
+    private static string Listed(IEnumerable<string> items)
+    {
+        string[] all = [.. items.Order(StringComparer.Ordinal)];
+        return string.Join(", ", all.Take(Shown)) + (all.Length > Shown ? $" and {all.Length - Shown} more" : "");
+    }
+}
