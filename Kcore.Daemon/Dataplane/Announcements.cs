@@ -154,8 +154,8 @@ internal sealed class AnnouncementQueue
     }
 
     /// <summary>
-    /// Removes the announcements that contradict a new intent. If their NIC returns, it is announced at once again. Those of a NIC that its
-    /// former node has let go start anew.
+    /// Removes the announcements that contradict a new intent. If their NIC returns, it is announced at once again.
+    /// Those of a NIC that its former node has let go start anew.
     /// </summary>
     public void Follow(DataplaneIntent intent, TimeSpan now)
     {

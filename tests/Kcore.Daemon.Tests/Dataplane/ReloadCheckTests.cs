@@ -50,7 +50,8 @@ public sealed class ReloadCheckTests : IDisposable
         Write(Enabled, "");
         Write("etc/nftables.conf", "flush ruleset\ntable inet kcore { # progname kcored\n}\n");
 
-        Assert.StartsWith("/etc/nftables.conf, line 2: 'nft -f' refuses", Assert.Single(Findings(Locking.On)).Text, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "/etc/nftables.conf, line 2: 'nft -f' refuses", Assert.Single(Findings(Locking.On)).Text, StringComparison.Ordinal);
     }
 
     [SkippableFact]

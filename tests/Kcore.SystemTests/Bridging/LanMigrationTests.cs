@@ -40,7 +40,8 @@ public sealed class LanMigrationTests(ITestOutputHelper output)
 
             Assert.Empty(frames.Lost(settled, begun));
             int[] lost = frames.Lost(begun, ended);
-            output.WriteLine($"migration {migration}: {lost.Length} of {ended - settled} lost, {lost.Count(n => n > answered)} after kctl");
+            output.WriteLine(
+                $"migration {migration}: {lost.Length} of {ended - settled} lost, {lost.Count(n => n > answered)} after kctl");
             (at, settled) = (to, ended);
         }
 
