@@ -29,6 +29,7 @@ internal sealed partial class UplinkCards(
     private Dictionary<string, CardMemory> _memory = file.Read() ?? [];
     private ImmutableDictionary<NetworkUid, UplinkChoice> _choices = ImmutableDictionary<NetworkUid, UplinkChoice>.Empty;
     private Network[] _networks = [];
+    private ImmutableArray<LanBridge> _bridges = [];
     private Underlay? _underlay;
     private KernelNews? _news;
     private long _readAt;
@@ -38,14 +39,14 @@ internal sealed partial class UplinkCards(
     public ImmutableDictionary<NetworkUid, UplinkChoice> Of(CatalogView view, Underlay underlay)
     {
         Network[] networks = [.. view.AllNetworks.Where(n => CardRules.HasUplink(n.Spec) && LocalIntents.IsHere(n, self))];
-        bool isSame = underlay == _underlay && networks.SequenceEqual(_networks);
+        bool isSame = underlay == _underlay && bridges.All == _bridges && networks.SequenceEqual(_networks);
         if (isSame && (networks.Length == 0 || time.GetElapsedTime(_readAt) < _pause || (!_news!.Take() && _bareSince.Count == 0)))
         {
             return _choices;
         }
 
         // After an error, the next call reads again.
-        _underlay = null;
+        (_underlay, _bridges) = (null, bridges.All);
         _news ??= networks.Length == 0 ? null : KernelNews.Open();
         ImmutableArray<HostInterface> devices = networks.Length == 0 ? [] : AsBridged(HostInterfaceReader.Read());
 
@@ -72,7 +73,7 @@ internal sealed partial class UplinkCards(
     private ImmutableArray<HostInterface> AsBridged(ImmutableArray<HostInterface> devices) =>
     [
         .. from device in devices
-           let bridge = bridges.All.FirstOrDefault(b => b.IsProven && b.Card == device.Name)?.Bridge
+           let bridge = _bridges.FirstOrDefault(b => b.IsProven && b.Card == device.Name)?.Bridge
            let isReleased = bridge is not null && device.Master is null && devices.Any(d => d.Name == bridge)
            select isReleased ? device with { Master = bridge } : device,
     ];
@@ -99,7 +100,10 @@ internal sealed partial class UplinkCards(
             events.Add("UplinkRenamed", $"network '{network.Name}': its uplink {last.Device} is now called {next.Device}", self.Id.ToString(), network.Name);
         }
 
-        return choice;
+        // The network is not ready before its bridge has passed the checks.
+        return _bridges.FirstOrDefault(b => b.Network == network.Name) is { IsProven: false, Failure: null } trial
+            ? new UplinkChoice(trial.Card, new LanDevice(trial.Card, LanDeviceUse.HostCard))
+            : choice;
     }
 
     private void Store(Dictionary<string, CardMemory> memory)

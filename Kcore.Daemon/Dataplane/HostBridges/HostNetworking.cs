@@ -18,6 +18,9 @@ internal sealed class HostNetworking
     private readonly HashSet<string> _usableAddresses = new(StringComparer.Ordinal);
     private readonly Dictionary<string, string> _settings = new(StringComparer.Ordinal), _sources = new(StringComparer.Ordinal);
 
+    /// <summary>The setting of the whole host. A program that changes it also changes settings of every device.</summary>
+    private string? _forwarding;
+
     private HostNetworking()
     {
     }
@@ -45,6 +48,7 @@ internal sealed class HostNetworking
             .. from setting in before._settings
                let now = _settings.GetValueOrDefault(setting.Key, "missing")
                where now != setting.Value
+               where _forwarding == before._forwarding || setting.Key is not ("ipv4.forwarding" or "ipv6.forwarding" or "ipv6.accept_ra")
                select $"the setting {setting.Key} was {now} instead of {setting.Value}",
             .. from source in before._sources
                let now = _sources.GetValueOrDefault(source.Key, source.Value)
@@ -100,6 +104,9 @@ internal sealed class HostNetworking
                 break;
             case ["setting", var line] when line.Split(['/', ':']) is [.., var family, _, _, var name, var value]:
                 _settings[$"{family}.{name}"] = value;
+                break;
+            case ["forwarding", var value]:
+                _forwarding = value;
                 break;
             case ["source", var destination, .. var rest] when ValueOf("dev", rest) == device && ValueOf("src", rest) is { } source:
                 _sources[destination] = source;

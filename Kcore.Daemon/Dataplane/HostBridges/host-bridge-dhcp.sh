@@ -116,7 +116,7 @@ start_clients() {
       dhclient) configuration=/etc/dhcp/dhclient.conf option=-cf ;;
       # The default metric of dhcpcd depends on the index of the device.
       dhcpcd) configuration=/etc/dhcpcd.conf option=-f options=$(saved routes | sed -n 's/.* proto dhcp .*metric \([0-9]*\).*/-m \1/p' | head -n 1) ;;
-      *) return ;;
+      *) return 0 ;;
     esac
     block="^([[:space:]]*interface[[:space:]]+\"?)$card(\"|[[:space:]]|\$)"
     if grep -qsE "$block" "$configuration"; then
@@ -124,20 +124,17 @@ start_clients() {
       options="$options $option $state/client.conf"
     fi
   fi
+  # When dhcpcd starts, it would turn off the autoconfiguration of the kernel that "inet6 auto" has turned on.
+  protected=
+  [ "$(saved client)" != dhcpcd ] || protected="-/proc/sys/net/ipv6/conf/$1/accept_ra -/proc/sys/net/ipv6/conf/$1/autoconf"
   number=0
   saved commands | sed "s/\.$card\./.$1./g; s/ $card *\$/ $1/" | while read -r program arguments; do
     number=$((number + 1))
     # The client continues in the background when it has a lease.
     systemd-run --quiet --collect --no-block --unit="kcore-lease-$1:$number" --description="DHCP client for $1, started by Kcore" \
+      ${protected:+"--property=ReadOnlyPaths=$protected"} \
       --property=DefaultDependencies=no --property=Type=oneshot --remain-after-exit sh -fc "$program $options $arguments || true"
   done
 }
 
 card_has_its_client() { [ "$(client_of_card)" = "$(saved client)" ]; }
-
-# undo_dhcpcd_settings FROM TO. When dhcpcd starts, it turns off the IPv6 autoconfiguration that "inet6 auto" has turned on.
-undo_dhcpcd_settings() {
-  if [ "$(saved client)" = dhcpcd ] && grep -qv 0 "/proc/sys/net/ipv6/conf/$1/accept_ra"; then
-    within 5 grep -q 0 "/proc/sys/net/ipv6/conf/$2/accept_ra" && copy_settings "$1" "$2"
-  fi
-}

@@ -44,6 +44,7 @@ show() {
   rules | sed 's/^/rule /'
   neighbours_of "$1" | sed 's/^/neighbour /'
   settings_of "$1" | grep -v stable_secret | sed 's/^/setting /'
+  echo "forwarding $(cat /proc/sys/net/ipv[46]/conf/all/forwarding | paste -sd,)"
   routes_of "$1" | sed 's/^4 default/4 198.51.100.1/; s/^6 default/6 2001:db8:ffff::1/; s|^. \([^ /]*\).*|route get \1|' |
     grep '[.:]' | ip -o -force -batch - | sed 's/^/source /'
   grep -E '^(nameserver|search|domain)\s' /etc/resolv.conf

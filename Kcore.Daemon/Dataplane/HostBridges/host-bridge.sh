@@ -110,7 +110,6 @@ move() {
   copy_name_servers "$card" "$bridge"
   move_leases "$card" "$bridge"
   start_clients "$bridge"
-  undo_dhcpcd_settings "$card" "$bridge" || true
 }
 
 # release [for-ifdown]. Idempotent.
@@ -132,7 +131,6 @@ release() {
   if [ $# -eq 0 ] && [ -s "$state/commands" ]; then
     start_clients "$card"
     within 5 card_has_its_client
-    undo_dhcpcd_settings "$bridge" "$card"
   fi
   mark_released
 }

@@ -148,6 +148,7 @@ public sealed class HostTwinTests
         const string HookFile = "/etc/dhcp/dhclient-exit-hooks.d/route";
         await File.WriteAllTextAsync(host.PathOf(HookFile), Hook);
         await ShellAsync(host, "ip -n container link delete shim; ip route add 172.20.0.0/16 via 10.77.0.254; kctl node retry-bridge");
+        await ShellAsync(host, "until [ -e /run/kcore/host-bridges/kbr-lan/trial ]; do sleep 0.1; done; ! kctl wait network lan");
         await StatusAsync("because the IPv4 route '172.20.0.0/16 via 10.77.0.254' was missing");
         await ShellAsync(host, $"ip route show dev eth0 | grep 172.20; sed -i s/eth0/kbr-lan/ {HookFile}; kctl node retry-bridge");
         await SeenAsync(Bridged);
