@@ -174,6 +174,15 @@ public sealed class VmCommandTests : IDisposable
     }
 
     [Fact]
+    public void Wait_outlasts_a_long_boot_before_the_address_is_learnt()
+    {
+        int pings = 0;
+        using var daemon = new FakeDaemon(line => Reply(!line.EndsWith("/ping", StringComparison.Ordinal) ? Samples.VmReceipt("started")
+            : ++pings < 40 ? """{"answers":false,"state":"Running"}""" : Samples.VmPing(true)));
+        Assert.Equal(ExitCode.Done, Kctl.Run(daemon.Path, "start", "vm", "web-01", "--wait").Code);
+    }
+
+    [Fact]
     public void A_wait_that_times_out_is_7_and_leaves_the_VM()
     {
         (ExitCode code, string output, string error) = Kctl.Against(

@@ -46,6 +46,14 @@ internal static class KernelTargets
             new ByteMutator(isBigEndian: true, lengthMax: 128),
             [ArpFrame.Gratuitous(new PhysicalAddress([0x52, 0x54, 0, 0, 0, 1]), new IPAddress([10, 88, 0, 200]))],
             bytes => ArpFrame.SenderOf(bytes)),
+        () => new FuzzTarget(
+            "address-frame",
+            new ByteMutator(isBigEndian: true, lengthMax: 600),
+            [
+                AddressFrames.Questions(new PhysicalAddress(new byte[6]), PhysicalAddress.None, IPAddress.IPv6Loopback)[0],
+                [.. new byte[12], 8, 0, 0x45, .. new byte[8], 17, .. new byte[11], 68, 0, 67, .. new byte[244], 1, 0, 50, 4, 10, 0, 0, 5],
+            ],
+            bytes => AddressFrames.Read(bytes)),
         HostConfiguration,
     ];
 
