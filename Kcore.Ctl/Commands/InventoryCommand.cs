@@ -58,18 +58,23 @@ internal static class InventoryCommand
             : reachesGuests && (vm.Node == serving || vm.Networks is not [var first, ..] || !nat.Contains(first)) ? entrance
             : [.. entrance, .. nodes.Where(n => n.Name == vm.Node).Take(1).Select(n => $"root@{n.Address}")];
 
-        return [.. client.Vms().Where(HasAddress).Select(vm => new InventoryVm(vm, UserOf(client, vm), JumpsTo(vm)))];
+        return [.. from vm in client.Vms() where HasAddress(client, vm) select new InventoryVm(vm, UserOf(client, vm), JumpsTo(vm))];
     }
 
-    /// <summary>The lease of a VM that is off may have gone to another computer, on which no playbook may run.</summary>
-    private static bool HasAddress(VmSummary vm) =>
-        vm.Address is not null && (vm.AddressLearnt != true || vm.State is "Running" or "Moving");
+    /// <summary>The lease of a guest that does not answer may have gone to another computer, on which no playbook may run.</summary>
+    private static bool HasAddress(KcoreClient client, VmSummary vm) => vm.Address is not null
+        && (vm.AddressLearnt != true
+            || (AskNodeOf(vm, () => client.PingVm($"{vm.Name}@{vm.Node}").Value) is { Answers: true } ping && ping.Address == vm.Address));
 
-    private static string? UserOf(KcoreClient client, VmSummary vm)
+    private static string? UserOf(KcoreClient client, VmSummary vm) =>
+        SshCommand.UserOf(AskNodeOf(vm, () => client.DetailOf(vm))?.Disks.OrEmpty().Select(d => d.Image).FirstOrDefault());
+
+    private static T? AskNodeOf<T>(VmSummary vm, Func<T> ask)
+        where T : class
     {
         try
         {
-            return vm.State == "Unknown" ? null : SshCommand.UserOf(client.DetailOf(vm).Disks.OrEmpty().Select(d => d.Image).FirstOrDefault());
+            return vm.State == "Unknown" ? null : ask();
         }
         catch (ProblemException failure) when (failure.ExitCode is ExitCode.NotFound or ExitCode.Unavailable)
         {

@@ -25,8 +25,8 @@ internal static class SshCommand
                     ErrorCode.FailedPrecondition, $"VM '{vm}' does not run: its state is {detail.Summary.State}", [], Remedy.Start(vm)));
             }
 
-            string address = AddressOf(detail) ?? throw CommandFailure.Invalid(
-                $"Kcore knows no address of VM '{vm}' yet; in a LAN, it learns the address when the guest uses it", Remedy.ShowVm(vm));
+            string address = detail.Nics.OrEmpty().Select(n => n.Address).FirstOrDefault(a => a is not null)?.Split('/')[0]
+                ?? LearntAddress(session.Client, vm, detail);
             string? login = parsed.GetValue(user) ?? UserOf(detail.Disks.OrEmpty().Select(d => d.Image).FirstOrDefault());
             return session.Surroundings.Run(new ProgramCall(
                 "ssh",
@@ -40,12 +40,17 @@ internal static class SshCommand
         return command;
     }
 
-    /// <summary>Prefers an address that the guest cannot choose. Beside older nodes, only the summary has a learnt one.</summary>
-    private static string? AddressOf(VmDetail vm) => vm.Nics.OrEmpty().Select(n => n.Address?.Split('/')[0])
-        .Append(vm.Summary.Address)
-        .Concat(vm.Nics.OrEmpty().Select(n => n.LearntAddress))
-        .Concat(vm.Nics.OrEmpty().Select(n => n.LearntIpv6Address))
-        .FirstOrDefault(address => address is not null);
+    /// <summary>The guest has to confirm its IPv4 address, because the lease may have gone to another computer.</summary>
+    private static string LearntAddress(KcoreClient client, string vm, VmDetail detail) => client.PingVm(vm).Value switch
+    {
+        { Address: { } address, Answers: true } => address,
+        { Address: { } address } => throw new CommandFailure(new Problem(
+            ErrorCode.Unavailable, $"VM '{vm}' does not answer at its last address {address}, which another computer may have by now", [],
+            Remedy.OpenConsole(vm))),
+        _ => detail.Nics.OrEmpty().Select(n => n.LearntAddress).Concat(detail.Nics.OrEmpty().Select(n => n.LearntIpv6Address))
+            .FirstOrDefault(address => address is not null) ?? throw CommandFailure.Invalid(
+                $"Kcore knows no address of VM '{vm}' yet; in a LAN, it learns the address when the guest uses it", Remedy.ShowVm(vm)),
+    };
 
     /// <summary>Returns the user that cloud-init creates. In the images of the catalogue, it has the name of the distribution. For others, ssh decides.</summary>
     internal static string? UserOf(string? image) => image?.Split('-') is [var name, _, ..] && !image.Contains('/', StringComparison.Ordinal)

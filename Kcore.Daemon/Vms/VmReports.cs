@@ -1,13 +1,16 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
+using System.Net.NetworkInformation;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane.Hosts;
+using Kcore.Daemon.Nics.Learning;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -23,7 +26,7 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Reports VMs for users: the current state of this node's VMs, and the last published state of all others.</summary>
 internal sealed class VmReports(
     LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, VmDirectories directories, ProtectionService protection,
-    DeviceService devices, TimeProvider time)
+    DeviceService devices, HomeNamespace home, TimeProvider time)
 {
     private static readonly TimeSpan EchoTimeout = TimeSpan.FromSeconds(1);
 
@@ -185,7 +188,7 @@ internal sealed class VmReports(
         ];
     }
 
-    /// <summary>Sends one ICMP echo request to the first address of the VM, and waits at most one second for the answer.</summary>
+    /// <summary>Pings the first address of the VM, or asks the guest for a learnt one. Waits at most one second.</summary>
     public async Task<VmPing> PingAsync(VmRecord vm, CancellationToken token)
     {
         VmSummary summary = Summarise(vm);
@@ -195,7 +198,11 @@ internal sealed class VmReports(
             return new VmPing(null, false, summary.State, summary.Reason ?? obstacle);
         }
 
-        bool answers = summary.State == nameof(VmState.Running) && await AnswersAsync(IPAddress.Parse(address), token);
+        bool answers = nics.Of(vm) is [{ Address: null } nic, ..]
+            ? summary.State is nameof(VmState.Running) or nameof(VmState.Moving)
+                && await new PortQuestion(nic.Device, PhysicalAddress.Parse(nic.Mac), IPAddress.Parse(address))
+                    .IsAnsweredAsync(home, EchoTimeout, time, token)
+            : summary.State == nameof(VmState.Running) && await AnswersAsync(IPAddress.Parse(address), token);
         return new VmPing(address, answers, summary.State, summary.Reason);
     }
 

@@ -26,11 +26,13 @@ public sealed class InventoryTests
     }
 
     [Theory]
-    [InlineData("Running", 1)]
-    [InlineData("Stopped", 0)]
-    public void A_learnt_address_counts_only_while_its_VM_runs(string state, int hosts)
+    [InlineData("web", "Running", 1)]
+    [InlineData("web", "Unknown", 0)]
+    [InlineData("silent", "Running", 0)]
+    [InlineData("silent", "Stopped", 0)]
+    public void A_learnt_address_counts_only_while_its_guest_answers(string name, string state, int hosts)
     {
-        string vm = """{"addressLearnt":true,""" + Samples.Vm("web")[1..].Replace("Running", state, StringComparison.Ordinal);
+        string vm = """{"addressLearnt":true,""" + Samples.Vm(name)[1..].Replace("Running", state, StringComparison.Ordinal);
 
         Assert.Equal(hosts, Read("bridge", vm)["_meta"]!["hostvars"]!.AsObject().Count);
     }
@@ -43,6 +45,7 @@ public sealed class InventoryTests
             "GET /v1/nodes" => Samples.Nodes,
             "GET /v1/networks" => Samples.Networks.Replace("vxlan", networkType, StringComparison.Ordinal),
             "GET /v1/vms" => $"[{vms}]",
+            _ when line.EndsWith("/ping", StringComparison.Ordinal) => Samples.VmPing(!line.Contains("silent", StringComparison.Ordinal)),
             _ => Samples.VmDetail,
         }));
         using var kctl = new Kctl { Host = "ssh://root@node-a:2222" };

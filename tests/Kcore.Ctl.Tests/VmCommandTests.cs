@@ -68,6 +68,18 @@ public sealed class VmCommandTests : IDisposable
         Assert.Equal("-l debian 10.250.0.3 -- uptime -p", string.Join(' ', called!.Arguments));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Ssh_uses_a_learnt_address_only_if_the_guest_answers(bool answers)
+    {
+        using var daemon = new FakeDaemon(line => Reply(line.EndsWith("/ping", StringComparison.Ordinal)
+            ? Samples.VmPing(answers)
+            : Samples.VmDetail.Replace("\"10.250.0.3/24\"", "null", StringComparison.Ordinal)));
+        using var kctl = new Kctl { OnRun = _ => 0 };
+        Assert.Equal(answers ? ExitCode.Done : ExitCode.Unavailable, kctl.Invoke(daemon.Path, "ssh", "web-01"));
+    }
+
     [Fact]
     public void The_daemon_of_another_host_is_reached_through_ssh()
     {

@@ -34,6 +34,10 @@ public sealed class PlanTests
         Assert.True(refreshed.State["nics"].Items[0]["ip"].IsNull);
         Assert.Empty(Differences(refreshed.State, Plan.Of(Vm, refreshed.State, Config).State));
 
+        Value stopped = refreshed.State.With("desired_state", "stopped");
+        Assert.Equal("10.0.0.7", Plan.Of(Vm, stopped, Config).State["address"].AsText);
+        Assert.True(Plan.Of(Vm, stopped.With("address", Value.Null), Config).State["address"].IsUnknown);
+
         static VmDetail InLan(string? address) => Detail with
         {
             Summary = Detail.Summary with { Address = address },

@@ -48,7 +48,7 @@ internal static class VmSchema
     public static Block Vm { get; } = new(
         new Field("id", new Shape.Text(), "The identity of the VM. It stays through migrations, failovers, renames and restores.").ReadOnly(),
         new Field("node", new Shape.Text(), "The node that has the VM now.").ReadOnly(Migrates),
-        new Field("address", new Shape.Text(), "The IPv4 address of the first NIC. In a LAN, it can change.").ReadOnly(ChangesFirstNic),
+        new Field("address", new Shape.Text(), "The IPv4 address of the first NIC. In a LAN, it can change.").ReadOnly(GetsAddress),
         new Field("ipv6_address", new Shape.Text(), "The IPv6 address of the first NIC.").ReadOnly(ChangesFirstNic),
         Spec.Attribute("name", "The name. A stopped VM without high availability can be renamed.").Required(),
         Spec.Attribute("description", "One line for people."),
@@ -90,6 +90,10 @@ internal static class VmSchema
     private static string WithoutCredentials(string image) => ShownUrl.Of(image);
 
     private static bool Migrates(Value prior, Value planned) => Vm["target_node"].Changes(prior, planned);
+
+    /// <summary>A guest in a LAN shows its first address when it is started, or when its link comes up.</summary>
+    private static bool GetsAddress(Value prior, Value planned) => ChangesFirstNic(prior, planned) || (prior["address"].IsNull
+        && (Vm["desired_state"].Changes(prior, planned) || Nic["link"].Changes(First(prior["nics"]), First(planned["nics"]))));
 
     private static bool ChangesFirstNic(Value prior, Value planned) =>
         Nic["network"].Changes(First(prior["nics"]), First(planned["nics"])) || Nic["mac_address"].Changes(First(prior["nics"]), First(planned["nics"]));
