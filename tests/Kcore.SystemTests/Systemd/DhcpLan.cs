@@ -136,14 +136,18 @@ internal sealed class DhcpLan : IAsyncDisposable
             await ConfigurationAsync(host, Card) is var now && now.Contains("default via", StringComparison.Ordinal) ? null : now);
     }
 
-    /// <summary>Clients renew their leases every 8 s.</summary>
+    /// <summary>
+    /// Clients renew their leases every 8 s. A new dhcpcd replaces the kernel's default route for IPv6 until the next advertisement,
+    /// which comes within a minute.
+    /// </summary>
     private void StartServer(int first) => _server = BackgroundProcess.Start(
         "nsenter",
         InSwitch(
             "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--port=0", "--interface=lan", "--no-ping", "--dhcp-authoritative",
             $"--dhcp-leasefile={_directory}/leases",
             $"--dhcp-range={SystemdLan.AddressOf(first)},{SystemdLan.AddressOf(200)},10m", "--dhcp-sequential-ip",
-            "--dhcp-option=option:T1,8", $"--dhcp-option=option:dns-server,{SystemdLan.Router}", "--dhcp-range=fd77::,ra-only"),
+            "--dhcp-option=option:T1,8", $"--dhcp-option=option:dns-server,{SystemdLan.Router}", "--dhcp-range=fd77::,ra-only",
+            "--ra-param=lan,60,1800"),
         Path.Combine(_directory, "log"));
 
     private async Task RouterAsync(string script) => (await Command.RunAsync("nsenter", InSwitch("sh", "-ec", script))).OrThrow();

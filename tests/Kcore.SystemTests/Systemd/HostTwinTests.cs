@@ -23,7 +23,7 @@ public sealed class HostTwinTests
             ip -$family rule
             ip -$family neighbour show proxy
             ip -$family neighbour show nud permanent
-          done | sed -E '/^fd77::\/64/s/ proto.*//; s/ (expires|nhid) [0-9a-z]*//'
+          done | sed -E '/^fd77::\/64/s/ proto.*//; s/ (expires|nhid) [0-9a-z]*//g'
           for to in 203.0.113.1 10.77.0.77 2001:db8:1::1; do ip -o route get $to 2>&1 | sed -E 's/(src [^ ]*).*/\1/'; done
           grep -rs --exclude=forwarding . /proc/sys/net/ipv[46]/conf/$device
           grep -s '^nameserver' /etc/resolv.conf
