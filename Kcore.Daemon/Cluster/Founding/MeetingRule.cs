@@ -22,8 +22,8 @@ internal enum MeetingOutcome
 internal static class MeetingRule
 {
     /// <summary>
-    /// How long the nodes of a dissolved cluster look for another one before they found a new one. The other cluster may have been switched
-    /// off. It may also have dissolved at the same time, because the order of two clusters changes when one gains voters or comes into use.
+    /// How long the nodes of a dissolved cluster look for another one before they found a new one. The other cluster may be off.
+    /// It may also have dissolved at the same time, because the order of two clusters changes when one gains voters or comes into use.
     /// </summary>
     public static readonly TimeSpan ListenAfterDissolving = TimeSpan.FromSeconds(30);
 

@@ -52,7 +52,7 @@ internal sealed partial class KeyRequests(
         ClusterRef? here = cluster.State.Current.Cluster;
         if (own.Active == key.Secret.KeyId)
         {
-            // With the same key, an empty cluster merges by itself. A lone node in use needs the token, which also replaces an earlier one.
+            // With the same key, an empty cluster merges by itself. A lone node in use needs the token, which replaces an earlier one.
             if (identity.TokenCluster is not null || ledger is { IsInUse: true, HasNeverAllocated: true, HasOtherNodes: false })
             {
                 identity.TokenCluster = here?.Id == joining.Cluster ? null : joining.Cluster;
