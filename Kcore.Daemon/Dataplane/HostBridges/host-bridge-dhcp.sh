@@ -108,14 +108,19 @@ hide_leases() {
 
 delete_leases() { rm -f "/var/lib/dhcp/dhclient.$bridge.leases" "/var/lib/dhcp/dhclient6.$bridge.leases" "/var/lib/dhcpcd/$bridge".lease*; }
 
+# The default metric of dhcpcd is 1000 plus the index of the device. The saved command comes later, so its own -m wins.
+dhcpcd_metric() {
+  saved routes | sed -n 's/.* proto dhcp .*metric \([0-9]*\).*/-m \1/p' | grep -m 1 . ||
+    grep -qsE '^\s*metric' /etc/dhcpcd.conf || echo "-m $((1000 + $(index_of "$card")))"
+}
+
 # Starts the saved commands for a device. Both clients derive their IAID from the MAC, which card and bridge share.
 start_clients() {
   options=
   if [ "$1" = "$bridge" ]; then
     case $(saved client) in
       dhclient) configuration=/etc/dhcp/dhclient.conf option=-cf ;;
-      # The default metric of dhcpcd depends on the index of the device.
-      dhcpcd) configuration=/etc/dhcpcd.conf option=-f options=$(saved routes | sed -n 's/.* proto dhcp .*metric \([0-9]*\).*/-m \1/p' | head -n 1) ;;
+      dhcpcd) configuration=/etc/dhcpcd.conf option=-f options=$(dhcpcd_metric) ;;
       *) return 0 ;;
     esac
     block="^([[:space:]]*interface[[:space:]]+\"?)$card(\"|[[:space:]]|\$)"

@@ -116,7 +116,10 @@ public sealed class HostTwinTests
             // With allow-hotplug, kcored starts while ifup still waits for the server.
             bool isLate = setup.Text.Contains("allow-hotplug", StringComparison.Ordinal);
             await Task.WhenAll(both.Select(each => each.CutPowerAsync(TimeSpan.FromSeconds(isLate ? 70 : 0))));
-            await EqualAsync("a power cut", host, twin, $"{Bridged}; ip address show to {SystemdLan.AddressOf(100)} | grep .");
+
+            // dhcpcd gives up its lease if the server stays silent, also on the twin.
+            int number = isLate && Hosts[name].Release == Trixie ? 50 : 100;
+            await EqualAsync("a power cut", host, twin, $"{Bridged}; ip address show to {SystemdLan.AddressOf(number)} | grep .");
         }
 
         await ShellAsync(host, "! journalctl --unit kcored | grep 'moves back'");
