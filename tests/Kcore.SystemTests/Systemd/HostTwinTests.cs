@@ -23,7 +23,7 @@ public sealed class HostTwinTests
             ip -$family rule
             ip -$family neighbour show proxy
             ip -$family neighbour show nud permanent
-          done | sed -E '/^fd77::\/64/s/ proto.*//; s/ (expires|nhid) [0-9a-z]*//'
+          done | sed -E '/^fd77::\/64/s/ proto.*//; s/ (expires|nhid) [0-9a-z]*//g'
           for to in 203.0.113.1 10.77.0.77 2001:db8:1::1; do ip -o route get $to 2>&1 | sed -E 's/(src [^ ]*).*/\1/'; done
           grep -rs --exclude=forwarding . /proc/sys/net/ipv[46]/conf/$device
           grep -s '^nameserver' /etc/resolv.conf
@@ -116,7 +116,10 @@ public sealed class HostTwinTests
             // With allow-hotplug, kcored starts while ifup still waits for the server.
             bool isLate = setup.Text.Contains("allow-hotplug", StringComparison.Ordinal);
             await Task.WhenAll(both.Select(each => each.CutPowerAsync(TimeSpan.FromSeconds(isLate ? 70 : 0))));
-            await EqualAsync("a power cut", host, twin, $"{Bridged}; ip address show to {SystemdLan.AddressOf(100)} | grep .");
+
+            // dhcpcd gives up its lease if the server stays silent, also on the twin.
+            int number = isLate && Hosts[name].Release == Trixie ? 50 : 100;
+            await EqualAsync("a power cut", host, twin, $"{Bridged}; ip address show to {SystemdLan.AddressOf(number)} | grep .");
         }
 
         await ShellAsync(host, "! journalctl --unit kcored | grep 'moves back'");
