@@ -337,6 +337,9 @@ internal sealed partial class ClusterLoop
                 case MeetingOutcome.Yield when knowsUse:
                     await parts.Ledger.DissolveAsync(other.Id, token);
                     break;
+                case MeetingOutcome.Stay:
+                    parts.Identity.TokenCluster = null;
+                    break;
                 case MeetingOutcome.Conflict:
                     _conflicts[encounter.Endpoint] = $"cluster {other.Id:x32} (node {encounter.Hello.Name} at {encounter.Endpoint}) "
                         + "has the same key and is in use too";

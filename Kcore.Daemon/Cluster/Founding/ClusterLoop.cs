@@ -244,6 +244,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         BootNonce = parts.Identity.BootNonce,
         Decides = State.Current.Phase == ClusterPhase.Member && parts.Ledger is { Decides: true, VotesAlone: false },
         Moves = IsMoving,
+        Target = parts.Identity.TokenCluster,
         Voters = parts.Ledger.VoterCount,
     };
 

@@ -57,7 +57,10 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
     /// <summary>The number of voters in the sender's cluster. 0 from older versions.</summary>
     public int Voters { get; init; }
 
-    public Standing Standing => new(Cluster?.Id ?? 0, IsInUse: !Virgin, Voters, Moves && Virgin);
+    /// <summary>The cluster that the token of the sender names. Null from older versions.</summary>
+    public UInt128? Target { get; init; }
+
+    public Standing Standing => new(Cluster?.Id ?? 0, IsInUse: !Virgin, Voters, Moves && Virgin, Target);
 
     /// <summary>Whether the sender is in this cluster, or was in it until it dissolved.</summary>
     public bool Continues(UInt128 cluster) => Cluster?.Id == cluster || (!Ended.IsDefault && Ended.Contains(cluster));
@@ -82,6 +85,7 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
         Moves = f.OptionalFlag(13, v?.Moves),
         GivenUp = Ids(ref f, 14, v?.GivenUp, GivenUpMax),
         Voters = (int)f.OptionalNumber(15, (ulong?)v?.Voters, int.MaxValue),
+        Target = f.OptionalId(16, v?.Target),
     };
 
     private static ImmutableArray<UInt128> Ids(ref MapFields f, ulong key, ImmutableArray<UInt128>? ids, int max) =>

@@ -8,6 +8,9 @@ internal enum MeetingOutcome
     /// <summary>This node's cluster is empty and ranks lower, or a token says so: it dissolves for the other one.</summary>
     Yield,
 
+    /// <summary>Two nodes have each other's token. This one has the older cluster, so it forgets its token and admits the other.</summary>
+    Stay,
+
     /// <summary>Both clusters are in use, so neither may dissolve automatically.</summary>
     Conflict,
 
@@ -48,7 +51,10 @@ internal static class MeetingRule
 
     /// <param name="isNamed">The token of this node names the other cluster.</param>
     public static MeetingOutcome Decide(Standing mine, Standing other, bool isNamed = false) =>
-        mine.Id == other.Id || other.Moves ? MeetingOutcome.Nothing
+        mine.Id == other.Id ? MeetingOutcome.Nothing
+        : other.Moves ? (mine.Target == other.Id && other.Target == mine.Id && mine.Id < other.Id
+            ? MeetingOutcome.Stay
+            : MeetingOutcome.Nothing)
         : mine.Moves ? (isNamed ? MeetingOutcome.Yield : MeetingOutcome.Nothing)
         : mine.IsInUse ? (other.IsInUse ? MeetingOutcome.Conflict : MeetingOutcome.Nothing)
         : other.IsInUse || RanksLower(mine, other) ? MeetingOutcome.Yield

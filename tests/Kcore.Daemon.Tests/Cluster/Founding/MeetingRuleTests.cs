@@ -112,4 +112,18 @@ public sealed class MeetingRuleTests
             Assert.Equal(MeetingOutcome.Yield, MeetingRule.Decide(new(younger, false), new(older, false)));
         }
     }
+
+    [Theory]
+    [InlineData(1u, 2u, 2u, 1u, true)]
+    [InlineData(2u, 1u, 1u, 2u, false)]
+    [InlineData(1u, 2u, 2u, 3u, false)]
+    [InlineData(1u, 3u, 2u, 1u, false)]
+    public void Of_two_nodes_with_the_token_of_each_other_the_older_one_stays(uint mine, uint target, uint other, uint theirs, bool stays)
+    {
+        MeetingOutcome outcome = MeetingRule.Decide(Moving(mine, target), Moving(other, theirs), isNamed: target == other);
+        Assert.Equal(stays ? MeetingOutcome.Stay : MeetingOutcome.Nothing, outcome);
+
+        static Standing Moving(uint id, uint to) => HelloMessage.Decode(
+            new HelloMessage("node", new(id, 1), Virgin: true, new(1, 7946)) { Moves = true, Target = to }.Encode()).Standing;
+    }
 }
