@@ -37,6 +37,9 @@ settings_of() {
 
 has_resolved() { has_systemd && systemctl --quiet is-active systemd-resolved.service; }
 
+# resolved_value SETTING DEVICE. resolvectl breaks a long list into lines.
+resolved_value() { resolvectl "$1" "$2" | paste -sd ' ' | cut -d: -f2-; }
+
 # Prints the input of HostNetworking.Parse. "route get" sends nothing, and addresses for documentation stand for the default routes.
 show() {
   addresses_of "$1" | sed 's/^/address /'
@@ -49,8 +52,8 @@ show() {
     grep '[.:]' | ip -o -force -batch - | sed 's/^/source /'
   grep -E '^(nameserver|search|domain)\s' /etc/resolv.conf
   if has_resolved; then
-    resolvectl dns "$1" | sed 's/^[^:]*:/nameserver/'
-    resolvectl domain "$1" | sed 's/^[^:]*:/search/'
+    echo "nameserver $(resolved_value dns "$1")"
+    echo "search $(resolved_value domain "$1")"
   fi
 }
 
@@ -82,29 +85,60 @@ address_commands() {
   } END { printf "%s", reversed }'
 }
 
-# route_commands VERB. A gateway needs the routes without one.
+# route_commands VERB. "ip" reads some words differently from how it prints them. A gateway needs the routes without one.
+# In a batch, a protocol number replaces the value of the last protocol name. So a name that no route has comes before each number.
 route_commands() {
-  sed -E "s/(expires [0-9]+)sec/\1/; s|^(6 ([a-z]+ )?)default|\1::/0|; s/^./route $1/; /#unused/s/prepend/append/" |
+  sed -E -e 's/ proto [0-9]/ proto redirect&/' \
+    -e 's/(expires [0-9]+)sec/\1/; s/rto_min lock/rto_min/; / (via|scope|nexthop) /!s/^(4 .*) dev /\1 scope global dev /' \
+    -e 's|^(4 ([a-z]+ )?)default|\10.0.0.0/0|; s|^(6 ([a-z]+ )?)default|\1::/0|' -e "s/^./route $1/; /#unused/s/prepend/append/" |
     awk '/ via / { later = later $0 "\n"; next } { print } END { printf "%s", later }'
 }
 
+# Runs idempotent commands of "ip". Even with -force, it exits at a line that it cannot parse. Each line then gets its own process.
+run_batch() {
+  commands=$(cat)
+  printf '%s\nlink show lo\n' "$commands" | ip -force -batch - | grep -q LOOPBACK ||
+    echo "$commands" | while read -r command; do echo "$command" | ip -batch -; done
+}
+
+has_carrier() { link_value "$1" state | grep -qxE 'UP|UNKNOWN'; }
+
 # move_addresses FROM TO COMMAND: gives TO what "save" has stored. One process does it, so the host is unreachable only for milliseconds.
 move_addresses() {
+  # The kernel accepts a gateway only while a direct route leads to it. The host may have replaced that route since.
+  to_gateways="0.0.0.0/0 dev $2 metric 4294967295"
   {
-    saved addresses | address_commands replace "$2"
+    saved addresses | sed 's/ mngtmpaddr / /' | address_commands replace "$2"
     echo "$3"
     routes_of "$1" | route_commands delete
     ip -o address show dev "$1" | address_commands delete "$1"
     # The host may have changed, deleted or hidden the routes that the kernel has created for its addresses.
     ! grep -qs ' dev ' "$state/routes" || echo "route flush dev $2 proto kernel"
+    echo "route append $to_gateways"
     { saved routes | rename "$1" "$2" && routes_of "$2" | grep ' proto kernel '; } | route_commands prepend
+    echo "route delete $to_gateways"
     saved neighbours | rename "$1" "$2" | sed -E 's/ PERMANENT//; s/^. (.*) proxy /. proxy \1 /; s/^./neighbour replace/'
     neighbours_of "$1" | sed -En 's/^. (.*) proxy .*/neighbour delete proxy \1/p'
   } >"$state/batch"
   [ -z "$(saved disable_ipv6)" ] || saved disable_ipv6 >"/proc/sys/net/ipv6/conf/$2/disable_ipv6"
-  ip -force -batch "$state/batch"
+  run_batch <"$state/batch"
   # This removes the routes that the device has learned from routers.
   echo 1 >"/proc/sys/net/ipv6/conf/$1/disable_ipv6"
+  # An IPv6 address becomes usable as a source a moment after it is added.
+  saved routes | grep '^6 .* src ' | rename "$1" "$2" | route_commands prepend | run_batch
+  # If the kernel tries to create a temporary address without a carrier, it turns use_tempaddr off.
+  if grep -qs ' mngtmpaddr ' "$state/addresses" && within 2 has_carrier "$2"; then
+    grep ' mngtmpaddr ' "$state/addresses" | address_commands change "$2" | run_batch
+  fi
+}
+
+# adopt_addresses PORT BRIDGE: moves what was added to a port. If it stayed there, it would become the primary address of the host.
+adopt_addresses() {
+  {
+    addresses_of "$1" | address_commands add "$2"
+    routes_of "$1" | grep -v ' proto kernel ' | rename "$1" "$2" | route_commands append
+    addresses_of "$1" | address_commands delete "$1"
+  } | run_batch
 }
 
 # move_rules FROM TO
@@ -112,7 +146,7 @@ move_rules() {
   rules >"$state/present"
   saved rules | rename "$1" "$2" | grep -vxFf "$state/present" | change_rules add
   grep -E " [io]if $1 " "$state/present" | change_rules delete
-  saved dead-ends | route_commands add | ip -force -batch -
+  saved dead-ends | route_commands add | run_batch
 }
 
 change_rules() { sed -E "s/^(.) ([0-9]+):(.*) /-\1 rule $1 pref \2\3/; s/lookup \[l3mdev-table\]/l3mdev/" | xargs -r -L 1 ip; }
@@ -129,8 +163,9 @@ copy_settings() {
 # systemd-resolved uses the name servers of a device only while the device has an address.
 copy_name_servers() {
   if [ "$(saved client)" != networkd ] && has_resolved; then
-    for setting in dns domain; do
-      resolvectl "$setting" "$1" | cut -d: -f2- | xargs -r resolvectl "$setting" "$2"
+    for setting in dnsovertls dnssec nta llmnr mdns dns domain default-route; do
+      # An equal value may be a default, which must keep following the configuration.
+      resolved_value "$setting" "$1" | grep -vxF "$(resolved_value "$setting" "$2")" | xargs -r resolvectl "$setting" "$2"
     done
     resolvectl revert "$1"
   fi

@@ -62,9 +62,12 @@ start() {
   fi
 }
 
+# ifup can wait forever, as it does for a DHCPv6 server. Guests wait for it only for twice the timeout of dhclient.
+is_recent() { cat /proc/uptime "/proc/$1/stat" | awk 'NR == 1 { now = $1 } END { exit (now - $22 / 100 > 120) }'; }
+
 ifupdown_runs() {
   grep -lxE 'if(up|down|reload)' /proc/[0-9]*/comm 2>/dev/null | cut -d/ -f3 | while read -r pid; do
-    is_in_this_namespace "$pid" && grep -szE "^(-[a-z]*a[a-z]*|--all|$card([:=].*)?)\$" "/proc/$pid/cmdline"
+    is_in_this_namespace "$pid" && is_recent "$pid" && grep -szE "^(-[a-z]*a[a-z]*|--all|$card([:=].*)?)\$" "/proc/$pid/cmdline"
   done | grep -qa .
 }
 
@@ -118,13 +121,15 @@ release() {
   # A trial returns to the saved configuration, because the bridge may have lost a part of it. Later, a saved lease may have expired.
   if [ ! -f "$state/trial" ]; then
     save_rules
+    [ "$(link_value "$card" master)" != "$bridge" ] || adopt_addresses "$card" "$bridge"
     if addresses_of "$bridge" | grep -q ' inet '; then save "$bridge"; else sed -i '/ dynamic /d' "$state/addresses"; fi
   fi
   stop_clients
   networkd_take_card
   copy_settings "$bridge" "$card"
-  copy_name_servers "$bridge" "$card"
   move_addresses "$bridge" "$card" "link set $card nomaster"
+  # systemd-resolved forgets the settings of a device when it leaves a bridge.
+  copy_name_servers "$bridge" "$card"
   networkd_leave_bridge
   move_rules "$bridge" "$card"
   move_leases "$bridge" "$card"
@@ -164,8 +169,9 @@ ifupdown() {
       [ "$(saved client)" != dhclient ] || hide_leases
       ;;
     "post-down $card")
-      # No client has run that would remove the address.
+      # No client has run that would remove the address and the name servers.
       ip address flush dev "$card" dynamic
+      for file in /run/resolvconf/*/"$card".dhc*; do [ ! -f "$file" ] || resolvconf -d "${file##*/}"; done
       [ "$(saved client)" != dhclient ] || copy_leases "$bridge" "$card"
       ;;
     *) release ;;
