@@ -114,6 +114,8 @@ dhcpcd_metric() {
     grep -qsE '^\s*metric' /etc/dhcpcd.conf || echo "-m $((1000 + $(index_of "$card")))"
 }
 
+has_checked_link_local() { [ -z "$(ip -6 address show dev "$1" scope link tentative)" ]; }
+
 # Starts the saved commands for a device. Both clients derive their IAID from the MAC, which card and bridge share.
 start_clients() {
   options=
@@ -135,6 +137,8 @@ start_clients() {
   number=0
   saved commands | sed "s/\.$card\./.$1./g; s/ $card *\$/ $1/" | while read -r program arguments; do
     number=$((number + 1))
+    # dhclient exits if it cannot bind to its link-local address.
+    case $arguments in -6*) within 5 has_checked_link_local "$1" ;; esac
     # The client continues in the background when it has a lease.
     systemd-run --quiet --collect --no-block --unit="kcore-lease-$1:$number" --description="DHCP client for $1, started by Kcore" \
       ${protected:+"--property=ReadOnlyPaths=$protected"} \

@@ -76,6 +76,21 @@ public sealed class HostBridgeKernelTests
         Assert.Equal(isBusy, CardUsers.Parse(users, "eth0").IsBusy);
     }
 
+    [SkippableFact]
+    public async Task The_client_for_DHCPv6_starts_when_it_can_bind_to_its_address()
+    {
+        await using KernelLab lab = new();
+        Func<string, Task<string>> run = await HostAsync(lab);
+        string addresses = await run("""
+            . ./host-bridge-dhcp.sh
+            saved() { echo dhclient -6 eth0; }; within() { shift; until "$@"; do sleep 0.1; done; }
+            echo 'ip -6 address show dev eth0 -tentative' > systemd-run; chmod +x systemd-run; PATH=$PWD:$PATH
+            echo 1 > /proc/sys/net/ipv6/conf/eth0/accept_dad; ip address add fe80::53/64 dev eth0
+            start_clients eth0
+            """);
+        Assert.Contains("fe80::53/64", addresses, StringComparison.Ordinal);
+    }
+
     /// <summary>Returns a function that runs a shell script on a new host.</summary>
     private static async Task<Func<string, Task<string>>> HostAsync(KernelLab lab)
     {
