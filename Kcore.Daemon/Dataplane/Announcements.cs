@@ -7,6 +7,7 @@ using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Netlink.Packet;
+using Kcore.Netlink.Route;
 
 namespace Kcore.Daemon.Dataplane;
 
@@ -16,6 +17,9 @@ internal sealed record Announcement(string Bridge, PhysicalAddress Mac, IPAddres
 {
     /// <summary>The VLAN of a tagged frame. Null for an untagged one.</summary>
     public int? Vlan { get; init; }
+
+    /// <summary>True for an address of the host. <see cref="Bridge"/> is then the interface that has it.</summary>
+    public bool IsOfHost { get; init; }
 
     public byte[] Frame()
     {
@@ -29,6 +33,8 @@ internal static class Announcements
 {
     /// <summary>The most VLANs in which one trunk is announced. The queue needs one second for them, and other guests wait meanwhile.</summary>
     public const int VlansMax = 100;
+
+    private const ushort Ethernet = 1;
 
     /// <summary>
     /// Announces a NIC whose device was created on this node or that was handed over to it. Physical switches behind the bridge and guests that knew another
@@ -84,11 +90,26 @@ internal static class Announcements
         select told;
 
     /// <summary>
+    /// True if an interface receives no packets for the host after this step. Linux answers ARP for all its addresses on each interface,
+    /// so neighbours may have learnt the MAC of that one. They would not reach the host until their entries expire.
+    /// </summary>
+    public static bool TakesCardFromHost(DataplaneStep step) =>
+        step is DataplaneStep.Enslave or DataplaneStep.ReleaseUplink { Lower: true };
+
+    /// <summary>Announces each IPv4 address of the host on the interface that has it.</summary>
+    public static IEnumerable<Announcement> OfHost(IEnumerable<LinkInfo> links, IEnumerable<AddressInfo> addresses) =>
+        from link in links
+        where link is { HardwareType: Ethernet, Mac: not null, Port: null, Group: not KcoreMark.LinkGroup }
+        join address in addresses on link.Index equals address.LinkIndex
+        where !link.Flags.HasFlag(LinkFlags.NoArp) && V4(address.Address) is not null
+        select new Announcement(link.Name, link.Mac!, address.Address) { IsOfHost = true };
+
+    /// <summary>
     /// Returns the announcements that are no longer true. They would direct switches to a node that the NIC has left, or guests to the
     /// former holder of an address.
     /// </summary>
     public static IEnumerable<Announcement> Outdated(IEnumerable<Announcement> announcements, DataplaneIntent intent) =>
-        from bridge in announcements.GroupBy(a => a.Bridge, StringComparer.Ordinal)
+        from bridge in announcements.Where(a => !a.IsOfHost).GroupBy(a => a.Bridge, StringComparer.Ordinal)
         let nics = NicsBehind(bridge.Key, intent).DistinctBy(n => n.Mac).ToDictionary()
         from told in bridge
         where !nics.TryGetValue(told.Mac, out IPAddress? address) || told.Address?.Equals(address) == false

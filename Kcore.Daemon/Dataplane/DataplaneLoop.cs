@@ -192,7 +192,7 @@ internal sealed partial class DataplaneLoop(
                     // Reading the rules of other programs takes a complete pass. It can follow a change of NICs, because a guest waits for its NIC.
                     bool canWait = inputs is { Intent: not null, FirstNotification: null } && now < foreignAt + _foreignPause && pass.NicsUntil(desired) is not null;
                     bool foreign = full || (foreignAt <= now && !canWait);
-                    TimeSpan wait = await PassAsync(pass, intent, desired, inputs, full, foreign, stoppingToken);
+                    TimeSpan wait = await PassAsync(socket, pass, intent, desired, inputs, full, foreign, stoppingToken);
                     passed = now = time.GetElapsedTime(_start);
                     (foreignAt, foreignRead) = foreign ? (null, now) : (foreignAt, foreignRead);
                     fullAt = full ? now + (FullPass * (0.9 + (0.2 * random.NextDouble()))) : fullAt;
@@ -237,6 +237,17 @@ internal sealed partial class DataplaneLoop(
 
     private static TimeSpan Later(TimeSpan a, TimeSpan b) => a > b ? a : b;
 
+    private void QueueAnnouncements(RouteSocket socket, DataplaneStep[] made, DataplaneIntent intent, TimeSpan now)
+    {
+        if (made.Any(Announcements.TakesCardFromHost))
+        {
+            // They are due before those of the guests, because the cluster depends on them.
+            _announcements.Add(Announcements.OfHost(socket.DumpLinks(), socket.DumpAddresses()), now - TimeSpan.FromTicks(1));
+        }
+
+        _announcements.Add(Announcements.After(made, intent), now);
+    }
+
     /// <summary>Sends the announcements that are due. A lost one is harmless: some ARP caches and switches are updated later.</summary>
     private void Announce(RouteSocket socket, PacketSocket? packets, DataplaneIntent? newIntent)
     {
@@ -249,7 +260,9 @@ internal sealed partial class DataplaneLoop(
         {
             try
             {
-                if (packets is not null && socket.FindLink(announcement.Bridge) is { IsUp: true } bridge)
+                // An address of the host may have moved to another host meanwhile, and no intent shows that.
+                if (packets is not null && socket.FindLink(announcement.Bridge) is { IsUp: true } bridge
+                    && (!announcement.IsOfHost || Announcements.OfHost([bridge], socket.DumpAddresses()).Contains(announcement)))
                 {
                     packets.Send(bridge.Index, announcement.Frame());
                 }
@@ -274,8 +287,8 @@ internal sealed partial class DataplaneLoop(
 
     /// <summary>Runs a pass and returns the time until the next one is needed, apart from the periodic pass.</summary>
     private async Task<TimeSpan> PassAsync(
-        DataplanePass pass, DataplaneIntent intent, DesiredState desired, InputSnapshot inputs, bool full, bool foreign,
-        CancellationToken cancellationToken)
+        RouteSocket socket, DataplanePass pass, DataplaneIntent intent, DesiredState desired, InputSnapshot inputs, bool full,
+        bool foreign, CancellationToken cancellationToken)
     {
         bool first = ReferenceEquals(_status, ReconcileStatus.None);
         long started = time.GetTimestamp();
@@ -322,7 +335,7 @@ internal sealed partial class DataplaneLoop(
                     notified = _inputs.LooksNow() is { } told ? notified ?? told : notified;
                 });
             Report(made, drift, notified, inputs.Changer);
-            _announcements.Add(Announcements.After(made.Where(m => m.Step.Error is null).Select(m => m.Step.Step), intent), now);
+            QueueAnnouncements(socket, [.. made.Where(m => m.Step.Error is null).Select(m => m.Step.Step)], intent, now);
             _fights.Forget(now);
             int[] newPorts = [.. result.Filter.Silent.Except(_filter.Silent)];
             _filter = result.Filter;
