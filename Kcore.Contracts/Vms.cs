@@ -181,8 +181,8 @@ public sealed record VmDiskInfo(string Path, long SizeBytes, long UsedBytes, str
     public string? Reason { get; init; }
 }
 
-/// <summary>Whether the guest answers an ICMP echo request. <c>kctl --wait</c> repeats the request until it does.</summary>
-/// <param name="Address">The address that received the echo request, which is that of the first NIC. Null while it is not known.</param>
+/// <summary>Whether the guest answers a ping, or ARP for a learnt address. <c>kctl --wait</c> asks until it does.</summary>
+/// <param name="Address">The address that was asked, which is that of the first NIC. Null while it is not known.</param>
 /// <param name="State">Same values as in <see cref="VmSummary"/>. A VM that does not run cannot answer.</param>
 /// <param name="Reason">Why the VM does not run, or why its node will not learn its address. Null otherwise.</param>
 public sealed record VmPing(string? Address, bool Answers, string State, string? Reason);

@@ -15,7 +15,7 @@ public sealed class PortListener : IDisposable
     /// <summary>ETH_P_ALL (linux/if_ether.h), SOL_PACKET and PACKET_IGNORE_OUTGOING (linux/if_packet.h).</summary>
     private const int AllProtocols = 3, PacketLevel = 263, IgnoreOutgoing = 23;
 
-    /// <summary>The largest number of frames in one result. The socket's buffer holds about as many, and the kernel drops further ones.</summary>
+    /// <summary>The most frames in one result. The socket's buffer holds about as many, and the kernel drops further ones.</summary>
     private const int FramesMax = 256;
 
     private readonly Socket _socket;
@@ -82,7 +82,7 @@ public sealed class PortListener : IDisposable
         }
     }
 
-    /// <summary>Sends a frame. It is lost if the device has no carrier or its queue is full, as while the guest of a TAP device is off.</summary>
+    /// <summary>Sends a frame. It is lost if the device has no carrier or its queue is full, as with a guest that is off.</summary>
     public void Send(ReadOnlySpan<byte> frame) => _socket.Send(frame, SocketFlags.None, out _);
 
     /// <summary>Replaces the filter. Frames that have passed the old one are still received.</summary>

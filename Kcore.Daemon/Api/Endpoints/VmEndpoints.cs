@@ -40,7 +40,7 @@ internal sealed class VmEndpoints(
             .Through(vmRoutes.OwnerAsync).Causes("VmDeleted"),
         Post<RenameVmRequest, VmReceipt>(Operator, "/v1/vms/{name}/rename", "renameVm", "Renames a stopped VM.")
             .Answers((call, request) => rename.RunAsync(call.Name, request, call.Token)).Through(vmRoutes.OwnerAsync).Causes("VmRenamed"),
-        Get<VmPing>(Viewer, "/v1/vms/{name}/ping", "pingVm", "Tells whether the guest answers an echo request within 1 s.")
+        Get<VmPing>(Viewer, "/v1/vms/{name}/ping", "pingVm", "Tells whether the guest answers at its address within 1 s.")
             .Answers(call => reports.PingAsync(locals.Find(call.Name), call.Token)).Through(vmRoutes.OwnerAsync),
         Post<VmNicRequest, NicInfo>(Operator, "/v1/vms/{name}/nics", "attachVmNic",
             "Attaches a NIC to a VM. Its state is `Waiting` while the guest does not have it. A repeated request returns the same NIC. "

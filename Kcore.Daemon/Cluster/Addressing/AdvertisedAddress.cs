@@ -42,6 +42,9 @@ internal abstract record AdvertisedAddress
         PeerRoute[] peers = routes.IsDefault
             ? []
             : [.. routes.Where(r => IsUsable(r.Source) && usable.Any(i => i.Name == r.Device && i.Kind != InterfaceKind.Loopback))];
+
+        // While a device has a route but no address, as during a move to a bridge, the kernel takes the source from any other device.
+        peers = [.. peers.Where(p => !interfaces.Any(i => i.IsOwn && i.Addresses.Contains(p.Source)))];
         PeerRoute? best = Best(peers);
         HostInterface? holder = current is null ? null : usable.FirstOrDefault(i => i.IsUp && i.Addresses.Contains(current));
         if (holder is not null && (best is null || best.Device == holder.Name || peers.Any(p => p.Peer.Answers && IsReachedAt(current!, holder, p))))

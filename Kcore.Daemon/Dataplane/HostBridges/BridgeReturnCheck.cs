@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.HostBridges;
 
-/// <summary>After the address of the host has returned to its card, compares the host with its former state until both are equal.</summary>
+/// <summary>After the address has returned to its card, compares the host with its former state until both are equal.</summary>
 internal sealed class BridgeReturnCheck(HostBridgeScript script, TimeProvider time, ILogger logger)
     : HostUpkeep("the NIC that has left its bridge", time, logger)
 {

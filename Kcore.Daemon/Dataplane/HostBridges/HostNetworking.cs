@@ -44,7 +44,8 @@ internal sealed class HostNetworking
         ImmutableArray<string> all =
         [
             .. before._items.Where(item => !_items.Contains(item)).Select(item => $"{item} was missing"),
-            .. _items.Where(item => !mayGrow && !before._items.Contains(item) && !_learnt.Contains(item)).Select(item => $"{item} was new"),
+            .. _items.Where(item => !mayGrow && !before._items.Contains(item) && !_learnt.Contains(item))
+                .Select(item => $"{item} was new"),
             .. from setting in before._settings
                let now = _settings.GetValueOrDefault(setting.Key, "missing")
                where now != setting.Value

@@ -92,7 +92,11 @@ internal sealed class LanBridgeLoop(
                     break;
                 case LanBridgeStep.Restore:
                     toMove.Add(name);
-                    await (await IsPossibleAsync(bridge, token) ? MoveAsync(bridge with { Uid = wanted!.Uid }, token) : Task.CompletedTask);
+                    if (await IsPossibleAsync(bridge, token))
+                    {
+                        await MoveAsync(bridge with { Uid = wanted!.Uid }, token);
+                    }
+
                     break;
                 case LanBridgeStep.Repair:
                     await mover.RepairAsync(bridge.Bridge, bridge.Card, token);

@@ -19,7 +19,8 @@ client_of_card() {
     echo dhcpcd
   elif systemctl --quiet is-active NetworkManager.service && grep -qsx managed=true "/run/NetworkManager/devices/$(index_of "$card")"; then
     echo NetworkManager
-  elif systemctl --quiet is-active systemd-networkd.service && grep -qsE '^ADMIN_STATE=configur' "/run/systemd/netif/links/$(index_of "$card")"; then
+  elif systemctl --quiet is-active systemd-networkd.service &&
+    grep -qsE '^ADMIN_STATE=configur' "/run/systemd/netif/links/$(index_of "$card")"; then
     echo networkd
   else
     echo none
@@ -35,7 +36,7 @@ commands_of_card() {
   esac
 }
 
-# Prints the IPv4 address in the lease of a device. The file of dhcpcd is the server's message, which has the address at offset 16 (RFC 2131).
+# Prints the IPv4 address in the lease of a device. The file of dhcpcd is the server's message, with the address at offset 16 (RFC 2131).
 lease_of() {
   case $(saved client) in
     dhclient) sed -n 's/^ *fixed-address \(.*\);/\1/p' "/var/lib/dhcp/dhclient.$1.leases" | tail -n 1 ;;
@@ -106,7 +107,9 @@ hide_leases() {
   sed -i '/^default-duid /!d' "/var/lib/dhcp/dhclient.$card.leases" "/var/lib/dhcp/dhclient6.$card.leases"
 }
 
-delete_leases() { rm -f "/var/lib/dhcp/dhclient.$bridge.leases" "/var/lib/dhcp/dhclient6.$bridge.leases" "/var/lib/dhcpcd/$bridge".lease*; }
+delete_leases() {
+  rm -f "/var/lib/dhcp/dhclient.$bridge.leases" "/var/lib/dhcp/dhclient6.$bridge.leases" "/var/lib/dhcpcd/$bridge".lease*
+}
 
 # The default metric of dhcpcd is 1000 plus the index of the device. The saved command comes later, so its own -m wins.
 dhcpcd_metric() {

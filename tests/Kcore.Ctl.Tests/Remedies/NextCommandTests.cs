@@ -27,7 +27,7 @@ public sealed partial class NextCommandTests
     private static readonly ImmutableHashSet<string> Programs =
     [
         "7z", "apt-get", "bunzip2", "cat", "df", "docker", "findmnt", "firewall-cmd", "ip", "ip6tables", "iptables", "journalctl", "kcored", "ls", "lscpu",
-        "mkdir", "mount", "mv", "nft", "nmcli", "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar",
+        "ifup", "mkdir", "mount", "mv", "nft", "nmcli", "ps", "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar",
         "timedatectl", "tofu", "ufw", "unzip",
     ];
 

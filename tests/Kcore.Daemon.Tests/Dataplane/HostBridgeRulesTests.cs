@@ -118,7 +118,8 @@ public sealed class HostBridgeRulesTests
         Assert.Null(Card.ObstacleWithoutConfirmation("kbr-lan"));
         Assert.Contains("Wi-Fi", (Card with { IsWireless = true }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
         Assert.Contains("DHCP client", (Card with { Users = new(CardClient.None) }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
-        Assert.Contains("NetworkManager", (Card with { Users = new(CardClient.NetworkManager) }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
+        HostCard byManager = Card with { Users = new(CardClient.NetworkManager) };
+        Assert.Contains("NetworkManager", byManager.Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
         HostCard fixedByManager = Card with { Users = new(CardClient.NetworkManager), IsLeased = false };
         Assert.Null(fixedByManager.Obstacle("kbr-lan"));
         Assert.NotNull(fixedByManager.ObstacleWithoutConfirmation("kbr-lan"));

@@ -50,7 +50,9 @@ public sealed class HostNetworkingTests
     [InlineData("0,0", "the setting ipv4.forwarding was 1 instead of 0")]
     [InlineData("1,0", null)]
     public void Forwarding_may_change_only_for_the_whole_host(string host, string? difference) => Assert.Equal(difference, Difference(
-        "forwarding 0,0\nsetting ipv4/conf/eth0/forwarding:0", $"forwarding {host}\nsetting ipv4/conf/kbr-lan/forwarding:1", mayGrow: true));
+        "forwarding 0,0\nsetting ipv4/conf/eth0/forwarding:0",
+        $"forwarding {host}\nsetting ipv4/conf/kbr-lan/forwarding:1",
+        mayGrow: true));
 
     [Fact]
     public void Each_lost_line_is_found_in_any_order()

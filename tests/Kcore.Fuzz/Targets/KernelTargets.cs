@@ -73,7 +73,7 @@ internal static class KernelTargets
         "host-configuration",
         new ByteMutator(isBigEndian: false, lengthMax: 4096),
         [
-            "client dhcpcd\nsocket raw 0.0.0.0%eth0:112\nroute 4 default via 192.0.2.1 dev eth0\nsetting ipv4/conf/eth0/tag:0\n"u8.ToArray(),
+            "client dhcpcd\nsocket raw 0.0.0.0%eth0:112\nroute 4 default dev eth0\nsetting ipv4/conf/eth0/tag:0\n"u8.ToArray(),
             "[Match]\nName=eth0\n[Network]\nDHCP=yes\nDNS=192.0.2.1 \\\n 192.0.2.2\nCLIENTID=ff0000010200020000ab11\n"u8.ToArray(),
             "table inet t {\n\tchain c {\n\t\tiifname != { \"eth*\", \"lo\" } drop\n\t\toif vmap { \"eth0\" : drop }\n\t}\n"u8.ToArray(),
             "table ip t {\n\tset s {\n\t\ttype ifname\n\t\telements = { \"eth0\" }\n\t}\n\tchain c {\n\t\tiif @s drop\n\t}\n"u8.ToArray(),

@@ -34,4 +34,14 @@ public sealed class UnderlayTests
         Assert.Equal("eth0", unplugged.DeadDevice);
         Assert.Null(unplugged.On([other, card with { IsUp = true }]).DeadDevice);
     }
+
+    [Fact]
+    public void The_address_of_a_guest_network_is_not_advertised_while_the_NIC_has_none()
+    {
+        HostInterface guests = new("kbr-default", InterfaceKind.Bridge, true, [IPAddress.Parse("10.222.0.1")]) { IsOwn = true };
+        PeerRoute route = new(new PeerAddress(IPAddress.Parse("10.77.0.3"), true), Device: "eth0", Source: guests.Addresses[0]);
+
+        Assert.IsType<AdvertisedAddress.Refused>(
+            AdvertisedAddress.Choose([new("eth0", InterfaceKind.Link, true, []), guests], null, [route], IPAddress.Parse("10.77.0.2")));
+    }
 }
