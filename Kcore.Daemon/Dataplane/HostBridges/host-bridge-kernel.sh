@@ -46,8 +46,9 @@ show() {
   { routes_of "$1" && dead_ends; } | grep -v ' proto 107 ' | sed 's/^/route /'
   rules | sed 's/^/rule /'
   neighbours_of "$1" | sed 's/^/neighbour /'
-  settings_of "$1" | grep -v stable_secret | sed 's/^/setting /'
+  # In this order, a change between the two lines counts as one of the whole host.
   echo "forwarding $(cat /proc/sys/net/ipv[46]/conf/all/forwarding | paste -sd,)"
+  settings_of "$1" | grep -v stable_secret | sed 's/^/setting /'
   routes_of "$1" | sed 's/^4 default/4 198.51.100.1/; s/^6 default/6 2001:db8:ffff::1/; s|^. \([^ /]*\).*|route get \1|' |
     grep '[.:]' | ip -o -force -batch - | sed 's/^/source /'
   grep -E '^(nameserver|search|domain)\s' /etc/resolv.conf
