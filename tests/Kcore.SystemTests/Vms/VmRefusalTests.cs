@@ -11,6 +11,9 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
     /// <summary>Lines of a snapshot about the image cache, which a failed creation may have filled.</summary>
     private const string ImageCache = "+ file ../data-vm/images/";
 
+    /// <summary>The resolver of an earlier VM ends by itself: after a minute, or when a restarted daemon may delete again.</summary>
+    private const string IdleResolver = "- process dnsmasq";
+
     [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_name_that_another_node_has_is_refused_with_that_node()
@@ -80,7 +83,8 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
         Assert.DoesNotContain(await node.NicsAsync(VmNodes.Network), n => n.Name == vm);
         Assert.False(Directory.Exists(Path.Combine(node.VmDirectory, "vms", vm)), $"the directory of {vm} is left");
         Assert.False(Directory.Exists(Path.Combine(node.VmSocketDirectory, vm)), $"the sockets of {vm} are left");
-        string[] remains = [.. before.DifferencesTo(await HostSnapshot.TakeAsync(node)).Where(l => !l.StartsWith(ImageCache, StringComparison.Ordinal))];
+        IReadOnlyList<string> changes = before.DifferencesTo(await HostSnapshot.TakeAsync(node));
+        string[] remains = [.. changes.Where(l => l != IdleResolver && !l.StartsWith(ImageCache, StringComparison.Ordinal))];
         Assert.True(remains.Length == 0, $"Expected nothing of VM {vm} to remain on {node.Name}:\n{string.Join('\n', remains)}");
     }
 }
