@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Daemon.Cluster;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Dataplane.Links;
@@ -20,6 +21,9 @@ internal sealed class LinkWatch(long round)
 
     /// <summary>The shortest time between two rounds with all peers. It limits the cost of a link that loses packets.</summary>
     private static readonly TimeSpan _sweepPause = TimeSpan.FromSeconds(1);
+
+    /// <summary>How much later than this node another member of a large cluster may learn of a new link.</summary>
+    private static readonly TimeSpan _spreadPerPeer = TimeSpan.FromMilliseconds(100), _spreadMax = TimeSpan.FromSeconds(10);
 
     private readonly HashSet<PeerLinks> _doubted = [];
     private Dictionary<NodeId, PeerLinks> _peers = [];
@@ -43,7 +47,7 @@ internal sealed class LinkWatch(long round)
             peer => peer.Node, peer => _peers.GetValueOrDefault(peer.Node) ?? new(peer, gateways.GetValueOrDefault(peer.Address)));
         foreach (LinkPeer changed in peers.Where(peer => _peers[peer.Node].Peer != peer))
         {
-            _peers[changed.Node].Observe(changed);
+            _peers[changed.Node].Observe(changed, _lastRound + LargeCluster.Pause(_peers.Count, _spreadPerPeer, _spreadMax));
         }
 
         _asked = [.. _asked.Intersect(_peers.Values)];

@@ -5,7 +5,7 @@ namespace Kcore.Daemon.Dataplane.Links;
 
 internal enum LinkState
 {
-    /// <summary>The peer answers on no link, which says nothing about this one.</summary>
+    /// <summary>The peer answers on no link, or may not know this one yet.</summary>
     Unknown,
     Works,
     Dead,
@@ -58,12 +58,13 @@ internal sealed class PeerLinks
 
     public IEnumerable<LinkSight> Sights => _courses.Select(c => new LinkSight(Peer.Node, c.Path, c.State, c == _inUse));
 
-    /// <summary>When the next probation ends. Null if there is none.</summary>
-    public TimeSpan? ProbationEnd => _courses.Where(c => c.State == LinkState.Recovering).Min(c => (TimeSpan?)c.TrustedFrom);
+    /// <summary>When the next probation ends, or the wait for the first answer on a new link. Null if there is none.</summary>
+    public TimeSpan? ProbationEnd => _courses.Min(c => c.State == LinkState.Recovering ? c.TrustedFrom : c.KnownFrom);
 
-    public void Observe(LinkPeer peer)
+    /// <param name="knownFrom">By this time the peer knows of new links too. It cannot answer on them before it does.</param>
+    public void Observe(LinkPeer peer, TimeSpan knownFrom)
     {
-        _courses = [.. peer.Paths.Select(path => Find(path.Link) ?? new Course(path))];
+        _courses = [.. peer.Paths.Select(path => Find(path.Link) ?? new Course(path) { KnownFrom = knownFrom })];
         foreach ((Course course, LinkPath path) in _courses.Zip(peer.Paths))
         {
             course.Path = path;
@@ -98,7 +99,8 @@ internal sealed class PeerLinks
 
     public void Questioned(LinkProbe question)
     {
-        IsInDoubt |= IsSilent || question.Failing != _failingThere;
+        // A question on a link that does not answer shows that it may work now. Among 100 peers, its own turn can be minutes away.
+        IsInDoubt |= IsSilent || question.Failing != _failingThere || Find(question.Link) is { Answers: false, IsHeard: false };
         _failingThere = question.Failing;
     }
 
@@ -110,12 +112,13 @@ internal sealed class PeerLinks
         _unanswered = isHeard ? 0 : Math.Min(_unanswered + 1, SilentRounds);
         foreach (Course course in _courses)
         {
+            course.KnownFrom = course.IsHeard || now >= course.KnownFrom ? null : course.KnownFrom;
             if (course.IsHeard)
             {
                 isNews |= course.State == LinkState.Dead;
                 course.Hit(now);
             }
-            else if (isHeard && course is { IsAsked: true, State: not LinkState.Dead })
+            else if (isHeard && course is { IsAsked: true, KnownFrom: null, State: not LinkState.Dead })
             {
                 isNews |= ++course.Misses == SuspectMisses;
                 course.State = course.Misses == DeadMisses ? LinkState.Dead : course.State;
@@ -167,6 +170,9 @@ internal sealed class PeerLinks
         public long LastAsked { get; set; }
 
         public long? LastAnswered { get; set; }
+
+        /// <summary>Until then, a new link misses no round. Null afterwards, and after its first answer.</summary>
+        public TimeSpan? KnownFrom { get; set; }
 
         /// <summary>When it last failed while it was in use.</summary>
         public TimeSpan? LeftAt { get; set; }

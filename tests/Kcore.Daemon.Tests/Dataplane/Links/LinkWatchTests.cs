@@ -65,6 +65,25 @@ public sealed class LinkWatchTests
         Assert.InRange(cluster.Questions, 0, 100 * 99);
     }
 
+    [Theory]
+    [InlineData(3, false)]
+    [InlineData(12, true)]
+    public void A_new_link_is_taken_as_soon_as_the_last_node_knows_it(double secondsLate, bool isReported)
+    {
+        var cluster = new LinkedCluster(100) { Drops = (_, to, link) => link == First && to == 0 };
+        int[] others = [.. Enumerable.Range(1, 99)];
+        Array.ForEach([0, .. others], node => cluster.SetFirstLink(node, exists: false));
+        Array.ForEach(others, node => cluster.SetFirstLink(node, exists: true));
+        cluster.Run(secondsLate);
+        Assert.All(others, node => Assert.Equal(isReported ? LinkState.Dead : LinkState.Unknown, cluster.StateOf(node, 0, First)));
+
+        cluster.Drops = (_, _, _) => false;
+        cluster.SetFirstLink(0, exists: true);
+        cluster.Run(1);
+
+        Assert.All(others, node => Assert.Equal((First, First), (cluster.InUse(0, node), cluster.InUse(node, 0))));
+    }
+
     [Fact]
     public void Peers_that_do_not_answer_get_few_questions()
     {

@@ -48,6 +48,16 @@ internal sealed class LinkedCluster
     public LinkState StateOf(int from, int to, IPNetwork link) =>
         Watches[from].Sights.Single(s => s.Peer == IdOf(to) && s.Path.Link == link).State;
 
+    /// <summary>Changes the catalog of one node.</summary>
+    public void SetFirstLink(int node, bool exists) => Watches[node].Observe(
+        [
+            .. from other in Enumerable.Range(0, Watches.Length)
+               where other != node
+               let peer = PeerOf(node, other)
+               select peer with { Paths = [.. peer.Paths.Where(path => exists || path.Link != First)] },
+        ],
+        NoRoutes);
+
     public void Run(double seconds)
     {
         for (TimeSpan passed = TimeSpan.Zero; passed.TotalSeconds < seconds; passed += Step)
