@@ -78,6 +78,7 @@ static async Task<int> RunAsync(string? file, Dictionary<string, string?> flags)
 {
     try
     {
+        ResidentMemory.PostponeCollections();
         DaemonOptions options = DaemonOptions.Load(file, flags);
         using var log = new DaemonLog(options.Node.LogLevel);
         ILogger logger = log.Factory.CreateLogger("Kcore.Daemon");
@@ -139,6 +140,10 @@ static async Task<StartAgainException?> RunOnceAsync(DaemonOptions options, Daem
     daemon.Services.ConnectLedger();
     daemon.Services.StartFirstLoop();
     urgency.Set(false);
+
+    // A new node joins before it starts the rest, which needs several times as much processor time and has no work without a cluster.
+    await daemon.Services.GetRequiredService<ClusterLoop>().Joining.WaitAsync(TimeSpan.FromSeconds(2), TimeProvider.System, stoppingToken)
+        .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     try
     {
         // The start is short and is not cancelled, so that the host stops the first loop too.

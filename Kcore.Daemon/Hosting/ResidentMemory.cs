@@ -19,8 +19,17 @@ internal static partial class ResidentMemory
 
     private const int MostTries = 20;
 
+    /// <summary>A quarter of this is for large objects.</summary>
+    private const int StartBytes = 32 << 20;
+
     /// <summary>A daemon has found its cluster and configured the kernel within this time.</summary>
     private static readonly TimeSpan Start = TimeSpan.FromSeconds(15);
+
+    /// <summary>
+    /// Lets the start run without garbage collections. Most of its objects survive, so collections would be long and free little.
+    /// The runtime collects as usual after <see cref="StartBytes"/>, or after <see cref="ReleaseAfterStartAsync"/>.
+    /// </summary>
+    public static void PostponeCollections() => _ = GC.TryStartNoGCRegion(StartBytes, lohSize: StartBytes / 4);
 
     /// <summary>Locks the memory until the process ends. This needs CAP_IPC_LOCK; without it the node works with unlocked memory.</summary>
     public static void Keep(ILogger logger)

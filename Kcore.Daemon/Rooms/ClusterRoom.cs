@@ -143,7 +143,7 @@ internal static class ClusterRoom
             Ledger = p.GetRequiredService<IClusterLedger>(),
             Observer = p.GetRequiredService<GossipReports>(),
             Side = p.GetRequiredService<SideChannel>(),
-            CanWait = FactUrgency.CanWait,
+            UrgencyOf = FactUrgency.Of,
             Forgotten = RemovalLoop.Forgotten,
             Events = p.GetRequiredService<EventLog>(),
             Twins = p.GetRequiredService<DuplicateNodeDetector>(),

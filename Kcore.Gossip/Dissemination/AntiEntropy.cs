@@ -21,6 +21,9 @@ internal sealed class AntiEntropy(
     /// <summary>In a cluster with fewer members, one peer can send the whole catalog. Opening a stream costs more than that.</summary>
     private const int ManyMembers = 50;
 
+    /// <summary>A new node that knows more members than this has received their list in datagrams, and needs no stream for it.</summary>
+    private const int FewMembers = 8;
+
     /// <summary>Number of other peers that a node compares itself with after a repair has changed its state.</summary>
     private const int ComparisonsAfterRepair = 3;
 
@@ -137,12 +140,13 @@ internal sealed class AntiEntropy(
         {
             Fetch(peer, BucketSet.All, summaries.MemberHeads(BucketSet.All, StreamFrameBytes));
         }
-        else if (_memberPull is null)
+        else if (_memberPull is null && members.Total <= FewMembers)
         {
             _memberPull = Fetch(peer, BucketSet.None, summaries.MemberHeads(BucketSet.All, StreamFrameBytes));
         }
-        else if (_memberPull == 0)
+        else if (!streams.IsSyncing)
         {
+            // Every peer offers a new node the same catalog, so it waits for the streams that are open.
             FetchFromSeveral(peer);
         }
     }
@@ -288,7 +292,7 @@ internal sealed class AntiEntropy(
         {
             if (streams.MaySync(sources[i]))
             {
-                Fetch(sources[i], parts[i], []);
+                Fetch(sources[i], parts[i], i == 0 ? summaries.MemberHeads(BucketSet.All, StreamFrameBytes) : []);
             }
         }
     }

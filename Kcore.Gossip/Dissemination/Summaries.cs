@@ -17,18 +17,7 @@ internal sealed class Summaries(MemberTable members, CatalogState catalog)
     /// <summary>Adds the first frames of a comparison with a peer that has sent these digests.</summary>
     public void AddOpening(List<byte[]> frames, StateDigest theirs)
     {
-        if (theirs.Catalog != catalog.Root)
-        {
-            if (catalog.Origins.Count <= DirectHeads)
-            {
-                frames.AddRange(Heads(BucketSet.All, WireLimits.PayloadBytes));
-            }
-            else
-            {
-                AddSums(frames, DigestKind.Catalog, catalog.Buckets, catalog.Origins.Count);
-            }
-        }
-
+        // The members come first, so that a new node knows them when it is asked to fetch the catalog over a stream.
         if (theirs.Members != members.Root)
         {
             if (members.Total <= DirectHeads)
@@ -38,6 +27,18 @@ internal sealed class Summaries(MemberTable members, CatalogState catalog)
             else
             {
                 AddSums(frames, DigestKind.Members, members.Buckets, members.Total);
+            }
+        }
+
+        if (theirs.Catalog != catalog.Root)
+        {
+            if (catalog.Origins.Count <= DirectHeads)
+            {
+                frames.AddRange(Heads(BucketSet.All, WireLimits.PayloadBytes));
+            }
+            else
+            {
+                AddSums(frames, DigestKind.Catalog, catalog.Buckets, catalog.Origins.Count);
             }
         }
     }

@@ -13,6 +13,9 @@ internal sealed class OutboundStreams(Turn turn, MemberTable members, Strain str
     /// <summary>The handshake of a stream costs both nodes as much as a hundred datagrams.</summary>
     private int MaxOfEach => strain.IsOn ? 1 : 8;
 
+    /// <summary>True while a stream for a repair is open.</summary>
+    public bool IsSyncing => _open.Count > _probes;
+
     /// <summary>Sends a ping over a stream, for networks that drop datagrams.</summary>
     public void OpenProbe(NodeId target, byte[] ping)
     {

@@ -104,6 +104,26 @@ public sealed class StreamAnswerTests
         Assert.Equal(later, Assert.Single(core.Catalog.Entries));
     }
 
+    [Fact]
+    public void A_newcomer_that_knows_the_members_opens_one_stream_however_many_of_them_offer_the_catalog()
+    {
+        var node = new LoneCore();
+        int[] peers = [.. Enumerable.Range(2, 31)];
+        Array.ForEach(peers, peer => node.Receive(2, Frames.Member(LoneCore.Peer(peer), null)));
+        Assert.Equal(32, node.Core.MemberCount);
+
+        node.Handle(new GossipInput.StreamFailed(Assert.Single(Offer()).Stream));
+        node.Handle(new GossipInput.StreamReply(Assert.Single(Offer()).Stream, default, Last: true));
+
+        Assert.Empty(node.Effects.OfType<GossipEffect.OpenStream>());
+
+        GossipEffect.OpenStream[] Offer() => [.. peers.SelectMany(peer =>
+        {
+            node.Receive(peer, Frames.StreamHint());
+            return node.Effects.OfType<GossipEffect.OpenStream>();
+        })];
+    }
+
     [Theory]
     [InlineData(6, 1)]
     [InlineData(60, 3)]

@@ -1,3 +1,4 @@
+using Kcore.Daemon.Cluster.Members;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Facts;
@@ -5,13 +6,15 @@ namespace Kcore.Daemon.Catalog.Facts;
 /// <summary>The facts that a node publishes when it joins or starts, or that all nodes publish at the same time. No running guest waits for them.</summary>
 internal static class FactUrgency
 {
-    /// <inheritdoc cref="Cluster.Members.CanWait"/>
-    public static bool CanWait(CatalogEntry entry, bool isOfNewcomer) => (FactKind)entry.Kind switch
+    /// <inheritdoc cref="UrgencyOf"/>
+    public static Urgency Of(CatalogEntry entry, bool isOfNewcomer) => (FactKind)entry.Kind switch
     {
-        FactKind.Participation or FactKind.Finding or FactKind.Processor or FactKind.Keys or FactKind.Admission or FactKind.Mesh => true,
+        FactKind.Participation or FactKind.Finding or FactKind.Processor or FactKind.Keys or FactKind.Admission or FactKind.Mesh
+            or FactKind.Links => Urgency.Later,
 
-        // Later changes of these kinds come from commands: a drain, a new network.
-        FactKind.Node or FactKind.Claim => isOfNewcomer,
-        _ => false,
+        // Later changes of these kinds come from commands: a drain, a new network. A new link changes the fact of every node.
+        FactKind.Node or FactKind.Claim when isOfNewcomer => Urgency.Later,
+        FactKind.Node => Urgency.InGroups,
+        _ => Urgency.AtOnce,
     };
 }

@@ -30,6 +30,12 @@ internal sealed partial class ClusterLoop
 
     private static readonly TimeSpan SeekingPause = TimeSpan.FromSeconds(1);
 
+    /// <summary>
+    /// The latest attempt to join through the known addresses. If these need no name server, the first one has begun when
+    /// <see cref="RunAsync"/> returns its task.
+    /// </summary>
+    public Task Joining { get; private set; } = Task.CompletedTask;
+
     private async Task<ClusterRef> FindAsync(SightingFeed sightings, CancellationToken token)
     {
         bool isKeyNew = parts.KeyWasMade && _ended.IsEmpty;
@@ -79,18 +85,16 @@ internal sealed partial class ClusterLoop
                 await ChooseAddressAsync(sightings, token);
             }
 
-            foreach (Encounter met in await AskAsync(_rendezvous.DueForSeeker(Now()), SeekingPause, token))
+            Task<(ClusterRef?, bool)> joining = JoinAnyAsync(token);
+            Joining = joining;
+            (ClusterRef? admitted, bool hasMetCluster) = await joining;
+            if (admitted is { } joined)
             {
-                if (met.Hello.Cluster is not { } other || _ended.Contains(other.Id) || !MayJoin(met.Hello))
-                {
-                    continue;
-                }
+                return joined;
+            }
 
-                if (await TryJoinAsync(met.Endpoint, other, token) is { } joined)
-                {
-                    return joined;
-                }
-
+            if (hasMetCluster)
+            {
                 // The existing cluster did not admit this node. Do not found another one with the same key yet: the two would compete, and the
                 // existing one might even dissolve for it.
                 foundAt = Now() + listen;
@@ -120,6 +124,26 @@ internal sealed partial class ClusterLoop
         }
     }
 
+    /// <summary>Greets the candidates that are due, and joins the first cluster that admits this node.</summary>
+    private async Task<(ClusterRef? Joined, bool HasMetCluster)> JoinAnyAsync(CancellationToken token)
+    {
+        using var calls = new PeerCalls(parts.Connector);
+        bool hasMetCluster = false;
+        foreach (Encounter met in await AskAsync(calls, _rendezvous.DueForSeeker(Now()), SeekingPause, token))
+        {
+            if (met.Hello.Cluster is { } other && !_ended.Contains(other.Id) && MayJoin(met.Hello))
+            {
+                hasMetCluster = true;
+                if (await TryJoinAsync(calls, met.Endpoint, other, token) is { } joined)
+                {
+                    return (joined, true);
+                }
+            }
+        }
+
+        return (null, hasMetCluster);
+    }
+
     /// <summary>Before the node joins with a new address, it waits for the answers on its other NICs, which can come later.</summary>
     private async Task ChooseAddressAsync(SightingFeed sightings, CancellationToken token)
     {
@@ -135,7 +159,7 @@ internal sealed partial class ClusterLoop
     private bool MayJoin(HelloMessage other) => parts.Identity.TokenCluster is not { } named || other.Continues(named);
 
     /// <summary>Sends a hello to the other nodes. Does nothing while this node has no address at which they could answer.</summary>
-    private async Task<List<Encounter>> AskAsync(List<Candidate> due, TimeSpan longestPause, CancellationToken token)
+    private async Task<List<Encounter>> AskAsync(PeerCalls calls, List<Candidate> due, TimeSpan longestPause, CancellationToken token)
     {
         if (due.Count == 0 || !parts.Underlay.Current.HasAddress)
         {
@@ -143,7 +167,7 @@ internal sealed partial class ClusterLoop
         }
 
         TimeSpan begun = Now();
-        List<Encounter> encounters = await _rendezvous.AskAsync(OwnHello(), due, longestPause, begun, token);
+        List<Encounter> encounters = await _rendezvous.AskAsync(calls, OwnHello(), due, longestPause, begun, token);
         _rendezvous.Rest(begun, Now());
         return encounters;
     }
@@ -182,7 +206,7 @@ internal sealed partial class ClusterLoop
 
     /// <summary>Asks a member of a cluster to admit this node.</summary>
     /// <returns>The cluster. Null if it refused, or if its last refusal is too recent to ask again.</returns>
-    private async Task<ClusterRef?> TryJoinAsync(IPEndPoint contact, ClusterRef wanted, CancellationToken token)
+    private async Task<ClusterRef?> TryJoinAsync(PeerCalls calls, IPEndPoint contact, ClusterRef wanted, CancellationToken token)
     {
         if (!_refused.IsDue(wanted.Id, Now()) || !_unreached.IsDue(contact, Now()))
         {
@@ -192,7 +216,7 @@ internal sealed partial class ClusterLoop
         TimeSpan begun = Now();
         try
         {
-            (_, ReadOnlyMemory<byte> body) = await parts.Connector.CallAsync(
+            (_, ReadOnlyMemory<byte> body) = await calls.CallAsync(
                 contact, StreamKind.Join, new JoinRequest(parts.NodeName, parts.Ledger.NextStore, parts.Software).Encode(), token);
             JoinReply reply = JoinReply.Decode(body);
             if (reply.Cluster is not { } cluster)

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Security.Cryptography;
 using Kcore.Daemon.Cluster.Members;
+using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -16,6 +17,8 @@ internal sealed partial class ClusterLoop
     /// <summary>For this long after gossip has started, the stored addresses tell the size of the cluster better than the members do.</summary>
     private static readonly TimeSpan Gathering = TimeSpan.FromSeconds(20);
 
+    private static readonly TimeSpan Fetching = TimeSpan.FromSeconds(10);
+
     private readonly Random _random = new(RandomNumberGenerator.GetInt32(int.MaxValue));
     private readonly Derived<MembershipView, HashSet<IPEndPoint>> _met =
         new(view => [.. view.Members.Where(m => m.IsActive && m.Id != view.Self).Select(m => m.Endpoint)]);
@@ -23,7 +26,7 @@ internal sealed partial class ClusterLoop
     /// <summary>The conflicts, by the address of the node that has reported each one.</summary>
     private readonly Dictionary<IPEndPoint, string> _conflicts = [];
 
-    private (int Count, TimeSpan At) _recalled;
+    private (int Count, TimeSpan At, bool IsBack) _recalled;
 
     /// <summary>Takes part in the cluster until it dissolves or this node leaves it.</summary>
     /// <param name="cluster">The cluster.</param>
@@ -65,7 +68,7 @@ internal sealed partial class ClusterLoop
         List<string> stored = parts.Identity.RememberedContacts();
         IPEndPoint[] contacts = [.. stored.Select(text => IPEndPoint.TryParse(text, out IPEndPoint? at) ? at : null).OfType<IPEndPoint>()];
         _random.Shuffle(contacts);
-        _recalled = (contacts.Length, Now());
+        _recalled = (contacts.Length, Now(), isBack);
         parts.Discovery?.SetMembers(contacts.Length);
         foreach ((int place, IPEndPoint contact) in contacts.Index())
         {
@@ -146,7 +149,7 @@ internal sealed partial class ClusterLoop
             Identity = parts.Identity,
             View = View,
             Observer = parts.Observer,
-            CanWait = parts.CanWait,
+            UrgencyOf = parts.UrgencyOf,
             Random = new Random(_random.Next()),
             Time = parts.Time,
             Started = started,
@@ -268,9 +271,11 @@ internal sealed partial class ClusterLoop
     /// <summary>
     /// Members are normally contacted by gossip, and seem alive as long as they answer at all. But they answer another copy of this node
     /// instead of this one, and give a removed node neither their catalog nor all acknowledgements. Only a greeting reveals the cause.
+    /// A node that has just been admitted has another reason to disagree: it still fetches the catalog.
     /// </summary>
     private IPEndPoint[] MembersToGreet(bool isUnheard) =>
         isUnheard ? [.. Met()]
+        : !_recalled.IsBack && Now() - _recalled.At < Fetching ? []
         : View.Current is { HasAgreed: false } or { HealthScore: > 0 } ? [.. Met().Skip(_random.Next(Met().Count)).Take(1)]
         : [];
 
@@ -290,7 +295,8 @@ internal sealed partial class ClusterLoop
 
         // A cluster that may still dissolve for another one looks for others more often.
         TimeSpan pause = parts.Ledger.HasNeverAllocated ? VirginPause : MemberPause;
-        List<Encounter> encounters = await AskAsync(_rendezvous.DueForMember(Searchers(gossip), met, Now()), pause, token);
+        using var calls = new PeerCalls(parts.Connector);
+        List<Encounter> encounters = await AskAsync(calls, _rendezvous.DueForMember(Searchers(gossip), met, Now()), pause, token);
         if (isUnheard)
         {
             OutlastTwin(encounters);
@@ -326,7 +332,7 @@ internal sealed partial class ClusterLoop
 
             if (other.Id == cluster.Id)
             {
-                if (await TryFollowAsync(cluster, other, encounter, token))
+                if (await TryFollowAsync(calls, cluster, other, encounter, token))
                 {
                     Log.Followed(_logger, cluster.Epoch, other.Epoch);
                     return false;
@@ -358,7 +364,7 @@ internal sealed partial class ClusterLoop
     }
 
     /// <summary>Meets another epoch of this cluster. Returns true if this node has changed to it.</summary>
-    private async Task<bool> TryFollowAsync(ClusterRef cluster, ClusterRef other, Encounter encounter, CancellationToken token)
+    private async Task<bool> TryFollowAsync(PeerCalls calls, ClusterRef cluster, ClusterRef other, Encounter encounter, CancellationToken token)
     {
         HelloMessage hello = encounter.Hello;
         if (!hello.GivenUp.IsDefaultOrEmpty)
@@ -376,7 +382,7 @@ internal sealed partial class ClusterLoop
         }
 
         return outcome == MeetingOutcome.Follow && (isReplaced || Now() - _undecidedSince >= UndecidedBeforeFollowing)
-            && await TryJoinAsync(encounter.Endpoint, other, token) is not null;
+            && await TryJoinAsync(calls, encounter.Endpoint, other, token) is not null;
     }
 
     /// <summary>Publishes the result of a round of greetings. A conflict ends when its node has become a member.</summary>

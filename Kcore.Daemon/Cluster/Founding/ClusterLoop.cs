@@ -49,7 +49,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     private readonly long _started = parts.Time.GetTimestamp();
     private readonly RingFingerprints _fingerprints = new(parts.Ring);
     private readonly Rendezvous _rendezvous = new(parts.Connector, parts.Identity.Id, new RingFingerprints(parts.Ring), parts.Twins, new Random(RandomNumberGenerator.GetInt32(int.MaxValue)), parts.Logger);
-    private readonly Channel<IPEndPoint> _callers = Channel.CreateBounded<IPEndPoint>(
+    private readonly Channel<Caller> _callers = Channel.CreateBounded<Caller>(
         new BoundedChannelOptions(256) { FullMode = BoundedChannelFullMode.DropOldest });
 
     /// <summary>Clusters of this node that have dissolved. Members that have not noticed it yet would admit this node again.</summary>
@@ -160,7 +160,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         if (hello.Twin is { } twin)
         {
             // The sender knows another running copy of this node at this address.
-            _callers.Writer.TryWrite(twin);
+            _callers.Writer.TryWrite(new(twin, IsJoining: false));
         }
 
         if (peer == parts.Identity.Id)
@@ -170,7 +170,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         else if (hello.Cluster is not null || !LargeCluster.Is(View.Current.Members.Members.Length))
         {
             // This node may not know the sender's address yet. When two clusters meet, the one that must dissolve may be the one that was contacted.
-            _callers.Writer.TryWrite(hello.Endpoint);
+            _callers.Writer.TryWrite(new(hello.Endpoint, IsJoining: hello.Cluster is null && State.Current.Phase == ClusterPhase.Member));
         }
 
         // If another copy of the sender runs, the sender cannot detect it by gossip. Return the address at which this node knows the copy.
@@ -305,9 +305,16 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
 
     private void TakeCallers()
     {
-        while (_callers.Reader.TryRead(out IPEndPoint? caller))
+        while (_callers.Reader.TryRead(out Caller? caller))
         {
-            _rendezvous.AddCaller(caller);
+            if (caller.IsJoining)
+            {
+                _rendezvous.Expect(caller.Endpoint, Now());
+            }
+            else
+            {
+                _rendezvous.AddCaller(caller.Endpoint);
+            }
         }
     }
 
@@ -322,6 +329,8 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     {
         OtherFingerprints = _fingerprints.Others,
     });
+
+    private sealed record Caller(IPEndPoint Endpoint, bool IsJoining);
 
     private static partial class Log
     {

@@ -51,7 +51,7 @@ internal sealed record ClusterLoopParts
 
     public SideChannel Side { get; init; } = new();
 
-    public CanWait CanWait { get; init; } = (_, _) => false;
+    public UrgencyOf UrgencyOf { get; init; } = (_, _) => Urgency.AtOnce;
 
     /// <summary>Returns the nodes that gossip must ignore from its start, given the stored catalog.</summary>
     public required Func<IReadOnlyList<CatalogEntry>, IEnumerable<NodeId>> Forgotten { get; init; }

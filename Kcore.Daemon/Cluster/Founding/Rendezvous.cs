@@ -88,6 +88,13 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
         _callers.Add(endpoint);
     }
 
+    /// <summary>Adds the address of a node that is about to join this cluster. It is greeted only if it does not arrive.</summary>
+    public void Expect(IPEndPoint endpoint, TimeSpan now)
+    {
+        Add(endpoint);
+        _candidates.GetValueOrDefault(endpoint)?.NextTry = now + Arrival;
+    }
+
     private void Add(IPEndPoint endpoint, bool isAnnounced)
     {
         if (_candidates.ContainsKey(endpoint))
@@ -210,7 +217,8 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
         : candidates.Where(c => c.NextTry <= now && c.Hint is not { ClusterId: null }).OrderBy(c => (c.Hint is null, c.NextTry, random.Next())).Take(1);
 
     /// <summary>Sends a greeting to candidates and returns the answers. The pause before the next one grows up to <paramref name="longestPause"/>.</summary>
-    public async Task<List<Encounter>> AskAsync(HelloMessage hello, List<Candidate> due, TimeSpan longestPause, TimeSpan now, CancellationToken token)
+    public async Task<List<Encounter>> AskAsync(
+        PeerCalls calls, HelloMessage hello, List<Candidate> due, TimeSpan longestPause, TimeSpan now, CancellationToken token)
     {
         foreach (Candidate candidate in due)
         {
@@ -219,7 +227,7 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
         }
 
         Candidate[] guesses = [.. due.Where(c => c.IsGuess)];
-        Encounter?[] answers = await Task.WhenAll(due.Select(c => AskOneAsync(c, hello, now, token)));
+        Encounter?[] answers = await Task.WhenAll(due.Select(c => AskOneAsync(calls, c, hello, now, token)));
         if (guesses.Any(c => !c.IsGuess))
         {
             PublishPlaces();
@@ -245,11 +253,12 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
         }
     }
 
-    private async Task<Encounter?> AskOneAsync(Candidate candidate, HelloMessage hello, TimeSpan now, CancellationToken token)
+    private async Task<Encounter?> AskOneAsync(
+        PeerCalls calls, Candidate candidate, HelloMessage hello, TimeSpan now, CancellationToken token)
     {
         try
         {
-            (NodeId peer, ReadOnlyMemory<byte> body) = await connector.CallAsync(candidate.Endpoint, StreamKind.Hello, hello.Encode(), token);
+            (NodeId peer, ReadOnlyMemory<byte> body) = await calls.CallAsync(candidate.Endpoint, StreamKind.Hello, hello.Encode(), token);
             HelloMessage answer = HelloMessage.Decode(body);
             candidate.Seeker = answer.Cluster is null ? peer : null;
             candidate.SeekerHeard = now;

@@ -64,7 +64,7 @@ internal sealed partial class GossipLoop : IDisposable
         _lastTurn = _lastDatagram = parts.Time.GetTimestamp();
         _view = parts.View;
         _shown = new ShownEntries(parts.Core.Catalog, parts.Identity.Id);
-        _pace = new ViewPace(parts.Identity.Id, parts.CanWait);
+        _pace = new ViewPace(parts.Identity.Id, parts.UrgencyOf);
         _pace.Urge(Now);
         _random = parts.Random;
         _writer = new GossipWriter(parts.Store, parts.Identity, _wake.Set, parts.Logger);

@@ -28,7 +28,7 @@ internal sealed record GossipLoopParts
 
     public required IGossipObserver Observer { get; init; }
 
-    public CanWait CanWait { get; init; } = (_, _) => false;
+    public UrgencyOf UrgencyOf { get; init; } = (_, _) => Urgency.AtOnce;
 
     public required Random Random { get; init; }
 

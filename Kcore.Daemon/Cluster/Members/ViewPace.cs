@@ -2,16 +2,25 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Members;
 
-/// <summary>Tells whether a fact of another node may appear in the view a little later.</summary>
+internal enum Urgency
+{
+    AtOnce,
+
+    /// <summary>A single change appears at once. If many nodes make one at the same time, the others follow in groups.</summary>
+    InGroups,
+    Later,
+}
+
+/// <summary>Tells how soon a fact of another node must appear in the view.</summary>
 /// <param name="entry">The fact.</param>
 /// <param name="isOfNewcomer">Its origin has just become a member, or is none yet.</param>
-internal delegate bool CanWait(CatalogEntry entry, bool isOfNewcomer);
+internal delegate Urgency UrgencyOf(CatalogEntry entry, bool isOfNewcomer);
 
 /// <summary>
 /// Decides when the changes of the gossip core must appear in a new view, which wakes most loops of the daemon. What concerns guests appears at once. In a
 /// <see cref="LargeCluster"/>, joins, suspicions and refutations wait for each other. Pure: the caller passes the time.
 /// </summary>
-internal sealed class ViewPace(NodeId self, CanWait canWait)
+internal sealed class ViewPace(NodeId self, UrgencyOf urgencyOf)
 {
     private static readonly TimeSpan PerMember = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan Longest = TimeSpan.FromSeconds(4);
@@ -21,7 +30,7 @@ internal sealed class ViewPace(NodeId self, CanWait canWait)
 
     private readonly Dictionary<NodeId, TimeSpan> _appeared = [];
     private TimeSpan _hurriesUntil = TimeSpan.MinValue;
-    private TimeSpan _nextLoss = TimeSpan.MinValue;
+    private TimeSpan _nextLoss = TimeSpan.MinValue, _nextFacts = TimeSpan.MinValue;
 
     /// <summary><see cref="TimeSpan.MaxValue"/> if the view is up to date.</summary>
     public TimeSpan Due { get; private set; } = TimeSpan.MaxValue;
@@ -70,9 +79,14 @@ internal sealed class ViewPace(NodeId self, CanWait canWait)
     private void NoteFact(CatalogEntry entry, int members, TimeSpan now)
     {
         bool isOfNewcomer = !_appeared.TryGetValue(entry.Origin, out TimeSpan since) || now - since < Arrival;
-        if (entry.Origin == self || !canWait(entry, isOfNewcomer))
+        Urgency urgency = entry.Origin == self ? Urgency.AtOnce : urgencyOf(entry, isOfNewcomer);
+        if (urgency == Urgency.AtOnce)
         {
             Urge(now);
+        }
+        else if (urgency == Urgency.InGroups)
+        {
+            Group(ref _nextFacts, members, now);
         }
 
         Note(members, now);
@@ -89,12 +103,17 @@ internal sealed class ViewPace(NodeId self, CanWait canWait)
         else if (before is { IsActive: true } && !after.IsActive)
         {
             // The first death appears at once. If half of the cluster is cut off, the others follow in groups.
-            bool isFirst = now >= _nextLoss;
-            DueBy(isFirst ? now : _nextLoss);
-            _nextLoss = isFirst ? now + (LargeCluster.Pause(members, PerMember, Longest) / 4) : _nextLoss;
+            Group(ref _nextLoss, members, now);
         }
 
         Note(members, now);
+    }
+
+    private void Group(ref TimeSpan next, int members, TimeSpan now)
+    {
+        bool isFirst = now >= next;
+        DueBy(isFirst ? now : next);
+        next = isFirst ? now + (LargeCluster.Pause(members, PerMember, Longest) / 4) : next;
     }
 
     private void DueBy(TimeSpan time) => Due = time < Due ? time : Due;

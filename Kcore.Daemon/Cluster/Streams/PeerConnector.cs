@@ -23,45 +23,42 @@ internal sealed class PeerConnector(ClusterTls trust, TimeProvider time)
     public Func<NodeId, IEnumerable<Member>> RelaysTo { get; set; } = _ => [];
 
     /// <summary>Sends one request and returns the frames of the answer.</summary>
-    /// <param name="node">The node whose Raft port the endpoint is. Only with it can the request go through a relay.</param>
     /// <exception cref="IOException">The peer could not be reached, does not have the cluster key, or ended the stream early.</exception>
     public async IAsyncEnumerable<(NodeId Peer, StreamFrame Frame)> RequestAsync(
-        IPEndPoint endpoint, StreamKind kind, ReadOnlyMemory<byte> body, [EnumeratorCancellation] CancellationToken token,
-        NodeId? node = null)
+        IPEndPoint endpoint, StreamKind kind, ReadOnlyMemory<byte> body, [EnumeratorCancellation] CancellationToken token)
     {
-        await using PeerStream tls = await (node is { } known
-            ? OpenAsync(endpoint, known, ReplyLimit, token)
-            : OpenDirectAsync(endpoint, peer: null, silenceLimit: null, token));
+        await using PeerStream tls = await OpenDirectAsync(endpoint, peer: null, silenceLimit: null, token);
         var peer = new NodeId(TlsOptions.PeerOf(tls));
         using var limit = new TimeLimit(ReplyLimit, time, token);
         await Guard(() => StreamFrame.WriteAsync(tls, new StreamFrame(kind, Last: true, body), limit.Token), token);
-        while (true)
+        StreamFrame piece;
+        do
         {
-            StreamFrame? frame = await Guard(() => StreamFrame.ReadAsync(tls, limit.Token).AsTask(), token);
-            if (frame is not { } piece)
-            {
-                throw new IOException($"{endpoint} broke off its answer");
-            }
-
+            piece = await ReadAnswerAsync(tls, limit, token);
             yield return (peer, piece);
-            if (piece.Last)
-            {
-                yield break;
-            }
         }
+        while (!piece.Last);
     }
 
     /// <summary>Sends one request whose answer is a single frame.</summary>
+    /// <param name="node">The node whose Raft port the endpoint is. Only with it can the request go through a relay.</param>
     /// <exception cref="IOException">As for <see cref="RequestAsync"/>.</exception>
     public async Task<(NodeId Peer, ReadOnlyMemory<byte> Body)> CallAsync(
         IPEndPoint endpoint, StreamKind kind, ReadOnlyMemory<byte> body, CancellationToken token, NodeId? node = null)
     {
-        await foreach ((NodeId peer, StreamFrame frame) in RequestAsync(endpoint, kind, body, token, node))
-        {
-            return (peer, frame.Body);
-        }
+        await using PeerStream tls = await (node is { } known
+            ? OpenAsync(endpoint, known, ReplyLimit, token)
+            : OpenDirectAsync(endpoint, peer: null, silenceLimit: null, token));
+        return await CallOnAsync(tls, kind, body, token);
+    }
 
-        throw new IOException($"{endpoint} gave no answer");
+    /// <summary>Like <see cref="CallAsync"/>, on a stream that stays open.</summary>
+    public async Task<(NodeId Peer, ReadOnlyMemory<byte> Body)> CallOnAsync(
+        PeerStream tls, StreamKind kind, ReadOnlyMemory<byte> body, CancellationToken token)
+    {
+        using var limit = new TimeLimit(ReplyLimit, time, token);
+        await Guard(() => StreamFrame.WriteAsync(tls, new StreamFrame(kind, Last: true, body), limit.Token), token);
+        return (new NodeId(TlsOptions.PeerOf(tls)), (await ReadAnswerAsync(tls, limit, token)).Body);
     }
 
     /// <summary>Opens a long-lived stream to one particular node, through a relay if necessary. The caller must dispose it.</summary>
@@ -159,6 +156,10 @@ internal sealed class PeerConnector(ClusterTls trust, TimeProvider time)
             }
         }
     }
+
+    private static async Task<StreamFrame> ReadAnswerAsync(PeerStream tls, TimeLimit limit, CancellationToken token) =>
+        await Guard(() => StreamFrame.ReadAsync(tls, limit.Token).AsTask(), token)
+        ?? throw new IOException("the peer broke off its answer");
 
     /// <summary>Disposes the stream if its preparation fails.</summary>
     private static async Task<T> PreparedAsync<T>(T stream, Func<T, Task> prepare)

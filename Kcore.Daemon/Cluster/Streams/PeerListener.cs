@@ -105,6 +105,8 @@ internal sealed partial class PeerListener(
         object? holder = address;
         try
         {
+            // The first message of the client has often arrived already. Its handshake must not delay the next connection.
+            await Task.Yield();
             client.NoDelay = true;
             await using var tls = new PeerStream(new EagerSocket(client));
             using (var handshake = new TimeLimit(HandshakeLimit, time, stoppingToken))
@@ -133,14 +135,9 @@ internal sealed partial class PeerListener(
             {
                 await session(peer, frame.Body, tls, stoppingToken);
             }
-            else if (handlers.TryGetValue(frame.Kind, out StreamHandler? handler))
+            else
             {
-                await handler(
-                    peer,
-                    frame.Body,
-                    (body, last) => StreamFrame.WriteAsync(tls, new StreamFrame(frame.Kind, last, body), limit.Token),
-                    limit.Token);
-                await tls.ShutdownAsync();
+                await AnswerAsync(peer, frame, tls, limit.Token);
             }
         }
         catch (Exception e) when (e is IOException or OperationCanceledException or InvalidDataException or WireFormatException or SocketException
@@ -154,6 +151,23 @@ internal sealed partial class PeerListener(
             if (holder is not null)
             {
                 Leave(holder);
+            }
+        }
+    }
+
+    /// <summary>Answers requests until the peer closes the stream. See <see cref="PeerCalls"/>.</summary>
+    private async Task AnswerAsync(NodeId peer, StreamFrame? next, PeerStream tls, CancellationToken token)
+    {
+        while (next is { } request && handlers.TryGetValue(request.Kind, out StreamHandler? handler))
+        {
+            bool isComplete = false;
+            await handler(peer, request.Body, ReplyAsync, token);
+            next = isComplete ? await StreamFrame.ReadAsync(tls, token) : null;
+
+            ValueTask ReplyAsync(ReadOnlyMemory<byte> body, bool last)
+            {
+                isComplete = last;
+                return StreamFrame.WriteAsync(tls, new StreamFrame(request.Kind, last, body), token);
             }
         }
     }

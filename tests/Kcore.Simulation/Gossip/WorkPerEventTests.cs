@@ -71,7 +71,7 @@ public sealed class WorkPerEventTests
     /// <summary>Passes the effects of a core to the rule of the daemon that decides on views.</summary>
     private sealed class Shell(SimulatedNode node)
     {
-        private readonly ViewPace _pace = new(node.Id, FactUrgency.CanWait);
+        private readonly ViewPace _pace = new(node.Id, FactUrgency.Of);
         private int _views;
 
         public int Streams { get; private set; }

@@ -65,6 +65,17 @@ public sealed class RendezvousTests : IDisposable
     }
 
     [Fact]
+    public void A_node_that_is_about_to_join_is_greeted_only_if_it_does_not_arrive()
+    {
+        IPEndPoint absent = IPEndPoint.Parse("192.0.2.8:7946"), arrived = IPEndPoint.Parse("192.0.2.9:7946");
+        _rendezvous.Expect(absent, TimeSpan.Zero);
+        _rendezvous.Expect(arrived, TimeSpan.Zero);
+
+        Assert.Empty(_rendezvous.DueForMember(1, [], TimeSpan.FromSeconds(4)));
+        Assert.Equal(absent, Assert.Single(_rendezvous.DueForMember(2, [arrived], TimeSpan.FromSeconds(5))).Endpoint);
+    }
+
+    [Fact]
     public void Many_nodes_without_a_cluster_greet_only_those_that_may_have_one()
     {
         string key = new RingFingerprints(_ring).Active;

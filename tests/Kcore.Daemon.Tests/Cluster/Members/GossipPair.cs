@@ -83,7 +83,7 @@ internal sealed class GossipPair : IAsyncDisposable
                 Identity = identity,
                 View = View,
                 Observer = Heard,
-                CanWait = FactUrgency.CanWait,
+                UrgencyOf = FactUrgency.Of,
                 Random = new Random((int)id),
                 Time = time,
                 Started = started,

@@ -11,7 +11,7 @@ public sealed class ViewPaceTests
     private static readonly TimeSpan Start = TimeSpan.FromSeconds(100);
     private static readonly TimeSpan Wait = TimeSpan.FromSeconds(4);
 
-    private readonly ViewPace _pace = new(new NodeId(1), FactUrgency.CanWait);
+    private readonly ViewPace _pace = new(new NodeId(1), FactUrgency.Of);
 
     [Theory]
     [InlineData(3, 0)]
@@ -61,6 +61,23 @@ public sealed class ViewPaceTests
         }
 
         Assert.Equal(Start + (Wait / 4), _pace.Due);
+    }
+
+    [Theory]
+    [InlineData((int)FactKind.Links, 0)]
+    [InlineData((int)FactKind.Node, 1)]
+    public void A_change_of_a_link_does_not_cost_a_view_for_each_node_that_reports_it(int kind, int viewsAtOnce)
+    {
+        int[] others = [.. Enumerable.Range(2, Many - 1)];
+        Array.ForEach(others, node => _pace.Note(Change(node, null, MemberStatus.Alive), Many, TimeSpan.Zero));
+
+        Assert.Equal(viewsAtOnce, others.Count(node =>
+        {
+            TimeSpan now = Start + TimeSpan.FromMilliseconds(5 * node);
+            _pace.Published();
+            _pace.Note(Fact(node, (FactKind)kind), Many, now);
+            return _pace.Due <= now;
+        }));
     }
 
     [Fact]

@@ -63,6 +63,28 @@ public sealed class PeerStreamTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_second_call_needs_no_handshake()
+    {
+        ClusterTls tls = Tls(1, Client);
+        using var calls = new PeerCalls(Connector(tls));
+        await calls.CallAsync(_endpoint, StreamKind.Hello, default, default);
+
+        _owned.OfType<KeyRing>().Last().Replace([Secret(2)], Secret(2).KeyId);
+
+        await Assert.ThrowsAsync<IOException>(() => CallAsync(tls, StreamKind.Hello, [7]));
+        Assert.Equal([0xB, 7], (await calls.CallAsync(_endpoint, StreamKind.Hello, new byte[] { 7 }, default)).Body.ToArray());
+    }
+
+    [Fact]
+    public async Task A_second_call_gets_a_new_stream_if_the_peer_answers_only_once_on_each()
+    {
+        using var calls = new PeerCalls(Connector(Tls(1, Client)));
+        await calls.CallAsync(_endpoint, StreamKind.Replica, default, default);
+
+        Assert.Equal([0xB, 7], (await calls.CallAsync(_endpoint, StreamKind.Hello, new byte[] { 7 }, default)).Body.ToArray());
+    }
+
+    [Fact]
     public void Nobody_else_can_listen_on_the_port_of_the_daemon()
     {
         using var thief = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);

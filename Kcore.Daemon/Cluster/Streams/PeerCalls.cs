@@ -1,0 +1,51 @@
+using System.Collections.Concurrent;
+using System.Net;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Cluster.Streams;
+
+/// <summary>
+/// Idempotent requests in quick succession. Those for the same address share a stream, because a handshake costs both nodes more than
+/// the requests do. Calls for different addresses may run concurrently.
+/// </summary>
+internal sealed class PeerCalls(PeerConnector connector) : IDisposable
+{
+    private readonly ConcurrentBag<PeerStream> _opened = [];
+    private readonly ConcurrentDictionary<IPEndPoint, PeerStream> _idle = [];
+
+    /// <inheritdoc cref="PeerConnector.CallAsync"/>
+    public async Task<(NodeId Peer, ReadOnlyMemory<byte> Body)> CallAsync(
+        IPEndPoint endpoint, StreamKind kind, ReadOnlyMemory<byte> body, CancellationToken token)
+    {
+        if (_idle.TryRemove(endpoint, out PeerStream? used))
+        {
+            try
+            {
+                return await CallOnAsync(used);
+            }
+            catch (IOException e) when (e.InnerException is not OperationCanceledException)
+            {
+                // Versions up to 0.2.0 close the stream after one answer.
+            }
+        }
+
+        PeerStream opened = await connector.OpenDirectAsync(endpoint, peer: null, silenceLimit: null, token);
+        _opened.Add(opened);
+        return await CallOnAsync(opened);
+
+        async Task<(NodeId, ReadOnlyMemory<byte>)> CallOnAsync(PeerStream stream)
+        {
+            (NodeId, ReadOnlyMemory<byte>) answer = await connector.CallOnAsync(stream, kind, body, token);
+            _idle[endpoint] = stream;
+            return answer;
+        }
+    }
+
+    public void Dispose()
+    {
+        foreach (PeerStream stream in _opened)
+        {
+            stream.Dispose();
+        }
+    }
+}
