@@ -280,6 +280,7 @@ internal sealed class ProtectionLoop(
                 await ownership.GiveUpAsync(vm, local, token);
                 break;
             case OwnerStep.DeclareIncomplete:
+                await checks.ReportEndAsync(vm, token);
                 await failover.CheckReleaseAsync(vm, token);
                 await DeclareIncompleteAsync(vm, token);
                 break;

@@ -5,7 +5,6 @@ using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
-using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
@@ -25,6 +24,9 @@ internal sealed class ReplicaChecks(
     /// <summary>How long the other node may take to answer. It flushes a replica when its VM has stopped.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
+    /// <summary>How long a guest that starts may wait for <see cref="ReportEndAsync"/>.</summary>
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(3);
+
     private readonly DiskLabels _labels = new(directories);
     private readonly DiskStore _store = new(directories);
 
@@ -35,7 +37,7 @@ internal sealed class ReplicaChecks(
         List<(VmRecord Vm, ReplicaReport Report)> reports = [];
         foreach (VmRecord vm in all)
         {
-            if (await TryPrepareAsync(vm, asked.At) is { } report)
+            if (TryPrepare(vm, asked.At) is { } report)
             {
                 reports.Add((vm, report));
             }
@@ -58,8 +60,48 @@ internal sealed class ReplicaChecks(
         await Task.WhenAll(reports.Zip(answers, (report, answer) => AcceptAsync(report.Vm, asked, answer, token)));
     }
 
+    /// <summary>
+    /// Sends the stamps with which the last hypervisor has ended, if the guest of the next one has not run yet. During a restart, no check
+    /// finds the VM off. Without the stamps, the replica would name a bitmap of the old hypervisor, and be compared in full.
+    /// </summary>
+    public async Task ReportEndAsync(VmRecord vm, CancellationToken token)
+    {
+        ProtectedVm known = vms.Of(vm);
+        if (vm is not { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: { } peer } }
+            || known is not { IsMirroring: false, Loss: null, DiskFault: null }
+            || locals.Of(vm).Status.Current is not { Process: not null, StampsAtEnd: { } mirrored } status
+            || catalog.Current.Current.Gossip.Members.Find(peer) is not { Status: MemberStatus.Alive })
+        {
+            return;
+        }
+
+        // A slow disk must not delay the loop of the caller.
+        await Task.Yield();
+        try
+        {
+            if (disks.FaultOf(vm) is null && IsAsAtOrderlyEnd(vm, status) && IsStillBound(vm))
+            {
+                ReplicaReport report = ReplicaSource.ReportOf(vm, ReplicaNews.Unchanged, _labels.Own(vm, h => h.NextFlush()), mirrored);
+                await TimeLimit.TryAsync(t => source.ReportAsync(peer, vm, report, t), StartTimeout, time, token);
+            }
+        }
+        catch (Exception e) when (e is RefusedException or IOException or UnauthorizedAccessException)
+        {
+            // The guest starts nevertheless, and its disks are compared.
+        }
+    }
+
+    private SortedDictionary<string, string> StampsOf(VmRecord vm, bool isExact) =>
+        DiskStamp.Of(_store.Of(vm.Replicated()).Reachable, isExact);
+
+    /// <summary>Whether the last guest has shut down, and the disks are unchanged. They get new stamps before a guest runs.</summary>
+    private bool IsAsAtOrderlyEnd(VmRecord vm, VmStatus status) => status.StampsAtEnd?.SequenceEqual(StampsOf(vm, isExact: true)) == true;
+
+    /// <summary>False if the guest may have gone on alone since this record was read. Stamps may then not describe the replica.</summary>
+    private bool IsStillBound(VmRecord vm) => ReferenceEquals(table.Current.Current.Find(vm.Name)?.Protection, vm.Protection);
+
     /// <returns>Null if there is nothing to ask.</returns>
-    private async Task<ReplicaReport?> TryPrepareAsync(VmRecord vm, TimeSpan now)
+    private ReplicaReport? TryPrepare(VmRecord vm, TimeSpan now)
     {
         ProtectedVm known = vms.Of(vm);
         string? earlier = known.DiskFault;
@@ -89,11 +131,9 @@ internal sealed class ReplicaChecks(
                 _labels.Own(vm, h => h.NextFlush());
             }
 
-            bool isExact = known.Disk?.Guest.Ended is { IsCompletedSuccessfully: true } ended && await ended == GuestEnd.PoweredOff;
-            SortedDictionary<string, string>? stamps = isOff ? DiskStamp.Of(_store.Of(vm.Replicated()).Reachable, isExact) : null;
-            if (!ReferenceEquals(table.Current.Current.Find(vm.Name)?.Protection, vm.Protection))
+            SortedDictionary<string, string>? stamps = isOff ? StampsOf(vm, IsAsAtOrderlyEnd(vm, status)) : null;
+            if (!IsStillBound(vm))
             {
-                // The guest may have gone on alone, so the stamps may not describe the replica.
                 return null;
             }
 

@@ -44,8 +44,15 @@ internal sealed class ReplicaConfirmations(
 
     /// <summary>Serves <see cref="IReplicaHost.ReportAsync"/>.</summary>
     /// <inheritdoc cref="ReplicaStore.Accept" path="/exception"/>
-    public Task<ReplicaAnswer> AcceptAsync(ConfirmationRequest report, CancellationToken token) =>
-        AcceptAsync(report, Host.Current.AvailableMemory, token);
+    public async Task<ReplicaAnswer> AcceptAsync(ConfirmationRequest report, CancellationToken token)
+    {
+        if (report.Report is { News: ReplicaNews.Unchanged, Stamps: { } stamps })
+        {
+            await store.UntilIdleAsync(report.Vm, stamps.Keys, token);
+        }
+
+        return await AcceptAsync(report, Host.Current.AvailableMemory, token);
+    }
 
     /// <summary>Returns why the memory of this node is not enough for a VM and the others of its owner. Null if it is.</summary>
     /// <param name="together">The VMs that would start here if the owner failed.</param>

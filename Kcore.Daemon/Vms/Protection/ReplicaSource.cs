@@ -208,6 +208,12 @@ internal sealed class ReplicaSource(
         }
     }
 
+    public async Task ReportAsync(NodeId peer, VmRecord vm, ReplicaReport report, CancellationToken token)
+    {
+        var asked = new Confirmation(Host.Uptime, catalog.Current.Current.Gossip.Members.Find(peer)?.Epoch, null);
+        await ConfirmAsync(vm, asked, await replicas.ReportAsync(peer, vm, report, token), token);
+    }
+
     /// <summary>Notes that the other node has found its copy good.</summary>
     /// <param name="asked">Says when the request was sent.</param>
     public async Task ConfirmAsync(VmRecord vm, Confirmation asked, ReplicaAnswer answer, CancellationToken token)
@@ -273,12 +279,6 @@ internal sealed class ReplicaSource(
         await mirror.Guest.Blocks.WatchVariablesAsync(token);
         await (known.MirrorOf(process) == MirrorState.Whole ? SendFirmwareAsync(vm, token) : Task.CompletedTask);
         known.TendedNews = news;
-    }
-
-    private async Task ReportAsync(NodeId peer, VmRecord vm, ReplicaReport report, CancellationToken token)
-    {
-        var asked = new Confirmation(Host.Uptime, catalog.Current.Current.Gossip.Members.Find(peer)?.Epoch, null);
-        await ConfirmAsync(vm, asked, await replicas.ReportAsync(peer, vm, report, token), token);
     }
 
     /// <summary>

@@ -20,6 +20,9 @@ namespace Kcore.Daemon.Vms.Protection;
 internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, TimeProvider time)
     : ICopyConnections
 {
+    private static readonly TimeSpan IdleLook = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(3);
+
     private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
     private readonly ConcurrentDictionary<UInt128, CopyAccess> _accesses = [];
@@ -140,6 +143,16 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         }
     }
 
+    /// <summary>Waits briefly until no disk is connected. A report of a guest's end can overtake the end of its connections.</summary>
+    public async Task UntilIdleAsync(UInt128 id, IReadOnlyCollection<string> disks, CancellationToken token)
+    {
+        long start = time.GetTimestamp();
+        while (IsOpen(id) && !IsIdle(id, disks) && time.GetElapsedTime(start) < IdleTimeout)
+        {
+            await Task.Delay(IdleLook, time, token);
+        }
+    }
+
     /// <summary>Takes a report of the owner, or the choice of a user.</summary>
     /// <returns>The record of the copy, and its <see cref="DiskLabel.ComparedAt"/>.</returns>
     /// <exception cref="RefusedException">NotFound: the copy is not what the other node assumes.</exception>
@@ -249,8 +262,7 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         }
 
         // While a connection is open, a hypervisor may still write.
-        bool isIdle = _accesses.GetValueOrDefault(vm.Id) is { } access && !names.Any(n => access.AreUsed(n));
-        SortedDictionary<string, string>? stamps = isIdle && !IsAtRest(label) ? report.Stamps : null;
+        SortedDictionary<string, string>? stamps = IsIdle(vm.Id, names) && !IsAtRest(label) ? report.Stamps : null;
         if (stamps is not null)
         {
             Flush(vm);
@@ -375,6 +387,9 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
             return access;
         }
     }
+
+    private bool IsIdle(UInt128 id, IEnumerable<string> disks) =>
+        _accesses.GetValueOrDefault(id) is { } access && !disks.Any(disk => access.AreUsed(disk));
 
     private static bool IsAtRest(DiskLabel label) => label.Bases is { Count: > 0 } bases && bases.Values.All(DiskStamp.Is);
 

@@ -237,7 +237,8 @@ internal sealed partial class VmSupervision(
         if (run.Process is null && before?.Process is not null && vm.Protection is not null)
         {
             // Before the VM is reported as stopped, because a user may change its disks by hand from then on.
-            SortedDictionary<string, string> stamps = DiskStamp.Of(_store.Of(vm.Replicated()).Reachable.Where(d => d.Exists));
+            bool isExact = _lastEnd == GuestEnd.PoweredOff && _stopping is not { IsKilled: true };
+            SortedDictionary<string, string> stamps = DiskStamp.Of(_store.Of(vm.Replicated()).Reachable.Where(d => d.Exists), isExact);
             local.Report(s => s with { StampsAtEnd = stamps });
         }
 

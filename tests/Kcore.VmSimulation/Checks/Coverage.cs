@@ -66,6 +66,12 @@ internal enum Situation
 
     /// <summary>A replica on a hanging drive is made anew on a third node.</summary>
     ReplicaLeavesHangingDrive,
+
+    /// <summary>A replica counts again after a restart of its VM, without a comparison of the disks.</summary>
+    RestartSendsOnlyChanges,
+
+    /// <summary>The power fails between the end of a hypervisor and the protection of the next one.</summary>
+    PowerFailsDuringRestart,
 }
 
 /// <summary>Counts the situations that a run has reached. It sees only stored records, requests between nodes, proposals and processes.</summary>

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;
@@ -17,6 +18,9 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
 
     /// <summary>The disks that the guest can write.</summary>
     public IEnumerable<GraphNode> Disks => _nodes.Where(n => n.Name.StartsWith("disk", StringComparison.Ordinal) && hasDevice(n.Name));
+
+    /// <summary>Whether the daemon has begun to compare a whole disk with its copy.</summary>
+    public bool WasCompared { get; private set; }
 
     /// <summary>Waits for the requests in progress, and keeps further ones back.</summary>
     public Task<Turn> DrainAsync() => Turn.TakeAsync(_requests);
@@ -122,6 +126,7 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
                 List<Bitmap> bitmaps = Find(arguments["node"]).Bitmaps;
                 Refuse(bitmaps.Exists(b => b.Name == Text("name")), "Bitmap already exists");
                 bitmaps.Add(new Bitmap(Text("name"), (int)arguments["granularity"]!, !(bool)arguments["disabled"]!));
+                WasCompared |= Text("name") == DiskChanges.Unfinished;
                 break;
             case "block-dirty-bitmap-merge":
                 BitmapOf(arguments, arguments["target"]).Blocks.UnionWith(BitmapOf(arguments, arguments["bitmaps"]![0]).Blocks);

@@ -32,6 +32,7 @@ internal enum Scene
     DriveOfOwnerHangs,
     DaemonEndsDuringStop,
     OtherDriveFails,
+    GuestRestarts,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -93,6 +94,7 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
             }),
         Scene.OwnerReturnsUnmounted => ReturnUnmountedAsync(),
         Scene.DaemonEndsDuringRestart => InterruptRestartAsync(),
+        Scene.GuestRestarts => RestartTwiceAsync(),
         Scene.DaemonEndsDuringRelease => InterruptReleaseAsync(),
         Scene.DaemonEndsDuringStop => InterruptStopAsync(),
         Scene.DriveOfOwnerHangs => new DriveScenes(cluster, wish, owner, peer).HangOwnerAsync(),
@@ -144,6 +146,30 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
             await faults.CauseAsync(Fault.Crash, owner, () => Scheduler.DelayAsync(Scheduler.Between(0.3, 5)));
             await DemandGuestAsync("a restart leaves the VM off");
         }
+    }
+
+    /// <summary>The first restart must not read the whole disk. During the second one, the power of one or all hosts fails.</summary>
+    private async Task RestartTwiceAsync()
+    {
+        await users.GiveAsync(Command.Restart, wish, owner, peer);
+        if (!await Scheduler.UntilAsync(() => owner.Machine.Hypervisors is [{ Runs: true }] && IsProtected(), 60)
+            || owner.Machine.Hypervisors is not [{ Blocks.WasCompared: false } restarted])
+        {
+            Scheduler.Fail($"a restart leaves the VM unprotected until its whole disk is read ({wish.Vm})");
+            return;
+        }
+
+        cluster.Coverage.Note(Situation.RestartSendsOnlyChanges);
+        await Scheduler.DelayAsync(Scheduler.Between(0.1, 8));
+        Scheduler.Observe(users.GiveAsync(Command.Restart, wish, owner, peer));
+        if (await Scheduler.AtOnceWhenAsync(() => !owner.Machine.Hypervisors.Contains(restarted), 60))
+        {
+            await Scheduler.AfterNotesAsync(1 + Scheduler.Random.Next(40), TimeSpan.FromSeconds(3));
+            cluster.Coverage.Note(Situation.PowerFailsDuringRestart);
+            await faults.CauseAsync(Scheduler.Pick([Fault.PowerCut, Fault.SiteLosesHost]), Scheduler.Pick([owner, peer]));
+        }
+
+        bool IsProtected() => owner.Find(wish.Vm) is { } vm && Promises.IsProtected(owner, vm);
     }
 
     /// <summary>The guest needs its disks to shut down, and the relay to their replica ends with the daemon.</summary>
