@@ -10,7 +10,7 @@ namespace Kcore.Bench.Vms;
 /// <summary>Backs up, restores, moves and protects a running VM with much data, and one with a large empty disk. Each copy of the data is compared.</summary>
 internal sealed class Big(VmLab lab, int gibibytes)
 {
-    private const string Vm = "big";
+    private const string Vm = "big", BootDisk = "disk0.raw";
     private static readonly TimeSpan _limit = TimeSpan.FromMinutes(30);
 
     private readonly BigMeter _meter = new(lab.Nodes);
@@ -22,11 +22,11 @@ internal sealed class Big(VmLab lab, int gibibytes)
 
     private LanNode B => lab.Nodes[1];
 
-    /// <param name="parts">Any of backups, offsite, moves, protection and empty. None is all.</param>
+    /// <param name="parts">Any of backups, offsite, snapshot, moves, restart, protection and empty. None is all.</param>
     /// <returns>The number of disks with wrong data.</returns>
     public async Task<int> RunAsync(IReadOnlyCollection<string> parts)
     {
-        if (Wants("backups") || Wants("offsite") || Wants("moves") || Wants("protection"))
+        if (parts.Count == 0 || parts.Any(part => part != "empty"))
         {
             string size = string.Create(CultureInfo.InvariantCulture, $"{gibibytes * 10}G");
             TestVm vm = await TestVm.CreateAsync(A, Vm, VmLab.Network, lab.Image, "--disk", size, "--stopped");
@@ -35,8 +35,10 @@ internal sealed class Big(VmLab lab, int gibibytes)
             await vm.ServesAsync(lab.Guest, _limit);
             BigMeter.PrintHeading($"{gibibytes} GiB of data in a disk of {gibibytes * 10} GiB");
             await (Wants("backups") ? BackUpAsync(vm) : Task.CompletedTask);
+            await (Wants("snapshot") ? SnapshotAsync() : Task.CompletedTask);
             await (Wants("moves") ? MoveAsync(vm) : Task.CompletedTask);
             await (Wants("protection") ? ProtectAsync(vm) : Task.CompletedTask);
+            await (Wants("restart") ? RestartAsync(vm) : Task.CompletedTask);
             await (Wants("offsite") ? CopyAsync() : Task.CompletedTask);
             await vm.DeleteAsync();
         }
@@ -47,7 +49,7 @@ internal sealed class Big(VmLab lab, int gibibytes)
         bool Wants(string part) => parts.Count == 0 || parts.Contains(part, StringComparer.Ordinal);
     }
 
-    private static string DiskOf(LanNode node, string vm) => Path.Combine(node.VmDirectory, "vms", vm, "disk0.raw");
+    private static string DiskOf(LanNode node, string vm, string file = BootDisk) => Path.Combine(node.VmDirectory, "vms", vm, file);
 
     private static long BytesIn(string directory) => new DirectoryInfo(directory).EnumerateFiles("*", SearchOption.AllDirectories).Sum(f => f.Length);
 
@@ -110,6 +112,44 @@ internal sealed class Big(VmLab lab, int gibibytes)
             KctlAsync(A, "restore", "vm", Vm, "--from", $"local:{repository}", "--password-file", password, "--as", "restored", "--stopped"));
         Compare(A, "restored");
         await KctlAsync(A, "delete", "vm", "restored", "--force");
+    }
+
+    private async Task SnapshotAsync()
+    {
+        string plain = Path.Combine(lab.Directory, "plain.qcow2");
+        List<double> ratios = [];
+        for (int round = 0; round < 3; round++)
+        {
+            TimeSpan peer = await _meter.MeasureAsync("qemu-img convert", () => ConvertAsync("-f", "raw", "-O", "qcow2", DiskOf(A, Vm), plain));
+            File.Delete(plain);
+            ratios.Add(await _meter.MeasureAsync("snapshot", () => KctlAsync(A, "snapshot", "vm", Vm, "--name", "s"), peer) / peer);
+            if (round == 0)
+            {
+                Compare(A, Vm, "snapshot-s.raw");
+            }
+
+            await KctlAsync(A, "delete", "snapshot", $"{Vm}/s");
+        }
+
+        Goal.AtMost("a snapshot, median of the ratios to qemu-img convert", ratios.Order().ElementAt(1), 2);
+    }
+
+    /// <summary>The comparison is the same guest without the data.</summary>
+    private async Task RestartAsync(TestVm vm)
+    {
+        TestVm small = await TestVm.CreateAsync(A, "small", VmLab.Network, lab.Image);
+        TimeSpan peer = await MeasureAsync(small, "restart without the data, and protected", null);
+        await small.DeleteAsync();
+        Goal.AtMost("protected after a restart, ratio to a VM without data", await MeasureAsync(vm, "restart, and protected", peer) / peer, 2);
+        Compare(B, Vm);
+
+        async Task<TimeSpan> MeasureAsync(TestVm guest, string name, TimeSpan? other)
+        {
+            await KctlAsync(A, "set", "vm", guest.Name, "--copy-on", B.Name);
+            await ProtectedAsync(A, guest.Name);
+            await guest.ServesAsync(lab.Guest, _limit);
+            return await UntilProtectedAsync(name, A, () => KctlAsync(A, "restart", "vm", guest.Name), guest.Name, other);
+        }
     }
 
     private async Task MoveAsync(TestVm vm)
@@ -175,11 +215,15 @@ internal sealed class Big(VmLab lab, int gibibytes)
         await _meter.MeasureAsync("restore", () => KctlAsync(B, "restore", "vm", vm.Name, "--from", share, "--as", "restored", "--stopped"));
     }
 
-    private Task<TimeSpan> UntilProtectedAsync(string name, LanNode owner, Func<Task> step, string vm = Vm) => _meter.MeasureAsync(name, async () =>
-    {
-        await step();
-        await ProtectedAsync(owner, vm);
-    });
+    private Task<TimeSpan> UntilProtectedAsync(string name, LanNode owner, Func<Task> step, string vm = Vm, TimeSpan? peer = null) =>
+        _meter.MeasureAsync(
+            name,
+            async () =>
+            {
+                await step();
+                await ProtectedAsync(owner, vm);
+            },
+            peer);
 
     private string NewShare()
     {
@@ -192,12 +236,12 @@ internal sealed class Big(VmLab lab, int gibibytes)
         return Directory.CreateDirectory(share).FullName;
     }
 
-    private void Compare(LanNode node, string vm)
+    private void Compare(LanNode node, string vm, string file = BootDisk)
     {
-        if (BigData.SumOf(DiskOf(node, vm), _bytes) != _sum)
+        if (BigData.SumOf(DiskOf(node, vm, file), _bytes) != _sum)
         {
             _wrong++;
-            Console.WriteLine($"WRONG: the disk of {vm} on {node.Name} has other data");
+            Console.WriteLine($"WRONG: {file} of {vm} on {node.Name} has other data");
         }
     }
 }

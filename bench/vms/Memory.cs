@@ -1,3 +1,4 @@
+using System.Globalization;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
 
@@ -11,21 +12,26 @@ internal static class Memory
 
     public static async Task RunAsync(VmLab lab, int count)
     {
-        (double memory, double processor) before = await LookAsync(lab.Node);
         TestVm[] vms = await Task.WhenAll(Enumerable.Range(0, count).Select(i => TestVm.CreateAsync(lab.Node, $"many-{i}", VmLab.Network, lab.Image)));
         await Task.WhenAll(vms.Select(v => v.ServesAsync(lab.Guest, TimeSpan.FromMinutes(10))));
-        (double memory, double processor) after = await LookAsync(lab.Node);
-        Console.WriteLine($"The daemon, resident memory and share of one processor during {_idle.TotalSeconds:0} s");
-        Console.WriteLine($"  without VMs   {before.memory:0} MiB, {before.processor:0.0} %");
-        Console.WriteLine($"  {count} VMs        {after.memory:0} MiB, {after.processor:0.0} %");
+        await PrintAsync(lab, $"with {count} VMs");
         await Task.WhenAll(vms.Select(v => v.DeleteAsync()));
     }
 
-    private static async Task<(double Memory, double Processor)> LookAsync(LanNode node)
+    /// <summary>Lets the daemon settle, and prints its resident memory (proc_pid_status(5)) and its share of a processor.</summary>
+    public static async Task PrintAsync(VmLab lab, string when)
     {
+        LanNode node = lab.Node;
         await Task.Delay(_settles);
         TimeSpan used = await node.ProcessorTimeAsync();
         await Task.Delay(_idle);
-        return (await node.ResidentBytesAsync() / 1048576.0, (await node.ProcessorTimeAsync() - used) / _idle * 100);
+        double share = (await node.ProcessorTimeAsync() - used) / _idle * 100;
+        string[] status = await File.ReadAllLinesAsync($"/proc/{node.Pid}/status");
+        Console.WriteLine(
+            $"The daemon {when}: {Mebibytes("VmRSS")} MiB, of which {Mebibytes("RssFile")} are pages of files; "
+                + $"peak {Mebibytes("VmHWM")} MiB; {share:0.0} % of a CPU");
+
+        long Mebibytes(string field) =>
+            long.Parse(status.Single(l => l.StartsWith(field, StringComparison.Ordinal)).Split()[^2], CultureInfo.InvariantCulture) >> 10;
     }
 }

@@ -20,9 +20,9 @@ if (args is ["install"])
 var options = ProgramArguments.Read(args, "Measures and checks VMs. 'faults' and 'install' take no other arguments.", line => (
     Parts: line.Parts(
         "create, traffic, moves, backups and memory (default); or one of protect, writes, storm, import and upload; "
-            + "or big with any of backups, moves, protection, offsite and empty",
+            + "or big with any of backups, snapshot, moves, protection, restart, offsite, memory and empty",
         "create", "traffic", "moves", "backups", "memory", "protect", "writes", "storm", "import", "upload",
-        "big", "protection", "offsite", "empty"),
+        "big", "snapshot", "protection", "restart", "offsite", "empty"),
     Rounds: line.Number("--rounds", args.Contains("writes") ? 3 : 10, "create, traffic, moves, writes: rounds"),
     Vms: line.Number("--vms", 20, "memory: number of VMs"),
     Backups: line.Number("--backups", 50, "backups: their number"),
@@ -67,10 +67,14 @@ if (words.Contains("upload"))
 if (words.Remove("big"))
 {
     await using VmLab three = await VmLab.CreateAsync(nodes: 3);
-    return await new Big(three, options.Gibibytes).RunAsync(words) == 0 ? 0 : 1;
+    await MemoryAsync(three, "after its start");
+    int damaged = await new Big(three, options.Gibibytes).RunAsync([.. words.Where(word => word != "memory")]);
+    await MemoryAsync(three, "after this work");
+    return damaged == 0 ? 0 : 1;
 }
 
 await using VmLab lab = await VmLab.CreateAsync();
+await MemoryAsync(lab, "after its start");
 if (words.Count == 0 || words.Contains("create"))
 {
     await Creation.RunAsync(lab, options.Rounds);
@@ -83,9 +87,12 @@ if (words.Count == 0 || words.Contains("traffic"))
 
 int wrong = words.Count == 0 || words.Contains("moves") ? await Moves.RunAsync(lab, options.Rounds) : 0;
 wrong += words.Count == 0 || words.Contains("backups") ? await Backups.RunAsync(lab, options.Backups) : 0;
+await MemoryAsync(lab, "after this work");
 if (words.Count == 0 || words.Contains("memory"))
 {
     await Memory.RunAsync(lab, options.Vms);
 }
 
 return wrong == 0 ? 0 : 1;
+
+Task MemoryAsync(VmLab of, string when) => words.Count == 0 || words.Contains("memory") ? Memory.PrintAsync(of, when) : Task.CompletedTask;
