@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Globalization;
 using System.Security.Cryptography;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
@@ -61,11 +62,36 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
     });
 
     [SkippableFact]
+    public Task A_restart_reads_the_data_only_if_the_hypervisor_was_killed() => RunAsync(output, async c =>
+    {
+        await c.CreateAsync(Vm, "--stopped");
+        await KctlAsync(c.A, "attach", "disk", Vm, "--name", "data", "--size", "1G");
+        byte[] data = RandomNumberGenerator.GetBytes(DataBytes / 4);
+        Put(c.A, data);
+        await KctlAsync(c.A, "start", "vm", Vm);
+        await ObeysAsync(c.A);
+        await ProtectedAsync(c.A, Vm);
+
+        Assert.InRange(await ReadByRestartAsync(), 0, data.Length / 4);
+        Assert.InRange(await ReadByRestartAsync("--force"), data.Length, long.MaxValue);
+
+        // Returns the bytes that the new hypervisor has read until the VM is protected, including its firmware (proc_pid_io(5)).
+        async Task<long> ReadByRestartAsync(params string[] more)
+        {
+            await KctlAsync(c.A, ["restart", "vm", Vm, .. more]);
+            await IsAsync(c.A, Vm, "Running");
+            await ProtectedAsync(c.A, Vm);
+            Assert.True(Has(c.B, data));
+            string[] counters = await File.ReadAllLinesAsync($"/proc/{Assert.Single(await c.A.HypervisorsAsync(Vm))}/io");
+            return long.Parse(counters[0]["rchar:".Length..], CultureInfo.InvariantCulture);
+        }
+    });
+
+    [SkippableFact]
     public Task A_change_by_hand_is_kept_if_the_copy_learns_only_afterwards_that_the_VM_is_off() => RunAsync(output, async c =>
     {
         await c.CreateAsync(Vm);
-        await Until.SeenAsync(Patience, "the guest obeys its power button", async () =>
-            (await c.A.KctlAsync("console", "vm", Vm, "--log")).Stdout is var log && log.Contains("guest: ready", StringComparison.Ordinal) ? null : log);
+        await ObeysAsync(c.A);
 
         // The node writes the label before it reports the stop, and cannot while a directory has the name of the temporary file.
         DirectoryInfo obstacle = Directory.CreateDirectory(Path.Combine(c.A.VmDirectory, "vms", Vm, "disk0.json.new"));
@@ -78,6 +104,11 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
         await KctlAsync(c.A, "move", "vm", Vm, "--to", c.B.Name);
         Assert.Equal("by hand", TextIn(DiskOf(c.B, Vm)));
     });
+
+    private static Task<TimeSpan> ObeysAsync(LanNode node) => Until.SeenAsync(Patience, "the guest obeys its power button", async () =>
+        (await node.KctlAsync("console", "vm", Vm, "--log")).Stdout is var log && log.Contains("guest: ready", StringComparison.Ordinal)
+            ? null
+            : log);
 
     private static async Task KctlAsync(LanNode node, params string[] words) => (await node.KctlAsync(words)).OrThrow();
 

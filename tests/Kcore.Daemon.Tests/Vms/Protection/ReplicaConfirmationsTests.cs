@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Tests.Catalog;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
@@ -29,6 +30,21 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
         ConfirmationResult[] answers = await _node.Confirmations.ConfirmAsync([Report with { Copy = 2 }, Report], default);
 
         Assert.Equal([(false, ErrorCode.NotFound), (true, null)], answers.Select(a => (a.Answer is { Obstacle: null }, a.Refusal?.Code)));
+    }
+
+    [Fact]
+    public async Task The_stamps_of_a_stopped_guest_are_stored_although_they_arrive_before_the_end_of_its_connection()
+    {
+        await _node.MirrorAsync(hasFlushes: true);
+        (Stream stream, Task serving) = await _node.ConnectAsync(VmDisk.Boot);
+        var stamps = new SortedDictionary<string, string>(
+            CopyNode.Vm.AllDisks.ToDictionary(d => d.Name, d => CopyNode.StampOf(d.Name), StringComparer.Ordinal), StringComparer.Ordinal);
+
+        Task accepting = _node.Confirmations.AcceptAsync(Report with { Report = Report.Report with { Stamps = stamps } }, default);
+        await stream.DisposeAsync();
+        await Task.WhenAll(serving, accepting);
+
+        Assert.Equal(stamps, new DiskLabels(_node.Directories).Of(_node.Record)!.Bases);
     }
 
     [Fact]
