@@ -1,6 +1,7 @@
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Backups;
@@ -10,6 +11,8 @@ namespace Kcore.Daemon.Vms.Backups;
 /// <param name="token">Cancelled when the disk cannot be used any more.</param>
 internal sealed class DiskConnection(Stream server, HostFile? file, CancellationToken token)
 {
+    private static readonly TimeSpan ReadTimeout = TimeSpan.FromMinutes(5);
+
     /// <summary>Lets a client read the disk until it disconnects, or until the file is too short.</summary>
     /// <param name="pace">Null is no limit.</param>
     public Task SendAsync(Disk disk, Stream client, SendingPace? pace) => Splice.RunAsync(server, client, token, (bytes, ended) =>
@@ -56,6 +59,40 @@ internal sealed class DiskConnection(Stream server, HostFile? file, Cancellation
         {
             throw new IOException(e.Message, e);
         }
+    }
+
+    /// <summary>Copies the data of the disk to an empty file. The caller flushes it.</summary>
+    /// <param name="copied">Receives the number of bytes after each piece, and may end the copy with an exception.</param>
+    /// <exception cref="IOException">The disk cannot be read, or the file cannot be written.</exception>
+    /// <exception cref="OperationCanceledException">The disk cannot be used any more, for example because it was detached.</exception>
+    public async Task CopyAsync(Disk disk, SparseFile target, Action<int> copied)
+    {
+        await using CancellationTokenRegistration closing = token.Register(server.Dispose);
+        try
+        {
+            server.ReadTimeout = (int)ReadTimeout.TotalMilliseconds;
+            var from = new NbdClient(server, disk.Export);
+            foreach ((long at, ReadOnlyMemory<byte> data) in from.ReadBlocks(from.DataBlocks(0, from.Size)))
+            {
+                ShortDisk.ThrowIfAny(disk);
+                target.Skip(at - target.Length);
+                target.WritePages(data.Span);
+                file?.NoteCopied(data.Length);
+                copied(data.Length);
+                await Task.Yield();
+            }
+
+            // A lost end of the file looks like a hole.
+            ShortDisk.ThrowIfAny(disk);
+            target.Skip(from.Size - target.Length);
+        }
+        catch (Exception e) when (e is InvalidDataException or ObjectDisposedException || token.IsCancellationRequested)
+        {
+            token.ThrowIfCancellationRequested();
+            throw new IOException(e.Message, e);
+        }
+
+        token.ThrowIfCancellationRequested();
     }
 
     private async Task WriteAsync(Stream client, byte[] bytes)

@@ -3,6 +3,7 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Transfers.Formats;
 
@@ -55,8 +56,7 @@ internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection,
     /// <exception cref="RefusedException">NotFound.</exception>
     public async Task ServeAsync(string name, Func<Task<Stream>> accept, CancellationToken token, DiskQuery? query = null, SendingPace? pace = null)
     {
-        Disk disk = Disks.FirstOrDefault(d => d.Name == name)
-            ?? throw Errors.NotFound($"the VM has no disk '{name}'", Remedy.ListDisks);
+        Disk disk = Find(name);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(Ended, token);
         Stream? client = null;
         async Task<Stream> ClientAsync() => client ??= await accept();
@@ -79,4 +79,14 @@ internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection,
             await (client?.DisposeAsync() ?? ValueTask.CompletedTask);
         }
     }
+
+    /// <inheritdoc cref="DiskConnection.CopyAsync"/>
+    public Task CopyAsync(string name, SparseFile target, Action<int> copied)
+    {
+        Disk disk = Find(name);
+        return Open(disk, server => server.CopyAsync(disk, target, copied), Ended);
+    }
+
+    private Disk Find(string name) =>
+        Disks.FirstOrDefault(d => d.Name == name) ?? throw Errors.NotFound($"the VM has no disk '{name}'", Remedy.ListDisks);
 }

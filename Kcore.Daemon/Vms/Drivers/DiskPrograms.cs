@@ -7,15 +7,12 @@ using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Vms.Drivers;
 
-/// <summary>The programs of QEMU that serve and copy disks by NBD. <see cref="HypervisorUser"/> must have access to their files and sockets.</summary>
+/// <summary>The programs of QEMU that serve disks by NBD. <see cref="HypervisorUser"/> must have access to their files and sockets.</summary>
 internal interface IDiskPrograms
 {
     /// <summary>Serves a raw file to one client while <paramref name="use"/> runs. The socket may appear a moment after its beginning.</summary>
     /// <exception cref="RefusedException">The program is not installed.</exception>
     Task ServeAsync(string disk, string socket, string export, bool isWritable, Func<CancellationToken, Task> use, CancellationToken token);
-
-    /// <inheritdoc cref="Images.QemuImg.CopyAsync"/>
-    Task CopyAsync(string socket, string export, string target, Action<double> report, CancellationToken token);
 }
 
 internal sealed class DiskPrograms(LocalNode self, TimeProvider time) : IDiskPrograms
@@ -34,7 +31,4 @@ internal sealed class DiskPrograms(LocalNode self, TimeProvider time) : IDiskPro
         return ImageProgram.RunAsync(
             HypervisorUser.Find()?.Run("--clear-groups", command) ?? command, Timeout.InfiniteTimeSpan, (_, silence) => use(silence.Token), time, token);
     }
-
-    public Task CopyAsync(string socket, string export, string target, Action<double> report, CancellationToken token) =>
-        new QemuImg(time).CopyAsync($"driver=nbd,server.type=unix,server.path={QemuCommand.Escape(socket)},export={export}", target, report, token);
 }

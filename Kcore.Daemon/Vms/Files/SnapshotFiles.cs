@@ -22,9 +22,6 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
     /// <summary>Names the data disks (<see cref="SnapshotList"/>). Missing if there are none.</summary>
     public string List => Path.ChangeExtension(Disk, ".json");
 
-    /// <summary>Socket from which the disk is read while the snapshot is made.</summary>
-    public string Socket => Path.Combine(Vm.Directory, "copying");
-
     /// <summary>Returns the snapshots of a VM. The oldest comes first.</summary>
     public static ImmutableArray<SnapshotFiles> Of(VmFiles vm) =>
         [.. In(vm, ".raw").OrderBy(s => Host.Files.LastWriteOf(s.Disk)).ThenBy(s => s.Name, StringComparer.Ordinal)];

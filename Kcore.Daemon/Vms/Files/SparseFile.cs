@@ -13,6 +13,8 @@ internal sealed class SparseFile : IDisposable
     /// <summary>Only flushed data can leave the page cache.</summary>
     public const long UnflushedBytesMax = 128 << 20;
 
+    private const int PageBytes = 4096;
+
     private readonly HostFile _file;
     private bool _isClosed;
     private long _unflushed;
@@ -49,6 +51,23 @@ internal sealed class SparseFile : IDisposable
         }
 
         Length += content.Length;
+    }
+
+    /// <summary>Leaves a hole for each page of zeros, so that a copy needs no more space than its source.</summary>
+    public void WritePages(ReadOnlySpan<byte> content)
+    {
+        int from = 0;
+        for (int at = 0; at + PageBytes <= content.Length; at += PageBytes)
+        {
+            if (!content.Slice(at, PageBytes).ContainsAnyExcept((byte)0))
+            {
+                Write(content[from..at]);
+                Skip(PageBytes);
+                from = at + PageBytes;
+            }
+        }
+
+        Write(content[from..]);
     }
 
     /// <summary>Leaves a hole of the given length.</summary>

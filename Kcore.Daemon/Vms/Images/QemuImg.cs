@@ -90,22 +90,6 @@ internal sealed class QemuImg(TimeProvider time)
         _user?.Share(target);
     }
 
-    /// <summary>Copies a disk to a raw file, which must have the size of the disk and be empty.</summary>
-    /// <param name="source">The disk, as options of QEMU.</param>
-    /// <param name="report">Receives the completed part, from 0 to 1.</param>
-    /// <exception cref="IOException">The copy has failed. <see cref="DiskSpace"/> recognises a full disk.</exception>
-    public async Task CopyAsync(string source, string target, Action<double> report, CancellationToken token)
-    {
-        string[] command =
-            [Find(), "convert", "-p", "-n", "--target-is-zero", "-O", "raw", "--image-opts", source, target];
-        ProgramEnd end = await ImageProgram.RunAsync(
-            _user?.Run("--clear-groups", command) ?? command, ConversionSilence, (output, silence) => FollowAsync(output, silence, report), time, token);
-        if (end.Code != 0)
-        {
-            throw IsFull(end) ? new IOException(end.Cause, DiskSpace.NoSpace) : new IOException(end.Cause);
-        }
-    }
-
     /// <summary>Parses the answer of <c>qemu-img info --output=json</c>.</summary>
     /// <returns>Size of the disk, and of the units in which the image stores it. The latter is 0 if it is unknown.</returns>
     /// <inheritdoc cref="InspectAsync" path="/exception"/>

@@ -3,12 +3,10 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
-using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Snapshots;
 
@@ -16,10 +14,8 @@ namespace Kcore.Daemon.Vms.Snapshots;
 /// Copies the disks of a VM to a snapshot and back. On file systems whose files can share blocks (XFS, btrfs), a copy takes no time or space. On others, it has only the
 /// parts with data, and the guest goes on meanwhile.
 /// </summary>
-internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, VmDirectories directories, TimeProvider time)
+internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories, TimeProvider time)
 {
-    private static readonly TimeSpan SpaceLook = TimeSpan.FromSeconds(1);
-
     private readonly DiskStore _files = new(directories);
     private readonly SnapshotDisks _snapshots = new(directories);
 
@@ -40,14 +36,11 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
         else
         {
             CheckSpace(copies, isBegun: false);
-            foreach (DiskPair copy in copies)
-            {
-                copy.To.Clear();
-                copy.To.Skip(copy.From.Length);
-            }
-
-            copies.Flush();
+            copies.ForEach(copy => copy.To.Clear());
             await CopyAsync(vm, snapshot, copies, report, token);
+
+            // The guest may not have been told yet that its disk has grown.
+            copies.ForEach(copy => copy.To.Skip(Math.Max(0, copy.Bytes - copy.To.Length)));
         }
 
         copies.Flush();
@@ -122,32 +115,14 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
     private static void CheckSpace(IReadOnlyCollection<DiskPair> copies, bool isBegun) => DiskSpace.Check(
         copies.Select(c => (Path.GetDirectoryName(c.Path)!, isBegun ? 0 : c.DataBytes)), copies.Count == 1 ? "a copy of the disk" : "copies of the disks", isForGuests: true);
 
-    /// <summary>Lets qemu-img read the disks like a backup.</summary>
+    /// <summary>Reads the disks like a backup.</summary>
     private async Task CopyAsync(VmRecord vm, SnapshotFiles snapshot, DiskPairs copies, Action<TransferProgress> report, CancellationToken token)
     {
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token);
-        Task<RefusedException?> shortage = WatchSpaceAsync(copies, ended);
         long done = 0, total = copies.Sum(c => c.DataBytes);
         bool isWhole = false;
         try
         {
-            await reader.ReadAsync(
-                vm,
-                snapshot: null,
-                point: null,
-                async moment =>
-                {
-                    await snapshot.Vm.Firmware.CaptureAsync(snapshot.Firmware, time, ended.Token);
-                    foreach (DiskPair copy in copies)
-                    {
-                        void Report(double part) => report(new TransferProgress("disk", done + (long)(part * copy.DataBytes), total));
-                        await CopyAsync(moment, copy.Name, copy.Path, snapshot.Socket, Report, ended.Token);
-                        done += copy.DataBytes;
-                    }
-
-                    isWhole = true;
-                },
-                ended.Token);
+            await reader.ReadAsync(vm, snapshot: null, point: null, CopyAllAsync, token);
             if (!isWhole)
             {
                 throw new OperationCanceledException();
@@ -155,70 +130,26 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            await ended.CancelAsync();
-            throw await shortage ?? Errors.Precondition(
+            throw Errors.Precondition(
                 $"VM '{vm.Name}' was started, or has lost a disk, meanwhile", Remedy.ShowState(vm.Name), "the command can be repeated");
         }
-        finally
-        {
-            await ended.CancelAsync();
-            await shortage;
-        }
-    }
 
-    /// <param name="socket">Path of a socket for qemu-img.</param>
-    /// <param name="report">Receives the completed part, from 0 to 1.</param>
-    /// <exception cref="OperationCanceledException">The moment has ended, for example because a disk was detached.</exception>
-    internal async Task CopyAsync(DiskMoment moment, string disk, string target, string socket, Action<double> report, CancellationToken token)
-    {
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token);
-        using IListener listener = HypervisorUser.Listen(socket);
-        Task copy = Task.CompletedTask;
-        try
+        async Task CopyAllAsync(DiskMoment moment)
         {
-            await moment.ServeAsync(
-                disk,
-                async () =>
-                {
-                    copy = programs.CopyAsync(socket, NbdClient.ExportOf(disk), target, report, ended.Token);
-                    Task<Stream> client = listener.AcceptAsync(ended.Token);
-                    await await Task.WhenAny(copy, client);
-                    return await client;
-                },
-                ended.Token);
-
-            // qemu-img would only report the closed connection.
-            moment.Ended.ThrowIfCancellationRequested();
-            await copy;
-        }
-        finally
-        {
-            await ended.CancelAsync();
-            await copy.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            OwnFiles.Delete(socket);
-        }
-    }
-
-    /// <summary>Ends the copy when the space that guests may need is no longer free.</summary>
-    /// <returns>The reason, or null if the copy has ended by itself.</returns>
-    private async Task<RefusedException?> WatchSpaceAsync(DiskPairs copies, CancellationTokenSource copy)
-    {
-        while (!copy.IsCancellationRequested)
-        {
-            try
+            await snapshot.Vm.Firmware.CaptureAsync(snapshot.Firmware, time, token);
+            foreach (DiskPair copy in copies)
             {
-                CheckSpace(copies, isBegun: true);
-            }
-            catch (RefusedException e)
-            {
-                await copy.CancelAsync();
-                return e;
+                await moment.CopyAsync(copy.Name, copy.To, Copied);
             }
 
-            await Task.Delay(SpaceLook, time, copy.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            isWhole = true;
         }
 
-        return null;
+        void Copied(int bytes)
+        {
+            CheckSpace(copies, isBegun: true);
+            report(new TransferProgress("disk", Math.Min(done += bytes, total), total));
+        }
     }
 
     /// <summary>A disk and its copy.</summary>
@@ -226,6 +157,8 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
     /// <param name="Path">Path of the copy.</param>
     private sealed record DiskPair(string Name, HostFile From, SparseFile To, string Path)
     {
+        public long Bytes { get; } = From.Length;
+
         /// <summary>Number of bytes of the disk that are not holes.</summary>
         public long DataBytes { get; } = From.DataRanges().Sum(p => p.To - p.From);
     }

@@ -6,7 +6,7 @@ using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;
 
-/// <summary>The installed QEMU with qemu-nbd and qemu-img.</summary>
+/// <summary>The installed QEMU with qemu-nbd.</summary>
 internal sealed class SimulatedPrograms(SimulatedProcess daemon) : IDiskPrograms, ICapabilityProbe
 {
     /// <summary>Reads a disk, or only its changes if the server knows them.</summary>
@@ -38,13 +38,5 @@ internal sealed class SimulatedPrograms(SimulatedProcess daemon) : IDiskPrograms
         var served = new NbdExport(export, () => file.Content, isWritable ? file : null);
         using IListener listener = daemon.Serve(socket, client => new NbdServer(client, name => name == export ? served : null).ServeAsync());
         await use(token);
-    }
-
-    public async Task CopyAsync(string socket, string export, string target, Action<double> report, CancellationToken token)
-    {
-        await using Stream server = await daemon.ConnectAsync(socket, token);
-        await Task.Delay(daemon.Scheduler.Between(0.01, 3), daemon, token);
-        daemon.Files.Get(target).Change(Read(new NbdClient(server, export), FileContent.Empty));
-        report(1);
     }
 }
