@@ -120,7 +120,8 @@ internal sealed class Big(VmLab lab, int gibibytes)
         List<double> ratios = [];
         for (int round = 0; round < 3; round++)
         {
-            TimeSpan peer = await _meter.MeasureAsync("qemu-img convert", () => ConvertAsync("-f", "raw", "-O", "qcow2", DiskOf(A, Vm), plain));
+            TimeSpan peer =
+                await _meter.MeasureAsync("qemu-img convert", () => ConvertAsync("-f", "raw", "-O", "qcow2", DiskOf(A, Vm), plain));
             File.Delete(plain);
             ratios.Add(await _meter.MeasureAsync("snapshot", () => KctlAsync(A, "snapshot", "vm", Vm, "--name", "s"), peer) / peer);
             if (round == 0)
@@ -140,7 +141,8 @@ internal sealed class Big(VmLab lab, int gibibytes)
         TestVm small = await TestVm.CreateAsync(A, "small", VmLab.Network, lab.Image);
         TimeSpan peer = await MeasureAsync(small, "restart without the data, and protected", null);
         await small.DeleteAsync();
-        Goal.AtMost("protected after a restart, ratio to a VM without data", await MeasureAsync(vm, "restart, and protected", peer) / peer, 2);
+        TimeSpan took = await MeasureAsync(vm, "restart, and protected", peer);
+        Goal.AtMost("protected after a restart, ratio to a VM without the data", took / peer, 2);
         Compare(B, Vm);
 
         async Task<TimeSpan> MeasureAsync(TestVm guest, string name, TimeSpan? other)

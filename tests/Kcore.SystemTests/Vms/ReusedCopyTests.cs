@@ -27,14 +27,7 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
         await ProtectedAsync(c.A, Vm);
 
         await CheapAsync("a start", c.A, () => KctlAsync(c.A, "start", "vm", Vm));
-        await CheapAsync("a killed hypervisor", c.A, async () =>
-        {
-            int pid = Assert.Single(await c.A.HypervisorsAsync(Vm));
-            using Process hypervisor = Process.GetProcessById(pid);
-            hypervisor.Kill();
-            await Until.SeenAsync(Patience, "the VM runs again", async () => await c.A.HypervisorsAsync(Vm) is [var next] && next != pid ? null : "not yet");
-            await IsAsync(c.A, Vm, "Running");
-        });
+        await CheapAsync("a killed hypervisor", c.A, () => KillAsync(c.A));
         await CheapAsync("a live move to the copy", c.B, () => KctlAsync(c.A, "move", "vm", Vm, "--to", c.B.Name));
         await CheapAsync("the way back", c.A, () => KctlAsync(c.B, "move", "vm", Vm, "--to", c.A.Name));
         await CheapAsync("an offline move", c.B, () => KctlAsync(c.A, "move", "vm", Vm, "--to", c.B.Name, "--offline"));
@@ -72,13 +65,14 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
         await ObeysAsync(c.A);
         await ProtectedAsync(c.A, Vm);
 
-        Assert.InRange(await ReadByRestartAsync(), 0, data.Length / 4);
-        Assert.InRange(await ReadByRestartAsync("--force"), data.Length, long.MaxValue);
+        await KctlAsync(c.A, "restart", "vm", Vm);
+        Assert.InRange(await ReadBytesAsync(), 0, data.Length / 4);
+        await KillAsync(c.A);
+        Assert.InRange(await ReadBytesAsync(), data.Length, long.MaxValue);
 
         // Returns the bytes that the new hypervisor has read until the VM is protected, including its firmware (proc_pid_io(5)).
-        async Task<long> ReadByRestartAsync(params string[] more)
+        async Task<long> ReadBytesAsync()
         {
-            await KctlAsync(c.A, ["restart", "vm", Vm, .. more]);
             await IsAsync(c.A, Vm, "Running");
             await ProtectedAsync(c.A, Vm);
             Assert.True(Has(c.B, data));
@@ -104,6 +98,16 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
         await KctlAsync(c.A, "move", "vm", Vm, "--to", c.B.Name);
         Assert.Equal("by hand", TextIn(DiskOf(c.B, Vm)));
     });
+
+    private static async Task KillAsync(LanNode node)
+    {
+        int pid = Assert.Single(await node.HypervisorsAsync(Vm));
+        using Process hypervisor = Process.GetProcessById(pid);
+        hypervisor.Kill();
+        await Until.SeenAsync(Patience, "the VM runs again", async () =>
+            await node.HypervisorsAsync(Vm) is [var next] && next != pid ? null : "not yet");
+        await IsAsync(node, Vm, "Running");
+    }
 
     private static Task<TimeSpan> ObeysAsync(LanNode node) => Until.SeenAsync(Patience, "the guest obeys its power button", async () =>
         (await node.KctlAsync("console", "vm", Vm, "--log")).Stdout is var log && log.Contains("guest: ready", StringComparison.Ordinal)
