@@ -11,6 +11,12 @@ using Kcore.Netlink.Route;
 
 namespace Kcore.Daemon.Dataplane;
 
+/// <summary>The bridge or the tunnel of an overlay.</summary>
+internal sealed record OverlayDevice(Link Link, ImmutableArray<Wanted<InterfaceAddress>> Gateways)
+{
+    public IEnumerable<IPNetwork> Destinations => AddressRoutes.Destinations(Gateways.Select(a => a.Value));
+}
+
 /// <summary>Decides which kernel notifications can concern the objects of Kcore.</summary>
 /// <param name="OwnIndexes">The interface indexes of the devices of Kcore, as of the last read.</param>
 /// <param name="Names">The names that devices of Kcore have or should have.</param>
@@ -35,7 +41,13 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
     /// <summary>The devices of NICs that can be compared alone (<see cref="WantedNetwork.IsSeparable"/>), by interface index. Those of removed NICs stay until the next complete read.</summary>
     public ImmutableDictionary<int, string> Nics { get; init; } = ImmutableDictionary<int, string>.Empty;
 
-    /// <summary>The devices of the NICs that Kcore changed last. New ones have no index before the change.</summary>
+    /// <summary>The bridges and tunnels of overlays that can be compared alone, by interface index.</summary>
+    public ImmutableDictionary<int, OverlayDevice> Overlays { get; init; } = [];
+
+    /// <summary>The MACs of the entries for ports that Kcore is creating, and whose indexes are therefore not known.</summary>
+    private HashSet<PhysicalAddress> Expected { get; init; } = [];
+
+    /// <summary>The devices that Kcore changed last. New ones have no index before the change.</summary>
     private HashSet<string> Changed { get; init; } = [];
 
     /// <summary>The addresses of the NICs that Kcore changed last, each with its MAC. Null if it is no longer in use.</summary>
@@ -49,18 +61,27 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
 
     public static ChangeFilter Everything { get; } = new([], [], HasRefusals: true);
 
-    /// <summary>Returns the filter during and after a change of NICs.</summary>
-    /// <param name="seen">What was read of these NICs last.</param>
-    public ChangeFilter With(NicChange change, ObservedState seen)
+    /// <summary>Returns the filter during and after a partial change.</summary>
+    /// <param name="seen">What was read of its devices last.</param>
+    public ChangeFilter With(PartialChange change, ObservedState seen)
     {
         Dictionary<IPAddress, PhysicalAddress?> neighbours = [];
         Dictionary<PhysicalAddress, IPAddress?> macs = [];
         Dictionary<(int, IPAddress?), bool> floods = [];
-        Note(change.Remote.Gone.Concat(NicChange.Neighbours(change.Removed)), isUsed: false);
-        Note(change.Remote.New.Select(n => n.Value).Concat(NicChange.Neighbours(change.Added)), isUsed: true);
+        Note(change.Remote.Gone.Concat(PartialChange.Neighbours(change.OldParts)), isUsed: false);
+        Note(change.Remote.New.Select(n => n.Value).Concat(PartialChange.Neighbours(change.Parts)), isUsed: true);
+        ImmutableArray<InterfaceAddress> gateways = change.NewOverlays.IsEmpty ? [] : seen.Owned.Addresses;
         return this with
         {
-            Nics = Nics.SetItems(IndexesOf(change.Devices, seen)),
+            Nics = Nics.SetItems(IndexesOf(change.OldParts.Concat(change.Parts).Select(p => p.Nic?.Device).OfType<string>(), seen)),
+            Overlays = Overlays.SetItems(DevicesOf(change.Parts.Where(p => p.Nic is null), seen)),
+            Networks = gateways.IsEmpty ? Networks : [.. Networks, .. AddressRoutes.Destinations(gateways)],
+            Subnets = Subnets.AddRange(SubnetsOf(gateways)),
+            Expected =
+            [
+                .. change.Parts.Where(p => !seen.Indexes.ContainsKey(p.Links[0].Value.Name))
+                    .SelectMany(p => p.BridgeEntries.Select(e => e.Value.Mac).Concat(p.TunnelEntries.Select(e => e.Value.Mac))),
+            ],
             Changed = [.. change.Devices],
             ChangedNeighbours = neighbours,
             ChangedMacs = macs,
@@ -91,11 +112,52 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
     public static IEnumerable<KeyValuePair<int, string>> IndexesOf(IEnumerable<string> devices, ObservedState seen) =>
         devices.Where(seen.Indexes.ContainsKey).Select(d => KeyValuePair.Create(seen.Indexes[d], d));
 
+    /// <summary>Returns the devices of the overlays that exist, as entries of <see cref="Overlays"/>.</summary>
+    public static IEnumerable<KeyValuePair<int, OverlayDevice>> DevicesOf(IEnumerable<WantedNetwork> overlays, ObservedState seen) =>
+        from overlay in overlays
+        from link in overlay.Links
+        where seen.Indexes.ContainsKey(link.Value.Name)
+        select KeyValuePair.Create(seen.Indexes[link.Value.Name], new OverlayDevice(link.Value, overlay.Addresses));
+
+    public static IEnumerable<IPNetwork> SubnetsOf(IEnumerable<InterfaceAddress> gateways) =>
+        gateways.Where(a => !a.Local.IsIPv6LinkLocal).Select(a => Desired.Subnets.Of(a.Local, a.PrefixLength));
+
+    /// <summary>Returns a device of an overlay or of its NICs, if the change concerns this device and nothing else.</summary>
+    public string? DeviceOf(KernelChange change) =>
+        NicOf(change) ?? (OverlayDeviceOf(change) is { } device && Concerns(change) ? device.Link.Name : null);
+
+    private OverlayDevice? OverlayDeviceOf(KernelChange change)
+    {
+        return change switch
+        {
+            KernelChange.Link { Info: var link } => At(link.Index, d => d.Link.Name == link.Name),
+            KernelChange.BridgePort port => At(port.LinkIndex, d => d.Link.Name == port.Name),
+            KernelChange.Address { Info: var address } => At(address.LinkIndex, IsBridge),
+            KernelChange.Setting setting => Overlays.GetValueOrDefault(setting.LinkIndex),
+
+            // A route to another destination, or a local entry for another MAC, can have replaced that of another device.
+            KernelChange.Route { Info: { LinkIndex: { } index, Table: RouteSpec.MainTable or RouteSpec.LocalTable } info } route =>
+                At(index, d => IsBridge(d) && (route.Removed || d.Destinations.Contains(info.Destination))),
+            KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb } entry } => At(
+                entry.LinkIndex,
+                d => entry.Master is null || !entry.State.HasFlag(NeighbourState.Permanent) || Equals(entry.Mac, d.Link.Mac)),
+            KernelChange.Neighbour { Info: var entry } => At(entry.LinkIndex, IsBridge),
+            _ => null,
+        };
+
+        OverlayDevice? At(int index, Func<OverlayDevice, bool> isAlone) =>
+            Overlays.GetValueOrDefault(index) is { } device && isAlone(device) ? device : null;
+
+        static bool IsBridge(OverlayDevice device) => device.Link is Link.Bridge;
+    }
+
+    private bool IsOwn(int index) => OwnIndexes.Contains(index) || Overlays.ContainsKey(index);
+
     /// <summary>
     /// Returns the device of a NIC if the change concerns nothing else. Such changes are frequent: the kernel reports a new device again up to a second later, and whenever its
     /// guest starts or stops.
     /// </summary>
-    public string? NicOf(KernelChange change) => change switch
+    private string? NicOf(KernelChange change) => change switch
     {
         KernelChange.Link { Info: var link } => NicWith(link.Index, link.Name),
         KernelChange.BridgePort port => NicWith(port.LinkIndex, port.Name),
@@ -109,34 +171,36 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
 
     private bool IsInSubnet(AddressInfo address) => Subnets.Any(s => HostSubnets.Overlap(s, Desired.Subnets.Of(address.Address, address.PrefixLength)));
 
-    /// <summary>Returns whether a change needs a complete pass. Ask <see cref="NicOf"/> first.</summary>
+    /// <summary>Returns whether a change needs a complete pass. Ask <see cref="DeviceOf"/> first.</summary>
     public bool Concerns(KernelChange change) => !IsEcho(change) && change switch
     {
         KernelChange.Link link =>
-            HasRefusals || link.Info.Group == KcoreMark.LinkGroup || OwnIndexes.Contains(link.Info.Index) || Names.Contains(link.Info.Name)
-            || (link.Info.Master is { } bridge && OwnIndexes.Contains(bridge)),
-        KernelChange.BridgePort port => OwnIndexes.Contains(port.LinkIndex) || Names.Contains(port.Name),
-        KernelChange.Address { Info: var address } => OwnIndexes.Contains(address.LinkIndex) || IsInSubnet(address),
+            HasRefusals || link.Info.Group == KcoreMark.LinkGroup || IsOwn(link.Info.Index) || Names.Contains(link.Info.Name)
+            || (link.Info.Master is { } bridge && IsOwn(bridge)),
+        KernelChange.BridgePort port => IsOwn(port.LinkIndex) || Names.Contains(port.Name),
+        KernelChange.Address { Info: var address } => IsOwn(address.LinkIndex) || IsInSubnet(address),
         KernelChange.Route route when VlanRoute.IsTable(route.Info.Table) => true,
         // Hosts that use BGP receive thousands of route changes. If a route replaces one of Kcore's, the kernel reports it as a new route.
-        KernelChange.Route route => (route.Removed && route.Info.LinkIndex is { } index && OwnIndexes.Contains(index)) || Networks.Contains(route.Info.Destination),
+        KernelChange.Route route =>
+            (route.Removed && route.Info.LinkIndex is { } index && IsOwn(index)) || Networks.Contains(route.Info.Destination),
         // If the entry of a NIC moves, the kernel reports only the new port, which can belong to the host.
         KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb, Master: { } master } entry }
-            when Bridges.Contains(master) && entry.State.HasFlag(NeighbourState.NoArp) => true,
+            when (Bridges.Contains(master) || IsOwn(master)) && entry.State.HasFlag(NeighbourState.NoArp) => true,
         // Guest traffic constantly creates and removes ARP entries. Only entries that Kcore sets are permanent.
         KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb } learnt } when Learning.Contains(learnt.LinkIndex) => learnt.State.HasFlag(NeighbourState.NoArp),
         KernelChange.Neighbour { Removed: false, Info: { Table: NeighbourTable.Fdb } first } when Silent.Contains(first.LinkIndex) => true,
-        KernelChange.Neighbour neighbour => OwnIndexes.Contains(neighbour.Info.LinkIndex)
+        KernelChange.Neighbour neighbour => IsOwn(neighbour.Info.LinkIndex)
             && (neighbour.Info.Table == NeighbourTable.Fdb
                 || neighbour.Info.Protocol == KcoreMark.Protocol
                 || neighbour.Info.State.HasFlag(NeighbourState.Permanent)),
-        KernelChange.Setting setting => setting.LinkIndex == -1 || OwnIndexes.Contains(setting.LinkIndex),
+        KernelChange.Setting setting => setting.LinkIndex == -1 || IsOwn(setting.LinkIndex),
         _ => false,
     };
 
     /// <summary>True if the notification reports what the last change of NICs has done. The kernel reports a deleted neighbour first as failed.</summary>
     private bool IsEcho(KernelChange change) => change switch
     {
+        KernelChange.Neighbour { Removed: false, Info: { Master: not null, Mac: { } mac } } when Expected.Contains(mac) => true,
         KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb } entry } echo when TunnelEntry.FloodMac.Equals(entry.Mac) =>
             ChangedFloods.TryGetValue((entry.LinkIndex, entry.Destination), out bool isUsed) && isUsed != echo.Removed,
         KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb, Mac: { } mac } entry } echo => ChangedMacs.TryGetValue(mac, out IPAddress? node)

@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Dataplane;
 /// <summary>The events since the loop last took its inputs. Events of the same kind are merged, so the size is bounded.</summary>
 /// <param name="Intent">The newest intent, if it changed.</param>
 /// <param name="FirstNotification">The timestamp of the first kernel notification that needs a complete pass, if there was one.</param>
-/// <param name="Nics">The devices of NICs that the kernel has reported, each with the timestamp of its first notification.</param>
+/// <param name="Devices">The single devices that the kernel has reported, each with the timestamp of its first notification.</param>
 /// <param name="Entries">Those of these devices for which it has reported a forwarding entry.</param>
 /// <param name="Changer">The program that last changed the nftables tables of Kcore. Null if no other program did.</param>
 /// <param name="ForeignChanged">True if nftables tables of other programs changed.</param>
@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Dataplane;
 internal sealed record InputSnapshot(
     DataplaneIntent? Intent,
     long? FirstNotification,
-    IReadOnlyDictionary<string, long> Nics,
+    IReadOnlyDictionary<string, long> Devices,
     IReadOnlySet<string> Entries,
     string? Changer,
     bool ForeignChanged,
@@ -25,7 +25,7 @@ internal sealed record InputSnapshot(
     public bool NftChanged => Changer is not null;
 
     /// <summary>True if a pass is needed. A plan request alone does not need one, because it must not change anything.</summary>
-    public bool CallsForPass => Intent is not null || FirstNotification is not null || Everything;
+    public bool CallsForPass => Intent is not null || FirstNotification is not null || Devices.Count > 0 || Everything;
 }
 
 /// <summary>Collects the inputs of the data plane loop. Any thread may add inputs. Only the loop takes them.</summary>
@@ -33,8 +33,8 @@ internal sealed class DataplaneInputs
 {
     private const int PlanRequestsMax = 64;
 
-    /// <summary>If the kernel reports more NICs at once, a complete pass reads them faster.</summary>
-    private const int NicsMax = 256;
+    /// <summary>If the kernel reports more devices at once, a complete pass reads them faster.</summary>
+    private const int DevicesMax = 256;
 
     private readonly Lock _lock = new();
 
@@ -44,7 +44,7 @@ internal sealed class DataplaneInputs
 
     private DataplaneIntent? _intent;
     private long? _firstNotification;
-    private Dictionary<string, long> _nics = [];
+    private Dictionary<string, long> _devices = [];
     private HashSet<string> _entries = [];
     private string? _changer;
     private bool _foreignChanged;
@@ -64,12 +64,12 @@ internal sealed class DataplaneInputs
         _expectsMore |= expectsMore;
     });
 
-    /// <summary>Notes a change that concerns only the device of one NIC.</summary>
-    public void NotifyNic(long timestamp, string device, bool isEntry) => Put(() =>
+    /// <summary>Notes a change that concerns only one device.</summary>
+    public void NotifyDevice(long timestamp, string device, bool isEntry) => Put(() =>
     {
-        if (_nics.Count < NicsMax)
+        if (_devices.Count < DevicesMax)
         {
-            _nics.TryAdd(device, timestamp);
+            _devices.TryAdd(device, timestamp);
             if (isEntry)
             {
                 _entries.Add(device);
@@ -81,14 +81,14 @@ internal sealed class DataplaneInputs
         }
     });
 
-    /// <summary>Discards the pending notifications of some NICs, because the caller is about to read their devices. It does not list their forwarding entries.</summary>
+    /// <summary>Discards the pending notifications of devices that the caller is about to read, except those about their entries.</summary>
     public void LooksAt(IEnumerable<string> devices)
     {
         lock (_lock)
         {
             foreach (string device in devices.Where(d => !_entries.Contains(d)))
             {
-                _nics.Remove(device);
+                _devices.Remove(device);
             }
         }
     }
@@ -106,8 +106,8 @@ internal sealed class DataplaneInputs
                 return null;
             }
 
-            long? first = _firstNotification ?? _nics.Values.Min(at => (long?)at);
-            (_firstNotification, _nics, _entries) = (null, [], []);
+            long? first = _firstNotification ?? _devices.Values.Min(at => (long?)at);
+            (_firstNotification, _devices, _entries) = (null, [], []);
             return first;
         }
     }
@@ -147,8 +147,10 @@ internal sealed class DataplaneInputs
     {
         lock (_lock)
         {
-            InputSnapshot snapshot = new(_intent, _firstNotification, _nics, _entries, _changer, _foreignChanged, _everything, _planRequests);
-            (_intent, _firstNotification, _nics, _entries, _changer, _foreignChanged, _everything, _planRequests) = (null, null, [], [], null, false, false, []);
+            InputSnapshot snapshot =
+                new(_intent, _firstNotification, _devices, _entries, _changer, _foreignChanged, _everything, _planRequests);
+            (_intent, _firstNotification, _devices, _entries, _changer, _foreignChanged, _everything, _planRequests) =
+                (null, null, [], [], null, false, false, []);
             _expectsMore = false;
             return snapshot;
         }

@@ -167,9 +167,9 @@ internal sealed partial class DataplaneLoop(
                 rulesets.InvalidateForeign();
             }
 
-            if (inputs is { FirstNotification: null, Nics.Count: > 0 } && !pass.HasNics(inputs.Nics.Keys, inputs.Entries))
+            if (inputs is { FirstNotification: null, Devices.Count: > 0 } && pass.HasDevices(inputs.Devices.Keys, inputs.Entries))
             {
-                inputs = inputs with { FirstNotification = inputs.Nics.Values.Min() };
+                inputs = inputs with { Devices = FrozenDictionary<string, long>.Empty };
             }
 
             intent = inputs.Intent ?? intent;
@@ -190,7 +190,7 @@ internal sealed partial class DataplaneLoop(
                     bool full = inputs.Everything || fullAt <= now;
 
                     // Reading the rules of other programs takes a complete pass. It can follow a change of NICs, because a guest waits for its NIC.
-                    bool canWait = inputs is { Intent: not null, FirstNotification: null } && now < foreignAt + _foreignPause && pass.NicsUntil(desired) is not null;
+                    bool canWait = now < foreignAt + _foreignPause && ChangeOf(pass, inputs, desired) is not null;
                     bool foreign = full || (foreignAt <= now && !canWait);
                     TimeSpan wait = await PassAsync(socket, pass, intent, desired, inputs, full, foreign, stoppingToken);
                     passed = now = time.GetElapsedTime(_start);
@@ -298,18 +298,19 @@ internal sealed partial class DataplaneLoop(
             TimeSpan now = time.GetElapsedTime(_start);
             bool drift = inputs.Intent is null && !first;
             List<(StepResult Step, int Count)> made = [];
-            long? notified = inputs.FirstNotification;
-            NicChange? nics = !drift && !foreign && notified is null ? pass.NicsUntil(desired) : null;
-            if (nics is { IsEmpty: true })
+            long? notified = inputs.FirstNotification ?? inputs.Devices.Values.Min(at => (long?)at);
+            PartialChange? change = foreign ? null : ChangeOf(pass, inputs, desired);
+            if (change is not null && pass.TrySkip(change, desired))
             {
-                pass.Reach(desired);
                 return RetryIn([], isNew: true);
             }
 
-            if (nics is not null && await ChangeNicsAsync(pass, nics, desired, made, cancellationToken))
+            if (change is not null
+                && await ChangeAsync(pass, change, desired, s => AllowedAt(s) <= now, Note, cancellationToken) is { } seen)
             {
-                _announcements.Add(Announcements.After(made.Select(m => m.Step.Step), nics.Narrow(intent)), now);
-                _status = _status.With(nics, time.GetUtcNow(), time.GetElapsedTime(started));
+                Report(made, drift, notified, changer: null);
+                _announcements.Add(Announcements.After(made.Select(m => m.Step.Step), change.Narrow(intent)), now);
+                _status = pass.StatusAfter(change, seen, _status, time.GetUtcNow(), time.GetElapsedTime(started));
                 observer.Reconciled(_status);
                 return RetryIn([], isNew: true);
             }
@@ -319,9 +320,8 @@ internal sealed partial class DataplaneLoop(
                 desired,
                 readNft: full || inputs.NftChanged,
                 readForeign: foreign,
-                step => inputs.Intent is null ? _fights.AllowedAt(Key(step), now) : now,
-                // Count each repair immediately. Otherwise a program that reverts it within the same pass would make this pass repeat it without a limit.
-                step => made.Add((step, drift && step.Step is not DataplaneStep.ForgetFlows ? _fights.Note(Key(step.Step), now) : 0)),
+                AllowedAt,
+                Note,
                 now,
                 cancellationToken,
                 async isAgain =>
@@ -353,6 +353,12 @@ internal sealed partial class DataplaneLoop(
                 [.. result.Failures.Select(f => $"{Key(f.Step)}: {f.Error}"), .. result.Plan.Refusals.Where(r => !r.IsGuestGone).Select(r => $"{r.Overlay} {r.Nic} {r.Reason}")],
                 inputs.Intent is not null);
             return result.NextAllowed is { } allowed && allowed - now < next ? allowed - now : next;
+
+            TimeSpan AllowedAt(DataplaneStep step) => inputs.Intent is null ? _fights.AllowedAt(Key(step), now) : now;
+
+            // Count each repair at once. Otherwise a pass would repeat it without a limit while another program reverts it.
+            void Note(StepResult result) =>
+                made.Add((result, drift && result.Step is not DataplaneStep.ForgetFlows ? _fights.Note(Key(result.Step), now) : 0));
         }
         catch (Exception e) when (e is NetlinkException or DataplaneException or IOException)
         {
@@ -368,29 +374,6 @@ internal sealed partial class DataplaneLoop(
         finally
         {
             home.Making.Release();
-        }
-    }
-
-    /// <summary>Returns false if a complete pass is needed.</summary>
-    private async Task<bool> ChangeNicsAsync(DataplanePass pass, NicChange nics, DesiredState desired, List<(StepResult Step, int Count)> made, CancellationToken cancellationToken)
-    {
-        ChangeFilter before = _filter;
-        ObservedState? seen = null;
-        try
-        {
-            seen = await pass.ChangeNicsAsync(
-                nics,
-                desired,
-                found => _filter = before.With(nics, found),
-                step => made.Add((step, 0)),
-                // Do not wait for the notifications that the steps caused, because a guest waits for its NIC. They lead to another look at it.
-                () => _inputs.LooksAt(nics.Devices),
-                cancellationToken);
-            return seen is not null;
-        }
-        finally
-        {
-            _filter = seen is null ? before : _filter.With(nics, seen);
         }
     }
 

@@ -4,7 +4,6 @@ using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Plan;
-using Kcore.Netlink;
 
 namespace Kcore.Daemon.Dataplane;
 
@@ -12,7 +11,7 @@ namespace Kcore.Daemon.Dataplane;
 /// One reconciliation pass: reads the kernel, plans the steps, applies them, and repeats until nothing is left to do. The nftables tables are cached between
 /// passes, because reading them may start a process.
 /// </summary>
-internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, RulesetReader rulesets)
+internal sealed partial class DataplanePass(KernelReader reader, StepExecutor executor, RulesetReader rulesets)
 {
     /// <summary>
     /// The largest number of rounds in one pass. One is usually enough. More are needed if another program interferes, or if a device was reset when it joined
@@ -30,100 +29,8 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
     // The wanted state that the kernel matched after the last pass. Null if something was left to do.
     private DesiredState? _reached;
 
-    /// <summary>
-    /// If only NICs and nodes have changed since the kernel matched the wanted state, returns them, so that <see cref="ChangeNicsAsync"/> can be used.
-    /// Otherwise null. A firewall of another program may block a new node, and only a complete pass checks that.
-    /// </summary>
-    public NicChange? NicsUntil(DesiredState desired) =>
-        _reached is { } reached && NicChange.Between(reached, desired) is { } change && (!change.HasOtherNodes || _foreign.BaseChains.IsEmpty) ? change : null;
-
-    /// <summary>Notes that the kernel matches another wanted state as well (<see cref="NicChange.IsEmpty"/>).</summary>
-    public void Reach(DesiredState desired) => _reached = desired;
-
-    /// <summary>
-    /// Applies a change of NICs. Reads and compares nothing else, so the effort does not depend on the number of NICs on the host. The caller must make sure that
-    /// the kernel has reported no other change since the last pass.
-    /// </summary>
-    /// <param name="changing">Called before the first step with what was read.</param>
-    /// <param name="made">Called for each step after the attempt.</param>
-    /// <param name="changed">Called after the last step, before the result is read.</param>
-    /// <returns>What was read afterwards. Null if the kernel does not match the wanted state. Then a complete pass is needed.</returns>
-    public async Task<ObservedState?> ChangeNicsAsync(
-        NicChange change, DesiredState desired, Action<ObservedState> changing, Action<StepResult> made, Action changed, CancellationToken cancellationToken)
-    {
-        _reached = null;
-        try
-        {
-            Difference<(string, string)> elements = change.NftElements;
-            if (await rulesets.ChangeAsync(elements.Gone, elements.New, cancellationToken) is not { } tables)
-            {
-                return null;
-            }
-
-            _nft = tables;
-        }
-        catch (DataplaneException)
-        {
-            return null;
-        }
-
-        DesiredState nics = change.Wanted(desired);
-        ObservedState before = Read(nics, change, change.Removed, listed: change.Devices);
-        DataplanePlan plan = Planner.Plan(nics, before);
-        if (!plan.Refusals.IsEmpty)
-        {
-            return null;
-        }
-
-        changing(before);
-        List<StepResult> results = await executor.ApplyAsync(plan with { Steps = [.. change.Remote.Steps, .. plan.Steps] }, before, cancellationToken);
-        results.ForEach(made);
-        if (results.Exists(r => r.Error is not null))
-        {
-            return null;
-        }
-
-        changed();
-        ObservedState after = Read(nics, change, change.Added, listed: []);
-        if (!IsReached(nics, after))
-        {
-            return null;
-        }
-
-        _reached = desired;
-        return after;
-    }
-
-    /// <summary>Reads only some devices of present or removed NICs. Returns whether the kernel still matches the wanted state, provided that nothing else has changed.</summary>
-    /// <param name="listed">Those devices whose forwarding entries have changed.</param>
-    public bool HasNics(IEnumerable<string> devices, IEnumerable<string> listed)
-    {
-        if (_reached is not { } reached)
-        {
-            return false;
-        }
-
-        var present = new NicChange([.. devices.Select(reached.NicOf).OfType<WantedNetwork>()], []);
-        try
-        {
-            DesiredState nics = present.Wanted(reached);
-            return present.Added.All(n => n.IsSeparable) && IsReached(nics, reader.ReadNics(nics, devices, listed, [.. NicChange.Neighbours(present.Added)], []));
-        }
-        catch (Exception e) when (e is NetlinkException or DataplaneException or IOException)
-        {
-            // The complete pass reports the error.
-            return false;
-        }
-    }
-
     /// <inheritdoc cref="KernelReader.HasReceived"/>
     public bool HasReceived(int port) => reader.HasReceived(port);
-
-    private static bool IsReached(DesiredState nics, ObservedState seen) => Planner.Plan(nics, seen) is { IsEmpty: true, Refusals.IsEmpty: true };
-
-    /// <param name="present">The NICs whose neighbour entries exist.</param>
-    private ObservedState Read(DesiredState nics, NicChange change, ImmutableArray<WantedNetwork> present, IEnumerable<string> listed) =>
-        reader.ReadNics(nics, change.Devices, listed, [.. NicChange.Neighbours(present)], change.Remote.Entries.Select(e => e.Device));
 
     /// <param name="readNft">True if the nftables tables of Kcore may have changed since the last pass.</param>
     /// <param name="readForeign">True if the tables of other programs may have changed.</param>
@@ -310,11 +217,16 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
             .Concat(desired.Links.Select(l => (l.Value as Link.Vlan)?.Parent).OfType<string>())
             .Concat(UplinkCarrier.Watched(desired, observed))
             .Concat(observed.Owned.Links.Select(l => l.Name))
+            .Concat(observed.GuestPorts.Select(p => p.Device))
             .ToHashSet(StringComparer.Ordinal),
         plan.Refusals.Any(r => !r.IsGuestGone))
     {
         Nics = ImmutableDictionary.CreateRange(ChangeFilter.IndexesOf(desired.Networks.SelectMany(n => n.Nics).Where(n => n.IsSeparable).Select(n => n.Nic!.Device), observed)),
-        Subnets = [.. desired.Addresses.Where(a => !a.Value.Local.IsIPv6LinkLocal).Select(a => Subnets.Of(a.Value.Local, a.Value.PrefixLength))],
+        // Only a complete pass withdraws an advisory about a bridge.
+        Overlays = ImmutableDictionary.CreateRange(ChangeFilter.DevicesOf(
+            desired.Networks.Where(n => n.Of is { } of && !plan.Advisories.Any(a => a.StartsWith(of.Bridge, StringComparison.Ordinal))),
+            observed)),
+        Subnets = [.. ChangeFilter.SubnetsOf(desired.Addresses.Select(a => a.Value))],
         Networks = AddressRoutes.Destinations(observed.Owned.Addresses).ToHashSet(),
         Bridges = [.. ChangeFilter.IndexesOf(observed.Owned.Links.Select(l => l.Master).OfType<string>(), observed).Select(b => b.Key)],
         Silent = observed.GuestPorts.Where(p => p.Heard.IsEmpty).Select(p => observed.Indexes[p.Device]).ToHashSet(),

@@ -58,9 +58,9 @@ internal sealed partial class KernelListener(
 
                         ours = null;
                     }
-                    else if (filter().NicOf(change) is { } device)
+                    else if (filter().DeviceOf(change) is { } device)
                     {
-                        inputs.NotifyNic(time.GetTimestamp(), device, isEntry: change is KernelChange.Neighbour);
+                        inputs.NotifyDevice(time.GetTimestamp(), device, isEntry: change is KernelChange.Neighbour);
                     }
                     else if (filter().Concerns(change))
                     {

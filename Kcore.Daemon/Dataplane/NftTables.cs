@@ -23,21 +23,21 @@ internal sealed record NftTables(
     public ImmutableDictionary<(string Set, string Element), FrameCount> Counts { get; init; } =
         ImmutableDictionary<(string Set, string Element), FrameCount>.Empty;
 
-    /// <summary>Returns the tables without some elements and with others. The sets must exist.</summary>
+    /// <summary>Returns the tables without some elements and with others.</summary>
     public NftTables With(IEnumerable<(string Set, string Element)> gone, IEnumerable<(string Set, string Element)> added)
     {
         ImmutableSortedDictionary<string, ImmutableSortedSet<string>>.Builder elements = Elements.ToBuilder();
         foreach ((string set, string element) in gone)
         {
-            elements[set] = elements[set].Remove(element);
+            elements[set] = elements.GetValueOrDefault(set, []).Remove(element);
         }
 
         foreach ((string set, string element) in added)
         {
-            elements[set] = elements[set].Add(element);
+            elements[set] = elements.GetValueOrDefault(set, []).Add(element);
         }
 
-        return this with { Elements = elements.ToImmutable() };
+        return this with { Elements = elements.ToImmutable(), Counts = Counts.RemoveRange(gone) };
     }
 
     /// <summary>Returns the elements that other tables do not have.</summary>

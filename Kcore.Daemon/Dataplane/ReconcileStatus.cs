@@ -48,10 +48,16 @@ internal sealed record ReconcileStatus(
     public NicHealth? Of(AttachmentRecord nic) =>
         Networks.GetValueOrDefault(nic.NetworkName)?.Nics.GetValueOrDefault(nic.Name) is { } health && health.IsOf(nic) ? health : null;
 
-    /// <summary>Returns this status after a change of some NICs that succeeded.</summary>
-    public ReconcileStatus With(NicChange change, DateTimeOffset at, TimeSpan took)
+    /// <summary>Returns this status after a partial change that succeeded.</summary>
+    public ReconcileStatus With(PartialChange change, DateTimeOffset at, TimeSpan took)
     {
         ImmutableSortedDictionary<string, NetworkHealth>.Builder networks = Networks.ToBuilder();
+        foreach (WantedNetwork overlay in change.NewOverlays)
+        {
+            networks[overlay.Of!.Name] =
+                new NetworkHealth(null, ImmutableSortedDictionary.Create<string, NicHealth>(StringComparer.Ordinal));
+        }
+
         foreach ((string network, LocalNicIntent nic) in change.Removed.Select(NicOf))
         {
             networks[network] = networks[network] with { Nics = networks[network].Nics.Remove(nic.Name) };

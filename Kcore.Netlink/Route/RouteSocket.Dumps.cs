@@ -183,7 +183,8 @@ public sealed partial class RouteSocket
     }
 
     /// <summary>Returns all routes of an address family, or those of one table. The result is empty if the table was never used.</summary>
-    public IReadOnlyList<RouteInfo> DumpRoutes(AddressFamily family, uint? table = null)
+    /// <param name="linkIndex">Returns only the routes through this link.</param>
+    public IReadOnlyList<RouteInfo> DumpRoutes(AddressFamily family, uint? table = null, int? linkIndex = null)
     {
         try
         {
@@ -193,6 +194,11 @@ public sealed partial class RouteSocket
                 if (table is { } number)
                 {
                     writer.PutUInt32(Rta.Table, number);
+                }
+
+                if (linkIndex is { } index)
+                {
+                    writer.PutInt32(Rta.OutgoingLink, index);
                 }
             });
         }
@@ -318,6 +324,7 @@ public sealed partial class RouteSocket
                     continue;
                 }
 
+                Messages++;
                 interrupted |= (message.Flags & Nlm.DumpInterrupted) != 0;
                 if (message.Type is Nlm.Done or Nlm.Error)
                 {
@@ -389,6 +396,7 @@ public sealed partial class RouteSocket
         body(ref writer);
         writer.Finish();
         BinaryPrimitives.WriteUInt32LittleEndian(buffer[8..], ++_sequence);
+        Messages++;
         NetlinkHandle.Send(_handle, buffer[..writer.Length]);
     }
 }

@@ -43,6 +43,9 @@ public sealed partial class RouteSocket : IDisposable
         _bytesPerSend = NetlinkHandle.BufferBytes(handle, LibC.SO_SNDBUF) / 4;
     }
 
+    /// <summary>The number of requests, and of messages in the answers to dumps, since the socket was opened.</summary>
+    public long Messages { get; private set; }
+
     /// <summary>Opens a socket in the network namespace of the calling thread.</summary>
     public static RouteSocket Open()
     {
@@ -108,6 +111,7 @@ public sealed partial class RouteSocket : IDisposable
             batch.Stamp(index, ++_sequence, acknowledge: index == end - 1);
         }
 
+        Messages += end - first;
         NetlinkHandle.Send(_handle, batch.Messages(first, end));
         using var buffer = ReceiveBuffer.Rent();
         while (true)

@@ -10,8 +10,36 @@ namespace Kcore.Daemon.Catalog.Networks;
 internal static class HostSubnets
 {
     /// <exception cref="RefusedException">Unavailable: the kernel returned no list.</exception>
-    public static ImmutableArray<(string Device, IPAddress Address, IPNetwork Subnet)> Read() =>
-        Ask(socket => Of(socket.DumpLinks().ToDictionary(l => l.Index), socket.DumpAddresses()));
+    public static ImmutableArray<(string Device, IPAddress Address, IPNetwork Subnet)> Read() => Ask(socket =>
+    {
+        IReadOnlyList<AddressInfo> addresses = socket.DumpAddresses();
+        return Of(LinksOf(socket, addresses, []), addresses);
+    });
+
+    /// <summary>
+    /// Reads the devices of some addresses and routes, and those that <see cref="LeadsToOwn"/> follows from them. A list of all devices
+    /// would include those of thousands of guests.
+    /// </summary>
+    public static Dictionary<int, LinkInfo> LinksOf(RouteSocket socket, IEnumerable<AddressInfo> addresses, IEnumerable<RouteInfo> routes)
+    {
+        Dictionary<int, LinkInfo> links = [];
+        foreach (int? index in routes.Select(r => r.LinkIndex).Concat(addresses.Select(a => (int?)a.LinkIndex)))
+        {
+            Add(index);
+        }
+
+        return links;
+
+        void Add(int? index)
+        {
+            if (index > 0 && !links.ContainsKey(index.Value) && socket.FindLink(index.Value) is { } link)
+            {
+                links[link.Index] = link;
+                Add(link.LinkNamespaceId is null ? link.LinkedIndex : null);
+                Add(link.Master);
+            }
+        }
+    }
 
     /// <summary>Computes the same from lists that were already read. Pure.</summary>
     /// <param name="links">All devices by index.</param>
@@ -43,8 +71,9 @@ internal static class HostSubnets
     /// <exception cref="RefusedException">Unavailable: the kernel returned no list.</exception>
     public static ImmutableArray<IPNetwork> Routes() => Ask(socket =>
     {
-        var links = socket.DumpLinks().ToDictionary(l => l.Index);
-        return socket.DumpRoutes(AddressFamily.InterNetwork, RouteSpec.MainTable)
+        IReadOnlyList<RouteInfo> routes = socket.DumpRoutes(AddressFamily.InterNetwork, RouteSpec.MainTable);
+        Dictionary<int, LinkInfo> links = LinksOf(socket, [], routes);
+        return routes
             .Where(r => r.Destination.PrefixLength > 1 && !(r.LinkIndex is { } index && links.TryGetValue(index, out LinkInfo? link) && LeadsToOwn(link, links)))
             .Select(r => r.Destination)
             .ToImmutableArray();
@@ -62,8 +91,9 @@ internal static class HostSubnets
     /// <exception cref="RefusedException">Unavailable: the kernel returned no list.</exception>
     public static string? ObstacleTo(IPNetwork prefix) => !HasIpv6 ? NoIpv6 : Ask(socket =>
     {
-        var links = socket.DumpLinks().ToDictionary(l => l.Index);
-        return socket.DumpAddresses().FirstOrDefault(a => prefix.Contains(a.Address) && links.TryGetValue(a.LinkIndex, out LinkInfo? link) && !LeadsToOwn(link, links)) is { } taken
+        AddressInfo[] inside = [.. socket.DumpAddresses().Where(a => prefix.Contains(a.Address))];
+        Dictionary<int, LinkInfo> links = LinksOf(socket, inside, []);
+        return inside.FirstOrDefault(a => links.TryGetValue(a.LinkIndex, out LinkInfo? link) && !LeadsToOwn(link, links)) is { } taken
             ? $"{links[taken.LinkIndex].Name} of this host has an address of {prefix}"
             : null;
     });

@@ -31,6 +31,15 @@ internal sealed class CheckedSubnets(JsonRecordFile<string[]> file, TimeProvider
         return now;
     }
 
+    /// <summary>Adds the subnets of present addresses. Only the data plane may call this.</summary>
+    public void Add(IEnumerable<InterfaceAddress> present)
+    {
+        if (!_known.Current.IsSupersetOf(SubnetsOf(present)))
+        {
+            _known.Replace(_known.Current.Union(SubnetsOf(present)));
+        }
+    }
+
     /// <exception cref="IOException">The file cannot be written.</exception>
     internal void Save(ImmutableHashSet<IPNetwork> subnets)
     {

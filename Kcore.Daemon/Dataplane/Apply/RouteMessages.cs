@@ -1,3 +1,4 @@
+using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Netlink;
 using Kcore.Netlink.Route;
@@ -101,6 +102,8 @@ internal sealed class RouteMessages
     /// <summary>True if the error means that the wanted state already exists, such as deleting an object that no longer exists.</summary>
     private static bool IsAlreadyDone(DataplaneStep step, Errno errno) => step switch
     {
+        // Without IPv6 in the kernel, or with an MTU below 1,280, the device generates no IPv6 address anyway.
+        DataplaneStep.CreateLink => errno == Errno.EAFNOSUPPORT,
         DataplaneStep.DeleteLink => errno == Errno.ENODEV,
         DataplaneStep.SetEntry { Old: null } s => s.Entry.IsSet(errno),
         DataplaneStep.RemoveEntry => errno is Errno.ENOENT or Errno.ENODEV or Errno.ESRCH or Errno.EADDRNOTAVAIL,
@@ -109,8 +112,9 @@ internal sealed class RouteMessages
 
     private static string Explain(DataplaneStep step, NetlinkError error) => (step, error.Errno) switch
     {
-        (DataplaneStep.CreateLink { Link: Link.Vxlan vxlan }, Errno.EADDRINUSE) =>
-            $"UDP port {vxlan.Port} is taken by another program or tunnel device ({error}); ss -lunp sport = :{vxlan.Port} names it",
+        (DataplaneStep.CreateLink { Link: Link.Vxlan } or DataplaneStep.ChangeLink { To: Link.Vxlan }, Errno.EADDRINUSE) =>
+            $"UDP port {KernelFacts.VxlanPort} is taken by another program or tunnel device ({error}); "
+            + $"ss -lunp sport = :{KernelFacts.VxlanPort} names it",
         (DataplaneStep.CreateLink { Link: Link.Vxlan vxlan }, Errno.EEXIST) =>
             $"VNI {vxlan.Vni} or the name {vxlan.Name} is taken by another device ({error})",
         (DataplaneStep.CreateLink { Link: Link.Vlan vlan }, Errno.EOPNOTSUPP) =>
@@ -153,7 +157,7 @@ internal sealed class RouteMessages
         int? master = link.Master is { } bridge ? IndexOf(bridge) : null;
         _ = link switch
         {
-            Link.Bridge b => Batch.CreateBridge(new BridgeSpec { Name = b.Name, Index = index, Mac = b.Mac, Up = b.Up }),
+            Link.Bridge b => Batch.CreateBridge(new BridgeSpec { Name = b.Name, Index = index, Mac = b.Mac, Up = false }),
             Link.Vxlan v => Batch.CreateVxlan(new VxlanSpec
             {
                 Name = v.Name,
@@ -164,16 +168,18 @@ internal sealed class RouteMessages
                 Local = v.Local!,
                 Port = (ushort)v.Port,
                 Master = master,
-                Up = v.Up,
+                Up = false,
             }),
             Link.Vlan v => Batch.CreateVlan(new VlanSpec { Name = v.Name, Index = index, Parent = IndexOf(v.Parent!), Id = (ushort)v.Id, Mtu = v.Mtu, Master = master, Up = v.Up }),
             _ => throw new InvalidOperationException($"{link.Name} is not created with a route message"),
         };
 
+        // The device needs no generated IPv6 address. To remove one, a kernel that masquerades would search all tracked connections.
+        Batch.ChangeLink(index, new LinkChange { GenerateIpv6Address = false });
+
         // Set the MTU of a bridge with a separate message. Otherwise the bridge changes it when the first port joins. Set the alias here as well, because the
         // creation message ignores it.
-        Batch.ChangeLink(
-            index, new LinkChange { Mtu = link is Link.Bridge ? link.Mtu : null, Alias = link.Alias, GenerateIpv6Address = link is Link.Bridge { HasIpv6: true } ? false : null });
+        Batch.ChangeLink(index, new LinkChange { Mtu = link is Link.Bridge ? link.Mtu : null, Alias = link.Alias, Up = link.Up });
         Learn(link.Name, index);
     }
 

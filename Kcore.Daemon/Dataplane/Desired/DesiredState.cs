@@ -146,6 +146,9 @@ internal sealed record WantedNetwork
 /// <summary>The wanted state of this node's kernel, by network. The order depends only on the names, not on the order in the intent.</summary>
 internal sealed class DesiredState
 {
+    private static readonly FrozenDictionary<string, NftSkeleton.SetDefinition> _sets =
+        NftSkeleton.Sets.ToFrozenDictionary(s => s.Key, StringComparer.Ordinal);
+
     private StrongBox<NftTables?>? _nft;
 
     /// <summary>The intent from which the state was built.</summary>
@@ -233,6 +236,12 @@ internal sealed class DesiredState
     public NftTables? NftWithout(IReadOnlySet<string> leftAlone) =>
         leftAlone.Count == 0 ? (_nft ??= new StrongBox<NftTables?>(MakeNft(leftAlone))).Value : MakeNft(leftAlone);
 
+    /// <summary>Returns the content of some sets of networks, nodes or groups. No NIC of an overlay may have elements in them.</summary>
+    public Dictionary<string, ImmutableSortedSet<string>> NftSets(IReadOnlyCollection<string> sets) =>
+        sets.Count == 0 ? [] : SetsOf(Networks.Select(n => n.Nft), HasTunnels, sets);
+
+    public static NftSkeleton.SetDefinition SetNamed(string key) => _sets[key];
+
     private static TransitIntent? WithoutPeers(TransitIntent? transit) => transit is null ? null : transit with { Peers = [] };
 
     private NftTables? MakeNft(IReadOnlySet<string> leftAlone)
@@ -243,13 +252,23 @@ internal sealed class DesiredState
             return null;
         }
 
-        bool tunnels = active.Any(c => c.Elements.Any(e => e.Set == NftSkeleton.Tunnels));
-        ILookup<string, string> elements = active.SelectMany(c => c.Elements).Concat(tunnels ? NftShared : []).Concat(NftGroups)
-            .Concat(CardFilter.Elements(Node.Self)).ToLookup(e => e.Set, e => e.Element, StringComparer.Ordinal);
-        return NftSkeleton.With(NftSkeleton.Sets.ToImmutableSortedDictionary(
-            set => set.Key,
-            set => Subnets.Collapse(elements[set.Key], set),
-            StringComparer.Ordinal));
+        return NftSkeleton.With(SetsOf(active, active.Any(c => c.Elements.Any(e => e.Set == NftSkeleton.Tunnels)), _sets.Keys));
+    }
+
+    private Dictionary<string, ImmutableSortedSet<string>> SetsOf(
+        IEnumerable<NftContribution?> active, bool hasTunnels, IEnumerable<string> sets)
+    {
+        Dictionary<string, List<string>> found = sets.ToDictionary(set => set, _ => new List<string>(), StringComparer.Ordinal);
+        ImmutableArray<(string, string)>[] ofNode = [hasTunnels ? NftShared : [], NftGroups, [.. CardFilter.Elements(Node.Self)]];
+        foreach (ImmutableArray<(string, string)> elements in active.Select(c => c?.Elements ?? []).Concat(ofNode))
+        {
+            foreach ((string set, string element) in elements)
+            {
+                found.GetValueOrDefault(set)?.Add(element);
+            }
+        }
+
+        return found.ToDictionary(set => set.Key, set => Subnets.Collapse(set.Value, _sets[set.Key]), StringComparer.Ordinal);
     }
 
     private ImmutableArray<T> All<T>(Func<WantedNetwork, ImmutableArray<T>> of, ref ImmutableArray<T> known)

@@ -11,12 +11,13 @@ namespace Kcore.Daemon.Dataplane.Desired;
 internal sealed partial class DesiredStateBuilder
 {
     /// <summary>
-    /// Returns the last result with other NICs on this node and other members of groups, so that the effort for one NIC does not depend on the number of the others. Returns null if anything
-    /// else differs, or if two NICs or networks contradict each other. Their order then decides, so everything has to be built.
+    /// Returns the last result with other NICs, other groups and new overlays. The effort does not depend on the number of NICs on this
+    /// node. Returns null if anything else differs, or if two NICs or networks contradict each other, because their order then decides.
     /// </summary>
-    private static DesiredState? WithOtherNics(DataplaneIntent intent, DesiredState last)
+    private static DesiredState? Amend(DataplaneIntent intent, DesiredState last)
     {
-        if (last.Of is not { } before || before.Overlays.Length != intent.Overlays.Length || !IntentComparison.Same(before with { Overlays = [], Groups = intent.Groups }, intent with { Overlays = [] })
+        if (last.Of is not { } before || before.Overlays.Length > intent.Overlays.Length
+            || !IntentComparison.Same(before with { Overlays = [], Groups = intent.Groups }, intent with { Overlays = [] })
             || last.Networks.Any(n => !n.SparedDevices.IsEmpty || n.Nics.Length != (n.Of?.LocalNics.Length ?? 0)))
         {
             return null;
@@ -30,8 +31,22 @@ internal sealed partial class DesiredStateBuilder
 
         var builder = new DesiredStateBuilder(intent.Self, intent.Mesh, intent.Transit);
         WantedNetwork[] networks = [.. last.Networks];
-        foreach ((OverlayIntent old, OverlayIntent overlay) in before.Overlays.Zip(intent.Overlays).Where(o => !ReferenceEquals(o.First, o.Second)))
+        List<OverlayIntent> added = [];
+        int next = 0;
+        foreach (OverlayIntent overlay in intent.Overlays)
         {
+            if (next == before.Overlays.Length || before.Overlays[next].Name != overlay.Name)
+            {
+                added.Add(overlay);
+                continue;
+            }
+
+            OverlayIntent old = before.Overlays[next++];
+            if (ReferenceEquals(old, overlay))
+            {
+                continue;
+            }
+
             int index = Array.FindIndex(networks, n => ReferenceEquals(n.Of, old));
             if (index < 0 || !IntentComparison.Same(old with { LocalNics = [] }, overlay with { LocalNics = [] }) || !builder.TryChangeNics(networks, index, overlay, taken))
             {
@@ -39,16 +54,40 @@ internal sealed partial class DesiredStateBuilder
             }
         }
 
+        List<WantedNetwork> all = [.. networks];
+        added.Sort((a, b) => string.CompareOrdinal(a.Name, b.Name));
+        if (next < before.Overlays.Length || !added.TrueForAll(overlay => builder.TryInsert(all, overlay, intent, taken)))
+        {
+            return null;
+        }
+
         return new DesiredState
         {
             Of = intent,
             Node = last.Node,
-            Networks = [.. networks],
+            Networks = [.. all],
             Taken = taken.ToImmutable(),
             NftShared = last.NftShared,
             NftGroups = intent.Groups.Shared,
             DeletionsHeldBack = last.DeletionsHeldBack,
         };
+    }
+
+    /// <summary>Adds an overlay without guests, unless another network could depend on it.</summary>
+    private bool TryInsert(
+        List<WantedNetwork> networks, OverlayIntent overlay, DataplaneIntent intent, ImmutableHashSet<(string?, object?)>.Builder taken)
+    {
+        // The routing table of a VLAN lists the subnets of all networks.
+        if (_self.VxlanDisabled || overlay is not { LocalNics: [], Published: [] }
+            || taken.Contains((null, overlay.Bridge)) || taken.Contains((null, overlay.VxlanDevice))
+            || networks.Exists(n => n.Of?.Vni == overlay.Vni || n.Of?.Name == overlay.Name || n.Nft is { HasVlan: true })
+            || networks.SelectMany(n => n.Links).Any(l => l.Value.Name == overlay.Bridge || l.Value.Name == overlay.VxlanDevice))
+        {
+            return false;
+        }
+
+        networks.Insert(intent.Overlays.Count(o => string.CompareOrdinal(o.Name, overlay.Name) < 0), Add(overlay));
+        return true;
     }
 
     /// <param name="taken">See <see cref="DesiredState.Taken"/>.</param>

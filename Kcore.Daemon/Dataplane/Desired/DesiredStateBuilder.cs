@@ -71,7 +71,8 @@ internal sealed partial class DesiredStateBuilder
     }
 
     /// <param name="last">An earlier result. Its objects for unchanged overlays are used again.</param>
-    public static DesiredState From(DataplaneIntent intent, DesiredState? last = null) => (last is null ? null : WithOtherNics(intent, last)) ?? Build(intent, last);
+    public static DesiredState From(DataplaneIntent intent, DesiredState? last = null) =>
+        (last is null ? null : Amend(intent, last)) ?? Build(intent, last);
 
     private static DesiredState Build(DataplaneIntent intent, DesiredState? last)
     {

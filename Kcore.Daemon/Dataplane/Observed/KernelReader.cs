@@ -19,7 +19,7 @@ using Kcore.Netlink.Route;
 namespace Kcore.Daemon.Dataplane.Observed;
 
 /// <summary>Kernel dumps → observed state. Reads only.</summary>
-internal sealed class KernelReader(
+internal sealed partial class KernelReader(
     HomeNamespace home, RouteSocket socket, SysctlFiles sysctls, UplinkJournal uplinks, TimeProvider time, CheckedSubnets? subnets = null)
 {
     private const string BridgeNetfilter = "net/bridge/bridge-nf-call-iptables";
@@ -134,44 +134,6 @@ internal sealed class KernelReader(
             IsIpv6Router = values.GetValueOrDefault(Sysctl.Forwarding6) == "1" && !sysctls.Remembered.ContainsKey(Sysctl.Forwarding6),
             BridgedFramesPassFirewall = values.GetValueOrDefault(BridgeNetfilter) == "1",
             Advisories = [.. Advisories(ownedInfos, values.GetValueOrDefault(BridgeNetfilter) == "1", desired.Of?.Routed ?? [])],
-        };
-    }
-
-    /// <summary>Reads only the devices of some NICs. The rest of the state is missing in the result, so only these NICs can be compared with it.</summary>
-    /// <param name="desired">The wanted state of the NICs.</param>
-    /// <param name="devices">The devices of the NICs, including those that must be deleted.</param>
-    /// <param name="listed">Those devices that may have unknown forwarding entries. For the others, only the entry of their NIC is read.</param>
-    /// <param name="neighbours">The neighbours of these NICs that Kcore has set. The kernel lists them only together with those of all other NICs.</param>
-    /// <param name="others">Further devices, of which only the index is needed.</param>
-    /// <exception cref="NetlinkException">The kernel could not be read.</exception>
-    public ObservedState ReadNics(DesiredState desired, IEnumerable<string> devices, IEnumerable<string> listed, ImmutableArray<Neighbour> neighbours, IEnumerable<string> others)
-    {
-        HashSet<string> names = [.. devices];
-        LinkInfo[] links =
-        [
-            .. names.Concat(desired.Links.Select(l => l.Value.Master).OfType<string>()).Concat(neighbours.Select(n => n.Device)).Concat(others).Distinct(StringComparer.Ordinal)
-                .Select(socket.FindLink).OfType<LinkInfo>(),
-        ];
-        Dictionary<string, LinkInfo> byName = links.ToDictionary(l => l.Name, StringComparer.Ordinal);
-        Dictionary<int, LinkInfo> byIndex = links.ToDictionary(l => l.Index);
-        LinkInfo[] nics = [.. links.Where(l => names.Contains(l.Name))];
-        Dictionary<string, Link> owned = nics.Select(l => AsOwned(l, byIndex)).OfType<Link>().Concat(Adopted(desired, byName)).ToDictionary(l => l.Name, StringComparer.Ordinal);
-        Dictionary<string, string> values = ReadSettings(desired, byName);
-        Dictionary<string, PhysicalAddress> macs = desired.Networks.Select(n => n.Nic!).ExceptBy(listed, n => n.Device, StringComparer.Ordinal).ToDictionary(n => n.Device, n => n.Mac, StringComparer.Ordinal);
-        return new ObservedState
-        {
-            Owned = new NetworkState
-            {
-                Links = [.. owned.Values],
-                Ports = [.. nics.Where(l => l.Port is not null).Select(l => Flags(l.Name, l.Port!))],
-                Forwarding = owned.Values.ToDictionary(l => l.Name, l => _forwarding.ReadPort(l, byName[l.Name], macs.GetValueOrDefault(l.Name)), StringComparer.Ordinal),
-                Neighbours = neighbours.GroupBy(n => n.Device, StringComparer.Ordinal).ToDictionary(g => g.Key, g => g.ToImmutableArray(), StringComparer.Ordinal),
-                Sysctls = AsSeen(desired, values),
-            },
-            Foreign = [.. nics.Where(l => !owned.ContainsKey(l.Name)).Select(l => AsForeign(l, byIndex))],
-            Indexes = byName.ToDictionary(l => l.Key, l => l.Value.Index, StringComparer.Ordinal),
-            Guests = ReadGuests(desired, byName),
-            AbsentSysctls = Absent(desired, values),
         };
     }
 
@@ -291,7 +253,10 @@ internal sealed class KernelReader(
         return info.Kind switch
         {
             "bridge" when info.Name.StartsWith("kb", StringComparison.Ordinal) =>
-                new Link.Bridge(info.Name, info.Mtu, info.IsUp, info.Alias, mac) { HasIpv6 = info.Settings.AddressGeneration == 1 },
+                new Link.Bridge(info.Name, info.Mtu, info.IsUp, info.Alias, mac)
+                {
+                    HasIpv6 = info.Settings is { AddressGeneration: 1, DisableIpv6: not 1 },
+                },
             "vxlan" when info.Name.StartsWith(DerivedNames.TunnelNames, StringComparison.Ordinal) && info.Vxlan is { } v =>
                 new Link.Vxlan(info.Name, info.Mtu, info.IsUp, info.Alias, mac, v.Vni, v.Port, v.Local, v.Learning, master),
             "vlan" when info.Vlan is { } v => new Link.Vlan(
@@ -398,17 +363,20 @@ internal sealed class KernelReader(
             LinkEntries v4 = _neighbours4.GetValueOrDefault(index, LinkEntries.None), v6 = _neighbours6.GetValueOrDefault(index, LinkEntries.None);
             known[index] = _neighbours.TryGetValue(index, out KnownNeighbours? last) && ReferenceEquals(last.V4, v4) && ReferenceEquals(last.V6, v6) && last.Device == link.Name
                 ? last
-                : new KnownNeighbours(link.Name, v4, v6,
-                [
-                    .. v4.Entries().Concat(v6.Entries())
-                        .Where(n => n.Protocol == KcoreMark.Protocol && n.State.HasFlag(NeighbourState.Permanent) && n is { Mac: not null, Destination: not null })
-                        .Select(n => new Neighbour(link.Name, n.Destination!, n.Mac!)),
-                ]);
+                : new KnownNeighbours(link.Name, v4, v6, OwnNeighbours(link.Name, v4.Entries().Concat(v6.Entries())));
         }
 
         _neighbours = known;
         return known.Values.Where(k => !k.Ours.IsEmpty).ToDictionary(k => k.Device, k => k.Ours, StringComparer.Ordinal);
     }
+
+    private static ImmutableArray<Neighbour> OwnNeighbours(string device, IEnumerable<NeighbourInfo> all) =>
+    [
+        .. from entry in all
+           where entry is { Protocol: KcoreMark.Protocol, Mac: not null, Destination: not null }
+               && entry.State.HasFlag(NeighbourState.Permanent)
+           select new Neighbour(device, entry.Destination!, entry.Mac!),
+    ];
 
     /// <param name="bridgedPasses">See <see cref="ObservedState.BridgedFramesPassFirewall"/>.</param>
     internal static IEnumerable<string> Advisories(LinkInfo[] owned, bool bridgedPasses, ImmutableArray<RoutedIntent> routed)

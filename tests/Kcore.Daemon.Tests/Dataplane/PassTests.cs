@@ -67,11 +67,11 @@ public sealed class PassTests
         foreach ((int[] hosts, bool isAlone) in ((int[], bool)[])[([1, 2], false), ([1, 2, 3], true), ([3], true), ([4, 3, 2], true)])
         {
             DesiredState desired = With(hosts);
-            NicChange? change = pass.NicsUntil(desired);
+            PartialChange? change = pass.ChangeUntil(desired);
             Assert.Equal(isAlone, change is not null);
             if (change is not null)
             {
-                Assert.NotNull(await pass.ChangeNicsAsync(change, desired, _ => { }, _ => { }, () => { }, CancellationToken.None));
+                Assert.NotNull(await pass.ChangeAsync(change, desired, _ => { }, _ => { }, () => { }, CancellationToken.None));
             }
 
             made.Clear();
@@ -84,13 +84,13 @@ public sealed class PassTests
         ChangeFilter filter = (await pass.RunAsync(last!, readNft: true, readForeign: true, _ => TimeSpan.Zero, _ => { }, TimeSpan.Zero, CancellationToken.None)).Filter;
         using KernelMonitor monitor = home.OpenMonitor();
         DesiredState more = With([4, 2, 5, 6]);
-        NicChange changed = pass.NicsUntil(more)!;
-        filter = filter.With(changed, (await pass.ChangeNicsAsync(changed, more, _ => { }, _ => { }, () => { }, CancellationToken.None))!);
+        PartialChange changed = pass.ChangeUntil(more)!;
+        filter = filter.With(changed, (await pass.ChangeAsync(changed, more, _ => { }, _ => { }, () => { }, CancellationToken.None))!);
         KernelLab.Ip(node.Namespace, "link add end type bridge");
         using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         List<KernelChange> echoes = await monitor.ReadAsync(patience.Token).TakeWhile(c => c is not KernelChange.Link { Info.Name: "end" }).ToListAsync(patience.Token);
-        Assert.Contains(echoes, c => filter.NicOf(c) == Nic(6).Device);
-        Assert.All(echoes, c => Assert.True(filter.NicOf(c) is not null || !filter.Concerns(c), c.ToString()));
+        Assert.Contains(echoes, c => filter.DeviceOf(c) == Nic(6).Device);
+        Assert.All(echoes, c => Assert.True(filter.DeviceOf(c) is not null || !filter.Concerns(c), c.ToString()));
 
         // Another program sends the frames for a new NIC of the other node elsewhere.
         KernelChange.Neighbour far = echoes.OfType<KernelChange.Neighbour>().First(c => c.Info.Table == NeighbourTable.Fdb && Intents.Vtep(2).Equals(c.Info.Destination) && !c.Removed);
@@ -99,7 +99,7 @@ public sealed class PassTests
 
         // Such notifications lead to a read of these NICs.
         string[] devices = [.. ((int[])[2, 3, 4, 5, 6]).Select(host => Nic(host).Device)];
-        Assert.True(pass.HasNics(devices, []));
+        Assert.True(pass.HasDevices(devices, []));
 
         // This holds for all NICs, also for a removed one, and after a complete pass. Otherwise each complete pass would cause the next one.
         string tap = Nic(2).Device;
@@ -107,15 +107,15 @@ public sealed class PassTests
         foreach (string blow in blows)
         {
             KernelLab.Ip(node.Namespace, blow);
-            Assert.True(pass.HasNics([Nic(4).Device], []), blow);
-            Assert.False(pass.HasNics(devices, []), blow);
+            Assert.True(pass.HasDevices([Nic(4).Device], []), blow);
+            Assert.False(pass.HasDevices(devices, []), blow);
             await pass.RunAsync(more, readNft: true, readForeign: true, _ => TimeSpan.Zero, _ => { }, TimeSpan.Zero, CancellationToken.None);
-            Assert.True(pass.HasNics(devices, []), blow);
+            Assert.True(pass.HasDevices(devices, []), blow);
         }
 
         // The entry of a NIC is always read, other entries of its port only after a notification.
         KernelLab.In(node.Namespace, $"bridge fdb replace {DerivedNames.MacText(Nic(4).Mac)} dev {tap} master static");
-        Assert.Equal((false, true, false), (pass.HasNics([Nic(4).Device], []), pass.HasNics([tap], []), pass.HasNics([tap], [tap])));
+        Assert.Equal((false, true, false), (pass.HasDevices([Nic(4).Device], []), pass.HasDevices([tap], []), pass.HasDevices([tap], [tap])));
 
         // The other node has as many NICs.
         DesiredState With(int[] hosts) => DesiredStateBuilder.From(
@@ -151,8 +151,8 @@ public sealed class PassTests
         LocalNicIntent unnamed = Intents.Tap("unnamed", 2) with { Device = "kv-1", Attachment = new NicAttachment.Adopted(Assert.Single(status.GuestPorts).Identity) };
         foreach (LocalNicIntent nic in (LocalNicIntent[])[unnamed, unnamed with { Name = "web" }])
         {
-            NicChange change = Assert.IsType<NicChange>(pass.NicsUntil(With(vm, nic)));
-            Assert.NotNull(await pass.ChangeNicsAsync(change, last, _ => { }, _ => { }, () => { }, CancellationToken.None));
+            PartialChange change = Assert.IsType<PartialChange>(pass.ChangeUntil(With(vm, nic)));
+            Assert.NotNull(await pass.ChangeAsync(change, last, _ => { }, _ => { }, () => { }, CancellationToken.None));
             status = status.With(change, DateTimeOffset.UnixEpoch, TimeSpan.Zero);
             Assert.Empty(status.GuestPorts);
             Assert.Equal(["vm", nic.Name], status.Networks["prod"].Nics.Keys.OrderBy(name => name != "vm"));
@@ -161,24 +161,24 @@ public sealed class PassTests
 
         // The port stays after its NIC, and has to be listed again.
         DesiredState both = last;
-        Assert.Null(pass.NicsUntil(With(vm)));
+        Assert.Null(pass.ChangeUntil(With(vm)));
 
         // Changes by hand are found, and the complete pass repairs them.
         foreach (string blow in (string[])["ip link set kv-1 type bridge_slave locked off", $"bridge fdb del {DerivedNames.MacText(unnamed.Mac)} dev kv-1 master"])
         {
-            Assert.True(pass.HasNics(["kv-1"], []), blow);
+            Assert.True(pass.HasDevices(["kv-1"], []), blow);
             KernelLab.In(node.Namespace, blow);
-            Assert.False(pass.HasNics(["kv-1"], []), blow);
+            Assert.False(pass.HasDevices(["kv-1"], []), blow);
             await CompleteAsync(both, _ => { });
         }
 
         // A port that has left, and a new one with the same name, need a complete pass.
-        Assert.True(pass.HasNics(["kv-1"], []));
+        Assert.True(pass.HasDevices(["kv-1"], []));
         KernelLab.Ip(node.Namespace, "link set kv-1 nomaster");
-        Assert.False(pass.HasNics(["kv-1"], []));
+        Assert.False(pass.HasDevices(["kv-1"], []));
         KernelLab.Ip(node.Namespace, "link delete kv-1");
         KernelLab.Ip(node.Namespace, AddPort);
-        Assert.False(pass.HasNics(["kv-1"], []));
+        Assert.False(pass.HasDevices(["kv-1"], []));
         Assert.Equal("kv-1", Assert.Single((await CompleteAsync(both, _ => { })).GuestPorts).Device);
 
         DesiredState With(params LocalNicIntent[] nics) => last = DesiredStateBuilder.From(new DataplaneIntent(node.Self, [LabNode.Overlay(nics)], [Intents.Vtep(2)]), last);

@@ -57,7 +57,7 @@ public sealed class FloatingPlanTests
         _catalog.Put(B, ClaimOf(2));
         Converge();
 
-        Assert.Null(NicChange.Between(before, _desired!));
+        Assert.Null(PartialChange.Between(before, _desired!));
     }
 
     [Fact]

@@ -7,7 +7,7 @@ using Kcore.Daemon.Dataplane.Plan;
 namespace Kcore.Daemon.Tests.Dataplane;
 
 /// <summary>Changes of NICs that are planned without the rest of the state.</summary>
-public sealed class NicChangeTests
+public sealed class PartialChangeTests
 {
     // The intents of unchanged NICs stay the same objects, as in the daemon.
     private static readonly OverlayIntent _prod = Intents.Prod, _second = Second;
@@ -31,7 +31,7 @@ public sealed class NicChangeTests
                 prod = random.Next(2) > 0 ? prod with { RemoteNics = RandomRemoteNics(random) } : prod;
                 DataplaneIntent next = intent with { Overlays = [prod, intent.Overlays[1]] };
                 DesiredState wanted = DesiredStateBuilder.From(next, desired);
-                if (NicChange.Between(desired, wanted) is { } change)
+                if (PartialChange.Between(desired, wanted) is { } change)
                 {
                     alone++;
                     remote += change.Remote.Entries.Any() ? 1 : 0;
@@ -45,7 +45,7 @@ public sealed class NicChangeTests
                 }
 
                 DataplanePlan rest = Planner.Plan(wanted, kernel.Observe(wanted));
-                Assert.True(rest.IsEmpty || NicChange.Between(desired, wanted) is null, $"seed {seed}, round {round}: {PlanRenderer.Text(rest)}");
+                Assert.True(rest.IsEmpty || PartialChange.Between(desired, wanted) is null, $"seed {seed}, round {round}: {PlanRenderer.Text(rest)}");
                 Apply(kernel, rest);
                 (intent, desired) = (next, wanted);
             }
@@ -87,7 +87,7 @@ public sealed class NicChangeTests
         Apply(kernel, Planner.Plan(before, kernel.Observe(before)));
         foreach ((DesiredState from, DesiredState to) in new[] { (before, after), (after, DesiredStateBuilder.From(WithNodes(nodes), after)) })
         {
-            NicChange change = Assert.IsType<NicChange>(NicChange.Between(from, to));
+            PartialChange change = Assert.IsType<PartialChange>(PartialChange.Between(from, to));
 
             // A flood entry in each overlay, and the MAC and the neighbour in the transit network.
             Assert.Equal(4, change.Remote.Steps.Count());
@@ -126,7 +126,7 @@ public sealed class NicChangeTests
         (string, string)[] members = [.. Enumerable.Range(2, 6).Select(host => (GroupFilter.Sources4, $"10.9.0.{host} : 1"))];
         (string, string) moved = (GroupFilter.Sources4, "10.9.0.5 : 2"), joined = (GroupFilter.Sources6, "fd00::9 : 1");
 
-        NicChange? change = Between(With(members), With([members[0], members[2], moved, members[4], joined, members[5]]));
+        PartialChange? change = Between(With(members), With([members[0], members[2], moved, members[4], joined, members[5]]));
 
         Assert.NotNull(change);
         Assert.Empty(change.Devices);
@@ -148,10 +148,10 @@ public sealed class NicChangeTests
         LocalNics = [Intents.Tap("db-01", 50) with { Gateway = new([10, 89, 0, 1]), Address = new([10, 89, 0, 50]) }],
     };
 
-    private static NicChange? Between(DataplaneIntent before, DataplaneIntent after)
+    private static PartialChange? Between(DataplaneIntent before, DataplaneIntent after)
     {
         DesiredState desired = DesiredStateBuilder.From(before);
-        return NicChange.Between(desired, DesiredStateBuilder.From(after, desired));
+        return PartialChange.Between(desired, DesiredStateBuilder.From(after, desired));
     }
 
     private static ImmutableArray<LocalNicIntent> RandomNics(Random random) =>
@@ -180,8 +180,8 @@ public sealed class NicChangeTests
         }
     }
 
-    /// <summary>What <see cref="KernelReader.ReadNics"/> returns: only the devices of the NICs.</summary>
-    private static ObservedState Part(ObservedState all, NicChange change, ImmutableArray<WantedNetwork> present)
+    /// <summary>What <see cref="KernelReader.ReadDevices"/> returns: only the devices of the NICs.</summary>
+    private static ObservedState Part(ObservedState all, PartialChange change, ImmutableArray<WantedNetwork> present)
     {
         HashSet<string> devices = [.. change.Devices];
         return new ObservedState
@@ -191,7 +191,7 @@ public sealed class NicChangeTests
                 Links = [.. all.Owned.Links.Where(l => devices.Contains(l.Name))],
                 Ports = [.. all.Owned.Ports.Where(p => devices.Contains(p.Device))],
                 Forwarding = all.Owned.Forwarding.Where(f => devices.Contains(f.Key)).ToDictionary(),
-                Neighbours = NicChange.Neighbours(present).GroupBy(n => n.Device).ToDictionary(g => g.Key, g => g.ToImmutableArray()),
+                Neighbours = PartialChange.Neighbours(present).GroupBy(n => n.Device).ToDictionary(g => g.Key, g => g.ToImmutableArray()),
                 Sysctls = [.. all.Owned.Sysctls.Where(s => s.Device is { } device && devices.Contains(device))],
             },
             Indexes = all.Indexes,
