@@ -23,11 +23,12 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
             CatalogSnapshot now = catalog.Current.Current;
             lock (_turn)
             {
-                if (!ReferenceEquals(now.View, _view))
+                if (!ReferenceEquals(now.View, _view) && (_findings.Length > 0 || !now.View.HasSameGuests(_view)))
                 {
-                    (_view, _findings) = (now.View, [.. Finding.ClusterWide(Find(now.View))]);
+                    _findings = [.. Finding.ClusterWide(Find(now.View))];
                 }
 
+                _view = now.View;
                 return _findings;
             }
         }

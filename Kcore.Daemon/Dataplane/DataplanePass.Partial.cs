@@ -42,7 +42,7 @@ internal sealed partial class DataplanePass
         DesiredState parts = change.Wanted(desired);
         if (Read(parts, change, change.OldParts, listed: change.Devices) is not { } before
             || Planner.Plan(parts, before) is not { Refusals: [] } plan
-            || !plan.Steps.All(change.Covers)
+            || !change.Covers(plan, before)
             || !admits(before, plan)
             || !await TryChangeAsync(elements, cancellationToken))
         {

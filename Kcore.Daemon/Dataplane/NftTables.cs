@@ -58,7 +58,7 @@ internal sealed record NftTables(
 
     /// <summary>Compares two sets. If both have the same order, a sequential comparison avoids the lookups.</summary>
     private static bool Same(ImmutableSortedSet<string> a, ImmutableSortedSet<string> b) =>
-        ReferenceEquals(a, b) || (a.Count == b.Count && (a.KeyComparer.Equals(b.KeyComparer) ? a.SequenceEqual(b) : a.SetEquals(b)));
+        ReferenceEquals(a, b) || (a.Count == b.Count && (a.KeyComparer.Equals(b.KeyComparer) ? a.SequenceEqual(b) : a.All(b.Contains)));
 
     public override int GetHashCode() => HashCode.Combine(Skeleton.Length, Elements.Count);
 }

@@ -42,7 +42,7 @@ internal sealed record PassResult(
         .. Failures.Select(f => (f.Step.Origin.Overlay, f.Step.Origin.Nic)),
     ];
 
-    /// <param name="last">The status before. Unchanged NICs keep their objects, so that readers find the changed ones by reference.</param>
+    /// <param name="last">The status before. Unchanged networks and NICs keep their objects, so readers compare references.</param>
     public ReconcileStatus ToStatus(DataplaneIntent intent, ReconcileStatus last, DateTimeOffset at, TimeSpan took) => new(
         at,
         took,
@@ -88,7 +88,11 @@ internal sealed record PassResult(
             ?? Failures.FirstOrDefault(f => f.Step.Origin is { Nic: null } origin && (origin.Overlay == network || origin.Overlay.Length == 0))?.Error;
         string? outage = failure is null ? Outages.GetValueOrDefault(network) : null;
         LanConnection? connection = intent.Locals.FirstOrDefault(n => n.Name == network)?.Connection;
-        return new NetworkHealth(failure, nics.DistinctBy(n => n.Name, StringComparer.Ordinal).ToImmutableSortedDictionary(n => n.Name, Of, StringComparer.Ordinal))
+        bool hasSameNics = last?.Nics.Count == nics.Length && nics.All(n => ReferenceEquals(Of(n), last.Nics.GetValueOrDefault(n.Name)));
+        ImmutableSortedDictionary<string, NicHealth> states = hasSameNics
+            ? last!.Nics
+            : nics.DistinctBy(n => n.Name, StringComparer.Ordinal).ToImmutableSortedDictionary(n => n.Name, Of, StringComparer.Ordinal);
+        var health = new NetworkHealth(failure, states)
         {
             IsPending = NftError is null && refusal is { IsPending: true },
             Connection = connection is null ? null : connection with { IsDown = outage is not null },
@@ -96,6 +100,7 @@ internal sealed record PassResult(
             Shortfalls =
                 [.. outage is null ? [] : (string[])[outage], .. Plan.Refusals.Where(r => r.Overlay == network && r.IsShortfall).Select(r => r.Reason)],
         };
+        return health == last ? last : health;
 
         NicHealth Of(LocalNicIntent nic)
         {

@@ -38,7 +38,7 @@ internal sealed class NamespaceResolvers(string directory)
         }
 
         // Most changes concern NICs without a namespace, of which there can be thousands.
-        ImmutableArray<LocalNicIntent>[] nics = [.. Networks(intent).Select(n => n.Nics)];
+        ImmutableArray<LocalNicIntent>[] nics = [.. Networks(intent).Select(n => n.Nics).Where(list => !list.IsEmpty)];
         if (!look && _written is not null && _nics.Length == nics.Length && !_nics.Zip(nics, ChangesNamespaces).Contains(true))
         {
             (_keptFor, _nics) = (intent, nics);

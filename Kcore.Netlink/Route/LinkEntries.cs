@@ -50,26 +50,35 @@ public sealed class LinkEntries
     /// <param name="last">The result of the previous dump.</param>
     internal sealed class Gathering(IReadOnlyDictionary<int, LinkEntries> last)
     {
-        private const int UsualBytes = 512;
-
         private readonly Dictionary<int, Told> _links = [];
+        private byte[] _entry = [];
+
+        // The kernel lists the forwarding entries of a link one after the other.
+        private (int Link, Told? Told) _latest;
 
         /// <exception cref="NetlinkException">The message is malformed.</exception>
         internal void Add(scoped in NetlinkMessage message)
         {
             int link = BinaryPrimitives.ReadInt32LittleEndian(message.Body(Nda.BodyBytes)[4..]);
-            if (!_links.TryGetValue(link, out Told? told))
+            if (_latest.Told is null || _latest.Link != link)
             {
-                _links[link] = told = new Told(last.GetValueOrDefault(link));
+                _latest = (link, _links.GetValueOrDefault(link) ?? (_links[link] = new Told(last.GetValueOrDefault(link))));
             }
 
-            int most = LengthBytes + message.Payload.Length;
-            Span<byte> entry = most <= UsualBytes ? stackalloc byte[UsualBytes] : new byte[most];
-            told.Add(entry[..Keep(message, entry)]);
+            if (_entry.Length < LengthBytes + message.Payload.Length)
+            {
+                _entry = new byte[LengthBytes + message.Payload.Length];
+            }
+
+            _latest.Told.Add(_entry.AsSpan(0, Keep(message.Payload, _entry)));
         }
 
         /// <summary>Starts again, because the table changed during the dump.</summary>
-        internal void Clear() => _links.Clear();
+        internal void Clear()
+        {
+            _links.Clear();
+            _latest = default;
+        }
 
         /// <summary>Returns the result by link index. Unchanged links have the same object as in the previous dump.</summary>
         internal Dictionary<int, LinkEntries> End() => _links.ToDictionary(l => l.Key, l => l.Value.End());
@@ -77,25 +86,25 @@ public sealed class LinkEntries
         /// <summary>
         /// Copies a message without the attributes that change constantly, and puts its length in front. Returns the number of bytes written.
         /// </summary>
-        private static int Keep(scoped in NetlinkMessage message, Span<byte> entry)
+        /// <remarks>This runs for each entry of each pass, so it reads only the headers. Decoding finds a malformed attribute.</remarks>
+        private static int Keep(ReadOnlySpan<byte> payload, Span<byte> entry)
         {
-            ReadOnlySpan<byte> payload = message.Payload;
-            payload[..Nda.BodyBytes].CopyTo(entry[LengthBytes..]);
-            int length = Nda.BodyBytes;
-            AttributeReader attributes = message.Attributes(Nda.BodyBytes);
-            int at = Nda.BodyBytes;
-            while (attributes.TryRead(out NetlinkAttribute attribute))
+            int length = 0, from = 0;
+            for (int at = Nda.BodyBytes; at + AttributeReader.HeaderBytes <= payload.Length;)
             {
-                int bytes = Math.Min(MessageWriter.Align(AttributeReader.HeaderBytes + attribute.Value.Length), payload.Length - at);
-                if (attribute.Type is not (CacheInfo or Probes))
+                uint header = BinaryPrimitives.ReadUInt32LittleEndian(payload[at..]);
+                int next = Math.Min(at + Math.Max(MessageWriter.Align((ushort)header), AttributeReader.HeaderBytes), payload.Length);
+                if (header >> 16 is CacheInfo or Probes)
                 {
-                    payload.Slice(at, bytes).CopyTo(entry[(LengthBytes + length)..]);
-                    length += bytes;
+                    payload[from..at].CopyTo(entry[(LengthBytes + length)..]);
+                    (length, from) = (length + at - from, next);
                 }
 
-                at += bytes;
+                at = next;
             }
 
+            payload[from..].CopyTo(entry[(LengthBytes + length)..]);
+            length += payload.Length - from;
             BinaryPrimitives.WriteInt32LittleEndian(entry, length);
             return LengthBytes + length;
         }

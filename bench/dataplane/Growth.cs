@@ -12,8 +12,7 @@ internal static class Growth
 {
     private const int Measured = 20;
 
-    /// <summary>The result is the median of the rounds, because the complete pass every 30 s can fall into one of them.</summary>
-    private const int Rounds = 21;
+    private const int NetworksPerRound = 10;
     private const int AtOnce = 32;
 
     /// <summary>The kernel allows 1,023 ports for each bridge.</summary>
@@ -31,9 +30,12 @@ internal static class Growth
         public Samples Nic { get; } = new();
 
         public Samples Ready { get; } = new();
+
+        public Samples Network { get; } = new();
     }
 
-    public static async Task RunAsync()
+    /// <param name="rounds">The result is their median, because the complete pass every 30 s can fall into one of them.</param>
+    public static async Task RunAsync(int rounds)
     {
         await using NodeLan small = await NodeLan.CreateAsync(1), middle = await NodeLan.CreateAsync(1), large = await NodeLan.CreateAsync(1);
         Host[] hosts = [.. _sizes.Zip([small, middle, large], (size, lan) => new Host(lan.Nodes[0], size))];
@@ -42,7 +44,7 @@ internal static class Growth
             await FillAsync(host);
         }
 
-        for (int round = 0; round < Rounds; round++)
+        for (int round = 0; round < rounds; round++)
         {
             foreach (Host host in hosts)
             {
@@ -50,15 +52,25 @@ internal static class Growth
             }
         }
 
+        for (int round = 0; round < rounds; round++)
+        {
+            foreach (Host host in hosts)
+            {
+                int next = 100 + (round * NetworksPerRound);
+                (double used, _) = await MeasureAsync(host.Node, NetworksPerRound, () => CreateAsync(host.Node, $"more-{next}", next++));
+                host.Network.Add(used);
+            }
+        }
+
         foreach (Host host in hosts)
         {
-            int networks = 100;
-            await RestAsync(host.Node);
-            (double network, _) = await MeasureAsync(host.Node, () => CreateAsync(host.Node, $"more-{networks}", networks++));
             Console.WriteLine(
                 $"  with {host.Size} NICs on the host: {host.Nic.Text("0.0")} ms of processor time for one more NIC, {host.Nic.Beside(hosts[0].Nic).Text("0.00")} times that with {hosts[0].Size}; "
-                + $"ready after {host.Ready.Text("0")} ms; {network:0} ms for one more network");
+                + $"ready after {host.Ready.Text("0")} ms; {host.Network.Text("0")} ms for one more network");
         }
+
+        Goal.AtMost("one more NIC, on the largest host beside the smallest", hosts[^1].Nic.Beside(hosts[0].Nic).Median, 2);
+        Goal.AtMost("one more network, on the largest host beside the smallest", hosts[^1].Network.Beside(hosts[0].Network).Median, 2);
     }
 
     private static async Task FillAsync(Host host)
@@ -85,21 +97,22 @@ internal static class Growth
         }
 
         await RestAsync(host.Node);
-        (double used, double took) = await MeasureAsync(host.Node, () => AttachAsync(api, count++));
+        (double used, double took) = await MeasureAsync(host.Node, Measured, () => AttachAsync(api, count++));
         host.Nic.Add(used);
         host.Ready.Add(took);
     }
 
-    private static async Task<(double Used, double Took)> MeasureAsync(LanNode node, Func<Task> make)
+    private static async Task<(double Used, double Took)> MeasureAsync(LanNode node, int count, Func<Task> make)
     {
         TimeSpan before = await node.ProcessorTimeAsync();
         long begun = Stopwatch.GetTimestamp();
-        for (int i = 0; i < Measured; i++)
+        for (int i = 0; i < count; i++)
         {
             await make();
         }
 
-        return (((await node.ProcessorTimeAsync()) - before).TotalMilliseconds / Measured, Stopwatch.GetElapsedTime(begun).TotalMilliseconds / Measured);
+        TimeSpan used = await node.ProcessorTimeAsync() - before;
+        return (used.TotalMilliseconds / count, Stopwatch.GetElapsedTime(begun).TotalMilliseconds / count);
     }
 
     /// <summary>Waits until the daemon has finished what earlier changes caused.</summary>

@@ -3,10 +3,11 @@ using Kcore.TestKit;
 
 // Compares the cost of the data plane with the limit of the kernel and with manual setups, and tests how kcored repairs
 // damage. Without a word, it runs program and traffic.
-var (words, rounds, isolated, seconds, seed, only) = ProgramArguments.Read(args, "Measures and damages the data plane.", line => (
+var (words, rounds, isolated, beside, seconds, seed, only) = ProgramArguments.Read(args, "Measures the data plane.", line => (
     line.Parts("program and traffic (default), scale, growth, groups, chaos", "program", "traffic", "scale", "growth", "groups", "chaos"),
     line.Number("--rounds", 7, "Rounds of each measurement"),
     line.Flag("--isolated", "scale: use isolated networks"),
+    line.Text("--beside", "scale: another kcored, with which passes and repairs are compared"),
     line.Number("--seconds", 600, "chaos: the duration"),
     line.Number("--seed", 1, "chaos: the seed"),
     line.Text("--only", "chaos: only this kind of damage") ?? ""));
@@ -28,12 +29,12 @@ if (words.Contains("traffic"))
 
 if (words.Contains("scale"))
 {
-    await Scale.RunAsync(Math.Min(rounds, 3), isolated);
+    await Scale.RunAsync(Math.Min(rounds, 3), isolated, beside);
 }
 
 if (words.Contains("growth"))
 {
-    await Growth.RunAsync();
+    await Growth.RunAsync(rounds);
 }
 
 if (words.Contains("groups"))

@@ -11,13 +11,13 @@ using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.RaftLog;
 using Kcore.Gossip;
-using Kcore.Netlink.Monitor;
 using Kcore.Netlink.Namespaces;
 using Kcore.Netlink.Route;
 using Kcore.Raft;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
+using static Kcore.Bench.Dataplane.ScalePasses;
 
 namespace Kcore.Bench.Dataplane;
 
@@ -31,7 +31,7 @@ internal static class Scale
     private const int Networks = 500;
     private const int Peers = 100;
     private const int Nics = 5000;
-    private const int Rounds = 9;
+    private const int Rounds = 15;
     private const ulong FirstPeer = 1000;
 
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
@@ -39,19 +39,14 @@ internal static class Scale
 
     /// <param name="applies">Number of measurements of the first apply.</param>
     /// <param name="isolated">Whether the networks are isolated. Then there are no routes to remote guests, so the difference is the cost of routing.</param>
-    public static async Task RunAsync(int applies, bool isolated)
+    /// <param name="beside">The path of another kcored, with which passes and repairs are compared. Null for none.</param>
+    public static async Task RunAsync(int applies, bool isolated, string? beside)
     {
-        await using NodeLan lan = await NodeLan.CreateAsync(1);
+        await using NodeLan lan = await NodeLan.CreateAsync(1), second = await NodeLan.CreateAsync(1);
         LanNode node = lan.Nodes[0];
-        node.Start(new DaemonSettings { Mdns = false });
-        await node.AnswersAsync(_patience);
-        long empty = await SettledBytesAsync(node);
-        await node.TerminateAsync();
-        string[] names = [.. Names()];
-        string last = DerivedNames.VxlanDevice(DerivedNames.Vni(names[^1]));
-        Fill(Path.Combine(node.DataDirectory, "state.db"), names, isolated);
-        Admit(Path.Combine(node.DataDirectory, "raft"));
-
+        string[] names = [.. Names()], tunnels = [.. names.Select(name => DerivedNames.VxlanDevice(DerivedNames.Vni(name)))];
+        string last = tunnels[^1];
+        long empty = await PrepareAsync(node, null, names, isolated);
         Console.WriteLine($"A real daemon with {Networks} overlays, {Peers} peers in each, {Nics} remote NICs: {Networks * Peers} flood entries, {Nics} unicast entries and neighbours, {(isolated ? "no" : Nics)} routes, {2 * Networks} devices");
         Samples first = new(), used = new(), pass = new();
         for (int i = 0; i < applies; i++)
@@ -75,11 +70,28 @@ internal static class Scale
         Console.WriteLine($"  first apply, from the start of the daemon to the last entry and a pass that was told: {first.Text("0.0")} s, {used.Text("0.0")} s of processor time; {pass.Text("0")} ms in that pass");
         Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  a restart that finds all there: {again.TotalSeconds:0.0} s, of which {looked:0} ms in the pass"));
 
+        if (beside is not null)
+        {
+            await PrepareAsync(second.Nodes[0], Path.GetFullPath(beside), names, isolated);
+            await StartAsync(second.Nodes[0], last, isolated);
+        }
+
         await Task.Delay(TimeSpan.FromSeconds(40));
         await IdleAsync(node, empty);
-        await PassesAsync(node);
-        await RepairsAsync(node, names);
+        await ScalePasses.RunAsync(node, beside is null ? null : second.Nodes[0], tunnels[..Rounds]);
         await AttachAsync(node, names[0]);
+    }
+
+    /// <summary>Leaves the node stopped with a full catalog. Returns the resident bytes of its daemon without networks.</summary>
+    private static async Task<long> PrepareAsync(LanNode node, string? program, string[] names, bool isolated)
+    {
+        node.Start(new DaemonSettings { Mdns = false, Program = program });
+        await node.AnswersAsync(_patience);
+        long empty = await SettledBytesAsync(node);
+        await node.TerminateAsync();
+        Fill(Path.Combine(node.DataDirectory, "state.db"), names, isolated);
+        Admit(Path.Combine(node.DataDirectory, "raft"));
+        return empty;
     }
 
     /// <summary>
@@ -141,89 +153,6 @@ internal static class Scale
             $"  idle for {_idle.TotalSeconds:0} s: {share * 100:0.0} % of a core; {(ChildFaults(node) == faults ? "no" : "some")} processes started; resident {bytes / 1048576.0:0} MiB, {(bytes - empty) / 1048576.0:0} more than without networks"));
     }
 
-    /// <summary>Measures passes that find nothing to do. Changes of an unrelated device trigger them.</summary>
-    private static async Task PassesAsync(LanNode node)
-    {
-        using var kernel = NetworkNamespace.Named(node.Namespace);
-        using RouteSocket socket = RouteSocket.Open(kernel);
-        string device = socket.DumpLinks("vxlan")[0].Name;
-        Samples took = new(), used = new();
-        int changes = 0, forked = 0;
-        for (int i = 0; i < Rounds; i++)
-        {
-            DateTimeOffset? last = (await node.StatusAsync()).Dataplane.LastPass;
-            long faults = ChildFaults(node);
-            TimeSpan before = await node.ProcessorTimeAsync();
-            using var stop = new CancellationTokenSource();
-            Task<int> counting = CountAsync(kernel, stop.Token);
-            await Command.OutputAsync("ip", "-n", node.Namespace, "link", "set", device, "txqueuelen", $"{1000 + i}");
-            DataplaneStatus status;
-            do
-            {
-                await Task.Delay(50);
-                status = (await node.StatusAsync()).Dataplane;
-            }
-            while (status.LastPass == last);
-            await Task.Delay(200);
-            await stop.CancelAsync();
-            used.Add(((await node.ProcessorTimeAsync()) - before).TotalMilliseconds);
-            changes += Math.Max(0, await counting - 1);
-            forked += ChildFaults(node) == faults ? 0 : 1;
-            took.Add(status.LastPassMilliseconds);
-        }
-
-        Console.WriteLine($"  a pass with nothing to do: {took.Text("0.0")} ms, {used.Text("0")} ms of processor time with being asked for it; {changes} kernel changes made, {forked} of {Rounds} started a process");
-    }
-
-    /// <summary>Counts notifications of links, entries and addresses until it is cancelled.</summary>
-    private static async Task<int> CountAsync(NetworkNamespace kernel, CancellationToken token)
-    {
-        int count = 0;
-        using KernelMonitor monitor = KernelMonitor.Open(kernel);
-        try
-        {
-            await foreach (KernelChange _ in monitor.ReadAsync(token))
-            {
-                count++;
-            }
-        }
-        catch (OperationCanceledException) when (token.IsCancellationRequested)
-        {
-            // The count was stopped.
-        }
-
-        return count;
-    }
-
-    /// <summary>Measures how long it takes until a unicast entry is restored that was deleted manually.</summary>
-    private static async Task RepairsAsync(LanNode node, string[] names)
-    {
-        using var kernel = NetworkNamespace.Named(node.Namespace);
-        using RouteSocket socket = RouteSocket.Open(kernel);
-        Samples took = new();
-        for (int i = 0; i < Rounds; i++)
-        {
-            int tunnel = socket.FindLink(DerivedNames.VxlanDevice(DerivedNames.Vni(names[i])))!.Index;
-            NeighbourInfo entry = Unicast(socket, tunnel).First();
-            var batch = new RouteBatch();
-            batch.DeleteFdbUnicast(tunnel, entry.Mac!, entry.Destination!, NeighbourFlags.Self);
-            long begun = Stopwatch.GetTimestamp();
-            socket.Execute(batch);
-            while (!Unicast(socket, tunnel).Any(e => e.Mac!.Equals(entry.Mac)) && Stopwatch.GetElapsedTime(begun) < _patience)
-            {
-                await Task.Yield();
-            }
-
-            took.Add(Stopwatch.GetElapsedTime(begun).TotalMilliseconds);
-            await Task.Delay(1000);
-        }
-
-        Console.WriteLine($"  one entry deleted by hand is back after: {took.Text("0.0")} ms");
-    }
-
-    private static IEnumerable<NeighbourInfo> Unicast(RouteSocket socket, int tunnel) =>
-        socket.DumpFdb(tunnel).Where(e => e.Master is null && e.Destination is not null && e.Mac is { } mac && mac.GetAddressBytes().Any(b => b != 0));
-
     /// <summary>Measures the whole attachment of one NIC: request, log, facts, intent, kernel, answer.</summary>
     private static async Task AttachAsync(LanNode node, string network)
     {
@@ -247,16 +176,6 @@ internal static class Scale
     {
         await Task.Delay(TimeSpan.FromSeconds(3));
         return await node.ResidentBytesAsync();
-    }
-
-    /// <summary>
-    /// Page faults of child processes that have ended (cminflt of proc(5)). Every process that was started and has
-    /// ended adds some.
-    /// </summary>
-    private static long ChildFaults(LanNode node)
-    {
-        string stat = File.ReadAllText($"/proc/{node.Pid}/stat");
-        return long.Parse(stat[(stat.LastIndexOf(')') + 2)..].Split(' ')[8], CultureInfo.InvariantCulture);
     }
 
     /// <summary>Names whose VNIs all differ, as in a real cluster.</summary>

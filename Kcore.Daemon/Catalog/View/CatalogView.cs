@@ -263,6 +263,11 @@ internal sealed record CatalogView
     /// <summary>Returns what a node reports about a network. Null until it does.</summary>
     public ParticipationFact? PartOf(NetworkUid network, NodeId node) => ParticipantsOf(network).FirstOrDefault(p => p.Node == node).Fact;
 
+    /// <summary>True if an earlier view has the same NICs and leases on the same networks. This does not go through the NICs.</summary>
+    public bool HasSameGuests(CatalogView? other) =>
+        ReferenceEquals(NicsByNetwork, other?.NicsByNetwork) && ReferenceEquals(Leases, other.Leases)
+        && NicsByNetwork.Keys.All(n => NetworksByUid.GetValueOrDefault(n) == other.NetworksByUid.GetValueOrDefault(n));
+
     public ImmutableArray<(NodeId Node, ParticipationFact Fact)> ParticipantsOf(NetworkUid network) =>
         Participants.TryGetValue(network, out ImmutableArray<(NodeId, ParticipationFact)> nodes) ? nodes : [];
 }

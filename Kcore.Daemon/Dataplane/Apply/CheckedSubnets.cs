@@ -21,14 +21,14 @@ internal sealed class CheckedSubnets(JsonRecordFile<string[]> file, TimeProvider
     /// <returns>All checked subnets.</returns>
     public ImmutableHashSet<IPNetwork> Update(DesiredState desired, IEnumerable<InterfaceAddress> present)
     {
-        ImmutableHashSet<IPNetwork> before = _known.Current, now = before.Union(SubnetsOf(present));
-        now = desired.DeletionsHeldBack is null ? now.Intersect(SubnetsOf(desired.Addresses.Select(a => a.Value))) : now;
-        if (!now.SetEquals(before))
+        HashSet<IPNetwork> now = [.. _known.Current, .. SubnetsOf(present)];
+        now.IntersectWith(desired.DeletionsHeldBack is null ? SubnetsOf(desired.Addresses.Select(a => a.Value)) : now);
+        if (!now.SetEquals(_known.Current))
         {
-            _known.Replace(now);
+            _known.Replace([.. now]);
         }
 
-        return now;
+        return _known.Current;
     }
 
     /// <summary>Adds the subnets of present addresses. Only the data plane may call this.</summary>

@@ -26,6 +26,9 @@ internal sealed class NftProcess(HomeNamespace home, TimeProvider time, string p
     /// <summary>The timeout of one nft process, so that a process that hangs (for example on a kernel lock) does not block the data plane.</summary>
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(10);
 
+    /// <summary>How many processes this object has started.</summary>
+    public int Starts { get; private set; }
+
     public async Task<NftTables?> ReadAsync(CancellationToken cancellationToken)
     {
         // List both families in parallel, because a repair waits for both. (nft 1.0.6 cannot list two tables in one call.)
@@ -135,6 +138,7 @@ internal sealed class NftProcess(HomeNamespace home, TimeProvider time, string p
     private void Start(Process process)
     {
         home.Run(() => ProgramPath.Start(process));
+        Starts++;
         Volatile.Write(ref _own, _own.Count < OwnKept ? _own.Add(process.Id) : _own.RemoveAt(0).Add(process.Id));
     }
 }

@@ -25,8 +25,9 @@ internal sealed partial class KernelReader
     {
         LinkInfo[] read = [.. devices.Select(socket.FindLink).OfType<LinkInfo>().DistinctBy(l => l.Index)];
         IEnumerable<string> bridges = desired.Links.Select(l => l.Value.Master).OfType<string>().Concat(neighbours.Select(n => n.Device));
-        IEnumerable<LinkInfo?> named = bridges.Concat(others).Except(devices, StringComparer.Ordinal).Select(socket.FindLink);
-        Dictionary<int, LinkInfo> byIndex = read.Concat(named).OfType<LinkInfo>().DistinctBy(l => l.Index).ToDictionary(l => l.Index);
+        IEnumerable<LinkInfo> named = bridges.Concat(others).Except(devices, StringComparer.Ordinal).Select(socket.FindLink)
+            .OfType<LinkInfo>().Where(l => l.Group == KcoreMark.LinkGroup);
+        Dictionary<int, LinkInfo> byIndex = read.Concat(named).DistinctBy(l => l.Index).ToDictionary(l => l.Index);
         Dictionary<string, LinkInfo> byName = byIndex.Values.ToDictionary(l => l.Name, StringComparer.Ordinal);
         Dictionary<string, Link> owned = read.Select(l => AsOwned(l, byIndex)).OfType<Link>().Concat(Adopted(desired, byName))
             .ToDictionary(l => l.Name, StringComparer.Ordinal);

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
+using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Daemon.Reconciliation;
 
@@ -111,24 +112,21 @@ internal sealed record PartialChange
     /// False if a repair has found damage that can reach other devices. An unknown entry may have been taken from another port, and a
     /// deleted bridge has released its ports.
     /// </summary>
-    public bool Covers(DataplaneStep step) =>
-        !IsRepair || step is not (DataplaneStep.RemoveEntry or DataplaneStep.DeleteLink or DataplaneStep.CreateLink { Link: Link.Bridge });
+    public bool Covers(DataplanePlan plan, ObservedState seen) => !IsRepair
+        || (!plan.Steps.Any(step => step is DataplaneStep.RemoveEntry or DataplaneStep.DeleteLink)
+            && Parts.All(part => seen.Indexes.ContainsKey(part.Links[0].Value.Master ?? DeviceOf(part))));
 
     /// <summary>The wanted state of <see cref="Parts"/> alone, without <see cref="Elements"/>.</summary>
     public DesiredState Wanted(DesiredState whole) => new() { Node = whole.Node, Networks = [.. Parts.Select(n => n with { Nft = null })] };
 
-    /// <summary>Returns an intent whose overlays have only the NICs that this change can connect.</summary>
+    /// <summary>Returns an intent whose overlays have only the NICs of <see cref="Parts"/>.</summary>
     public DataplaneIntent Narrow(DataplaneIntent whole)
     {
-        ILookup<string, LocalNicIntent?> nics = Parts.ToLookup(n => n.Links[0].Origin.Overlay, n => n.Nic, StringComparer.Ordinal);
+        ILookup<string, LocalNicIntent> nics =
+            Parts.Where(p => p.Nic is not null).ToLookup(p => p.Links[0].Origin.Overlay, p => p.Nic!, StringComparer.Ordinal);
         return whole with
         {
-            Overlays =
-            [
-                .. from overlay in whole.Overlays
-                   where nics.Contains(overlay.Name)
-                   select nics[overlay.Name].Contains(null) ? overlay : overlay with { LocalNics = [.. nics[overlay.Name]!] },
-            ],
+            Overlays = [.. whole.Overlays.Where(o => nics.Contains(o.Name)).Select(o => o with { LocalNics = [.. nics[o.Name]] })],
         };
     }
 

@@ -1,5 +1,6 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -20,6 +21,7 @@ internal sealed class OrphanWatch
 
     // There may be one lease for each NIC of the cluster. Therefore the search is skipped if nothing has changed.
     private CatalogSnapshot? _seen;
+    private bool _hasSuspects;
 
     /// <summary>Discards all observations, because this node does not lead.</summary>
     public void Forget()
@@ -32,18 +34,22 @@ internal sealed class OrphanWatch
     /// <summary>The commands that the leader should propose now.</summary>
     public IReadOnlyList<LedgerCommand> Due(CatalogSnapshot facts, TimeSpan now)
     {
-        if (!ReferenceEquals(_seen?.View, facts.View) || _seen.Gossip.Members.Revision != facts.Gossip.Members.Revision)
+        if (_seen?.Gossip.Members.Revision != facts.Gossip.Members.Revision || !HasSameResult(_seen.View, facts.View))
         {
             Look(facts, now);
-            _seen = facts;
         }
 
+        _seen = facts;
         return
         [
             .. _missed.For(Wait, now).Order().Select(id => new LedgerCommand.MarkOrphaned(id, facts.View.Leases[id].Node)),
             .. _found.Select(row => new LedgerCommand.Adopt(row.Key, row.Value)),
         ];
     }
+
+    private bool HasSameResult(CatalogView before, CatalogView view) => ReferenceEquals(before, view)
+        || (!_hasSuspects && view.HasSameGuests(before)
+            && before.Nodes.Keys.SequenceEqual(view.Nodes.Keys) && before.Removals.Keys.SequenceEqual(view.Removals.Keys));
 
     private void Look(CatalogSnapshot facts, TimeSpan now)
     {
@@ -58,7 +64,7 @@ internal sealed class OrphanWatch
         foreach (LeaseFact lease in facts.View.Leases.Values)
         {
             // The subnet of a node has no NIC.
-            if (facts.View.NetworksByUid.TryGetValue(lease.Network, out Catalog.View.Network? network) && network.Spec.IsRouted)
+            if (facts.View.NetworksByUid.TryGetValue(lease.Network, out Network? network) && network.Spec.IsRouted)
             {
                 continue;
             }
@@ -79,6 +85,7 @@ internal sealed class OrphanWatch
         }
 
         _missed.Update(missed, now);
+        _hasSuspects = missed.Count > 0 || facts.View.Leases.Values.Any(l => l.Orphaned);
 
         bool IsStated(LeaseFact lease) => stated.Contains((lease.Node, FactKeys.Nic(lease.AttachmentId)));
     }

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Routing;
@@ -71,6 +72,23 @@ internal static class Intents
         Mtu = 1500,
         Vlan = new VlanIntent("eth0", 120, "eth0.120"),
     };
+
+    /// <summary>An overlay without guests. Those with different numbers up to 255 do not conflict.</summary>
+    public static OverlayIntent Numbered(int number) => Prod with
+    {
+        Name = $"n{number}",
+        Uid = new NetworkUid((uint)(100 + number)),
+        Vni = (uint)(12_000 + number),
+        Bridge = $"kbr-n{number}",
+        VxlanDevice = $"vxlan{12_000 + number}",
+        Gateway = new([10, 77, (byte)number, 1]),
+        RemoteNics = [],
+        LocalNics = [],
+    };
+
+    /// <summary>A rule for a TCP port.</summary>
+    public static Admission Allow(int port, string from = "10.0.0.0/8") =>
+        new(0, IPNetwork.Parse(from), PortRange.Of(6, port, port));
 
     public static DataplaneIntent With(params OverlayIntent[] overlays) =>
         new(Self, [.. overlays], [Vtep(1), Vtep(2), Vtep(3)]);

@@ -6,7 +6,7 @@ using Kcore.Daemon.Dataplane.Plan;
 
 namespace Kcore.Daemon.Tests.Dataplane;
 
-/// <summary>Changes of NICs that are planned without the rest of the state.</summary>
+/// <summary>Changes that are planned without the rest of the state.</summary>
 public sealed class PartialChangeTests
 {
     // The intents of unchanged NICs stay the same objects, as in the daemon.
@@ -37,11 +37,9 @@ public sealed class PartialChangeTests
                     remote += change.Remote.Entries.Any() ? 1 : 0;
                     change.Remote.Steps.ToList().ForEach(kernel.Apply);
                     DesiredState nics = change.Wanted(wanted);
-                    (ImmutableArray<(string, string)> gone, ImmutableArray<(string, string)> added) = change.NftElements;
-                    NftTables tables = kernel.State.Nft!;
-                    kernel.Apply(new DataplaneStep.ReplaceNft(tables.With(gone, added), tables, new Origin("", null, "a test")));
-                    Apply(kernel, Planner.Plan(nics, Part(kernel.Observe(nics), change, change.Removed)));
-                    Assert.True(Planner.Plan(nics, Part(kernel.Observe(nics), change, change.Added)).IsEmpty, $"seed {seed}, round {round}");
+                    ApplyElements(kernel, change);
+                    Apply(kernel, Planner.Plan(nics, Part(kernel.Observe(nics), change, change.OldParts)));
+                    Assert.True(Planner.Plan(nics, Part(kernel.Observe(nics), change, change.Parts)).IsEmpty, $"seed {seed}, {round}");
                 }
 
                 DataplanePlan rest = Planner.Plan(wanted, kernel.Observe(wanted));
@@ -92,10 +90,8 @@ public sealed class PartialChangeTests
             // A flood entry in each overlay, and the MAC and the neighbour in the transit network.
             Assert.Equal(4, change.Remote.Steps.Count());
             Assert.Empty(change.Devices);
-            Assert.Equal([("inet vteps4", Intents.Vtep(nodes + 1).ToString())], change.NftElements.Both);
+            Assert.Equal([("inet vteps4", Intents.Vtep(nodes + 1).ToString())], ApplyElements(kernel, change).Both);
             change.Remote.Steps.ToList().ForEach(kernel.Apply);
-            NftTables tables = kernel.State.Nft!;
-            kernel.Apply(new DataplaneStep.ReplaceNft(tables.With(change.NftElements.Gone, change.NftElements.New), tables, new Origin("", null, "a test")));
             Assert.True(Planner.Plan(to, kernel.Observe(to)).IsEmpty);
         }
 
@@ -116,7 +112,7 @@ public sealed class PartialChangeTests
     {
         DataplaneIntent intent = Intents.With() with { Locals = [Intents.Office] };
 
-        Assert.True(Between(intent, intent with { VtepMembers = [Intents.Vtep(9)] }) is { IsEmpty: true, HasOtherNodes: true });
+        Assert.True(Between(intent, intent with { VtepMembers = [Intents.Vtep(9)] }) is { IsEmpty: true, NeedsOtherPackets: true });
     }
 
     [Fact]
@@ -130,11 +126,62 @@ public sealed class PartialChangeTests
 
         Assert.NotNull(change);
         Assert.Empty(change.Devices);
-        Assert.Equal([members[1], members[3]], change.NftElements.Gone.ToArray());
-        Assert.Equal([moved, joined], change.NftElements.New.ToArray());
-        Assert.Null(Between(With(members), With([.. members, (GroupFilter.Hosts, "10.9.0.1")])));
+        Assert.Equal([members[1], members[3]], change.Elements.Single.Gone.ToArray());
+        Assert.Equal([moved, joined], change.Elements.Single.New.ToArray());
+        Assert.Empty(change.Elements.Sets);
 
         DataplaneIntent With((string, string)[] elements) => intent with { Groups = new GroupIntent { Shared = [.. elements] } };
+    }
+
+    [Fact]
+    public void New_overlays_and_other_rules_lead_to_the_same_objects_and_tables_as_a_new_computation()
+    {
+        int partial = 0;
+        for (int seed = 0; seed < 60; seed++)
+        {
+            Random random = new(seed);
+            DataplaneIntent intent = Intents.With(_prod) with { Transit = Intents.Transit(1, 2, 3), Locals = [Intents.Lan] };
+            DesiredState before = DesiredStateBuilder.From(intent);
+            for (int round = 0; round < 6; round++)
+            {
+                intent = Changed(intent, random);
+                DesiredState now = DesiredStateBuilder.From(intent, before), anew = DesiredStateBuilder.From(intent);
+                Assert.Equal(anew.Parts, now.Parts, (a, b) => a.HasSameObjects(b));
+                if (PartialChange.Between(before, now)?.Elements.In(TablesOf(before)) is { } elements)
+                {
+                    partial++;
+                    Assert.Equal(TablesOf(anew).Skeleton.ToArray(), TablesOf(before).Skeleton.ToArray());
+                    Assert.Equal(TablesOf(anew).Except(TablesOf(before)).Order(), elements.New.Order());
+                    Assert.Equal(TablesOf(before).Except(TablesOf(anew)).Order(), elements.Gone.Order());
+                }
+
+                before = now;
+            }
+        }
+
+        Assert.InRange(partial, 60, 300);
+
+        static NftTables TablesOf(DesiredState state) => state.NftWithout(ImmutableHashSet<string>.Empty)!;
+    }
+
+    /// <summary>Adds an overlay whose subnet or VNI others may have, and replaces rules whose ranges may contain each other.</summary>
+    private static DataplaneIntent Changed(DataplaneIntent intent, Random random)
+    {
+        OverlayIntent added = Intents.Numbered(random.Next(40)) with
+        {
+            Vni = (uint)random.Next(14_440, 14_480),
+            PrefixLength = random.Next(3) == 0 ? 19 : 24,
+            OutboundNat = random.Next(2) == 0,
+            Isolated = random.Next(6) == 0,
+        };
+        LocalNicIntent nic = Intents.Tap("web-01", 1) with { Filter = random.Next(8) == 0 ? null : new NicFilter([Rule(), Rule()]) };
+        return intent with
+        {
+            Overlays = [.. intent.Overlays.Select(o => o.Name == "prod" ? o with { LocalNics = [nic] } : o).UnionBy([added], o => o.Name)],
+            Groups = new GroupIntent { Shared = [(GroupFilter.Hosts, "10.9.0.1"), (GroupFilter.Hosts, $"10.{random.Next(8, 10)}.0.0/16")] },
+        };
+
+        Admission Rule() => Intents.Allow(random.Next(80, 82), $"10.0.0.0/{random.Next(8, 11)}");
     }
 
     private static OverlayIntent Second => Intents.Prod with
@@ -171,6 +218,14 @@ public sealed class PartialChangeTests
         .. Enumerable.Range(9, 5).Where(host => random.Next(host == 9 ? 8 : 2) == 0).Select(host => Intents.Remote($"far{host}", host, random.Next(8) == 0 ? 3 : 2))
             .Select(nic => random.Next(8) == 0 ? nic with { Address = Intents.Guest(random.Next(8, 14)) } : nic),
     ];
+
+    private static Difference<(string Set, string Element)> ApplyElements(ModelKernel kernel, PartialChange change)
+    {
+        NftTables tables = kernel.State.Nft!;
+        Difference<(string, string)> elements = Assert.NotNull(change.Elements.In(tables));
+        kernel.Apply(new DataplaneStep.ReplaceNft(tables.With(elements.Gone, elements.New), tables, new Origin("", null, "a test")));
+        return elements;
+    }
 
     private static void Apply(ModelKernel kernel, DataplanePlan plan)
     {

@@ -71,7 +71,7 @@ public sealed class PassTests
             Assert.Equal(isAlone, change is not null);
             if (change is not null)
             {
-                Assert.NotNull(await pass.ChangeAsync(change, desired, _ => { }, _ => { }, () => { }, CancellationToken.None));
+                Assert.NotNull(await pass.ChangeAsync(change, desired, (_, _) => true, _ => { }, () => { }, default));
             }
 
             made.Clear();
@@ -85,7 +85,7 @@ public sealed class PassTests
         using KernelMonitor monitor = home.OpenMonitor();
         DesiredState more = With([4, 2, 5, 6]);
         PartialChange changed = pass.ChangeUntil(more)!;
-        filter = filter.With(changed, (await pass.ChangeAsync(changed, more, _ => { }, _ => { }, () => { }, CancellationToken.None))!);
+        filter = filter.With(changed, (await pass.ChangeAsync(changed, more, (_, _) => true, _ => { }, () => { }, default))!);
         KernelLab.Ip(node.Namespace, "link add end type bridge");
         using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         List<KernelChange> echoes = await monitor.ReadAsync(patience.Token).TakeWhile(c => c is not KernelChange.Link { Info.Name: "end" }).ToListAsync(patience.Token);
@@ -152,7 +152,7 @@ public sealed class PassTests
         foreach (LocalNicIntent nic in (LocalNicIntent[])[unnamed, unnamed with { Name = "web" }])
         {
             PartialChange change = Assert.IsType<PartialChange>(pass.ChangeUntil(With(vm, nic)));
-            Assert.NotNull(await pass.ChangeAsync(change, last, _ => { }, _ => { }, () => { }, CancellationToken.None));
+            Assert.NotNull(await pass.ChangeAsync(change, last, (_, _) => true, _ => { }, () => { }, default));
             status = status.With(change, DateTimeOffset.UnixEpoch, TimeSpan.Zero);
             Assert.Empty(status.GuestPorts);
             Assert.Equal(["vm", nic.Name], status.Networks["prod"].Nics.Keys.OrderBy(name => name != "vm"));
@@ -344,7 +344,7 @@ public sealed class PassTests
         Assert.Matches("\"tap-00000001\" counter packets [1-9]", KernelLab.In(node.Namespace, "nft list table bridge kcore"));
     }
 
-    private static DataplanePass NewPass(KernelLab lab, HomeNamespace home, RouteSocket socket, RulesetReader rulesets)
+    internal static DataplanePass NewPass(KernelLab lab, HomeNamespace home, RouteSocket socket, RulesetReader rulesets)
     {
         SysctlFiles sysctls = new(home, new SysctlJournal(Path.Combine(lab.Folder, "sysctl.json")));
         UplinkJournal uplinks = new(Path.Combine(lab.Folder, "uplinks.json"));
