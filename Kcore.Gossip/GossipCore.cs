@@ -54,7 +54,8 @@ public sealed class GossipCore : IMemberListener
         _strain = new Strain(_turn, _members);
         _outbox = new Outbox(_turn, _members, restored);
         _streams = new OutboundStreams(_turn, _members, _strain);
-        _rumors = new Disseminator(_turn, _outbox, _members, restored, _health, _strain);
+        var wave = new Wave(_turn);
+        _rumors = new Disseminator(_turn, _outbox, _members, restored, _health, _strain, wave);
         _roster = new Roster(_turn, _members, _rumors, _health, this);
         _contacts = new Contacts(_turn, _members, _outbox);
         _detector = new FailureDetector(_turn, _members, _roster, _rumors, _outbox, _streams, _health, _strain);
@@ -64,7 +65,7 @@ public sealed class GossipCore : IMemberListener
         _cluster = new ClusterOrigin(self.Id, restored, _replica);
         _facts = new PeerFacts(_turn, _members, _roster, restored, _replica, _own);
         var summaries = new Summaries(_members, restored);
-        _repair = new AntiEntropy(_turn, _members, restored, _outbox, _streams, summaries, _own, _strain);
+        _repair = new AntiEntropy(_turn, _members, restored, _outbox, _streams, summaries, _own, _strain, wave);
         _answers = new StreamAnswers(_turn, _members, restored);
         var comparison = new Comparison(_members, _roster, restored, summaries, _own, _facts);
         _frames = new FrameReader(_roster, _detector, _facts, comparison, _repair);

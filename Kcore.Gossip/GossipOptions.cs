@@ -51,6 +51,11 @@ public sealed record GossipOptions
     /// </summary>
     public TimeSpan RelayAfter { get; init; } = TimeSpan.FromMilliseconds(30);
 
+    /// <summary>
+    /// Selects the entries that all members write after the same event. If many of them travel in a large cluster, they take some seconds.
+    /// </summary>
+    public Func<CatalogEntry, bool> IsReport { get; init; } = _ => false;
+
     /// <summary>The interval between the repetitions of a rumor after the first push.</summary>
     public TimeSpan RepairTick { get; init; } = TimeSpan.FromMilliseconds(60);
 

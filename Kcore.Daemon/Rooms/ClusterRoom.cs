@@ -144,6 +144,7 @@ internal static class ClusterRoom
             Observer = p.GetRequiredService<GossipReports>(),
             Side = p.GetRequiredService<SideChannel>(),
             UrgencyOf = FactUrgency.Of,
+            IsReport = FactUrgency.IsReport,
             Forgotten = RemovalLoop.Forgotten,
             Events = p.GetRequiredService<EventLog>(),
             Twins = p.GetRequiredService<DuplicateNodeDetector>(),

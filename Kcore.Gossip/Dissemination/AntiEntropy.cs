@@ -7,7 +7,8 @@ namespace Kcore.Gossip;
 /// and deltas remove it. The first attempt uses datagrams and the next one a stream, because a network that drops datagrams may do so permanently.
 /// </summary>
 internal sealed class AntiEntropy(
-    Turn turn, MemberTable members, CatalogState catalog, Outbox outbox, OutboundStreams streams, Summaries summaries, OwnOrigin own, Strain strain)
+    Turn turn, MemberTable members, CatalogState catalog, Outbox outbox, OutboundStreams streams, Summaries summaries, OwnOrigin own,
+    Strain strain, Wave wave)
 {
     /// <summary>Number of peers whose differences are handled at the same time. Other peers wait until these agree.</summary>
     private const int MaxDiffering = 32;
@@ -76,6 +77,11 @@ internal sealed class AntiEntropy(
         if (digest.Catalog == catalog.Root && digest.Members == members.Root)
         {
             OnAgreed(exchange);
+            return;
+        }
+
+        if (wave.IsOn && HasAgreed)
+        {
             return;
         }
 

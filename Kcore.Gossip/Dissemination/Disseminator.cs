@@ -7,10 +7,11 @@ namespace Kcore.Gossip;
 /// lost. One allowance limits the traffic of this node and another the traffic to each destination. Under pressure, a rumor goes to
 /// fewer members and large entries are only announced. Overload therefore delays changes, but costs neither memory nor correctness.
 /// </summary>
-internal sealed class Disseminator(Turn turn, Outbox outbox, MemberTable members, CatalogState catalog, LocalHealth health, Strain strain)
+internal sealed class Disseminator(
+    Turn turn, Outbox outbox, MemberTable members, CatalogState catalog, LocalHealth health, Strain strain, Wave wave)
 {
     /// <summary>Up to this number of active members, the origin of a fact sends it to every member itself.</summary>
-    private const int SmallCluster = 33;
+    public const int SmallCluster = 33;
     private const int SmallFanOut = 2;
     private const int LargeFanOut = 3;
     private const int LossyFanOut = 4;
@@ -84,6 +85,11 @@ internal sealed class Disseminator(Turn turn, Outbox outbox, MemberTable members
         _rumors.Add(key, rumorClass, source, accusation);
         _isSelfFresh |= key.IsMember && key.Id == members.Self.Id;
         TimeSpan due = turn.Now + PauseBefore(key, source);
+        if (!IsSmall && key.Key is { } name && catalog.Find(key.Id)?.Held(name) is { } entry && turn.Options.IsReport(entry))
+        {
+            due = Turn.Later(due, wave.Add());
+        }
+
         _pushDue = Turn.Sooner(_pushDue, IsSmall || _isSelfFresh ? due : Turn.Later(due, _pushes.RefilledAt));
     }
 
@@ -120,6 +126,7 @@ internal sealed class Disseminator(Turn turn, Outbox outbox, MemberTable members
         }
 
         _isSelfFresh = false;
+        wave.OnPushed();
         int fanOut = small || IsPressed ? SmallFanOut : IsLossy ? LossyFanOut : LargeFanOut;
         List<Rumor> batch = NextBatch(level * BurstBytes / fanOut);
         NodeId? knows = batch[0].Source is { } source && batch.TrueForAll(r => r.Source == source) ? source : null;

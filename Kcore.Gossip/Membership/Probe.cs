@@ -47,6 +47,12 @@ internal sealed class Probe
     /// <summary>When this probe began, or the first of the unanswered ones that it repeats.</summary>
     public TimeSpan FirstPing { get; init; }
 
+    /// <summary>The probe involves no other node. Without an answer, a complete one follows later.</summary>
+    public bool IsTentative { get; init; }
+
+    /// <summary>How long the target was silent before <see cref="FirstPing"/>, since a tentative probe.</summary>
+    public TimeSpan EarlierSilence { get; init; }
+
     public int PingsSent { get; set; }
 
     /// <summary>The acknowledgements that the target has sent in datagrams.</summary>
@@ -82,7 +88,7 @@ internal sealed class Probe
         _ => TimeSpan.MaxValue,
     };
 
-    public TimeSpan HelpersDue => HelpersAsked || IsShortened ? TimeSpan.MaxValue : DirectEnd;
+    public TimeSpan HelpersDue => HelpersAsked || IsShortened || IsTentative ? TimeSpan.MaxValue : DirectEnd;
 
     public TimeSpan NextEvent => Turn.Sooner(Turn.Sooner(NextPing, HelpersDue), Verdict);
 }

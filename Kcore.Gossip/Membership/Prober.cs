@@ -5,9 +5,18 @@ namespace Kcore.Gossip;
 /// <summary>
 /// Probes the other members in turn, one per period. Under <see cref="Strain"/>, it stays with a silent member and pings it once per period. No other
 /// node is involved before the patience has run out.
+/// <para>
+/// In a large cluster, a suspicion and its refutation are work for many nodes. A silent member is therefore probed a second time after
+/// <see cref="Grace"/>, and only then suspected. That time counts towards the suspicion, so the verdict on a crashed member is not later.
+/// </para>
 /// </summary>
 internal sealed class Prober
 {
+    /// <summary>With this many suspects, a part of the cluster has probably failed. Second probes would delay finding the rest.</summary>
+    private const int ManySuspects = 5;
+
+    /// <summary>The members that have not answered a tentative probe, the earliest first.</summary>
+    private readonly List<Probe> _unanswered = [];
     private readonly Turn _turn;
     private readonly MemberTable _members;
     private readonly Outbox _outbox;
@@ -41,6 +50,8 @@ internal sealed class Prober
 
     public TimeSpan NextEvent => _probe?.NextEvent ?? _due;
 
+    private TimeSpan Grace => 3 * _turn.Options.ProbePeriod;
+
     public void Add(NodeId id) => _order.Add(id);
 
     public void Remove(NodeId id)
@@ -64,13 +75,18 @@ internal sealed class Prober
             }
 
             _latest = null;
-            Begin(_order.Next() is { } target ? _members.Find(target) : null, repeated: null);
+            BeginNext();
         }
     }
 
     /// <summary>The target has acknowledged a ping, or a helper reports that it has.</summary>
     public void OnAnswered(ulong sequence, NodeId target, bool direct)
     {
+        if (_unanswered.RemoveAll(p => p.Sequence == sequence && p.Target == target) > 0)
+        {
+            _strain.OnLateAnswer(target);
+        }
+
         if (_latest is not { } probe || probe.Sequence != sequence || probe.Target != target)
         {
             return;
@@ -106,11 +122,35 @@ internal sealed class Prober
     }
 
     /// <summary>This node was stopped, so it may have missed the answer.</summary>
-    public void OnStall() => _probe = null;
+    public void OnStall()
+    {
+        _probe = null;
+        _unanswered.Clear();
+    }
+
+    private void BeginNext()
+    {
+        _unanswered.RemoveAll(p => _members.Find(p.Target) is not { Status: MemberStatus.Alive } now || now.Incarnation != p.Incarnation);
+        if (_unanswered is [var first, ..] && _turn.Now - first.Started >= Grace)
+        {
+            _unanswered.RemoveAt(0);
+            Begin(_members.Find(first.Target), repeated: null, Grace);
+        }
+        else
+        {
+            Begin(_order.Next() is { } target ? _members.Find(target) : null, repeated: null, TimeSpan.Zero);
+        }
+    }
+
+    /// <summary>With a longer period than usual, the second probe would be late.</summary>
+    private bool GetsGrace(Member member) =>
+        _members.ActiveCount > Disseminator.SmallCluster && member.Status == MemberStatus.Alive
+        && _suspicions.Count < ManySuspects && _health.Period == _turn.Options.ProbePeriod;
 
     /// <param name="member">Null if there is no member to probe.</param>
     /// <param name="repeated">An unanswered probe of this member. Its sequence number is used again, so that a late answer still counts.</param>
-    private void Begin(Member? member, Probe? repeated)
+    /// <param name="earlierSilence">See <see cref="Probe.EarlierSilence"/>.</param>
+    private void Begin(Member? member, Probe? repeated, TimeSpan earlierSilence)
     {
         _gate.Watch(_health.Period);
         _due = _turn.Now + _health.Period;
@@ -120,6 +160,8 @@ internal sealed class Prober
             _latest = _probe = new Probe(member.Id, member.Incarnation, sequence, _turn.Now, _health.Period, _health.RoundTrip)
             {
                 FirstPing = repeated?.FirstPing ?? _turn.Now,
+                EarlierSilence = earlierSilence,
+                IsTentative = repeated is null && earlierSilence == TimeSpan.Zero && GetsGrace(member),
             };
             Continue(_probe);
         }
@@ -197,13 +239,20 @@ internal sealed class Prober
 
         if (probe.IsShortened || IsPatientWith(probe))
         {
-            Begin(member, probe);
+            Begin(member, probe, probe.EarlierSilence);
+            return;
+        }
+
+        if (probe.IsTentative)
+        {
+            _unanswered.Add(probe);
             return;
         }
 
         // Count at most the normal time for asking helpers as silence. A period that
         // was extended by this node's poor health must not shorten the suspicion.
         TimeSpan askingHelpers = _turn.Options.ProbePeriod * (1 - Probe.HelpersAt);
-        _suspicions.Raise(member, probe.Nacks, Turn.Later(probe.DirectEnd, _turn.Now - askingHelpers), probe.FirstPing);
+        TimeSpan silentSince = Turn.Later(probe.DirectEnd, _turn.Now - askingHelpers);
+        _suspicions.Raise(member, probe.Nacks, silentSince - probe.EarlierSilence, probe.FirstPing - probe.EarlierSilence);
     }
 }

@@ -10,30 +10,19 @@ internal sealed class Suspicions(
     private static readonly TimeSpan SecondHandMin = TimeSpan.FromSeconds(1);
     private readonly SortedDictionary<NodeId, Suspicion> _open = [];
 
-    public TimeSpan NextEvent
-    {
-        get
-        {
-            TimeSpan next = TimeSpan.MaxValue;
-            if (_open.Count == 0)
-            {
-                return next;
-            }
+    /// <summary>Null after a suspicion has changed. The core asks for the next event after every datagram.</summary>
+    private TimeSpan? _next;
 
-            foreach (Suspicion suspicion in _open.Values)
-            {
-                next = Turn.Sooner(next, suspicion.NextEvent);
-            }
+    public TimeSpan NextEvent => _next ??= _open.Count == 0 ? TimeSpan.MaxValue : _open.Values.Min(s => s.NextEvent);
 
-            return next;
-        }
-    }
+    public int Count => _open.Count;
 
     /// <summary>The probe of this node has failed, and the given helpers could not reach the member either.</summary>
     /// <param name="silentSince">The time by which the member should have answered the last direct ping.</param>
     /// <param name="firstPing">When this node began to ping the member in vain.</param>
     public void Raise(Member member, IEnumerable<NodeId> helpers, TimeSpan silentSince, TimeSpan firstPing)
     {
+        _next = null;
         var accusation = new Accusation(members.Self.Id, [.. helpers.Take(Accusation.MaxWitnesses)]);
         if (member.Status == MemberStatus.Alive)
         {
@@ -59,7 +48,7 @@ internal sealed class Suspicions(
     /// <summary>The member table has stored a new statement about the member.</summary>
     public void OnChanged(Member? before, Member after, Accusation? accusation)
     {
-        _open.Remove(after.Id);
+        Remove(after.Id);
         if (after.Status == MemberStatus.Suspect)
         {
             TimeSpan secondHand = SecondHandMin * (1 + turn.Random.NextDouble());
@@ -76,7 +65,11 @@ internal sealed class Suspicions(
         }
     }
 
-    public void Remove(NodeId subject) => _open.Remove(subject);
+    public void Remove(NodeId subject)
+    {
+        _open.Remove(subject);
+        _next = null;
+    }
 
     /// <summary>
     /// Another node could not reach a suspected member either. New witnesses are forwarded, because they shorten the timeout on other nodes as well.
@@ -85,6 +78,7 @@ internal sealed class Suspicions(
     {
         if (_open.TryGetValue(subject, out Suspicion? suspicion) && suspicion.Confirm(accusation))
         {
+            _next = null;
             rumors.TellMember(subject, accusation.Accuser, suspicion.Accusation);
         }
     }
@@ -96,11 +90,13 @@ internal sealed class Suspicions(
             && (suspicion.Final?.Sequence == sequence || suspicion.WarningSequence == sequence))
         {
             suspicion.Restart(turn.Now);
+            _next = null;
         }
     }
 
     public void OnStall(TimeSpan late)
     {
+        _next = null;
         foreach (Suspicion suspicion in _open.Values)
         {
             suspicion.Extend(late);
@@ -110,7 +106,7 @@ internal sealed class Suspicions(
 
     public void Run()
     {
-        if (_open.Count == 0 || NextEvent > turn.Now)
+        if (NextEvent > turn.Now)
         {
             return;
         }
@@ -119,6 +115,8 @@ internal sealed class Suspicions(
         {
             Advance(suspicion);
         }
+
+        _next = null;
     }
 
     private void Advance(Suspicion suspicion)

@@ -6,6 +6,9 @@ namespace Kcore.Daemon.Catalog.Facts;
 /// <summary>The facts that a node publishes when it joins or starts, or that all nodes publish at the same time. No running guest waits for them.</summary>
 internal static class FactUrgency
 {
+    /// <inheritdoc cref="GossipOptions.IsReport"/>
+    public static bool IsReport(CatalogEntry entry) => (FactKind)entry.Kind is FactKind.Participation or FactKind.Finding;
+
     /// <inheritdoc cref="UrgencyOf"/>
     public static Urgency Of(CatalogEntry entry, bool isOfNewcomer) => (FactKind)entry.Kind switch
     {

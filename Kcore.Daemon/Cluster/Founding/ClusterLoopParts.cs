@@ -53,6 +53,9 @@ internal sealed record ClusterLoopParts
 
     public UrgencyOf UrgencyOf { get; init; } = (_, _) => Urgency.AtOnce;
 
+    /// <inheritdoc cref="GossipOptions.IsReport"/>
+    public Func<CatalogEntry, bool> IsReport { get; init; } = _ => false;
+
     /// <summary>Returns the nodes that gossip must ignore from its start, given the stored catalog.</summary>
     public required Func<IReadOnlyList<CatalogEntry>, IEnumerable<NodeId>> Forgotten { get; init; }
 
