@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Reconciliation;
@@ -35,6 +36,17 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
         Gossip.Members.Find(node)?.Name ?? View.Nodes.GetValueOrDefault(node)?.Name ?? View.Admissions.FirstOrDefault(a => a.Node == node)?.Name ?? node.Short;
 
     public bool IsWitness(NodeId node) => View.Nodes.GetValueOrDefault(node) is { IsWitness: true };
+
+    /// <summary>
+    /// Returns the active nodes on which an overlay is pending although they have not published that. In a <see cref="LargeCluster"/>,
+    /// a node publishes only the result, because every report is work for all nodes.
+    /// </summary>
+    public IEnumerable<NodeId> ImpliedParticipants(Network network) => network.IsOverlay && LargeCluster.Is(Gossip.Members.Members.Length)
+        ? Gossip.Members.Members
+            .Where(m => m.IsActive && network.Spec.Nodes.Contains(m.Id) && View.Nodes.GetValueOrDefault(m.Id) is { VxlanDisabled: false })
+            .Select(m => m.Id)
+            .Except(View.ParticipantsOf(network.Uid).Select(p => p.Node))
+        : [];
 
     /// <summary>Finds a node by name or id. Returns null if there is none.</summary>
     /// <exception cref="RefusedException">Several nodes have this name.</exception>

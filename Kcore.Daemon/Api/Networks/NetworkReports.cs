@@ -255,5 +255,6 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             && (network.Spec.AllNodes ? !now.IsWitness(p.Node)
                 : network.Home is null
                 ? !(now.View.Nodes.TryGetValue(p.Node, out NodeFact? host) && host.VxlanDisabled)
-                : p.Node == network.Home));
+                : p.Node == network.Home))
+        .Concat(now.ImpliedParticipants(network).Select(node => (node, new ParticipationFact(network.Uid, ObjectState.Pending, null))));
 }

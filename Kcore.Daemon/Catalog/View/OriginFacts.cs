@@ -13,13 +13,14 @@ internal sealed class OriginFacts
 {
     private readonly ImmutableArray<CatalogEntry> _entries;
     private readonly object?[] _facts;
+    private readonly ImmutableArray<NodeFact> _nodes;
 
     /// <param name="parts">The places where the facts differ from those of the last result.</param>
     private OriginFacts(NodeId origin, ImmutableArray<CatalogEntry> entries, object?[] facts, OriginFacts? last, ImmutableArray<(Range Old, Range New)> parts)
     {
         (Origin, _entries, _facts) = (origin, entries, facts);
         object?[] old = last?._facts ?? [];
-        Node = last is not null && !parts.Any(p => old[p.Old].Concat(facts[p.New]).OfType<NodeFact>().Any()) ? last.Node : facts.OfType<NodeFact>().LastOrDefault();
+        _nodes = Of(last?._nodes, f => f as NodeFact);
         Participations = Of(last?.Participations, f => f as ParticipationFact);
         Nics = Of(last?.Nics, f => f as HostedNic);
         Vms = Of(last?.Vms, f => f as HostedVm);
@@ -40,7 +41,7 @@ internal sealed class OriginFacts
 
     public ImmutableArray<CatalogEntry> Entries => _entries;
 
-    public NodeFact? Node { get; }
+    public NodeFact? Node => _nodes.LastOrDefault();
 
     public ImmutableArray<ParticipationFact> Participations { get; }
 
@@ -96,7 +97,7 @@ internal sealed class OriginFacts
         int copied = 0;
         foreach ((Range gone, Range come) in parts)
         {
-            T[] lost = [.. old[gone].Select(of).OfType<T>()], made = [.. facts[come].Select(of).OfType<T>()];
+            T[] lost = Among(old.AsSpan(gone)), made = Among(facts.AsSpan(come));
             if (!lost.AsSpan().SequenceEqual(made, ReferenceEqualityComparer.Instance))
             {
                 int start = CountBefore(gone.Start.Value);
@@ -109,6 +110,21 @@ internal sealed class OriginFacts
 
         found?.AddRange(last.AsSpan()[copied..]);
         return found?.DrainToImmutable() ?? last;
+
+        // Allocates nothing for the many kinds that a change does not concern.
+        T[] Among(ReadOnlySpan<object?> some)
+        {
+            List<T>? ofKind = null;
+            foreach (object? fact in some)
+            {
+                if (of(fact) is { } wanted)
+                {
+                    (ofKind ??= []).Add(wanted);
+                }
+            }
+
+            return ofKind?.ToArray() ?? [];
+        }
 
         // Returns how many facts of this kind are before a place. Compares only references, which needs no access to the facts.
         int CountBefore(int place)

@@ -63,8 +63,10 @@ internal sealed class MdnsEngine(Random random)
     /// <summary>Replaces the announcement of this node and sends it twice on every link.</summary>
     public void Announce(Announcement own, TimeSpan now)
     {
+        // The first network changes the announcements of all members at once. In a large cluster, the next answers tell that.
+        bool isShared = LargeCluster.Is(_members) && !own.HasNeverAllocated && _own == own with { HasNeverAllocated = true };
         _own = own;
-        foreach (Link link in _links.Values)
+        foreach (Link link in _links.Values.Where(_ => !isShared))
         {
             link.StartAnnouncing(now);
         }

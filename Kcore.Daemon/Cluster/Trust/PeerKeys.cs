@@ -28,8 +28,21 @@ internal sealed class PeerKeys
         }
 
         _origins = view.Origins;
-        _found = _origins.ToDictionary(o => o.Origin, o => (o.Entries, HoldingOf(o.Entries, _found.GetValueOrDefault(o.Origin, ([], null)))));
-        Volatile.Write(ref _stated, _found.Where(s => s.Value.Holding is not null).ToFrozenDictionary(s => s.Key, s => s.Value.Holding!));
+        Dictionary<NodeId, (ImmutableArray<CatalogEntry> Entries, KeyHolding? Holding)> found = new(_origins.Length);
+        bool isSame = _origins.Length == _found.Count;
+        foreach (OriginEntries origin in _origins)
+        {
+            bool isKnown = _found.TryGetValue(origin.Origin, out (ImmutableArray<CatalogEntry> Entries, KeyHolding? Holding) last);
+            KeyHolding? holding = last.Entries == origin.Entries ? last.Holding : HoldingOf(origin.Entries, isKnown ? last : ([], null));
+            found[origin.Origin] = (origin.Entries, holding);
+            isSame &= isKnown && ReferenceEquals(holding, last.Holding);
+        }
+
+        _found = found;
+        if (!isSame)
+        {
+            Volatile.Write(ref _stated, found.Where(s => s.Value.Holding is not null).ToFrozenDictionary(s => s.Key, s => s.Value.Holding!));
+        }
     }
 
     /// <summary>Reads only the facts that have changed. An origin can have tens of thousands.</summary>

@@ -76,7 +76,14 @@ internal sealed class IntentBuilder
         var groups = GroupIntent.Of(view, self.Id, node.Vtep, attachments.All.Select(a => a.Name));
         bool sameGroups = groups.HasSameFilters(_groups);
         _groups = groups == _groups ? _groups : groups;
-        Built[] built = self.VxlanDisabled ? [] : [.. view.Networks.Values.Where(n => IsBridged(n, self.Id)).Select(n => Overlay(n, node, catalog, attachments.On(n.Uid), ways, sameGroups)).Select(b => WithPorts(b, self.Id, underlay, catalog))];
+        HashSet<NetworkUid> leased = WithOtherLeases(_view, view);
+        Built[] built =
+        [
+            .. view.Networks.Values
+                .Where(n => !self.VxlanDisabled && IsBridged(n, self.Id))
+                .Select(n => Overlay(n, node, catalog, attachments.On(n.Uid), ways, sameGroups, sameLeases: !leased.Contains(n.Uid)))
+                .Select(b => WithPorts(b, self.Id, underlay, catalog)),
+        ];
         ImmutableArray<OverlayIntent> overlays = [.. built.Select(b => b.Intent)];
         (_ways, _view) = (ways, view);
         _overlays = built.DistinctBy(b => b.Network.Uid).ToDictionary(b => b.Network.Uid);
@@ -142,7 +149,9 @@ internal sealed class IntentBuilder
 
     public static bool IsMaterialised(Network network) => network.Spec.Type == NetworkType.Vxlan && network.Conflict is null;
 
-    private Built Overlay(Network network, NodeIntent node, CatalogSnapshot catalog, ImmutableArray<AttachmentRecord> records, Dictionary<NodeId, HostWay> ways, bool sameGroups)
+    private Built Overlay(
+        Network network, NodeIntent node, CatalogSnapshot catalog, ImmutableArray<AttachmentRecord> records,
+        Dictionary<NodeId, HostWay> ways, bool sameGroups, bool sameLeases)
     {
         NodeId self = node.Uid;
         Built? last = _overlays.TryGetValue(network.Uid, out Built? known) && known.Network == network ? known : null;
@@ -150,11 +159,11 @@ internal sealed class IntentBuilder
         uint vni = before?.Vni ?? DerivedNames.Vni(network.Name);
         (IPNetwork? prefix, string? obstacle) = Prefix6(network, node, before);
         bool samePrefix = before?.Prefix6 == prefix;
-        bool samePeers = before is not null && ways == _ways && catalog.View.ParticipantsOf(network.Uid) == _view.ParticipantsOf(network.Uid);
+        bool samePeers = before is not null && ways == _ways;
         ImmutableArray<HostedNic> nics = catalog.View.NicsOf(network.Uid);
         bool hasRemote = last is not null && nics == _view.NicsOf(network.Uid) ? last.HasRemote : nics.Any(n => n.Node != self);
         bool sameNics = before is not null && samePrefix && ways == _ways && nics == _view.NicsOf(network.Uid)
-            && (ReferenceEquals(catalog.View.Leases, _view.Leases) || !hasRemote);
+            && (sameLeases || !hasRemote);
 
         // If nothing else has changed, the intent of a NIC depends only on its record.
         bool sameRules = sameGroups && samePrefix && last is { HasPrepared: false } && catalog.View.Moves == _view.Moves
@@ -179,7 +188,7 @@ internal sealed class IntentBuilder
             Prefix6 = prefix,
             Obstacle6 = obstacle,
             WithoutKey = [.. WithoutKey(network, self, catalog)],
-            Peers = samePeers ? before!.Peers : [.. Peers(network, catalog.View, ways)],
+            Peers = samePeers ? before!.Peers : [.. Peers(network, ways)],
             RemoteNics = sameNics ? before!.RemoteNics : hasRemote ? [.. RemoteNics(network, prefix, catalog.View, ways)] : [],
             Floating = catalog.View.Floating.IsEmpty ? [] : [.. FloatingAddresses(network, self, catalog.View, ways)],
             LocalNics = sameLocals ? before!.LocalNics : [.. Array.FindAll(here, n => n is not null)!],
@@ -253,17 +262,23 @@ internal sealed class IntentBuilder
 
     /// <summary>
     /// Returns the peers ordered by node id. A peer stays while its daemon is suspected or dead. It is removed only if the member has left, or if its host does
-    /// not answer either.
+    /// not answer either. A node is a peer before it has reported on the network, so that one pass completes a new overlay.
     /// </summary>
-    private static IEnumerable<PeerIntent> Peers(Network network, CatalogView view, Dictionary<NodeId, HostWay> ways)
+    private static IEnumerable<PeerIntent> Peers(Network network, Dictionary<NodeId, HostWay> ways) =>
+        from way in ways
+        let vtep = Endpoint(network, way.Value)
+        where vtep is not null && network.Spec.Nodes.Contains(way.Key)
+        orderby way.Key
+        select new PeerIntent(vtep, way.Value.Fact.Name, way.Key);
+
+    /// <summary>Returns the networks whose leases differ between two views.</summary>
+    private static HashSet<NetworkUid> WithOtherLeases(CatalogView before, CatalogView now)
     {
-        foreach ((NodeId node, _) in view.ParticipantsOf(network.Uid))
-        {
-            if (ways.TryGetValue(node, out HostWay? way) && Endpoint(network, way) is { } vtep)
-            {
-                yield return new PeerIntent(vtep, way.Fact.Name, node);
-            }
-        }
+        var change = new ListChange<LeaseFact>(LeasesOf(before), LeasesOf(now));
+        LeaseFact[] changed = [.. change.Old, .. change.New];
+        return [.. changed.Select(lease => lease.Network)];
+
+        static ImmutableArray<LeaseFact> LeasesOf(CatalogView view) => view.Origins.GetValueOrDefault(NodeId.Raft)?.Leases ?? [];
     }
 
     private static IEnumerable<RemoteNicIntent> RemoteNics(Network network, IPNetwork? prefix, CatalogView view, Dictionary<NodeId, HostWay> ways)

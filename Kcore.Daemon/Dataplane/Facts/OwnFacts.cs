@@ -89,7 +89,12 @@ internal static class OwnFacts
                 : IntentBuilder.IsEncrypted(network)
                 ? StateOf(network, self.Id, catalog, kernel, mesh, services)
                 : StateOf(network, kernel, services);
-            Add(new ParticipationFact(network.Uid, state, reason) { Connection = kernel.Networks.GetValueOrDefault(network.Name)?.Connection });
+            bool isImplied = (state, reason) is (ObjectState.Pending, null) && catalog.ImpliedParticipants(network).Contains(self.Id);
+            if (!isImplied)
+            {
+                LanConnection? connection = kernel.Networks.GetValueOrDefault(network.Name)?.Connection;
+                Add(new ParticipationFact(network.Uid, state, reason) { Connection = connection });
+            }
         }
 
         return wanted;

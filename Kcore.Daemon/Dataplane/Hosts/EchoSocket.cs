@@ -22,6 +22,12 @@ internal sealed class EchoSocket : IDisposable
         _isRaw = isRaw;
         _identifier = (ushort)RandomNumberGenerator.GetInt32(ushort.MaxValue);
         socket.Blocking = false;
+        if (isRaw)
+        {
+            // Without a filter, the requests of all other nodes would wake the reader (ICMP_FILTER, raw(7)).
+            const int SolRaw = 255, IcmpFilter = 1, AllButEchoReply = ~1;
+            socket.SetOption(SolRaw, IcmpFilter, AllButEchoReply);
+        }
 
         // Bind explicitly, because the socket may receive before the first request is sent, and only sending would bind it.
         socket.Bind(new IPEndPoint(IPAddress.Any, 0));

@@ -94,8 +94,9 @@ internal sealed class HostWatch(HostWatchRules rules)
             if (host.Status != status)
             {
                 bool wasAlive = host.Status == MemberStatus.Alive, isAlive = status == MemberStatus.Alive;
+                bool hasAnswered = IsSettledSuspect(host);
                 host.Status = status;
-                if (wasAlive != isAlive)
+                if (hasAnswered ? !isAlive : wasAlive != isAlive)
                 {
                     // Start counting again, because the unanswered requests so far were judged by other limits.
                     host.Forget();
@@ -118,12 +119,18 @@ internal sealed class HostWatch(HostWatchRules rules)
         foreach (Host host in _hosts.Values.Where(h => h.Address.Equals(address)))
         {
             // The next request was planned for a host that might not answer.
-            bool wasOpen = host is { Status: MemberStatus.Alive, State: HostState.Unknown, AskedAt: not null };
+            bool wasAsked = host.AskedAt is not null;
+            bool wasOpen = wasAsked && host is { Status: MemberStatus.Alive, State: HostState.Unknown };
             host.AskAt = wasOpen ? NextRoutine(host.AskAt - rules.Introduction) : host.AskAt;
             host.Forget();
             host.State = HostState.Answers;
+            host.AskAt = wasAsked && IsSettledSuspect(host) ? NextRoutine(host.AskAt) : host.AskAt;
         }
     }
+
+    /// <summary>In a large cluster, one reply is enough until a suspicion ends. Otherwise all nodes would keep asking each busy host.</summary>
+    private bool IsSettledSuspect(Host host) =>
+        LargeCluster.Is(_hosts.Count) && host is { Status: MemberStatus.Suspect, State: HostState.Answers, AskedAt: null };
 
     /// <summary>Records that this node could not send the request.</summary>
     public void NotSent(IPAddress address)

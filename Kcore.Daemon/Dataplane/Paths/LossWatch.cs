@@ -12,13 +12,25 @@ namespace Kcore.Daemon.Dataplane.Paths;
 /// </summary>
 internal sealed class LossWatch(PathRules rules, int bytes)
 {
-    private readonly SortedDictionary<NodeId, Path> _paths = [];
+    private readonly Dictionary<NodeId, Path> _paths = [];
 
     /// <summary>The packet loss in percent, for paths that lose packets. The same object instance as long as nothing changes.</summary>
     public ImmutableSortedDictionary<NodeId, int> Losses { get; private set; } = ImmutableSortedDictionary<NodeId, int>.Empty;
 
     /// <summary>When <see cref="Ask"/> must be called next. Null if no measurement is running or planned.</summary>
-    public TimeSpan? NextDeadline => _paths.Values.Select(p => p.DueAt).Min();
+    public TimeSpan? NextDeadline
+    {
+        get
+        {
+            TimeSpan? next = null;
+            foreach (Path path in _paths.Values)
+            {
+                next = next is null || path.DueAt < next ? path.DueAt : next;
+            }
+
+            return next;
+        }
+    }
 
     public void Observe(IEnumerable<PathPeer> peers, TimeSpan now)
     {
@@ -72,9 +84,14 @@ internal sealed class LossWatch(PathRules rules, int bytes)
     /// <summary>Ends the measurements that are complete, and returns the questions to send now.</summary>
     public List<PathQuestion> Ask(TimeSpan now, Func<UInt128> nextNonce)
     {
+        if (NextDeadline is not { } due || due > now)
+        {
+            return [];
+        }
+
         List<PathQuestion> questions = [];
         int running = _paths.Values.Count(p => p.Nonces.Count > 0);
-        foreach ((NodeId node, Path path) in _paths.Where(p => p.Value.DueAt <= now).OrderBy(p => p.Value.DueAt).ToArray())
+        foreach ((NodeId node, Path path) in _paths.Where(p => p.Value.DueAt <= now).OrderBy(p => (p.Value.DueAt, p.Key)).ToArray())
         {
             if (path.Nonces.Count > 0 && now - path.DueAt >= rules.StallMin)
             {

@@ -33,7 +33,20 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
     private TimeSpan Slot => TimeSpan.FromSeconds(1) / rules.LargePerSecond;
 
     /// <summary>When <see cref="Ask"/> must be called next. Null if there is no peer to ask.</summary>
-    public TimeSpan? NextDeadline => _paths.Values.Where(p => p.IsAlive).Select(p => (TimeSpan?)p.DueAt).Min();
+    public TimeSpan? NextDeadline
+    {
+        get
+        {
+            // The prober asks after every packet, and LINQ is several times slower here.
+            TimeSpan? next = null;
+            foreach (Path path in _paths.Values)
+            {
+                next = path.IsAlive && (next is null || path.DueAt < next) ? path.DueAt : next;
+            }
+
+            return next;
+        }
+    }
 
     /// <summary>The present state of all paths. The same object instance as long as nothing changes.</summary>
     public FrozenDictionary<NodeId, PathObservation> Sights
@@ -148,7 +161,12 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
     /// <summary>Counts the unanswered questions, and returns the questions to send now.</summary>
     public List<PathQuestion> Ask(TimeSpan now, Func<UInt128> nextNonce)
     {
-        if (NextDeadline is { } due && now - due >= rules.StallMin)
+        if (NextDeadline is not { } due || due > now)
+        {
+            return [];
+        }
+
+        if (now - due >= rules.StallMin)
         {
             foreach (Path path in _paths.Values)
             {

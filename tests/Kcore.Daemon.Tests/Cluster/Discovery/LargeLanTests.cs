@@ -51,6 +51,21 @@ public sealed class LargeLanTests
         Assert.All(others, other => Assert.Contains(_multicasts, m => m.From == other && m.IsResponse));
     }
 
+    [Fact]
+    public void The_first_network_makes_no_member_announce_itself_but_a_new_epoch_does()
+    {
+        Announcement empty = DnsCodecTests.Node with { NodeUid = 1, ClusterId = 7, HasNeverAllocated = true };
+        MdnsEngine member = Add(empty, 100, isAnnouncing: false);
+
+        member.Announce(empty with { HasNeverAllocated = false }, _now);
+        RunFor(TimeSpan.FromSeconds(5));
+        Assert.Empty(_multicasts);
+
+        member.Announce(empty with { HasNeverAllocated = false, ClusterEpoch = 99 }, _now);
+        RunFor(TimeSpan.FromSeconds(5));
+        Assert.Equal(2, _multicasts.Count);
+    }
+
     /// <param name="isAnnouncing">False for a node that has started some seconds ago.</param>
     private MdnsEngine Add(Announcement node, int members, bool isAnnouncing)
     {

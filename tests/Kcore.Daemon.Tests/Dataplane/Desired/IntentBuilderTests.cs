@@ -31,6 +31,15 @@ public sealed class IntentBuilderTests
         Assert.Equal([B, C], Peers(MemberStatus.Alive));
 
     [Fact]
+    public void The_selected_nodes_are_peers_before_they_report()
+    {
+        NetworkSpec spec = Overlay() with { Nodes = new NodeSelection([], [B]) };
+        CatalogEntry[] entries = [Node(A), Node(B), Node(C), Claim(Created(A, "prod", 1, uid: 1, spec))];
+
+        Assert.Equal([C], Build(entries).Overlays[0].Peers.Select(p => p.NodeUid));
+    }
+
+    [Fact]
     public void Peers_are_in_the_order_of_their_ids()
     {
         CatalogEntry[] entries = [.. Prod];

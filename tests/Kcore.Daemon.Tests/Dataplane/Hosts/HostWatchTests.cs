@@ -16,6 +16,7 @@ public sealed class HostWatchTests
     private MemberStatus _b;
     private TimeSpan _now;
     private int _asked;
+    private int _further;
 
     [Fact]
     public void A_dead_daemon_whose_host_answers_keeps_its_entries_for_ever()
@@ -160,6 +161,21 @@ public sealed class HostWatchTests
         Assert.True(_watch.NextDeadline <= _now);
     }
 
+    [Fact]
+    public void In_a_large_cluster_a_false_suspicion_costs_one_request_and_a_later_loss_of_the_host_is_noticed()
+    {
+        _further = 50;
+        Run(5);
+        (_asked, _b) = (0, MemberStatus.Suspect);
+        Run(10);
+        _b = MemberStatus.Alive;
+        Run(10);
+        Assert.Equal(1, _asked);
+
+        _b = MemberStatus.Suspect;
+        Silence();
+    }
+
     private void Silence()
     {
         Run(5);
@@ -169,7 +185,12 @@ public sealed class HostWatchTests
         Assert.Equal(HostState.Silent, _watch.States[B]);
     }
 
-    private void Observe() => _watch.Observe([(B, AddressB, _b), (C, AddressC, MemberStatus.Alive)], _now);
+    private void Observe() => _watch.Observe(
+        [
+            (B, AddressB, _b), (C, AddressC, MemberStatus.Alive),
+            .. Enumerable.Range(100, _further).Select(i => (new NodeId((UInt128)i), AddressC, MemberStatus.Alive)),
+        ],
+        _now);
 
     /// <summary>Calls the watch every 100 ms. Answers arrive one millisecond after the question.</summary>
     private void Run(double seconds)
