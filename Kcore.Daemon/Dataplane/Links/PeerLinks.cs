@@ -112,7 +112,7 @@ internal sealed class PeerLinks
         _unanswered = isHeard ? 0 : Math.Min(_unanswered + 1, SilentRounds);
         foreach (Course course in _courses)
         {
-            course.KnownFrom = course.IsHeard || now >= course.KnownFrom ? null : course.KnownFrom;
+            course.KnownFrom = course.IsHeard || (course.IsAsked && now >= course.KnownFrom) ? null : course.KnownFrom;
             if (course.IsHeard)
             {
                 isNews |= course.State == LinkState.Dead;
