@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using Kcore.Bench.Membership.Scale;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 
 namespace Kcore.Bench.Membership;
@@ -6,6 +8,9 @@ namespace Kcore.Bench.Membership;
 /// <summary>Runs the measurements of one side once. They are the same for both sides.</summary>
 internal sealed class Course(IAgents agents, NodeLan lan, Options options, Results results)
 {
+    public const string FirstStart = "all started at once to full view, s";
+    public const string Update = "update: known by its origin to known by all (log), ms";
+
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
     private static readonly TimeSpan SplitTime = TimeSpan.FromSeconds(20);
 
@@ -18,6 +23,11 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
     {
         (long busy, long all) = Usage.Machine();
         await JoinAsync();
+        if (options.FirstStart)
+        {
+            return;
+        }
+
         if (options.Split is { } split)
         {
             await SplitAsync(split);
@@ -54,16 +64,16 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
     /// </summary>
     public async Task JoinAsync()
     {
-        agents.Start(0);
+        var fleet = new Fleet(agents, lan);
+        await fleet.GrowAsync(1);
         await agents.IsUpAsync(0);
         long begun = Stopwatch.GetTimestamp();
-        for (int i = 1; i < N; i++)
-        {
-            agents.Start(i);
-        }
-
+        await fleet.GrowAsync(N - 1);
+        Add("all started at once to calm, s", Stopwatch.GetElapsedTime(begun).TotalSeconds);
+        Add("all started at once: processor per agent until calm, ms", 1000 * fleet.Usage.Processor / N);
+        Add("all started at once: TCP connections per agent until calm", fleet.Pids.Sum(Usage.Connections) / 2.0 / N);
         await Task.WhenAll(Enumerable.Range(1, N - 1).Select(agents.IsUpAsync));
-        Add("all started at once to full view, s", Seconds(begun, await FullViewAsync(begun)));
+        Add(FirstStart, Seconds(begun, await FullViewAsync(begun)));
     }
 
     private async Task SplitAsync(TimeSpan during)
@@ -98,11 +108,9 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
         Add("idle: processor per agent, % of one core", 100 * (after.Processor - before.Processor) / seconds / N);
         Add("idle: sent per agent, bytes/s (frames)", (after.Bytes - before.Bytes) / seconds / N);
         Add("idle: sent per agent, packets/s", (after.Packets - before.Packets) / seconds / N);
-        foreach ((double resident, double proportional) in Enumerable.Range(0, N).Select(i => Usage.Memory(agents.PidOf(i))))
-        {
-            Add("idle: resident memory, MiB", resident);
-            Add("idle: proportional memory (shared pages divided), MiB", proportional);
-        }
+        (double Resident, double Proportional)[] memory = [.. Enumerable.Range(0, N).Select(i => Usage.Memory(agents.PidOf(i)))];
+        Add("idle: resident memory, MiB", memory.Select(m => m.Resident));
+        Add("idle: proportional memory (shared pages divided), MiB", memory.Select(m => m.Proportional));
     }
 
     private async Task UpdatesAsync(int updates)
@@ -112,7 +120,7 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
             if (Heard("update", i, await agents.UpdateAsync(i)) is { } times)
             {
                 // Both systems log what they know. kcored logs the time as well. For Serf, the time is when the line is read.
-                Add("update: known by its origin to known by all (log), ms", times.Spread?.TotalMilliseconds ?? (1000 * Math.Max(0, Seconds(times.Origin, times.Heard.Max()))));
+                Add(Update, times.Spread?.TotalMilliseconds ?? (1000 * Math.Max(0, Seconds(times.Origin, times.Heard.Max()))));
             }
         }
 
@@ -129,7 +137,7 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
     {
         if (times.Missing > 0)
         {
-            results.Note($"N = {N}, {agents.Name}: {what} {number} did not reach {times.Missing} agents in time");
+            Miss($"{what} {number} did not reach {times.Missing} agents in time");
             return null;
         }
 
@@ -157,7 +165,7 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
         bool known = await agents.Sightings.WaitAsync(() => others.All(o => Of(o).Standing is Standing.Dead or Standing.Left), Patience);
         if (!known)
         {
-            results.Note($"N = {N}, {agents.Name}: a crash was not known by all within {Patience.TotalSeconds} s");
+            Miss($"a crash was not known by all within {Patience.TotalSeconds} s");
         }
         else
         {
@@ -186,7 +194,7 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
         }
         else
         {
-            results.Note($"N = {N}, {agents.Name}: a leave was not known by all within {Patience.TotalSeconds} s");
+            Miss($"a leave was not known by all within {Patience.TotalSeconds} s");
         }
 
         (Standing Standing, long At) Of(int agent) => agents.Sightings.Of(agents.SpeakerOf(agent), subject);
@@ -199,7 +207,7 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
         bool full = await agents.Sightings.WaitAsync(() => pairs.All(p => Of(p).Standing == Standing.Alive), Patience);
         if (!full)
         {
-            results.Note($"N = {N}, {agents.Name}: no full view within {Patience.TotalSeconds} s; missing: {string.Join(' ', pairs.Where(p => Of(p).Standing != Standing.Alive).Take(5))}");
+            Miss($"no full view within {Patience.TotalSeconds} s; missing: {string.Join(' ', pairs.Where(p => Of(p).Standing != Standing.Alive).Take(5))}");
         }
 
         return Math.Max(since, pairs.Max(p => Of(p).At));
@@ -211,7 +219,16 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
     private IEnumerable<(int Agent, int Subject)> Pairs() =>
         Enumerable.Range(0, N).SelectMany(a => Enumerable.Range(0, N).Where(s => s != a).Select(s => (a, s)));
 
-    private void Add(string question, double value) => results.Add(N, agents.Name, question, value);
+    private void Add(string question, params IEnumerable<double> values) => results.Add(N, agents.Name, question, values);
+
+    private void Miss(string what)
+    {
+        results.Note($"N = {N}, {agents.Name}: {what}");
+        if (agents is KcoreAgents)
+        {
+            Goal.Check($"N = {N}: {what}", isReached: false);
+        }
+    }
 
     private static double Seconds(long from, long to) => Stopwatch.GetElapsedTime(from, to).TotalSeconds;
 }

@@ -24,9 +24,9 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
     /// <summary>Time after a change in which no node is queried. A node that does not know the change by then counts as late.</summary>
     private static readonly TimeSpan Quiet = TimeSpan.FromMilliseconds(500);
     private readonly Dictionary<int, HttpClient> _clients = [];
-    private readonly Dictionary<int, string> _ids = [];
-    private readonly Dictionary<int, long> _sequence = [];
-    private readonly Dictionary<int, (CancellationTokenSource Stop, Task Reading)> _readers = [];
+    private readonly ConcurrentDictionary<int, string> _ids = [];
+    private readonly ConcurrentDictionary<int, long> _sequence = [];
+    private readonly ConcurrentDictionary<int, (CancellationTokenSource Stop, Task Reading)> _readers = [];
     private readonly ConcurrentDictionary<int, DateTimeOffset> _started = [];
     private Task _leaving = Task.CompletedTask;
     private int _network;
@@ -56,8 +56,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
             Extra = agent == 0 ? [] : ["--disable-vxlan"],
         });
         Sightings.Forget(SpeakerOf(agent));
-        var stop = new CancellationTokenSource();
-        _readers[agent] = (stop, isInstalled ? Task.CompletedTask : FollowAsync(agent, stop.Token));
+        _readers[agent] = (new CancellationTokenSource(), Task.CompletedTask);
     }
 
     public async Task CatchUpAsync(IEnumerable<int> agents)
@@ -84,6 +83,13 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
                 if (status is { Phase: "member" })
                 {
                     _ids[agent] = status.NodeId;
+
+                    // Events carry their times, so nothing needs to poll a daemon that is still starting.
+                    if (!isInstalled && _readers[agent] is (var stop, { IsCompleted: true }))
+                    {
+                        _readers[agent] = (stop, FollowAsync(agent, stop.Token));
+                    }
+
                     return;
                 }
             }
@@ -229,7 +235,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
                     }
                 },
             };
-            _clients[agent] = client = new HttpClient(handler) { BaseAddress = new Uri("http://kcore"), Timeout = Timeout.InfiniteTimeSpan };
+            _clients[agent] = client = new HttpClient(handler) { BaseAddress = new Uri("http://kcore"), Timeout = Patience };
         }
 
         return client;

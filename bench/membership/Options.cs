@@ -20,11 +20,13 @@ internal sealed class Options(ProgramArguments line)
 
     public int? Runs { get; } = line.Optional("--runs", "Runs with each side [default: 3, or 1 above 32 nodes]", Between(1, 1000));
 
-    public bool Quick { get; } = line.Flag("--quick", "Fewer updates and crashes, in shorter times");
+    public bool Quick { get; } = line.Flag("--quick", "Fewer updates and crashes, in shorter times. Large clusters get no power cut or storm");
 
     public string? Only { get; } = line.Value("--only", null, "Measure only kcore, serf or filled", OneOf([.. Sides, Filled]));
 
     public bool Mdns { get; } = line.Flag("--mdns", "Let kcored use discovery, as in a normal installation. Serf has none by default");
+
+    public bool FirstStart { get; } = line.Flag("--first-start", "Only start all agents at once for the first time");
 
     public int? PowerCuts { get; } = line.Optional("--power-cuts", "Only start all agents from stored state, so often", Between(1, 1000));
 

@@ -48,9 +48,16 @@ string serf = options.Wants("serf") ? (await Command.OutputAsync("serf", "versio
 results.Note(string.Create(
     CultureInfo.InvariantCulture,
     $"{Environment.ProcessorCount} cores, kernel {Environment.OSVersion.Version}, {serf}, load average before: {File.ReadAllText("/proc/loadavg").Trim()}"));
-foreach (int nodes in options.Nodes.IsEmpty ? [3, 8, 16, 32] : options.Nodes)
+int[] sizes = options.Nodes.IsEmpty ? [3, 8, 16, 32] : [.. options.Nodes];
+if (SharedLimits.Lack(sizes.Max(), lans: options.Links is null ? 1 : 3) is { } lack)
 {
-    bool isLarge = nodes > Options.LargestDetailed;
+    Console.Error.WriteLine(lack);
+    return 1;
+}
+
+foreach (int nodes in sizes)
+{
+    bool isLarge = !options.FirstStart && (nodes > Options.LargestDetailed || options.Only == Options.Filled);
     bool isPart = (options.PowerCuts ?? options.Links) is not null;
     int runs = options.Runs ?? (isLarge || isPart ? 1 : 3);
     for (int run = 0; run < runs; run++)
@@ -62,10 +69,11 @@ foreach (int nodes in options.Nodes.IsEmpty ? [3, 8, 16, 32] : options.Nodes)
             {
                 await MeasureAsync(side, nodes, isScale: isLarge || isPart);
             }
-            catch (Exception e) when (e is TimeoutException or HttpRequestException or NotInTimeException)
+            catch (Exception e) when (e is not OutOfMemoryException)
             {
-                // Keep the values measured so far, and report that the run is incomplete.
+                // Keep the values measured so far. If a daemon has crashed, the removal of the LAN reports that as the cause.
                 results.Note($"N = {nodes}, run {run + 1}, {side}: incomplete: {e.Message}");
+                Goal.Check($"N = {nodes}, run {run + 1}, {side}: complete, and no daemon has crashed", isReached: false);
             }
         }
     }
@@ -73,6 +81,14 @@ foreach (int nodes in options.Nodes.IsEmpty ? [3, 8, 16, 32] : options.Nodes)
 
 results.Note($"load average after: {File.ReadAllText("/proc/loadavg").Trim()}");
 results.Print();
+results.AtMostTimesSerf(Options.LargestDetailed, Course.FirstStart, 4);
+
+// With fewer updates, the 99th percentile is their maximum.
+foreach (int nodes in sizes.Where(_ => options.Updates >= 100))
+{
+    results.AtMost(nodes, Course.Update, share: 0.99, goal: 15);
+}
+
 return 0;
 
 async Task MeasureAsync(string side, int nodes, bool isScale)
@@ -81,6 +97,6 @@ async Task MeasureAsync(string side, int nodes, bool isScale)
     await using Interruption interruption = new(lan);
     await using IAgents agents = side == "serf" ? new SerfAgents(lan, isScale) : new KcoreAgents(lan, options.Mdns, isScale);
     await (options.Links is { } failures ? new LinkCourse(agents, lan, results).RunAsync(failures)
-        : isScale ? new ScaleCourse(agents, lan, results, isFilled: side == Options.Filled).RunAsync(options.PowerCuts)
+        : isScale ? new ScaleCourse(agents, lan, results, isFilled: side == Options.Filled).RunAsync(options.PowerCuts, options.Quick)
         : new Course(agents, lan, options, results).RunAsync());
 }

@@ -1,4 +1,6 @@
+using System.Diagnostics;
 using System.Globalization;
+using Kcore.TestKit;
 
 namespace Kcore.Bench.Membership;
 
@@ -7,6 +9,7 @@ internal sealed class Results
 {
     private readonly SortedDictionary<int, Dictionary<string, Dictionary<string, List<double>>>> _values = [];
     private readonly List<string> _notes = [];
+    private readonly long _begun = Stopwatch.GetTimestamp();
 
     public void Add(int nodes, string side, string question, params IEnumerable<double> values)
     {
@@ -25,7 +28,28 @@ internal sealed class Results
             sides[side] = list = [];
         }
 
-        list.AddRange(values);
+        // A long run may be interrupted before the table is printed.
+        List<double> added = [.. values];
+        list.AddRange(added);
+        Console.Error.WriteLine($"[{Stopwatch.GetElapsedTime(_begun).TotalSeconds,4:0} s] {side}: {question}: {Text(At(added, 0.5))}");
+    }
+
+    /// <summary>Checks a percentile of kcored, from 0 to 1, if it was measured.</summary>
+    public void AtMost(int nodes, string question, double share, double goal)
+    {
+        if (Find(nodes, question, "kcored") is { } ours)
+        {
+            Goal.AtMost($"N = {nodes}, {question}, p{100 * share:0}", At(ours, share), goal);
+        }
+    }
+
+    /// <summary>Compares the medians, if both were measured.</summary>
+    public void AtMostTimesSerf(int nodes, string question, double factor)
+    {
+        if (Find(nodes, question, "kcored") is { } ours && Find(nodes, question, "serf") is { } theirs)
+        {
+            Goal.AtMost($"N = {nodes}, {question}", At(ours, 0.5) / At(theirs, 0.5), factor, "× Serf");
+        }
     }
 
     /// <summary>Adds a remark that is printed with the results.</summary>
@@ -54,6 +78,9 @@ internal sealed class Results
             Console.WriteLine($"- {note}");
         }
     }
+
+    private List<double>? Find(int nodes, string question, string side) =>
+        _values.GetValueOrDefault(nodes)?.GetValueOrDefault(question)?.GetValueOrDefault(side);
 
     private static string Cells(List<double>? values) => values is { Count: > 0 }
         ? $"{Text(At(values, 0.5))} ({Text(values.Min())} … {Text(values.Max())}) | {Text(At(values, 0.99))} | {values.Count}"

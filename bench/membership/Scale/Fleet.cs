@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 
 namespace Kcore.Bench.Membership.Scale;
@@ -6,7 +7,7 @@ namespace Kcore.Bench.Membership.Scale;
 /// <summary>The agents of one side that have been started so far. Asking a hundred of them costs processor time, so that waits until they are calm.</summary>
 internal sealed class Fleet(IAgents agents, NodeLan lan)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10), CalmLimit = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan Sample = TimeSpan.FromMilliseconds(500);
 
     public int Size { get; private set; }
@@ -30,16 +31,19 @@ internal sealed class Fleet(IAgents agents, NodeLan lan)
         await CalmAsync();
     }
 
-    /// <summary>Waits until the agents leave a good part of the processors unused.</summary>
-    /// <exception cref="TimeoutException">They do not.</exception>
+    /// <summary>
+    /// Waits until the agents leave a good part of the processors unused. It gives up after two minutes, because their idle work alone
+    /// can need more, and the measurements then show that.
+    /// </summary>
     public async Task CalmAsync()
     {
         long begun = Stopwatch.GetTimestamp();
         while (await ProcessorsAsync(Sample) >= 0.6 * Environment.ProcessorCount)
         {
-            if (Stopwatch.GetElapsedTime(begun) > Patience)
+            if (Stopwatch.GetElapsedTime(begun) > CalmLimit)
             {
-                throw new TimeoutException($"{Size} agents did not become calm");
+                Goal.Check($"{Size} agents become calm within {CalmLimit.TotalSeconds} s", isReached: false);
+                return;
             }
         }
     }

@@ -26,9 +26,11 @@ internal sealed class ScaleCourse(IAgents agents, NodeLan lan, Results results, 
     private int N => agents.Count;
 
     /// <param name="powerCuts">The number of power cuts, without other measurements. Null for the whole course.</param>
-    public async Task RunAsync(int? powerCuts)
+    /// <param name="isQuick">Ends the course after the crash.</param>
+    public async Task RunAsync(int? powerCuts, bool isQuick)
     {
-        int joins = powerCuts is null ? Math.Min(N / 2, isFilled ? 5 : 10) : 0;
+        int joins = powerCuts is null ? Math.Min(N / 2, isFilled ? 2 : 10) : 0;
+        long begun = Stopwatch.GetTimestamp();
         await _fleet.GrowAsync(1);
         await agents.IsUpAsync(0);
         while (_fleet.Size < N - joins)
@@ -37,6 +39,7 @@ internal sealed class ScaleCourse(IAgents agents, NodeLan lan, Results results, 
         }
 
         await _fleet.FullViewAsync(Stopwatch.GetTimestamp());
+        Add("the empty cluster is formed, s", Stopwatch.GetElapsedTime(begun).TotalSeconds);
         if (powerCuts is { } count)
         {
             await IdleAsync();
@@ -50,12 +53,17 @@ internal sealed class ScaleCourse(IAgents agents, NodeLan lan, Results results, 
 
         if (isFilled)
         {
-            await Filling.FillAsync([.. lan.Nodes.Take(_fleet.Size)], _fleet);
+            await new Filling(lan, _fleet, (question, value) => Add(question, value)).RunAsync();
         }
 
         await JoinsAsync(joins);
         await IdleAsync();
         await CrashAsync();
+        if (isQuick)
+        {
+            return;
+        }
+
         await PowerCutAsync();
         await using Workload? workload = agents is KcoreAgents ? await Workload.StartAsync(lan, _fleet) : null;
         await StormAsync("four busy processes", OverloadAsync, workload);
@@ -163,8 +171,10 @@ internal sealed class ScaleCourse(IAgents agents, NodeLan lan, Results results, 
         Add($"{name}: reports of deaths per agent", (double)(after.Deaths - before.Deaths) / N);
         if (workload is not null)
         {
-            Add($"{name}: ended connections of guests", await workload.EndedConnectionsAsync());
-            Add($"{name}: failovers", await workload.HasFailedOverAsync() ? 1 : 0);
+            (int connections, bool hasFailedOver) = (await workload.EndedConnectionsAsync(), await workload.HasFailedOverAsync());
+            Add($"{name}: ended connections of guests", connections);
+            Add($"{name}: failovers", hasFailedOver ? 1 : 0);
+            Goal.Check($"{name}: no connection of guests ends, and no VM fails over", connections == 0 && !hasFailedOver);
         }
     }
 
@@ -178,11 +188,6 @@ internal sealed class ScaleCourse(IAgents agents, NodeLan lan, Results results, 
         await lan.HealAsync();
     }
 
-    private void Add(string question, params IEnumerable<double> values)
-    {
-        double[] taken = [.. values];
-        string line = isFilled ? $"{Filling.Text}: {question}" : question;
-        results.Add(N, agents.Name, line, taken);
-        Console.Error.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{line}: {taken.Average():0.##}"));
-    }
+    private void Add(string question, params IEnumerable<double> values) =>
+        results.Add(N, agents.Name, isFilled ? $"{Options.Filled}: {question}" : question, values);
 }
