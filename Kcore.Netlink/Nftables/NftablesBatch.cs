@@ -6,7 +6,14 @@ namespace Kcore.Netlink.Nftables;
 
 /// <summary>An element of a set or map in the kernel's format.</summary>
 /// <param name="Data">The value of the key in a map. Empty in a set.</param>
-public readonly record struct SetElement(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Data);
+public readonly record struct SetElement(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Data)
+{
+    /// <summary>The last key of a range of concatenated values. Otherwise empty.</summary>
+    public ReadOnlyMemory<byte> LastKey { get; init; }
+
+    /// <summary>The first key after a range of single values, which the kernel stores as an element of its own. Otherwise empty.</summary>
+    public ReadOnlyMemory<byte> KeyAfter { get; init; }
+}
 
 /// <summary>The messages of one nftables transaction. All families are NFPROTO_* numbers: 1 inet, 7 bridge.</summary>
 public sealed class NftablesBatch
@@ -14,8 +21,8 @@ public sealed class NftablesBatch
     /// <summary>The list of elements in a message is an attribute, which can have 65,535 bytes.</summary>
     private const int ElementsPerMessage = 256;
 
-    /// <summary>Key and data have at most 64 bytes each (NFT_DATA_VALUE_MAXLEN), and five attributes surround them.</summary>
-    private const int ElementBytesMax = 148;
+    /// <summary>Two keys and the data have at most 64 bytes each (NFT_DATA_VALUE_MAXLEN). Headers and flags need 40.</summary>
+    private const int ElementBytesMax = 232;
 
     /// <summary>The space for headers and two names (NFT_NAME_MAXLEN).</summary>
     private const int NamesBytesMax = 640;
@@ -96,7 +103,7 @@ public sealed class NftablesBatch
 
     private MessageWriter Begin(ushort type, int bytesMax) => new(_messages.GetSpan(bytesMax), type, type switch
     {
-        NftablesMessages.DeleteTable or NftablesMessages.DeleteSetElements => Nlm.Request,
+        NftablesMessages.DeleteTable or NftablesMessages.DeleteRules or NftablesMessages.DeleteSetElements => Nlm.Request,
         NftablesMessages.NewRule => Nlm.Request | Nlm.Create | Nlm.Append,
         _ => Nlm.Request | Nlm.Create,
     });
@@ -115,7 +122,15 @@ public sealed class NftablesBatch
                 NestToken item = writer.BeginNested(NftablesMessages.ListElement);
                 PutValue(ref writer, NftablesMessages.ElementKey, element.Key.Span);
                 PutValue(ref writer, NftablesMessages.ElementData, element.Data.Span);
+                PutValue(ref writer, NftablesMessages.ElementLastKey, element.LastKey.Span);
                 writer.EndNested(item);
+                if (!element.KeyAfter.IsEmpty)
+                {
+                    NestToken end = writer.BeginNested(NftablesMessages.ListElement);
+                    writer.PutInt32(NftablesMessages.ElementFlags, BinaryPrimitives.ReverseEndianness(NftablesMessages.IntervalEnd));
+                    PutValue(ref writer, NftablesMessages.ElementKey, element.KeyAfter.Span);
+                    writer.EndNested(end);
+                }
             }
 
             writer.EndNested(list);

@@ -23,6 +23,7 @@ internal static class NftablesMessages
     internal const ushort DeleteTable = Subsystem | 2;
     internal const ushort NewChain = Subsystem | 3;
     internal const ushort NewRule = Subsystem | 6;
+    internal const ushort DeleteRules = Subsystem | 8;
     internal const ushort NewSet = Subsystem | 9;
     internal const ushort NewSetElements = Subsystem | 12;
     internal const ushort GetSetElements = Subsystem | 13;
@@ -37,12 +38,16 @@ internal static class NftablesMessages
     internal const ushort ListElements = 3;
     internal const ushort ElementKey = 1;
     internal const ushort ElementData = 2;
+    internal const ushort ElementFlags = 3;
+    internal const ushort ElementLastKey = 10;
     internal const ushort DataValue = 1;
+
+    /// <summary>NFT_SET_ELEM_INTERVAL_END, a value of <see cref="ElementFlags"/>.</summary>
+    internal const int IntervalEnd = 1;
 
     private const ushort GenerationId = 1;
     private const ushort ElementExpiration = 5;
     private const ushort ElementExpression = 7;
-    private const ushort ElementLastKey = 10;
     private const ushort ElementExpressions = 11;
     private const ushort ExpressionName = 1;
     private const ushort ExpressionData = 2;

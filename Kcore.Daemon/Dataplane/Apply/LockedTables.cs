@@ -110,10 +110,7 @@ internal sealed class LockedTables(HomeNamespace home, NftProcess nft, bool isWa
             return;
         }
 
-        (string Set, string Element)[] old = [.. gone], wanted = [.. added];
-        Encoded[] deleted = Encode(old), created = Encode(wanted);
-        string rest = NftText.Change(old.Except(deleted.Select(e => e.Text)), wanted.Except(created.Select(e => e.Text)));
-        await SendAsync(deleted, rest, created, cancellationToken);
+        await ChangeLockedAsync(extension: "", [.. gone], [.. added], cancellationToken);
     }
 
     /// <summary>The tables stay in the kernel without an owner.</summary>
@@ -138,20 +135,28 @@ internal sealed class LockedTables(HomeNamespace home, NftProcess nft, bool isWa
 
     private async Task<bool> TryChangeAsync(NftTables before, NftTables tables, CancellationToken cancellationToken)
     {
-        if (NftText.Gone(before, tables) is not { } gone)
+        if (NftText.Difference(before, tables) is not var (extension, gone))
         {
             return false;
         }
 
         try
         {
-            await ChangeAsync(gone, tables.Except(before), cancellationToken);
+            await ChangeLockedAsync(extension, gone, [.. tables.Except(before)], cancellationToken);
             return true;
         }
         catch (DataplaneException)
         {
             return false;
         }
+    }
+
+    private Task ChangeLockedAsync(
+        string extension, (string Set, string Element)[] old, (string Set, string Element)[] wanted, CancellationToken cancellationToken)
+    {
+        Encoded[] deleted = Encode(old), created = Encode(wanted);
+        string rest = NftText.Change(old.Except(deleted.Select(e => e.Text)), wanted.Except(created.Select(e => e.Text)));
+        return SendAsync(deleted, extension + rest, created, cancellationToken);
     }
 
     private Task ReplaceByNftAsync(NftTables? tables, NftTables? before, CancellationToken cancellationToken)

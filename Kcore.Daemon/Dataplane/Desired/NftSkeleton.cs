@@ -395,6 +395,8 @@ internal static partial class NftSkeleton
     public static string ChainLine(string family, string name, string type, string hook, int priority, string policy) =>
         string.Create(CultureInfo.InvariantCulture, $"chain {family} {name} {type} {hook} {priority} {policy}");
 
+    public static bool IsRuleLine(string line) => line.StartsWith("rule ", StringComparison.Ordinal);
+
     /// <summary>Sorts all lines, but keeps the order of the rules within a chain.</summary>
     public static ImmutableArray<string> Arrange(
         IEnumerable<string> sets, IEnumerable<string> chains, IEnumerable<(string Chain, string Comment)> rules) =>

@@ -51,22 +51,23 @@ internal static class NftText
     }
 
     /// <summary>
-    /// Returns the element changes from one state of the tables to another, as one transaction. All other objects and their counters stay unchanged. With many
-    /// networks this text is much shorter than the complete one. Returns null if more than elements differ.
+    /// Returns the changes from one state of the tables to another, as one transaction. All other objects and their counters stay.
+    /// Returns null if the tables must be replaced.
     /// </summary>
-    public static string? Change(NftTables from, NftTables to) => Gone(from, to) is { } gone ? Change(gone, to.Except(from)) : null;
+    public static string? Change(NftTables from, NftTables to) =>
+        Difference(from, to) is var (extension, gone) ? extension + Change(gone, to.Except(from)) : null;
 
-    /// <summary>Returns the elements that a change of the tables removes. Null if the tables must be replaced, because more than elements differ.</summary>
-    public static (string Set, string Element)[]? Gone(NftTables from, NftTables to)
+    /// <summary>Returns the text for new sets and chains, and the elements to remove. Null if the tables must be replaced.</summary>
+    public static (string Extension, (string Set, string Element)[] Gone)? Difference(NftTables from, NftTables to)
     {
-        if (!from.Skeleton.AsSpan().SequenceEqual(to.Skeleton.AsSpan()))
+        if ((from.Skeleton.AsSpan().SequenceEqual(to.Skeleton.AsSpan()) ? "" : Extension(from, to)) is not { } extension)
         {
             return null;
         }
 
         // Another program may have added elements in a form that Kcore does not write.
         (string Set, string Element)[] gone = [.. from.Except(to)];
-        return Array.TrueForAll(gone, e => NftSkeleton.IsPlainElement(e.Set, e.Element)) ? gone : null;
+        return Array.TrueForAll(gone, e => NftSkeleton.IsPlainElement(e.Set, e.Element)) ? (extension, gone) : null;
     }
 
     /// <summary>Removes and adds elements of sets, as one transaction.</summary>
@@ -81,6 +82,47 @@ internal static class NftText
         }
 
         return text.ToString();
+    }
+
+    /// <summary>
+    /// Adds empty sets and chains, and rewrites the chains whose rules differ. Returns null if a set or a chain must be removed, or if
+    /// the present tables are damaged or from another version.
+    /// </summary>
+    private static string? Extension(NftTables from, NftTables to)
+    {
+        Dictionary<(string, string), ImmutableArray<string>> present =
+            NftSkeleton.ChainsOf(from).ToDictionary(c => (c.Family, c.Name), c => c.Rules);
+        if (!from.Skeleton.AsSpan().SequenceEqual(NftSkeleton.With(from.Elements).Skeleton.AsSpan())
+            || !from.Skeleton.Except(to.Skeleton, StringComparer.Ordinal).All(NftSkeleton.IsRuleLine))
+        {
+            return null;
+        }
+
+        NftSkeleton.SetDefinition[] sets = [.. NftSkeleton.SetsOf(to).Except(NftSkeleton.SetsOf(from))];
+        StringBuilder text = new();
+        foreach (string family in NftSkeleton.Families)
+        {
+            NftSkeleton.ChainDefinition[] chains = [.. NftSkeleton.ChainsOf(to).Where(c => c.Family == family && !IsPresent(c))];
+            foreach (NftSkeleton.ChainDefinition chain in chains.Where(c => present.ContainsKey((family, c.Name))))
+            {
+                text.Append(CultureInfo.InvariantCulture, $"flush chain {family} {NftSkeleton.TableName} {chain.Name}\n");
+            }
+
+            text.Append(CultureInfo.InvariantCulture, $"table {family} {NftSkeleton.TableName} {{\n");
+            foreach (NftSkeleton.SetDefinition set in sets.Where(s => s.Family == family))
+            {
+                RenderSet(text, set, []);
+            }
+
+            Array.ForEach(chains, chain => RenderChain(text, chain));
+            text.Append("}\n");
+        }
+
+        return text.ToString();
+
+        bool IsPresent(NftSkeleton.ChainDefinition chain) =>
+            present.TryGetValue((chain.Family, chain.Name), out ImmutableArray<string> rules)
+            && rules.SequenceEqual(chain.Rules, StringComparer.Ordinal);
     }
 
     private static void RenderElements(StringBuilder text, string verb, NftSkeleton.SetDefinition set, string[] elements)

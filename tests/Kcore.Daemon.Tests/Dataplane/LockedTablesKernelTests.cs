@@ -149,13 +149,93 @@ public sealed class LockedTablesKernelTests
         await Assert.ThrowsAsync<DataplaneException>(() => locked.ChangeAsync(first.Except(second), [], CancellationToken.None));
 
         // Each range is two elements, and the trace omits the header of the element 16,384.
-        NftTables large = second.With([], Enumerable.Range(0, 8300).Select(i => (NftSkeleton.Routed, $"11.{i >> 7}.{(i & 127) * 2}.0/24")));
+        NftTables large = second.With(
+            [], Enumerable.Range(0, 8300).Select(i => (NftSkeleton.Routed, $"11.{i >> 8}.{i & 255}.1-11.{i >> 8}.{i & 255}.9")));
         await locked.ReplaceAsync(large, null, CancellationToken.None);
         Assert.Equal(Lines(large), Lines(await locked.ReadAsync(CancellationToken.None)));
-
-        static string[] Lines(NftTables? tables) =>
-            [.. tables!.Skeleton, .. tables.Elements.SelectMany(s => s.Value, (s, e) => $"{s.Key}: {e}").Order(StringComparer.Ordinal)];
     }
+
+    [SkippableFact]
+    public async Task Subnets_come_and_go_without_nft_also_beside_those_that_nft_has_written()
+    {
+        await using KernelLab lab = new();
+        HomeNamespace home = new(NetworkNamespace.Named(lab.Underlay));
+        using LockedTables locked = new(home, new NftProcess(home, TimeProvider.System), isWanted: true);
+        NftTables start = Everything(1).With([], [(NftSkeleton.Nat4, "240.0.0.0/4"), (NftSkeleton.Nat6, "::/8")]), before = start;
+        await locked.ReplaceAsync(start, null, CancellationToken.None);
+        Skip.If(locked.Locking == Locking.OldKernel, OldKernel);
+
+        // Neighbours touch each other, and a subnet replaces another one that begins at the same address.
+        Random random = new(1);
+        foreach (int count in (int[])[8, 8, 8, 8, 600, 8, 0])
+        {
+            (string Set, string Element)[] elements =
+            [
+                .. from i in Enumerable.Range(252, count)
+                   let bits = random.Next(3)
+                   where bits < 2
+                   let v4 = $"11.{i >> 8}.{i & 255}.0/{24 + bits}"
+                   let v6 = $"fd01:0:0:{i:x}::/{64 + bits}"
+                   from element in ((string, string)[])
+                   [
+                       (NftSkeleton.Nat4, v4), (NftSkeleton.Routed, v4), (NftSkeleton.Nat6, v6), (NftSkeleton.Vnis, $"{i * 1000}"),
+                       ("inet inside4", $"{v4} . {v4}"), ("inet inside6", $"{v6} . {v6}"),
+                   ]
+                   select element,
+            ];
+            Assert.All(elements, e => Assert.NotNull(ElementBytes.Of(e.Set, e.Element)));
+            NftTables after = start.With([], elements);
+            await locked.ChangeAsync(before.Except(after), after.Except(before), CancellationToken.None);
+            Assert.Equal(Lines(after), Lines(await locked.ReadAsync(CancellationToken.None)));
+            before = after;
+        }
+    }
+
+    [Theory]
+    [InlineData(true, 1)]
+    [InlineData(true, 2)]
+    [InlineData(false, 3)]
+    public async Task Tables_that_grow_in_place_have_the_same_instructions_as_new_ones(bool locks, int seed)
+    {
+        await using KernelLab lab = new();
+        HomeNamespace home = new(NetworkNamespace.Named(lab.Underlay));
+        using LockedTables nft = new(home, new NftProcess(home, TimeProvider.System), locks);
+        KeyValuePair<string, ImmutableSortedSet<string>>[] sets = [.. Everything(1).Elements.SetItem(SegmentLimit.Sizes, ["1410 . 1350"])];
+        new Random(seed).Shuffle(sets);
+        NftTables[] steps =
+        [
+            .. Enumerable.Range(0, sets.Length + 1)
+                .Select(count => NftSkeleton.With(sets.Take(count).ToDictionary(StringComparer.Ordinal)))
+                .DistinctBy(tables => tables.Skeleton.Length),
+        ];
+        await nft.ReplaceAsync(steps[0], null, CancellationToken.None);
+        foreach ((NftTables before, NftTables after) in steps.Zip(steps.Skip(1)))
+        {
+            string[] handles = Handles();
+            await nft.ReplaceAsync(after, before, CancellationToken.None);
+            Assert.Equal(handles, Handles());
+            Assert.Equal(Lines(after), Lines(await nft.ReadAsync(CancellationToken.None)));
+
+            string[] grown = Instructions();
+            await nft.ReplaceAsync(after, null, CancellationToken.None);
+            Assert.NotEmpty(grown);
+            Assert.Equal(Instructions(), grown);
+        }
+
+        string[] Handles() => [.. Listing("--handle").Where(line => line.StartsWith("table", StringComparison.Ordinal))];
+
+        // The order of the chains and the numbers of anonymous sets depend on the history.
+        string[] Instructions() =>
+        [
+            .. Listing("--debug=netlink").Where(line => line.StartsWith("  [", StringComparison.Ordinal))
+                .Select(line => line.Split("__set")[0]).Order(StringComparer.Ordinal),
+        ];
+
+        string[] Listing(string option) => KernelLab.In(lab.Underlay, $"nft {option} list ruleset").Split('\n');
+    }
+
+    private static string[] Lines(NftTables? tables) =>
+        [.. tables!.Skeleton, .. tables.Elements.SelectMany(s => s.Value, (s, e) => $"{s.Key}: {e}").Order(StringComparer.Ordinal)];
 
     private static string Rules(LabNode node) => string.Join(
         '\n',

@@ -51,8 +51,17 @@ public sealed class NftTests
 
         Assert.Contains("type nat", NftText.Render(Tables(Intents.Prod)), StringComparison.Ordinal);
         Assert.DoesNotContain("type nat", NftText.Render(Tables(closed)), StringComparison.Ordinal);
-        // The rules change and not only the elements, so there is no incremental change.
-        Assert.Null(NftText.Change(Tables(closed), Tables(Intents.Prod)));
+    }
+
+    [Fact]
+    public void Only_intact_tables_that_lose_no_chain_are_extended()
+    {
+        NftTables closed = Tables(Intents.Prod with { OutboundNat = false }), open = Tables(Intents.Prod);
+
+        Assert.Contains("chain post", NftText.Change(closed, open), StringComparison.Ordinal);
+        Assert.DoesNotContain("chain guests", NftText.Change(closed, open), StringComparison.Ordinal);
+        Assert.Null(NftText.Change(open, closed));
+        Assert.Null(NftText.Change(closed with { Skeleton = closed.Skeleton[..^1] }, open));
     }
 
     [Fact]
