@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.TestKit;
 
 namespace Kcore.Bench.Consensus;
 
@@ -43,7 +44,7 @@ internal sealed class Results
         }
 
         Console.WriteLine();
-        Console.WriteLine("Gates:");
+        Console.WriteLine("Goals:");
         Gate("1 node, 1 client, p50 ≤ 2.0 × raw", "1 node, 1 client, p50 ms", "raw", 2.0);
         Gate("1 node, 1 client, p99 ≤ 3.0 × raw", "1 node, 1 client, p99 ms", "raw", 3.0);
         Gate("3 nodes, 1 client, p50 ≤ 0.5 × etcd", "3 nodes, 1 client, p50 ms", "etcd", 0.5);
@@ -75,7 +76,7 @@ internal sealed class Results
         }
 
         double ratio = Ratio(what, "kcore", against);
-        Console.WriteLine($"  {((isLeast ? ratio >= bound : ratio <= bound) ? "reached    " : "NOT REACHED")}  {gate}: {Text(ratio)}");
+        Goal.Check($"{gate}: {Text(ratio)}", isLeast ? ratio >= bound : ratio <= bound);
     }
 
     private void Bound(string gate, string what, double bound, double share)
@@ -83,7 +84,7 @@ internal sealed class Results
         if (Of(what, "kcore") is { Count: > 0 } values)
         {
             double value = At(values, share);
-            Console.WriteLine($"  {(value <= bound ? "reached    " : "NOT REACHED")}  {gate}: {Text(value)} (n = {values.Count})");
+            Goal.Check($"{gate}: {Text(value)} (n = {values.Count})", value <= bound);
         }
     }
 

@@ -131,6 +131,7 @@ internal static class Programming
         Console.WriteLine("nftables, 100 networks, tables replaced");
         Console.WriteLine($"  data plane                            {apply.Text("0.0")} ms");
         Console.WriteLine($"  ip netns exec … nft -f                {bare.Text("0.0")} ms");
+        Goal.AtLeast("steps of the data plane beside bare netlink", steps.Median / raw.Median, 0.8);
     }
 
     private static string Ratio(Samples a, Samples b) => (a.Median / b.Median).ToString("0.00", CultureInfo.InvariantCulture);

@@ -10,7 +10,7 @@ namespace Kcore.Bench.Faults;
 internal static class FaultRun
 {
     /// <summary>Number of faults whose cause both commands must name.</summary>
-    private const int Goal = 29;
+    private const int NamedMin = 29;
 
     /// <summary>
     /// Time within which both commands must name the cause. An administrator who notices a problem does not search for
@@ -26,7 +26,7 @@ internal static class FaultRun
     /// <param name="only">Words separated by commas. The name of a fault must contain one of them.</param>
     /// <param name="report">Receives the table.</param>
     /// <param name="recording">Receives all answers. Null if they are not needed.</param>
-    public static async Task<bool> RunAsync(string only, Report report, Recording? recording)
+    public static async Task RunAsync(string only, Report report, Recording? recording)
     {
         Fault[] faults = [.. FaultList.All.Where(f => Report.IsWanted(f.Name, only))];
         int named = 0;
@@ -51,10 +51,9 @@ internal static class FaultRun
             await lab.DisposeAsync();
         }
 
-        int goal = Math.Min(Goal, faults.Length);
         report.Add("");
         report.Add($"Named by both: {named} of {faults.Length}.");
-        return named >= goal;
+        Goal.AtLeast("faults that both commands name", named, Math.Min(NamedMin, faults.Length));
     }
 
     /// <returns>Null if the fault could not be injected.</returns>

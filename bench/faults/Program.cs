@@ -22,15 +22,14 @@ if (words.Count == 0)
 }
 
 Report report = new(table);
-bool isReached = true;
 if (words.Contains("faults"))
 {
-    isReached &= await FaultRun.RunAsync(only, report, directory is null ? null : new Recording(directory));
+    await FaultRun.RunAsync(only, report, directory is null ? null : new Recording(directory));
 }
 
 if (words.Contains("healthy"))
 {
-    isReached &= await HealthyHosts.RunAsync(rounds, only, report);
+    Goal.Check("no false alarm on a healthy host", await HealthyHosts.RunAsync(rounds, only, report));
 }
 
-return isReached ? 0 : 1;
+return 0;

@@ -16,6 +16,7 @@ if (options.Swarm is { } count)
     return failures == 0 ? 0 : 1;
 }
 
+int missed = 0;
 foreach (IEnumerable<Row> rows in (IEnumerable<Row>[])
     [
         SpreadGoals.Measure(options), DetectionGoals.Measure(options), FalseDeathGoals.Measure(options), LoadGoals.Measure(options),
@@ -25,7 +26,10 @@ foreach (IEnumerable<Row> rows in (IEnumerable<Row>[])
     foreach (Row row in rows)
     {
         Console.WriteLine(row);
+        missed += row.Verdict == "reached" ? 0 : 1;
     }
 }
 
+Console.WriteLine();
+Goal.AtMost("rows that miss their target", missed, 0);
 return 0;

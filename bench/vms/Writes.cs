@@ -31,7 +31,7 @@ internal sealed class Writes(VmLab lab)
     private LanNode Peer => lab.Nodes[1];
 
     /// <param name="seconds">The duration of one measurement.</param>
-    /// <returns>The exit code: 1 if a goal was missed, 2 without fio.</returns>
+    /// <returns>The exit code: 2 without fio.</returns>
     public static async Task<int> RunAsync(int rounds, int seconds)
     {
         if ((await Command.RunAsync("sh", ["-c", "fio --enghelp=nbd"])).ExitCode != 0)
@@ -41,7 +41,8 @@ internal sealed class Writes(VmLab lab)
         }
 
         await using VmLab three = await VmLab.CreateAsync(nodes: 3);
-        return await new Writes(three).CompareAsync(rounds, seconds) ? 0 : 1;
+        await new Writes(three).CompareAsync(rounds, seconds);
+        return 0;
     }
 
     /// <summary>Returns the time for which the processors of this machine have been busy, in microseconds (proc_stat(5)).</summary>
@@ -55,7 +56,7 @@ internal sealed class Writes(VmLab lab)
     private static JsonObject Credentials(string endpoint, string directory) =>
         new() { ["qom-type"] = "tls-creds-psk", ["id"] = "key", ["endpoint"] = endpoint, ["dir"] = directory };
 
-    private async Task<bool> CompareAsync(int rounds, int seconds)
+    private async Task CompareAsync(int rounds, int seconds)
     {
         string image = BootSector.WriteImage(Path.Combine(lab.Directory, "idle.raw")), far = Path.Combine(lab.Directory, "far.raw");
         TestVm plain = await CreateAsync("plain", image), quorum = await CreateAsync("quorum", image);
@@ -83,8 +84,7 @@ internal sealed class Writes(VmLab lab)
         }
 
         Console.WriteLine($"Writes for each second, and processor time of the whole machine for each write. Medians of {rounds} rounds of {seconds} s.");
-        Console.WriteLine($"{"",-26}{"no protection",22}{"protected",22}{"quorum by hand",22}   protected / quorum");
-        bool hasReached = true;
+        Console.WriteLine($"{"",-26}{"no protection",22}{"protected",22}{"quorum by hand",22}");
         foreach ((string name, string options, double goal) in _rows)
         {
             Dictionary<TestVm, (Samples Rate, Samples Busy)> measured = vms.ToDictionary(vm => vm, _ => (new Samples(), new Samples()));
@@ -96,13 +96,16 @@ internal sealed class Writes(VmLab lab)
             }
 
             double ratio = measured[guarded].Rate.Median / measured[quorum].Rate.Median;
-            hasReached &= ratio >= goal;
             string cells = string.Concat(vms.Select(vm => $"{measured[vm].Rate.Median,12:N0}{measured[vm].Busy.Median,7:0} µs"));
-            Console.WriteLine($"{name,-26}{cells}   {ratio:0.00}, goal {goal:0.0}: {(ratio >= goal ? "reached" : "MISSED")}");
+            Console.WriteLine($"{name,-26}{cells}");
+            Goal.AtLeast($"{name}, protected / quorum", ratio, goal);
         }
 
         VmCopyInfo? copy = (await lab.Node.VmAsync(guarded.Name)).Copy;
-        return copy is { IsComplete: true } ? hasReached : throw new InvalidOperationException($"the VM has lost its protection: {copy}");
+        if (copy is not { IsComplete: true })
+        {
+            throw new InvalidOperationException($"the VM has lost its protection: {copy}");
+        }
     }
 
     private async Task<TestVm> CreateAsync(string name, string image, params string[] more)

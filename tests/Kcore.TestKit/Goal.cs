@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace Kcore.TestKit;
 
-/// <summary>Prints the figures of a benchmark beside their goals. After a missed goal, the process continues, and exits with 1 at its end.</summary>
+/// <summary>Prints the figures of a benchmark beside their goals. After a missed goal, the process exits with 1 at its end.</summary>
 public static class Goal
 {
     private static readonly ConcurrentQueue<string> _missed = [];
@@ -34,5 +34,6 @@ public static class Goal
         }
     }
 
-    private static string Text(double value, string unit) => string.Create(CultureInfo.InvariantCulture, $"{value:0.###} {unit}").TrimEnd();
+    private static string Text(double value, string unit) =>
+        string.Create(CultureInfo.InvariantCulture, $"{value:0.###} {unit}").TrimEnd();
 }

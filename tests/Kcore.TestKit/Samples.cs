@@ -11,6 +11,8 @@ public sealed class Samples
 
     public double Median => At(0.5);
 
+    public double Mean => _values.Average();
+
     public double Max => At(1);
 
     public void Add(double value) => _values.Add(value);
@@ -38,7 +40,7 @@ public sealed class Samples
     /// <summary>Returns the mean and its standard error.</summary>
     public string MeanText(string format)
     {
-        double mean = _values.Average();
+        double mean = Mean;
         double error = Math.Sqrt(_values.Sum(v => (v - mean) * (v - mean)) / Math.Max(1, _values.Count - 1) / _values.Count);
         return $"{mean.ToString(format, CultureInfo.InvariantCulture)} ± {error.ToString(format, CultureInfo.InvariantCulture)}";
     }
