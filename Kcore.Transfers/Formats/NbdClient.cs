@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using Kcore.Contracts;
 
@@ -83,15 +84,17 @@ public sealed partial class NbdClient
     public IEnumerable<(long At, ReadOnlyMemory<byte> Data)> ReadBlocks(IEnumerable<long> blocks)
     {
         Queue<(Request Request, byte[] Buffer)> ahead = [];
-        byte[]? free = null;
         using IEnumerator<(long At, int Length)> pieces = PiecesOf(blocks).GetEnumerator();
         while (true)
         {
             while (ahead.Count < InFlightMax && pieces.MoveNext())
             {
-                byte[] buffer = free ?? GC.AllocateUninitializedArray<byte>(PieceMax);
+                byte[] buffer = ArrayPool<byte>.Shared.Rent(PieceMax);
                 Request request = Begin(Command.Read, pieces.Current.At, pieces.Current.Length, []);
-                (request.Into, free) = (buffer.AsMemory(0, request.Length), null);
+                request.Into = buffer.AsMemory(0, request.Length);
+
+                // A server that sends overlapping chunks leaves gaps, which must not have the data of another disk.
+                request.Into.Span.Clear();
                 BytesRead += request.Length;
                 ahead.Enqueue((request, buffer));
             }
@@ -103,7 +106,7 @@ public sealed partial class NbdClient
 
             Wait(oldest.Request, oldest.Request.Into.Span);
             yield return (oldest.Request.At, oldest.Request.Into);
-            free = oldest.Buffer;
+            ArrayPool<byte>.Shared.Return(oldest.Buffer);
         }
     }
 
