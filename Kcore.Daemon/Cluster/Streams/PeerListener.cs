@@ -105,12 +105,12 @@ internal sealed partial class PeerListener(
         object? holder = address;
         try
         {
-            // The first message of the client has often arrived already. Its handshake must not delay the next connection.
-            await Task.Yield();
             client.NoDelay = true;
             await using var tls = new PeerStream(new EagerSocket(client));
             using (var handshake = new TimeLimit(HandshakeLimit, time, stoppingToken))
             {
+                // The first message of the client has often arrived already. Its handshake must not delay the next connection.
+                await Task.Yield();
                 await tls.AuthenticateAsServerAsync(
                     (_, hello, _, _) => ValueTask.FromResult(trust.Current.ForServer(hello.ServerName)), state: null, handshake.Token);
             }

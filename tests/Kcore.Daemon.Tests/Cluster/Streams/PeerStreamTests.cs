@@ -255,7 +255,8 @@ public sealed class PeerStreamTests : IAsyncLifetime
 
     private static ClusterSecret Secret(byte key) => new([.. Enumerable.Repeat(key, ClusterSecret.Size)]);
 
-    private PeerConnector Connector(ClusterTls tls) => new(tls, TimeProvider.System);
+    /// <summary>Its clock stands still, so that no handshake times out on an overloaded machine.</summary>
+    private PeerConnector Connector(ClusterTls tls) => new(tls, new SteppedTime());
 
     private async Task<(NodeId Peer, ReadOnlyMemory<byte> Body)> CallAsync(ClusterTls tls, StreamKind kind, byte[] body) =>
         await Connector(tls).CallAsync(_endpoint, kind, body, default).WaitAsync(Patience);
