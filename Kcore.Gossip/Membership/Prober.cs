@@ -52,6 +52,9 @@ internal sealed class Prober
 
     private TimeSpan Grace => 3 * _turn.Options.ProbePeriod;
 
+    /// <summary>Probes begin once per period, and slow answers lengthen it. A longer grace would leave too little time to refute.</summary>
+    private TimeSpan LongestGrace => 4 * _turn.Options.ProbePeriod;
+
     public void Add(NodeId id) => _order.Add(id);
 
     public void Remove(NodeId id)
@@ -131,10 +134,10 @@ internal sealed class Prober
     private void BeginNext()
     {
         _unanswered.RemoveAll(p => _members.Find(p.Target) is not { Status: MemberStatus.Alive } now || now.Incarnation != p.Incarnation);
-        if (_unanswered is [var first, ..] && _turn.Now - first.Started >= Grace)
+        if (_unanswered is [var first, ..] && _turn.Now - first.FirstPing + (_health.Period / 2) >= Grace)
         {
             _unanswered.RemoveAt(0);
-            Begin(_members.Find(first.Target), repeated: null, Grace);
+            Begin(_members.Find(first.Target), repeated: null, Turn.Sooner(_turn.Now - first.FirstPing, LongestGrace));
         }
         else
         {
@@ -142,10 +145,9 @@ internal sealed class Prober
         }
     }
 
-    /// <summary>With a longer period than usual, the second probe would be late.</summary>
     private bool GetsGrace(Member member) =>
         _members.ActiveCount > Disseminator.SmallCluster && member.Status == MemberStatus.Alive
-        && _suspicions.Count < ManySuspects && _health.Period == _turn.Options.ProbePeriod;
+        && _suspicions.Count < ManySuspects && _health.Period <= LongestGrace;
 
     /// <param name="member">Null if there is no member to probe.</param>
     /// <param name="repeated">An unanswered probe of this member. Its sequence number is used again, so that a late answer still counts.</param>
@@ -157,11 +159,12 @@ internal sealed class Prober
         if (member is not null)
         {
             ulong sequence = repeated?.Sequence ?? _turn.NextSequence();
+            TimeSpan firstPing = repeated?.FirstPing ?? _turn.Now;
             _latest = _probe = new Probe(member.Id, member.Incarnation, sequence, _turn.Now, _health.Period, _health.RoundTrip)
             {
-                FirstPing = repeated?.FirstPing ?? _turn.Now,
+                FirstPing = firstPing,
                 EarlierSilence = earlierSilence,
-                IsTentative = repeated is null && earlierSilence == TimeSpan.Zero && GetsGrace(member),
+                IsTentative = earlierSilence == TimeSpan.Zero && _turn.Now - firstPing < Grace && GetsGrace(member),
             };
             Continue(_probe);
         }

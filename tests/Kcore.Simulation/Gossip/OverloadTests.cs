@@ -33,7 +33,6 @@ public sealed class OverloadTests
     {
         long idle = SentDuring(() => _cluster.RunFor(TimeSpan.FromMinutes(1)));
         Overload(TimeSpan.FromSeconds(15));
-        (_suspicions, _streams) = (0, 0);
 
         long overloaded = SentDuring(() => Overload(TimeSpan.FromMinutes(1)));
 

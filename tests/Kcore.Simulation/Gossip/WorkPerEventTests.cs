@@ -33,6 +33,31 @@ public sealed class WorkPerEventTests
         }
     });
 
+    [Fact]
+    public void Reports_of_all_nodes_share_their_datagrams_and_need_no_stream()
+    {
+        Work work = Measure(100, cluster =>
+        {
+            foreach (SimulatedNode node in cluster.Nodes)
+            {
+                cluster.Put(node, new LocalWrite("network", (ushort)FactKind.Participation, new byte[50]));
+                cluster.RunFor(TimeSpan.FromMilliseconds(30));
+            }
+
+            cluster.RunUntil(cluster.InSync, TimeSpan.FromSeconds(3), "all reports");
+        });
+
+        Assert.True(work is { Datagrams: < 60, Views: <= 3, Streams: 0 }, work.ToString());
+    }
+
+    [Fact]
+    public void A_pause_of_one_node_is_no_work_for_the_others()
+    {
+        Work work = Measure(100, cluster => cluster.Stall(cluster.Nodes[7], TimeSpan.FromSeconds(1.5)));
+
+        Assert.True(work is { Datagrams: < 1, Views: 0, Streams: 0 }, work.ToString());
+    }
+
     private static void Compare(double datagrams, double views, Action<GossipCluster> happen)
     {
         Work small = Measure(40, happen), large = Measure(200, happen);
@@ -44,11 +69,16 @@ public sealed class WorkPerEventTests
 
     private static Work Measure(int count, Action<GossipCluster> happen)
     {
-        var cluster = new GossipCluster(1, count) { Trace = null };
+        var cluster = new GossipCluster(1, count, new GossipOptions { IsReport = FactUrgency.IsReport }) { Trace = null };
         var shells = cluster.Nodes.ToDictionary(n => n, n => new Shell(n));
         cluster.Watch = (node, effect) => shells.GetValueOrDefault(node)?.Take(effect, cluster.Now);
         cluster.StartAll();
         cluster.RunUntil(() => cluster.InSync() && cluster.AllSeeAll(), TimeSpan.FromMinutes(1), "a full view", TimeSpan.FromSeconds(1));
+        foreach (SimulatedNode node in cluster.Nodes)
+        {
+            cluster.Put(node, new LocalWrite("node", (ushort)FactKind.Node, new byte[10]));
+        }
+
         cluster.RunFor(TimeSpan.FromSeconds(15));
         Work idle = During(() => { });
         Work busy = During(() => happen(cluster));
