@@ -8,6 +8,7 @@ using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Hosts;
@@ -22,7 +23,9 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Api.Networks;
 
 /// <summary>Reports networks for <c>kctl</c>, from the local catalog.</summary>
-internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Published<Underlay> underlay, PathObservationSets paths, DataplaneReports kernel, DataplaneOptions options)
+internal sealed class NetworkReports(
+    LocalNode self, CatalogHub catalog, Published<Underlay> underlay, PathObservationSets paths, DataplaneReports kernel,
+    DataplaneOptions options, ClusterLoop cluster)
 {
     /// <summary>Returns one row per name. Several nodes may each have a local network with the same name; <c>describe</c> shows them separately.</summary>
     /// <param name="all">Includes the network <c>default</c>, which every node has for itself.</param>
@@ -95,6 +98,12 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             ? copies[0]
             : OnNode(copies, targetNode.Trim(), now) ?? throw Errors.NotFound(
                 $"network '{copies[0].Name}' is not on node '{targetNode.Trim()}'", Remedy.ShowNetwork(copies[0].Name));
+        if (now.ImpliedParticipants(network).Any())
+        {
+            // The caller probably waits for the missing reports.
+            cluster.HurryViews();
+        }
+
         NetworkSpec spec = network.Spec;
         bool overlay = spec.Type == NetworkType.Vxlan;
         bool hasDomain = spec is not ({ Type: NetworkType.Bridge, OutboundNat: false } or { IsRouted: true });

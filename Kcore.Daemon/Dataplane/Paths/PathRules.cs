@@ -34,6 +34,7 @@ internal sealed record PathRules
     public TimeSpan Search { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>The first questions to new peers are spread randomly over this time, or over this time for every five peers if that is longer.</summary>
+    /// <remarks>In a large cluster it counts for every peer, because the first overlay gives all nodes all their peers at once.</remarks>
     public TimeSpan Spread { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>

@@ -65,7 +65,7 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
     /// <summary>Updates the peers and the size of this node's largest packet. Peers that are missing in the list are removed.</summary>
     public void Observe(IReadOnlyCollection<PathPeer> peers, int fullBytes, TimeSpan now)
     {
-        TimeSpan spread = rules.Spread * Math.Max(1, peers.Count / 5);
+        TimeSpan spread = rules.Spread * (LargeCluster.Is(peers.Count) ? peers.Count : Math.Max(1, peers.Count / 5));
         HashSet<NodeId> gone = [.. _paths.Keys];
         foreach (PathPeer peer in peers)
         {
