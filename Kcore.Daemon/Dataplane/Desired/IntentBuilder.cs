@@ -27,6 +27,7 @@ internal sealed class IntentBuilder
 {
     private Dictionary<NetworkUid, Built> _overlays = [];
     private Dictionary<NodeId, HostWay> _ways = [];
+    private NodeId[] _absent = [];
     private CatalogView _view = CatalogView.Empty;
     private GroupIntent _groups = GroupIntent.None;
 
@@ -40,7 +41,10 @@ internal sealed class IntentBuilder
     /// <param name="Nics">The intent of each record. Null for a NIC that is not here or has no address. While a record does not change, its intent stays the same object.</param>
     /// <param name="HasPrepared">True if NICs are or were prepared for a move. Whether they are here depends on the leases as well.</param>
     /// <param name="HasRemote">True if other nodes have NICs on the network.</param>
-    private sealed record Built(Network Network, OverlayIntent Intent, ImmutableArray<AttachmentRecord> Records, LocalNicIntent?[] Nics, bool HasPrepared, bool HasRemote);
+    /// <param name="Unaware">The absent nodes that have not reported on the network.</param>
+    private sealed record Built(
+        Network Network, OverlayIntent Intent, ImmutableArray<AttachmentRecord> Records, LocalNicIntent?[] Nics, bool HasPrepared,
+        bool HasRemote, NodeId[] Unaware);
 
     /// <summary>How frames reach another node.</summary>
     /// <param name="Fact">The facts that the node published.</param>
@@ -76,6 +80,7 @@ internal sealed class IntentBuilder
         var groups = GroupIntent.Of(view, self.Id, node.Vtep, attachments.All.Select(a => a.Name));
         bool sameGroups = groups.HasSameFilters(_groups);
         _groups = groups == _groups ? _groups : groups;
+        _absent = [.. ways.Keys.Where(n => catalog.Gossip.Members.Find(n) is not { IsActive: true })];
         HashSet<NetworkUid> leased = WithOtherLeases(_view, view);
         Built[] built =
         [
@@ -159,7 +164,8 @@ internal sealed class IntentBuilder
         uint vni = before?.Vni ?? DerivedNames.Vni(network.Name);
         (IPNetwork? prefix, string? obstacle) = Prefix6(network, node, before);
         bool samePrefix = before?.Prefix6 == prefix;
-        bool samePeers = before is not null && ways == _ways;
+        NodeId[] unaware = _absent is [] ? [] : [.. _absent.Except(catalog.View.ParticipantsOf(network.Uid).Select(p => p.Node))];
+        bool samePeers = last is not null && ways == _ways && unaware.SequenceEqual(last.Unaware);
         ImmutableArray<HostedNic> nics = catalog.View.NicsOf(network.Uid);
         bool hasRemote = last is not null && nics == _view.NicsOf(network.Uid) ? last.HasRemote : nics.Any(n => n.Node != self);
         bool sameNics = before is not null && samePrefix && ways == _ways && nics == _view.NicsOf(network.Uid)
@@ -188,7 +194,7 @@ internal sealed class IntentBuilder
             Prefix6 = prefix,
             Obstacle6 = obstacle,
             WithoutKey = [.. WithoutKey(network, self, catalog)],
-            Peers = samePeers ? before!.Peers : [.. Peers(network, ways)],
+            Peers = samePeers ? before!.Peers : [.. Peers(network, ways, unaware)],
             RemoteNics = sameNics ? before!.RemoteNics : hasRemote ? [.. RemoteNics(network, prefix, catalog.View, ways)] : [],
             Floating = catalog.View.Floating.IsEmpty ? [] : [.. FloatingAddresses(network, self, catalog.View, ways)],
             LocalNics = sameLocals ? before!.LocalNics : [.. Array.FindAll(here, n => n is not null)!],
@@ -197,15 +203,15 @@ internal sealed class IntentBuilder
 
         // All other properties depend only on the network, which is the same.
         OverlayIntent intent = before is not null && samePrefix && before.Obstacle6 == obstacle && IntentComparison.HaveSameLists(before, now) ? before : now;
-        if (sameLocals && ReferenceEquals(intent, before) && hasRemote == last!.HasRemote)
+        if (sameLocals && samePeers && ReferenceEquals(intent, before) && hasRemote == last!.HasRemote)
         {
             return last;
         }
 
         // A changed record can lead to an equal intent, which must stay the same object.
         int next = 0;
-        return new Built(
-            network, intent, records, ReferenceEquals(intent, now) ? here : Array.ConvertAll(here, n => n is null ? null : intent.LocalNics[next++]), hasPrepared, hasRemote);
+        here = ReferenceEquals(intent, now) ? here : Array.ConvertAll(here, n => n is null ? null : intent.LocalNics[next++]);
+        return new Built(network, intent, records, here, hasPrepared, hasRemote, unaware);
     }
 
     /// <summary>Adds the ports that this node publishes. A rule whose NIC is not attached is skipped, so packets to its port go to the host itself.</summary>
@@ -262,12 +268,13 @@ internal sealed class IntentBuilder
 
     /// <summary>
     /// Returns the peers ordered by node id. A peer stays while its daemon is suspected or dead. It is removed only if the member has left, or if its host does
-    /// not answer either. A node is a peer before it has reported on the network, so that one pass completes a new overlay.
+    /// not answer either. An active node is a peer before it has reported on the network, so that one pass completes a new overlay.
     /// </summary>
-    private static IEnumerable<PeerIntent> Peers(Network network, Dictionary<NodeId, HostWay> ways) =>
+    /// <param name="unaware">Their kernels may still have a deleted network with the same VNI, and its guests.</param>
+    private static IEnumerable<PeerIntent> Peers(Network network, Dictionary<NodeId, HostWay> ways, NodeId[] unaware) =>
         from way in ways
         let vtep = Endpoint(network, way.Value)
-        where vtep is not null && network.Spec.Nodes.Contains(way.Key)
+        where vtep is not null && network.Spec.Nodes.Contains(way.Key) && !unaware.Contains(way.Key)
         orderby way.Key
         select new PeerIntent(vtep, way.Value.Fact.Name, way.Key);
 

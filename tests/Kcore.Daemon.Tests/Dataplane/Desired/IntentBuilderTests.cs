@@ -36,7 +36,26 @@ public sealed class IntentBuilderTests
         NetworkSpec spec = Overlay() with { Nodes = new NodeSelection([], [B]) };
         CatalogEntry[] entries = [Node(A), Node(B), Node(C), Claim(Created(A, "prod", 1, uid: 1, spec))];
 
-        Assert.Equal([C], Build(entries).Overlays[0].Peers.Select(p => p.NodeUid));
+        Assert.Equal([C], Build(entries, null, Member(A), Member(B), Member(C)).Overlays[0].Peers.Select(p => p.NodeUid));
+    }
+
+    [Fact]
+    public void A_dead_daemon_that_knows_only_an_earlier_network_of_this_name_gets_no_frames()
+    {
+        CatalogEntry[] entries = [Node(A), Node(B), Claim(Created(A, "prod", 2, uid: 2)), Participation(B, 1)];
+        IntentBuilder builder = new();
+
+        Assert.Empty(PeersWith(entries, MemberStatus.Dead));
+        Assert.Equal([B], PeersWith(entries, MemberStatus.Alive));
+        Assert.Empty(PeersWith(entries, MemberStatus.Dead));
+        Assert.Equal([B], PeersWith([.. entries, Participation(B, 2)], MemberStatus.Dead));
+
+        IEnumerable<NodeId> PeersWith(CatalogEntry[] facts, MemberStatus status)
+        {
+            CatalogSnapshot now = Snapshot(facts, Member(A), Member(B, status));
+            DataplaneIntent intent = builder.Next(Self, Underlay, null, now, Attachments(), null, _ => null, HostObservations.None);
+            return intent.Overlays[0].Peers.Select(p => p.NodeUid);
+        }
     }
 
     [Fact]
