@@ -25,6 +25,7 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
     private NftTables? _nft;
     private ForeignRuleset _foreign = ForeignRuleset.Empty;
     private string? _foreignError;
+    private ImmutableArray<StepResult> _failed = [];
 
     // The wanted state that the kernel matched after the last pass. Null if something was left to do.
     private DesiredState? _reached;
@@ -92,11 +93,14 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
                 nextAllowed = nextAllowed is { } other && other < at ? other : at;
             }
 
+            // A step that has failed keeps its error while it is postponed. Otherwise its network would count as ready meanwhile.
+            StepResult[] postponed = [.. _failed.IntersectBy(steps[false], f => f.Step)];
             DataplanePlan allowed = plan with { Steps = [.. steps[true]] };
             if (allowed.IsEmpty || round > RoundsMax)
             {
                 _reached = plan is { IsEmpty: true, HeldBack.IsEmpty: true, Refusals.IsEmpty: true } && nftError is null ? desired : null;
-                return new(plan, [.. failures], nftError, nextAllowed, Filter(desired, observed, plan), nftError is null ? _nft : null)
+                _failed = [.. failures.Union(postponed)];
+                return new(plan, _failed, nftError, nextAllowed, Filter(desired, observed, plan), nftError is null ? _nft : null)
                 {
                     Firewall = ForeignFirewall.Review(_foreign, tables, observed.BridgedFramesPassFirewall, desired),
                     ForeignError = _foreignError,
@@ -109,6 +113,7 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
                 allowed, observed, cancellationToken, nftError is null ? steps[false].OfType<DataplaneStep.ReplaceNft>().FirstOrDefault()?.Tables : tables);
             results.ForEach(made);
             failures = [.. results.Where(r => r.Error is not null)];
+            _failed = [.. failures, .. postponed];
             if (results.Exists(r => r.Step is DataplaneStep.ReplaceNft))
             {
                 nftError = await RefreshNftAsync(read: true, cancellationToken);

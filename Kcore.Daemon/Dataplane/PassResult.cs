@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Dataplane;
 
 /// <summary>The result of a pass.</summary>
 /// <param name="Plan">The steps that are still needed. Empty if everything is as wanted.</param>
-/// <param name="Failures">The failed steps of the last round.</param>
+/// <param name="Failures">The failed steps of the last round, and the postponed ones that had failed before.</param>
 /// <param name="NftError">Why the nftables tables of Kcore could not be read.</param>
 /// <param name="NextAllowed">The earliest time at which a postponed step is allowed.</param>
 /// <param name="Nft">The nftables tables of Kcore as last read. Null if they cannot be read.</param>

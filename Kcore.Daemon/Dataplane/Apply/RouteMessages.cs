@@ -204,11 +204,16 @@ internal sealed class RouteMessages
             Alias = from.Alias == to.Alias ? null : to.Alias,
             Master = from.Master == to.Master ? null : to.Master is null ? 0 : IndexOf(to.Master),
             Mac = Equals(from.Mac, to.Mac) ? null : to.Mac,
-            GenerateIpv6Address = (from, to) is (Link.Bridge f6, Link.Bridge t6) && f6.HasIpv6 != t6.HasIpv6 ? !t6.HasIpv6 : null,
         };
         if (change != new LinkChange())
         {
             Batch.ChangeLink(step.Index, change);
+        }
+
+        // This must follow the MTU. While that is below 1,280, the kernel refuses every message with a setting for IPv6.
+        if ((from, to) is (Link.Bridge { HasIpv6: false }, Link.Bridge { HasIpv6: true }))
+        {
+            Batch.ChangeLink(step.Index, new LinkChange { GenerateIpv6Address = false });
         }
     }
 }
