@@ -125,13 +125,22 @@ internal sealed class AntiEntropy(
     /// </summary>
     public bool RequestByStream(NodeId peer, IReadOnlyList<byte[]> requests)
     {
-        if (!streams.MaySync(peer) || !_repairs.TrySpend(strain.Price, turn.Now))
+        if (streams.AreSlow || !streams.MaySync(peer) || !_repairs.TrySpend(strain.Price, turn.Now))
         {
             return false;
         }
 
         streams.OpenSync(peer, Packets.Join(requests, 0, requests.Count, requests.Sum(f => f.Length)));
         return true;
+    }
+
+    /// <summary>A peer has more than datagrams can carry. If this node declines, a later repair opens the stream.</summary>
+    public void OnStreamHint(NodeId peer)
+    {
+        if (!streams.AreSlow)
+        {
+            OpenStream(peer);
+        }
     }
 
     /// <summary>Fetches missing state from a peer over a stream, because it does not fit into a few datagrams or datagrams do not arrive.</summary>
@@ -227,7 +236,8 @@ internal sealed class AntiEntropy(
         }
         else
         {
-            summaries.AddOpening(exchange.Reply, digest);
+            // While a new node fetches the whole catalog, it compares only the members.
+            summaries.AddOpening(exchange.Reply, !HasAgreed && streams.IsSyncing ? digest with { Catalog = catalog.Root } : digest);
         }
 
         CountAttempt(peer, difference);

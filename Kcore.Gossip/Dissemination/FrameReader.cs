@@ -105,7 +105,7 @@ internal sealed class FrameReader(Roster roster, FailureDetector detector, PeerF
             case FrameType.StreamHint:
                 if (!exchange.IsStream)
                 {
-                    repair.OpenStream(exchange.From);
+                    repair.OnStreamHint(exchange.From);
                 }
 
                 break;

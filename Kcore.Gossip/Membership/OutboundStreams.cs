@@ -6,15 +6,24 @@ namespace Kcore.Gossip;
 /// </summary>
 internal sealed class OutboundStreams(Turn turn, MemberTable members, Strain strain)
 {
+    /// <summary>How long streams count as slow after a slow one has ended.</summary>
+    private static readonly TimeSpan SlowMemory = TimeSpan.FromSeconds(1);
+
     private readonly Dictionary<long, StreamUse> _open = [];
     private long _next = 1;
     private int _probes;
+    private TimeSpan _slowUntil = TimeSpan.MinValue;
 
     /// <summary>The handshake of a stream costs both nodes as much as a hundred datagrams.</summary>
     private int MaxOfEach => strain.IsOn ? 1 : 8;
 
     /// <summary>True while a stream for a repair is open.</summary>
     public bool IsSyncing => _open.Count > _probes;
+
+    /// <summary>
+    /// Handshakes have a lower priority than gossip, so they can starve without any <see cref="Strain"/>. Further ones would add to that.
+    /// </summary>
+    public bool AreSlow => turn.Now < _slowUntil || _open.Values.Any(IsSlow);
 
     /// <summary>Sends a ping over a stream, for networks that drop datagrams.</summary>
     public void OpenProbe(NodeId target, byte[] ping)
@@ -36,11 +45,14 @@ internal sealed class OutboundStreams(Turn turn, MemberTable members, Strain str
 
     public void Close(long stream)
     {
-        if (_open.Remove(stream, out StreamUse? use) && !use.IsSync)
+        if (_open.Remove(stream, out StreamUse? use))
         {
-            _probes--;
+            _probes -= use.IsSync ? 0 : 1;
+            _slowUntil = IsSlow(use) ? turn.Now + SlowMemory : _slowUntil;
         }
     }
+
+    private bool IsSlow(StreamUse use) => use.IsSync && turn.Now - use.Opened >= Strain.Late;
 
     private long? Open(NodeId peer, bool isSync, byte[] body)
     {
@@ -49,7 +61,7 @@ internal sealed class OutboundStreams(Turn turn, MemberTable members, Strain str
             return null;
         }
 
-        _open[_next] = new StreamUse(peer, isSync);
+        _open[_next] = new StreamUse(peer, isSync, turn.Now);
         _probes += isSync ? 0 : 1;
         turn.Emit(new GossipEffect.OpenStream(_next, peer, member.Endpoint, body));
         return _next++;
@@ -57,4 +69,4 @@ internal sealed class OutboundStreams(Turn turn, MemberTable members, Strain str
 }
 
 /// <summary>The peer of a stream, and whether the stream serves a repair (<paramref name="IsSync"/>) or a probe.</summary>
-internal sealed record StreamUse(NodeId Peer, bool IsSync);
+internal sealed record StreamUse(NodeId Peer, bool IsSync, TimeSpan Opened);

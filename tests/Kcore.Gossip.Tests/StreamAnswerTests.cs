@@ -117,6 +117,15 @@ public sealed class StreamAnswerTests
 
         Assert.Empty(node.Effects.OfType<GossipEffect.OpenStream>());
 
+        // After a slow stream, the node declines for a second.
+        long slow = Assert.Single(Offer()).Stream;
+        node.Run(TimeSpan.FromSeconds(0.5), answers: _ => true);
+        Assert.Empty(Offer());
+        node.Handle(new GossipInput.StreamReply(slow, default, Last: true));
+        Assert.Empty(Offer());
+        node.Run(TimeSpan.FromSeconds(1), answers: _ => true);
+        Assert.NotEmpty(Offer());
+
         GossipEffect.OpenStream[] Offer() => [.. peers.SelectMany(peer =>
         {
             node.Receive(peer, Frames.StreamHint());

@@ -316,7 +316,8 @@ internal sealed partial class GossipLoop : IDisposable
                 _socket.Send(send.To, send.Endpoint, send.Payload);
                 break;
             case GossipEffect.OpenStream open:
-                _ = FetchAsync(open, token);
+                // The handshake takes milliseconds, which must neither delay datagrams nor have the priority of this thread.
+                _ = Task.Run(() => FetchAsync(open, token), CancellationToken.None);
                 break;
             case GossipEffect.Respond respond:
                 Respond(respond);
