@@ -33,7 +33,8 @@ internal sealed class SysctlFiles(HomeNamespace home, SysctlJournal journal)
     {
         try
         {
-            return File.ReadAllText(Root + path).Trim();
+            // Most hosts lack the setting of br_netfilter, and an exception would cost more than the rest of a repair.
+            return File.Exists(Root + path) ? File.ReadAllText(Root + path).Trim() : null;
         }
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {

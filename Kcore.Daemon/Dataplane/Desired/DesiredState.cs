@@ -201,6 +201,10 @@ internal sealed class DesiredState
 
     public ImmutableArray<Wanted<Sysctl>> Sysctls => All(n => n.Sysctls, ref field);
 
+    /// <summary>The <see cref="Sysctls"/> without their reasons, each of them once.</summary>
+    public ImmutableArray<Sysctl> Settings =>
+        field.IsDefault ? field = [.. Sysctls.Select(s => s.Value).DistinctBy(s => s.Path, StringComparer.Ordinal)] : field;
+
     public ImmutableArray<Refusal> Refusals => All(n => n.Refusals, ref field);
 
     /// <summary>

@@ -58,7 +58,7 @@ internal sealed partial class KernelReader(
     {
         IReadOnlyList<LinkInfo> links = socket.DumpLinks();
         Dictionary<int, LinkInfo> byIndex = links.ToDictionary(l => l.Index);
-        Dictionary<int, Link> owned = [];
+        Dictionary<int, Link> owned = new(links.Count);
         foreach (LinkInfo info in links)
         {
             if (AsOwned(info, byIndex) is { } link)
@@ -157,16 +157,14 @@ internal sealed partial class KernelReader(
             && byName.GetValueOrDefault(wanted.Master!) is { Group: KcoreMark.LinkGroup } bridge && port.Master == bridge.Index
         select wanted;
 
+    /// <summary>Returns the wanted array itself if the kernel has all of its values. The planner then need not compare them.</summary>
     private static ImmutableArray<Sysctl> AsSeen(DesiredState desired, Dictionary<string, string> values) =>
-    [
-        .. desired.Sysctls
-            .Where(s => values.ContainsKey(s.Value.Path))
-            .DistinctBy(s => s.Value.Path, StringComparer.Ordinal)
-            .Select(s => values[s.Value.Path] is var value && value == s.Value.Value ? s.Value : s.Value with { Value = value }),
-    ];
+        desired.Settings.All(s => values.GetValueOrDefault(s.Path) == s.Value)
+            ? desired.Settings
+            : [.. desired.Settings.Where(s => values.ContainsKey(s.Path)).Select(s => s with { Value = values[s.Path] })];
 
     private static FrozenSet<string> Absent(DesiredState desired, Dictionary<string, string> values) =>
-        desired.Sysctls.Select(s => s.Value.Path).Where(p => !values.ContainsKey(p)).ToFrozenSet(StringComparer.Ordinal);
+        desired.Settings.Select(s => s.Path).Where(p => !values.ContainsKey(p)).ToFrozenSet(StringComparer.Ordinal);
 
     private static FrozenDictionary<string, GuestView> ReadGuests(DesiredState desired, Dictionary<string, LinkInfo> byName) => desired.Guests.ToFrozenDictionary(
         g => g.Value.HostDevice,
@@ -205,11 +203,10 @@ internal sealed partial class KernelReader(
     /// </summary>
     private Dictionary<string, string> ReadSettings(DesiredState desired, Dictionary<string, LinkInfo> byName)
     {
-        Dictionary<string, string> told = new(StringComparer.Ordinal);
+        Dictionary<string, string> told = new(desired.Settings.Length + 1, StringComparer.Ordinal);
         List<string> files = [BridgeNetfilter];
-        foreach (Wanted<Sysctl> wanted in desired.Sysctls)
+        foreach (Sysctl setting in desired.Settings)
         {
-            Sysctl setting = wanted.Value;
             LinkInfo? link = setting.Device is { } device ? byName.GetValueOrDefault(device) : null;
             if (link is not null && Told(setting, link.Settings) is { } value)
             {
@@ -357,7 +354,7 @@ internal sealed partial class KernelReader(
     {
         _neighbours4 = socket.DumpNeighbours(AddressFamily.InterNetwork, _neighbours4);
         _neighbours6 = socket.DumpNeighbours(AddressFamily.InterNetworkV6, _neighbours6);
-        Dictionary<int, KnownNeighbours> known = [];
+        Dictionary<int, KnownNeighbours> known = new(owned.Count);
         foreach ((int index, Link link) in owned)
         {
             LinkEntries v4 = _neighbours4.GetValueOrDefault(index, LinkEntries.None), v6 = _neighbours6.GetValueOrDefault(index, LinkEntries.None);

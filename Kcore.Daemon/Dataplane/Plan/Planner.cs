@@ -17,7 +17,9 @@ internal static class Planner
         desired = HostConflicts.Resolve(desired, observed);
         LinkComparison links = new(desired, observed);
         EntryComparison entries = new(desired, observed, links);
-        Dictionary<string, string> settings = observed.Owned.Sysctls.ToDictionary(s => s.Path, s => s.Value, StringComparer.Ordinal);
+        bool hasSettings = observed.Owned.Sysctls == desired.Settings;
+        Dictionary<string, string> settings =
+            hasSettings ? [] : observed.Owned.Sysctls.ToDictionary(s => s.Path, s => s.Value, StringComparer.Ordinal);
         (DataplaneStep.ReplaceNft? nft, DataplaneStep.ReplaceNft? opened) = KeepClosed(Nft(desired, observed, links), links);
         DataplaneStep[] filter = nft is { Tables: not null } ? [nft] : [], hostWide = [.. Sysctls(w => w.Value.Device is null)];
         List<DataplaneStep> steps =
@@ -64,11 +66,14 @@ internal static class Planner
 
         // A device that this plan creates has the default values. If an existing device lacks the file, this kernel does not have the setting.
         IEnumerable<DataplaneStep> Sysctls(Func<Wanted<Sysctl>, bool> which) =>
-            from wanted in desired.Sysctls.Where(w => which(w) && links.IsWorkedOn(w.Origin)).DistinctBy(w => w.Value.Path, StringComparer.Ordinal)
-            let isMade = wanted.Value.Device is { } device && links.IsMade(device)
+            from wanted in desired.Sysctls.Where(w => which(w) && (!hasSettings || IsMade(w.Value)) && links.IsWorkedOn(w.Origin))
+                .DistinctBy(w => w.Value.Path, StringComparer.Ordinal)
+            let isMade = IsMade(wanted.Value)
             let value = isMade ? null : settings.GetValueOrDefault(wanted.Value.Path)
             where value != wanted.Value.Value && (isMade || !observed.AbsentSysctls.Contains(wanted.Value.Path))
             select new DataplaneStep.WriteSysctl(wanted.Value, value, wanted.Origin);
+
+        bool IsMade(Sysctl setting) => setting.Device is { } device && links.IsMade(device);
     }
 
     private static DataplaneStep.ReplaceNft? Nft(DesiredState desired, ObservedState observed, LinkComparison links)
@@ -142,7 +147,7 @@ internal static class Planner
     {
         // Few settings are remembered, but thousands can be wanted.
         HashSet<string> gone = new(observed.RememberedSysctls.Keys, StringComparer.Ordinal);
-        gone.ExceptWith(desired.Sysctls.Select(w => w.Value.Path));
+        gone.ExceptWith(desired.Settings.Where(s => s.Device is null).Select(s => s.Path));
         return observed.RememberedSysctls
             .Where(r => gone.Contains(r.Key) && !RouterAdvertisements.IsKept(r.Key, desired))
             .OrderBy(r => r.Key, StringComparer.Ordinal)
