@@ -12,8 +12,13 @@ using Kcore.Netlink.Route;
 namespace Kcore.Daemon.Dataplane;
 
 /// <summary>The bridge or the tunnel of an overlay.</summary>
-internal sealed record OverlayDevice(Link Link, ImmutableArray<Wanted<InterfaceAddress>> Gateways)
+internal sealed record OverlayDevice(
+    Link Link, ImmutableArray<Wanted<InterfaceAddress>> Gateways, ImmutableArray<Wanted<TunnelEntry>> Entries)
 {
+    /// <summary>True if an entry of the bridge belongs to this device, so that it cannot have been taken from another one.</summary>
+    public bool Needs(NeighbourInfo entry) =>
+        Equals(entry.Mac, Link.Mac) || (Link is Link.Vxlan && Entries.Any(e => e.Value.Mac.Equals(entry.Mac)));
+
     public IEnumerable<IPNetwork> Destinations => AddressRoutes.Destinations(Gateways.Select(a => a.Value));
 }
 
@@ -117,7 +122,7 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
         from overlay in overlays
         from link in overlay.Links
         where seen.Indexes.ContainsKey(link.Value.Name)
-        select KeyValuePair.Create(seen.Indexes[link.Value.Name], new OverlayDevice(link.Value, overlay.Addresses));
+        select KeyValuePair.Create(seen.Indexes[link.Value.Name], new OverlayDevice(link.Value, overlay.Addresses, overlay.TunnelEntries));
 
     public static IEnumerable<IPNetwork> SubnetsOf(IEnumerable<InterfaceAddress> gateways) =>
         gateways.Where(a => !a.Local.IsIPv6LinkLocal).Select(a => Desired.Subnets.Of(a.Local, a.PrefixLength));
@@ -135,12 +140,11 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
             KernelChange.Address { Info: var address } => At(address.LinkIndex, IsBridge),
             KernelChange.Setting setting => Overlays.GetValueOrDefault(setting.LinkIndex),
 
-            // A route to another destination, or a local entry for another MAC, can have replaced that of another device.
+            // A route to another destination, or an entry for another MAC, can have replaced that of another device.
             KernelChange.Route { Info: { LinkIndex: { } index, Table: RouteSpec.MainTable or RouteSpec.LocalTable } info } route =>
                 At(index, d => IsBridge(d) && (route.Removed || d.Destinations.Contains(info.Destination))),
-            KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb } entry } => At(
-                entry.LinkIndex,
-                d => entry.Master is null || !entry.State.HasFlag(NeighbourState.Permanent) || Equals(entry.Mac, d.Link.Mac)),
+            KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb } entry } fdb =>
+                At(entry.LinkIndex, d => fdb.Removed || entry.Master is null || d.Needs(entry)),
             KernelChange.Neighbour { Info: var entry } => At(entry.LinkIndex, IsBridge),
             _ => null,
         };

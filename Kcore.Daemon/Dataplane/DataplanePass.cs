@@ -25,6 +25,7 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
     private NftTables? _nft;
     private ForeignRuleset _foreign = ForeignRuleset.Empty;
     private string? _foreignError;
+    private ChangeFilter _filter = ChangeFilter.Everything;
     private ImmutableArray<StepResult> _failed = [];
 
     // The wanted state that the kernel matched after the last pass. Null if something was left to do.
@@ -100,7 +101,7 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
             {
                 _reached = plan is { IsEmpty: true, HeldBack.IsEmpty: true, Refusals.IsEmpty: true } && nftError is null ? desired : null;
                 _failed = [.. failures.Union(postponed)];
-                return new(plan, _failed, nftError, nextAllowed, Filter(desired, observed, plan), nftError is null ? _nft : null)
+                return new(plan, _failed, nftError, nextAllowed, _filter, nftError is null ? _nft : null)
                 {
                     Firewall = ForeignFirewall.Review(_foreign, tables, observed.BridgedFramesPassFirewall, desired),
                     ForeignError = _foreignError,
@@ -215,7 +216,14 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
         }
     }
 
-    private static ChangeFilter Filter(DesiredState desired, ObservedState observed, DataplanePlan plan) => new(
+    /// <summary>Keeps what has not changed, because a new dictionary for thousands of devices would be much garbage.</summary>
+    private static ImmutableDictionary<int, T> Renewed<T>(ImmutableDictionary<int, T> last, IEnumerable<KeyValuePair<int, T>> devices)
+    {
+        List<KeyValuePair<int, T>> all = [.. devices];
+        return all.Count == last.Count && all.TrueForAll(last.Contains) ? last : ImmutableDictionary.CreateRange(all);
+    }
+
+    private ChangeFilter Filter(DesiredState desired, ObservedState observed, DataplanePlan plan) => new(
         observed.Owned.Links.Select(l => observed.Indexes[l.Name]).ToHashSet(),
         desired.Links.Select(l => l.Value.Name)
             .Concat(desired.Uplinks.Select(u => u.Value.Device))
@@ -226,9 +234,11 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
             .ToHashSet(StringComparer.Ordinal),
         plan.Refusals.Any(r => !r.IsGuestGone))
     {
-        Nics = ImmutableDictionary.CreateRange(ChangeFilter.IndexesOf(desired.Networks.SelectMany(n => n.Nics).Where(n => n.IsSeparable).Select(n => n.Nic!.Device), observed)),
+        Nics = Renewed(_filter.Nics, ChangeFilter.IndexesOf(
+            desired.Networks.SelectMany(n => n.Nics).Where(n => n.IsSeparable).Select(n => n.Nic!.Device), observed)),
+
         // Only a complete pass withdraws an advisory about a bridge.
-        Overlays = ImmutableDictionary.CreateRange(ChangeFilter.DevicesOf(
+        Overlays = Renewed(_filter.Overlays, ChangeFilter.DevicesOf(
             desired.Networks.Where(n => n.Of is { } of && !plan.Advisories.Any(a => a.StartsWith(of.Bridge, StringComparison.Ordinal))),
             observed)),
         Subnets = [.. ChangeFilter.SubnetsOf(desired.Addresses.Select(a => a.Value))],

@@ -46,12 +46,7 @@ internal sealed record PassResult(
     public ReconcileStatus ToStatus(DataplaneIntent intent, ReconcileStatus last, DateTimeOffset at, TimeSpan took) => new(
         at,
         took,
-        (intent.Self.VxlanDisabled ? [] : intent.Overlays.Select(o => (o.Name, o.LocalNics)))
-            .Concat(intent.Locals.Select(n => (n.Name, n.LocalNics)))
-            .Concat(intent.Routed.Select(r => (r.Name, LocalNics: ImmutableArray<LocalNicIntent>.Empty)))
-            .DistinctBy(n => n.Name, StringComparer.Ordinal)
-            .ToImmutableSortedDictionary(
-                n => n.Name, n => Health(n.Name, n.LocalNics, last.Networks.GetValueOrDefault(n.Name), intent), StringComparer.Ordinal),
+        Networks(intent, last.Networks),
         null,
         Plan.HeldBack.Length,
         Plan.HeldBackReason,
@@ -78,6 +73,20 @@ internal sealed record PassResult(
                 .Where(d => ports.ContainsKey(d.Device))
                 .Select(d => new GuestDrop(ports[d.Device].Network, ports[d.Device].Nic, d.Device, d.Reason, d.Count)),
         ];
+    }
+
+    private ImmutableSortedDictionary<string, NetworkHealth> Networks(
+        DataplaneIntent intent, ImmutableSortedDictionary<string, NetworkHealth> last)
+    {
+        Dictionary<string, NetworkHealth> before = new(last, StringComparer.Ordinal);
+        Dictionary<string, NetworkHealth> now = (intent.Self.VxlanDisabled ? [] : intent.Overlays.Select(o => (o.Name, o.LocalNics)))
+            .Concat(intent.Locals.Select(n => (n.Name, n.LocalNics)))
+            .Concat(intent.Routed.Select(r => (r.Name, LocalNics: ImmutableArray<LocalNicIntent>.Empty)))
+            .DistinctBy(n => n.Name, StringComparer.Ordinal)
+            .ToDictionary(n => n.Name, n => Health(n.Name, n.LocalNics, before.GetValueOrDefault(n.Name), intent), StringComparer.Ordinal);
+        return now.Count == before.Count && now.All(n => ReferenceEquals(n.Value, before.GetValueOrDefault(n.Key)))
+            ? last.WithComparers(StringComparer.Ordinal)
+            : now.ToImmutableSortedDictionary(StringComparer.Ordinal);
     }
 
     private NetworkHealth Health(string network, ImmutableArray<LocalNicIntent> nics, NetworkHealth? last, DataplaneIntent intent)

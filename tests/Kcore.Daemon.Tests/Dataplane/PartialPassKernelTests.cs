@@ -43,6 +43,9 @@ public sealed class PartialPassKernelTests
         await RepairedAsync(node, "bridge fdb replace 52:54:00:00:00:01 dev vxlan14458 master static");
         await RepairedAsync(node, "bridge fdb replace 52:54:00:00:00:01 dev vxlan14458 master permanent");
         await RepairedAsync(node, "bridge fdb replace 52:54:00:00:00:02 dev tap-00000001 master static");
+        string batch = Path.Combine(lab.Folder, "batch"), entry = "52:54:00:00:00:01 dev vxlan14458 master";
+        await File.WriteAllLinesAsync(batch, [$"fdb replace {entry} static", $"fdb del {entry}"]);
+        await RepairedAsync(node, $"bridge -batch {batch}", mayLoseRace: true);
         await RepairedAsync(node, "ip link set kbr-prod down");
         await RepairedAsync(node, "ip link delete kbr-prod");
     }
@@ -83,10 +86,10 @@ public sealed class PartialPassKernelTests
         return node;
     }
 
-    private static async Task RepairedAsync(LabNode node, string damage)
+    private static async Task RepairedAsync(LabNode node, string damage, bool mayLoseRace = false)
     {
         int before = node.Repairs.Count;
-        KernelLab.In(node.Namespace, damage);
+        Assert.True(KernelLab.TryRun("ip", $"netns exec {node.Namespace} {damage}").ExitCode == 0 || mayLoseRace, damage);
         await Until.SeenAsync($"the repair of '{damage}'", async () =>
             await node.Loop.PlanAsync(CancellationToken.None) is var report && report.Plan.IsEmpty && node.Repairs.Count > before
                 ? null
