@@ -81,7 +81,7 @@ internal sealed class DataplaneInputs
         }
     });
 
-    /// <summary>Discards the pending notifications of devices that the caller is about to read, except those about their entries.</summary>
+    /// <summary>Discards the pending notifications of devices that the caller is about to read, except those about entries.</summary>
     public void LooksAt(IEnumerable<string> devices)
     {
         lock (_lock)

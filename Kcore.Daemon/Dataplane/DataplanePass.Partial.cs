@@ -69,8 +69,9 @@ internal sealed partial class DataplanePass
         bool hasOtherRules = change.Added.Concat(change.Removed).Any(n => n.Nic!.Filter is not null);
         return last.With(change, at, took) with
         {
-            Firewall =
-                change.NeedsOtherPackets ? ForeignFirewall.Review(_foreign, _nft, seen.BridgedFramesPassFirewall, _reached) : last.Firewall,
+            Firewall = change.NeedsOtherPackets
+                ? ForeignFirewall.Review(_foreign, _nft, seen.BridgedFramesPassFirewall, _reached)
+                : last.Firewall,
             Groups = hasOtherRules ? GroupTraffic.Of(_reached!.Of!, _nft, at) : last.Groups,
         };
     }
@@ -99,8 +100,9 @@ internal sealed partial class DataplanePass
     }
 
     /// <param name="present">The parts whose neighbour entries exist.</param>
-    /// <returns>Null after an error, for example because a device was deleted meanwhile. The complete pass reports a lasting one.</returns>
-    private ObservedState? Read(DesiredState parts, PartialChange change, ImmutableArray<WantedNetwork> present, IEnumerable<string> listed)
+    /// <returns>Null after an error, for example if a device was deleted meanwhile. The complete pass reports a lasting one.</returns>
+    private ObservedState? Read(
+        DesiredState parts, PartialChange change, ImmutableArray<WantedNetwork> present, IEnumerable<string> listed)
     {
         try
         {

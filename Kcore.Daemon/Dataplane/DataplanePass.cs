@@ -101,6 +101,7 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
             {
                 _reached = plan is { IsEmpty: true, HeldBack.IsEmpty: true, Refusals.IsEmpty: true } && nftError is null ? desired : null;
                 _failed = [.. failures.Union(postponed)];
+                _filter = Filter(desired, observed, plan);
                 return new(plan, _failed, nftError, nextAllowed, _filter, nftError is null ? _nft : null)
                 {
                     Firewall = ForeignFirewall.Review(_foreign, tables, observed.BridgedFramesPassFirewall, desired),

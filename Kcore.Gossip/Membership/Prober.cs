@@ -52,7 +52,7 @@ internal sealed class Prober
 
     private TimeSpan Grace => 3 * _turn.Options.ProbePeriod;
 
-    /// <summary>Probes begin once per period, and slow answers lengthen it. A longer grace would leave too little time to refute.</summary>
+    /// <summary>Probes begin once per period, and slow answers lengthen it. A longer grace leaves too little time to refute.</summary>
     private TimeSpan LongestGrace => 4 * _turn.Options.ProbePeriod;
 
     public void Add(NodeId id) => _order.Add(id);

@@ -207,7 +207,8 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
         bool full = await agents.Sightings.WaitAsync(() => pairs.All(p => Of(p).Standing == Standing.Alive), Patience);
         if (!full)
         {
-            Miss($"no full view within {Patience.TotalSeconds} s; missing: {string.Join(' ', pairs.Where(p => Of(p).Standing != Standing.Alive).Take(5))}");
+            Miss($"no full view within {Patience.TotalSeconds} s; missing: "
+                + string.Join(' ', pairs.Where(p => Of(p).Standing != Standing.Alive).Take(5)));
         }
 
         return Math.Max(since, pairs.Max(p => Of(p).At));

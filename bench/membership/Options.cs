@@ -20,7 +20,8 @@ internal sealed class Options(ProgramArguments line)
 
     public int? Runs { get; } = line.Optional("--runs", "Runs with each side [default: 3, or 1 above 32 nodes]", Between(1, 1000));
 
-    public bool Quick { get; } = line.Flag("--quick", "Fewer updates and crashes, in shorter times. Large clusters get no power cut or storm");
+    public bool Quick { get; } =
+        line.Flag("--quick", "Fewer updates and crashes, in shorter times. Large clusters get no power cut or storm");
 
     public string? Only { get; } = line.Value("--only", null, "Measure only kcore, serf or filled", OneOf([.. Sides, Filled]));
 

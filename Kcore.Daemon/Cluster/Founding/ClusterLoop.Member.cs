@@ -365,7 +365,8 @@ internal sealed partial class ClusterLoop
     }
 
     /// <summary>Meets another epoch of this cluster. Returns true if this node has changed to it.</summary>
-    private async Task<bool> TryFollowAsync(PeerCalls calls, ClusterRef cluster, ClusterRef other, Encounter encounter, CancellationToken token)
+    private async Task<bool> TryFollowAsync(
+        PeerCalls calls, ClusterRef cluster, ClusterRef other, Encounter encounter, CancellationToken token)
     {
         HelloMessage hello = encounter.Hello;
         if (!hello.GivenUp.IsDefaultOrEmpty)

@@ -41,7 +41,8 @@ internal sealed class PeerKeys
         _found = found;
         if (!isSame)
         {
-            Volatile.Write(ref _stated, found.Where(s => s.Value.Holding is not null).ToFrozenDictionary(s => s.Key, s => s.Value.Holding!));
+            Volatile.Write(
+                ref _stated, found.Where(s => s.Value.Holding is not null).ToFrozenDictionary(s => s.Key, s => s.Value.Holding!));
         }
     }
 

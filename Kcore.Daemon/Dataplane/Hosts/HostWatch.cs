@@ -128,7 +128,7 @@ internal sealed class HostWatch(HostWatchRules rules)
         }
     }
 
-    /// <summary>In a large cluster, one reply is enough until a suspicion ends. Otherwise all nodes would keep asking each busy host.</summary>
+    /// <summary>In a large cluster, one reply is enough until a suspicion ends. Otherwise all would keep asking a busy host.</summary>
     private bool IsSettledSuspect(Host host) =>
         LargeCluster.Is(_hosts.Count) && host is { Status: MemberStatus.Suspect, State: HostState.Answers, AskedAt: null };
 

@@ -71,7 +71,7 @@ internal sealed partial class KernelReader
             OwnAddresses([.. bridges.Keys.SelectMany(index => socket.DumpAddresses(index))], bridges);
         ImmutableArray<InterfaceAddress> present = [.. addresses.Select(a => a.Address)];
         subnets?.Add(present);
-        ILookup<bool, RouteInfo> routes = bridges.Keys.SelectMany(index => families.SelectMany(f => socket.DumpRoutes(f, linkIndex: index)))
+        ILookup<bool, RouteInfo> routes = bridges.Keys.SelectMany(i => families.SelectMany(f => socket.DumpRoutes(f, linkIndex: i)))
             .ToLookup(r => r is { Protocol: KcoreMark.Protocol, Table: RouteSpec.MainTable, LinkIndex: not null });
         Dictionary<string, ImmutableArray<Neighbour>> neighbours = new(seen.Owned.Neighbours, StringComparer.Ordinal);
         foreach ((int index, Link bridge) in bridges)

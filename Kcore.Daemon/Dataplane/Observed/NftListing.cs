@@ -65,7 +65,8 @@ internal static class NftListing
         return any
             ? new NftTables(
                 NftSkeleton.Arrange(sets, chains, rules),
-                elements.ToImmutableSortedDictionary(s => s.Key, s => s.Value.WithComparer(StringComparer.Ordinal), StringComparer.Ordinal))
+                elements.ToImmutableSortedDictionary(
+                    s => s.Key, s => s.Value.WithComparer(StringComparer.Ordinal), StringComparer.Ordinal))
             {
                 Counts = counts.ToImmutableDictionary(),
             }

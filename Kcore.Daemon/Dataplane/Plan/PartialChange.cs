@@ -117,7 +117,8 @@ internal sealed record PartialChange
             && Parts.All(part => seen.Indexes.ContainsKey(part.Links[0].Value.Master ?? DeviceOf(part))));
 
     /// <summary>The wanted state of <see cref="Parts"/> alone, without <see cref="Elements"/>.</summary>
-    public DesiredState Wanted(DesiredState whole) => new() { Node = whole.Node, Networks = [.. Parts.Select(n => n with { Nft = null })] };
+    public DesiredState Wanted(DesiredState whole) =>
+        new() { Node = whole.Node, Networks = [.. Parts.Select(n => n with { Nft = null })] };
 
     /// <summary>Returns an intent whose overlays have only the NICs of <see cref="Parts"/>.</summary>
     public DataplaneIntent Narrow(DataplaneIntent whole)

@@ -7,7 +7,7 @@ using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Vms.Drivers;
 
-/// <summary>The programs of QEMU that serve disks by NBD. <see cref="HypervisorUser"/> must have access to their files and sockets.</summary>
+/// <summary>The programs of QEMU that serve disks by NBD. <see cref="HypervisorUser"/> needs access to their files and sockets.</summary>
 internal interface IDiskPrograms
 {
     /// <summary>Serves a raw file to one client while <paramref name="use"/> runs. The socket may appear a moment after its beginning.</summary>

@@ -52,7 +52,8 @@ internal sealed class Filling(NodeLan lan, Fleet fleet, Action<string, double> a
     {
         KctlResult created = await lan.Nodes[0].KctlAsync(
             ["create", "network", NetworkOf(number), "--type", "vxlan", "--gateway-ip", $"10.100.{number}.1"], Patience);
-        return created.ExitCode == 0 || await lan.Nodes[0].KctlAsync(["describe", "network", NetworkOf(number)], Patience) is { ExitCode: 0 }
+        return created.ExitCode == 0
+            || await lan.Nodes[0].KctlAsync(["describe", "network", NetworkOf(number)], Patience) is { ExitCode: 0 }
             ? null
             : created.ToString();
     });
@@ -64,6 +65,7 @@ internal sealed class Filling(NodeLan lan, Fleet fleet, Action<string, double> a
         var request = new AttachNicRequest { Name = $"guest-{number}", Network = NetworkOf(node + (number % 2)) };
         using var api = new NodeApi(lan.Nodes[node].Socket, Patience);
         await Until.SeenAsync(
-            Patience, $"{request.Name} is attached", async () => await api.AttachAsync(request) is { Value: null } no ? no.TestFacts : null);
+            Patience, $"{request.Name} is attached",
+            async () => await api.AttachAsync(request) is { Value: null } no ? no.TestFacts : null);
     }
 }

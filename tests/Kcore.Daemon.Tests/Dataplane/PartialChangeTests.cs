@@ -43,7 +43,9 @@ public sealed class PartialChangeTests
                 }
 
                 DataplanePlan rest = Planner.Plan(wanted, kernel.Observe(wanted));
-                Assert.True(rest.IsEmpty || PartialChange.Between(desired, wanted) is null, $"seed {seed}, round {round}: {PlanRenderer.Text(rest)}");
+                Assert.True(
+                    rest.IsEmpty || PartialChange.Between(desired, wanted) is null,
+                    $"seed {seed}, round {round}: {PlanRenderer.Text(rest)}");
                 Apply(kernel, rest);
                 (intent, desired) = (next, wanted);
             }
@@ -178,7 +180,7 @@ public sealed class PartialChangeTests
         return intent with
         {
             Overlays = [.. intent.Overlays.Select(o => o.Name == "prod" ? o with { LocalNics = [nic] } : o).UnionBy([added], o => o.Name)],
-            Groups = new GroupIntent { Shared = [(GroupFilter.Hosts, "10.9.0.1"), (GroupFilter.Hosts, $"10.{random.Next(8, 10)}.0.0/16")] },
+            Groups = new() { Shared = [(GroupFilter.Hosts, "10.9.0.1"), (GroupFilter.Hosts, $"10.{random.Next(8, 10)}.0.0/16")] },
         };
 
         Admission Rule() => Intents.Allow(random.Next(80, 82), $"10.0.0.0/{random.Next(8, 11)}");

@@ -115,7 +115,8 @@ public sealed class PassTests
 
         // The entry of a NIC is always read, other entries of its port only after a notification.
         KernelLab.In(node.Namespace, $"bridge fdb replace {DerivedNames.MacText(Nic(4).Mac)} dev {tap} master static");
-        Assert.Equal((false, true, false), (pass.HasDevices([Nic(4).Device], []), pass.HasDevices([tap], []), pass.HasDevices([tap], [tap])));
+        Assert.Equal(
+            (false, true, false), (pass.HasDevices([Nic(4).Device], []), pass.HasDevices([tap], []), pass.HasDevices([tap], [tap])));
 
         // The other node has as many NICs.
         DesiredState With(int[] hosts) => DesiredStateBuilder.From(

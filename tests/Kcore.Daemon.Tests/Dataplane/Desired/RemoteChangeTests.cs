@@ -13,7 +13,7 @@ using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
 namespace Kcore.Daemon.Tests.Dataplane.Desired;
 
-/// <summary>Counts the bytes that the view and the intent allocate for changes of others, with 100 nodes, 50 overlays and 1,000 NICs.</summary>
+/// <summary>Counts what the view and the intent allocate for changes of others, with 100 nodes, 50 overlays and 1,000 NICs.</summary>
 public sealed class RemoteChangeTests
 {
     private static readonly LocalNode Self = new(A, "node-a", false, "0.1.0");
