@@ -1,11 +1,9 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tasks;
-using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Schedules;
@@ -37,12 +35,8 @@ internal sealed class BackupLoop(
 
         read.Within(Look);
         ImmutableArray<ScheduleState> states = schedules.StatesOf(now);
-        HashSet<string> listed = [.. states.SelectMany(KeysOf)];
-        return
-        [
-            .. states.SelectMany(state => StepsOf(state, now)),
-            .. schedules.Own(now).Select(f => FactKeys.Backup(f.Schedule, f.Vm)).Where(key => !listed.Contains(key)).Select(key => new BackupStep.Forget(key)),
-        ];
+        BackupStep[] steps = [.. states.SelectMany(state => StepsOf(state, now))];
+        return schedules.Unneeded(now, states).Count == 0 ? steps : steps.Append(new BackupStep.Forget());
     }
 
     protected override object KeyOf(BackupStep step) => step switch
@@ -81,20 +75,13 @@ internal sealed class BackupLoop(
             case BackupStep.Survey(var name):
                 await surveys.RunAsync(name, token);
                 break;
-            case BackupStep.Forget(var key):
-                await cluster.PutAsync([LocalWrite.Remove(key, (ushort)FactKind.Backup)], token);
+            case BackupStep.Forget:
+                await schedules.ForgetAsync(token);
                 break;
         }
 
         return null;
     }
-
-    /// <summary>Returns the keys of the facts that are still needed. The latest ones of a renamed VM have its old name.</summary>
-    private static IEnumerable<string> KeysOf(ScheduleState state) =>
-        from vm in state.Vms
-        where vm.Exists || vm.Latest is not null
-        from name in (string[])[vm.Vm, vm.Latest?.Vm ?? vm.Vm, vm.Copy.Latest?.Vm ?? vm.Vm]
-        select FactKeys.Backup(state.Schedule.Name, name);
 
     private IEnumerable<BackupStep> StepsOf(ScheduleState state, CatalogSnapshot now)
     {
@@ -153,5 +140,5 @@ internal abstract record BackupStep
     internal sealed record Survey(string Schedule) : BackupStep;
 
     /// <summary>Withdraws what this node has published about a schedule or a VM that is gone.</summary>
-    internal sealed record Forget(string Key) : BackupStep;
+    internal sealed record Forget : BackupStep;
 }

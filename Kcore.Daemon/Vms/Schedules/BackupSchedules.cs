@@ -17,7 +17,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
 {
     private readonly HostZone _zone = new(time);
 
-    // Serializes changes of this node's facts. Otherwise one could undo another.
+    // Serializes changes of this node's facts. Otherwise one could undo another, which would wait for ever to see its result.
     private readonly SemaphoreSlim _turn = new(1, 1);
 
     public ImmutableArray<ScheduleState> Current => StatesOf(catalog.Current.Current);
@@ -134,10 +134,31 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
                 : new BackupFact(schedule, vm, self.Name) { Instance = instance };
     }
 
+    /// <summary>Withdraws the facts that are <see cref="Unneeded"/>. Returns when the catalog shows it.</summary>
+    public async Task ForgetAsync(CancellationToken token)
+    {
+        using Turn turn = await Turn.TakeAsync(_turn, token);
+        CatalogSnapshot before = catalog.Current.Current;
+        HashSet<string> keys = Unneeded(before, StatesOf(before));
+        await cluster.PutAsync([.. keys.Select(key => LocalWrite.Remove(key, (ushort)FactKind.Backup))], token);
+        await catalog.Current.WhenAsync(now => !keys.Overlaps(OwnKeys(now)), token);
+    }
+
+    /// <summary>Returns the keys of this node's facts about schedules and VMs that are gone.</summary>
+    public HashSet<string> Unneeded(CatalogSnapshot now, ImmutableArray<ScheduleState> states) =>
+        [.. OwnKeys(now).Except(states.SelectMany(KeysOf), StringComparer.Ordinal)];
+
     public void Dispose() => _turn.Dispose();
 
     /// <summary>The facts that this node publishes.</summary>
     public IEnumerable<BackupFact> Own(CatalogSnapshot now) => now.View.Origins.GetValueOrDefault(self.Id)?.Others.OfType<BackupFact>() ?? [];
+
+    /// <summary>Returns the keys of the facts that are still needed. The latest ones of a renamed VM have its old name.</summary>
+    private static IEnumerable<string> KeysOf(ScheduleState state) =>
+        from vm in state.Vms
+        where vm.Exists || vm.Latest is not null
+        from name in (string[])[vm.Vm, vm.Latest?.Vm ?? vm.Vm, vm.Copy.Latest?.Vm ?? vm.Vm]
+        select FactKeys.Backup(state.Schedule.Name, name);
 
     /// <summary>Returns the warning for a missing password.</summary>
     /// <exception cref="RefusedException">The request is no update.</exception>
@@ -197,6 +218,8 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         };
         return Receipt(verb, spec.Name) with { Warnings = warnings.IsEmpty ? null : warnings };
     }
+
+    private IEnumerable<string> OwnKeys(CatalogSnapshot now) => Own(now).Select(f => FactKeys.Backup(f.Schedule, f.Vm));
 
     private bool Has(CatalogSnapshot now, LocalWrite write) =>
         now.View.Origins.GetValueOrDefault(self.Id)?.Entries.Any(e => e.Key == write.Key && e.Value.Span.SequenceEqual(write.Value.Span)) == true;

@@ -1,6 +1,10 @@
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Schedules;
 using Kcore.TestKit;
+using Kcore.Transfers.Store;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
@@ -53,6 +57,25 @@ public sealed class DeleteBackupTests
         await bench.RunAsync($"backup delete {client.ListSchedules().Value[0].Vms[1].Vm} --all --schedule nightly");
 
         await ShowsAsync(client, vms => vms is [{ Vm: "db", Backups: 1 }]);
+    }
+
+    [SkippableFact]
+    public async Task A_change_of_a_fact_ends_although_the_daemon_withdraws_that_fact()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        BackupSchedules schedules = bench.Services.GetRequiredService<BackupSchedules>();
+        CatalogHub catalog = bench.Services.GetRequiredService<CatalogHub>();
+        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(2));
+
+        // The first change of each fact causes its withdrawal, which the second one meets.
+        for (int i = 0; i < 100; i++)
+        {
+            var vm = new VmIdentity($"vm-{i / 2}", null);
+            await schedules.UpdateAsync("gone", [vm], fact => fact with { Deletions = fact.Deletions + 1 }, patience.Token);
+        }
+
+        await Until.SeenAsync(
+            "the facts are withdrawn", () => Task.FromResult(schedules.Own(catalog.Current.Current).FirstOrDefault()?.Vm));
     }
 
     private static Task ShowsAsync(KcoreClient client, Func<VmBackups[], bool> isWanted) => Until.SeenAsync("the schedule shows it", () =>
