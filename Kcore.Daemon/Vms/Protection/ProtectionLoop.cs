@@ -191,7 +191,8 @@ internal sealed class ProtectionLoop(
             yield return new ProtectionStep.Act(vm, step, row);
         }
 
-        if (isTended)
+        // A hypervisor that is being frozen would not answer, and the step that releases its guest would wait for the timeout.
+        if (isTended && step != OwnerStep.Freeze)
         {
             yield return new ProtectionStep.Tend(vm);
         }
