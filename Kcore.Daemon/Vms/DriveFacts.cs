@@ -14,7 +14,9 @@ namespace Kcore.Daemon.Vms;
 internal sealed class DriveFacts(LocalNode self, IOwnFacts cluster, ICatalog catalog, DriveWatch drives, TimeProvider time, ILogger logger)
     : Upkeep<LocalWrite>("the published state of the drives", time, logger)
 {
-    public override IEnumerable<Finding> Findings => base.Findings.Concat(FailedDrives.FindingsOf(catalog.Current.Current));
+    private readonly Derived<CatalogSnapshot, Finding[]> _ofNodes = new(now => [.. FailedDrives.FindingsOf(now)]);
+
+    public override IEnumerable<Finding> Findings => base.Findings.Concat(_ofNodes.Of(catalog.Current.Current));
 
     protected override IEnumerable<LocalWrite> Due(Watch read)
     {

@@ -15,6 +15,9 @@ internal sealed class ClockCheck(LocalNode self, CatalogHub catalog, NodeProxy p
     /// <summary>Five clocks outvote two wrong ones, and the cost does not grow with the cluster.</summary>
     private const int PeersMax = 4;
 
+    /// <summary>With this host, these are the majority, whatever the other clocks show.</summary>
+    private const int PeersEnough = PeersMax / 2;
+
     /// <summary>A jump of the clock sends no notification.</summary>
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(10);
 
@@ -54,6 +57,23 @@ internal sealed class ClockCheck(LocalNode self, CatalogHub catalog, NodeProxy p
         }
     }
 
+    /// <summary>Asks only nodes whose answers can change the verdict, because each question costs a handshake.</summary>
+    /// <param name="known">Earlier answers. They count while their nodes are alive, so a node that joins replaces none of them.</param>
+    /// <param name="alive">The other nodes, in the order in which they are asked.</param>
+    internal static async Task<PeerClock[]> SurveyAsync(
+        PeerClock[] known, Member[] alive, Func<PeerClock, bool> agrees, Func<Member, Task<PeerClock>> ask)
+    {
+        PeerClock[] peers = [.. known.Where(p => p.Time is not null && Array.Exists(alive, m => m.Id == p.Node.Id))];
+        for (int wanted = PeersEnough; wanted <= PeersMax && peers.Count(agrees) < PeersEnough; wanted += PeersEnough)
+        {
+            IEnumerable<Member> unasked = alive.ExceptBy(peers.Select(p => p.Node.Id), m => m.Id);
+            PeerClock[] answers = await Task.WhenAll(unasked.Take(wanted - peers.Length).Select(ask));
+            peers = [.. peers, .. answers];
+        }
+
+        return peers;
+    }
+
     private static string TextOf(TimeSpan lead)
     {
         (double count, string unit) = lead.Duration() switch
@@ -71,14 +91,15 @@ internal sealed class ClockCheck(LocalNode self, CatalogHub catalog, NodeProxy p
     {
         // Each node asks its successors, so all nodes get the same number of requests.
         IEnumerable<Member> alive = catalog.Current.Current.Members.Where(m => m.Id != self.Id && m.Status == MemberStatus.Alive);
-        Member[] asked = [.. alive.OrderBy(m => (m.Id.CompareTo(self.Id) < 0, m.Id)).Take(PeersMax)];
-        bool isDoubtful = IsDoubtful();
-        _peers = await Task.WhenAll(asked.Select(async node =>
-            Array.Find(_peers, p => p.Node.Id == node.Id && p.Time is not null && !isDoubtful) ?? await AskAsync(node, token)));
+        Member[] successors = [.. alive.OrderBy(m => (m.Id.CompareTo(self.Id) < 0, m.Id))];
+        _peers = await SurveyAsync(IsDoubtful() ? [] : _peers, successors, Agrees, node => AskAsync(node, token));
 
         bool isSynchronised = IsDoubtful() && await IsSynchronisedAsync(token);
         _findings = [.. FindingsOf(clock.Update(PeerTimes, isSynchronised), time.GetUtcNow(), isSynchronised)];
     }
+
+    private bool Agrees(PeerClock peer) =>
+        TimeOf(peer) is { } other && other >= ClockState.Earliest && ClockSkew.Agree(other, time.GetUtcNow());
 
     private bool IsDoubtful() => clock.Judge(PeerTimes, isSynchronised: false).Fault != ClockFault.None;
 
@@ -131,5 +152,5 @@ internal sealed class ClockCheck(LocalNode self, CatalogHub catalog, NodeProxy p
     }
 
     /// <param name="Time">Null if the node has not answered.</param>
-    private sealed record PeerClock(Member Node, DateTimeOffset? Time, long Timestamp);
+    internal sealed record PeerClock(Member Node, DateTimeOffset? Time, long Timestamp);
 }

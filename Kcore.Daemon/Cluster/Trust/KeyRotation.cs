@@ -49,6 +49,13 @@ internal static class KeyRotation
     public static KeyStep? Next(
         KeyHolding own, IReadOnlyCollection<NodeId> others, IReadOnlyDictionary<NodeId, KeyHolding> stated)
     {
+        // The usual case, which every new view of the members repeats: all nodes have the same single key.
+        if (own.Held is [var only] && only == own.Active
+            && others.All(n => !stated.TryGetValue(n, out KeyHolding? other) || (other.Held is [var single] && single == only)))
+        {
+            return null;
+        }
+
         List<KeyHolding> theirs = [.. others.Where(stated.ContainsKey).Select(n => stated[n])];
         ImmutableArray<KeyName> known = [.. theirs.SelectMany(h => h.Held)];
         foreach (KeyName mine in own.Held)
