@@ -22,10 +22,21 @@ internal sealed class Watch(TimeProvider time)
     public T Read<T, TPart>(Published<T> source, Func<T, TPart> part)
         where T : class
     {
-        T value = source.Current;
+        (T value, long revision) = source.Read();
         TPart seen = part(value);
-        _changes.Add(over => source.WhenAsync(now => !EqualityComparer<TPart>.Default.Equals(part(now), seen), over));
+        _changes.Add(UntilDifferentAsync);
         return value;
+
+        // Most waits are cancelled, and an exception costs more than most turns of a loop.
+        async Task UntilDifferentAsync(CancellationToken over)
+        {
+            T now = value;
+            while (!over.IsCancellationRequested && EqualityComparer<TPart>.Default.Equals(part(now), seen))
+            {
+                await source.ChangedSince(revision, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                (now, revision) = source.Read();
+            }
+        }
     }
 
     /// <summary>The next wait also ends when this task ends.</summary>
