@@ -52,9 +52,20 @@ internal sealed class VmHealth(
     {
         VmRecord[] others = [.. table.Current.Current.Records.Values.Where(v => v.IsWanted && v.Id != created?.Id)];
         VmRecord[] vms = created is { IsWanted: true } ? [.. others, created] : others;
-        long growth = vms.Sum(v => v.Spec.MemoryBytes)
-            - others.Sum(v => Math.Min(v.Spec.MemoryBytes, locals.Of(v).Status.Current.Process?.MemoryBytes() ?? 0));
-        return vms.Length == 0 ? null : Memory(vms.Length, vms.Sum(v => v.Spec.MemoryBytes), growth, Host.Current.AvailableMemory);
+        if (vms.Length == 0)
+        {
+            return null;
+        }
+
+        long memory = vms.Sum(v => v.Spec.MemoryBytes), growth = memory, available = Host.Current.AvailableMemory;
+
+        // Reading a process is expensive, and cannot change the answer once the rest fits.
+        for (int i = 0; i < others.Length && growth > available; i++)
+        {
+            growth -= Math.Min(others[i].Spec.MemoryBytes, locals.Of(others[i]).Status.Current.Process?.MemoryBytes() ?? 0);
+        }
+
+        return Memory(vms.Length, memory, growth, available);
     }
 
     /// <param name="memory">The memory of all VMs that should run, in bytes.</param>
@@ -117,8 +128,7 @@ internal sealed class VmHealth(
     /// <param name="storage">As <see cref="VmDisk.Storage"/>.</param>
     private string? Space(string? storage, (VmRecord Vm, VmStatus Status)[] vms)
     {
-        Disk[] disks = [.. vms.SelectMany(v => _disks.Of(v.Vm)).Where(d => d.Spec.Storage == storage)];
-        if (disks.Length == 0)
+        if (!vms.Any(v => v.Vm.AllDisks.Any(d => d.Storage == storage)))
         {
             return null;
         }
@@ -127,7 +137,8 @@ internal sealed class VmHealth(
         try
         {
             var drive = Host.Files.SpaceOf(directory);
-            return Space(directory, drive.Total, drive.Free, disks.Sum(d => Math.Max(0, d.Spec.Bytes - Host.Files.UsedBytes(d.Path))));
+            return Space(directory, drive.Total, drive.Free, () => vms.SelectMany(v => _disks.Of(v.Vm))
+                .Where(d => d.Spec.Storage == storage).Sum(d => Math.Max(0, d.Spec.Bytes - Host.Files.UsedBytes(d.Path))));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -135,14 +146,15 @@ internal sealed class VmHealth(
         }
     }
 
-    /// <param name="growth">Number of bytes by which the sparse disks of the guests may still grow.</param>
-    internal static string? Space(string directory, long total, long free, long growth)
+    /// <param name="readGrowth">Returns the bytes by which the sparse disks may still grow. It looks at each file.</param>
+    internal static string? Space(string directory, long total, long free, Func<long> readGrowth)
     {
         long percent = total == 0 ? 0 : (total - free) * 100 / total;
+        long growth = percent < FullPercent ? 0 : readGrowth();
 
         // Other words end an acknowledgement, but other numbers do not.
         string urgency = percent >= LastPercent ? "free space now, because " : "";
-        return percent < FullPercent || growth == 0 ? null : string.Create(
+        return growth == 0 ? null : string.Create(
             CultureInfo.InvariantCulture,
             $"{directory} is {percent} % full: {DiskSpace.Text(free)} are free and the disks of the VMs "
             + $"may grow by {DiskSpace.Text(growth)}; {urgency}VMs pause when it is full");

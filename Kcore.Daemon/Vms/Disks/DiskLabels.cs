@@ -56,7 +56,7 @@ internal sealed class DiskLabels(VmDirectories directories)
 
             // The label of the boot disk is written last, because it is the one that other nodes get.
             IEnumerable<string> others = _store.LabelsOf(vm).Where(p => Host.Files.DirectoryExists(Path.GetDirectoryName(p)!));
-            foreach (string path in others.Append(directories.Of(vm.Name).Label))
+            foreach (string path in label == known ? others : others.Append(directories.Of(vm.Name).Label))
             {
                 Write(path, label, vm);
             }

@@ -209,9 +209,12 @@ internal sealed partial class VmDisks(VmDirectories directories)
         {
             VmFiles files = directories.Of(vm.Name);
             return _store.AttachedOf(vm).Select(d => FaultOf(d.Path)).FirstOrDefault(f => f is not null)
-                ?? (!Owns(vm) ? $"its disk {files.Disk} belongs to another VM"
-                    : _labels.Of(vm)?.Role is not (null or DiskRole.Disk) ? $"its disk {files.Disk} is labelled as a replica"
-                    : ShortOf(vm)?.Fault);
+                ?? DiskLabel.Read(files.Label) switch
+                {
+                    { } label when !label.IsOf(vm.Id) => $"its disk {files.Disk} belongs to another VM",
+                    { Role: not (null or DiskRole.Disk) } => $"its disk {files.Disk} is labelled as a replica",
+                    _ => ShortOf(vm)?.Fault,
+                };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or RefusedException)
         {

@@ -10,7 +10,7 @@ internal sealed class VmJobs(TimeProvider time)
 
     public Published<ImmutableList<RunningJob>> Current { get; } = new([]);
 
-    public bool Has(string vm, Job job) => Of(vm, job).Any();
+    public bool Has(string vm, Job job) => !Current.Current.IsEmpty && Of(vm, job).Any();
 
     /// <summary>Begins a job, which runs until the result is disposed.</summary>
     /// <exception cref="Catalog.RefusedException">Another job prevents it.</exception>

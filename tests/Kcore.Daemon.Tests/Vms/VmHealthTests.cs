@@ -17,7 +17,7 @@ public sealed class VmHealthTests
     [InlineData(1, 0, null)]
     public void A_host_disk_that_guests_may_fill_is_told_in_time(int freeOfHundred, int growth, string? finding)
     {
-        string? found = VmHealth.Space("/var/lib/kcore-vm", 100 * Gibibyte, freeOfHundred * Gibibyte, growth * Gibibyte);
+        string? found = VmHealth.Space("/var/lib/kcore-vm", 100 * Gibibyte, freeOfHundred * Gibibyte, () => growth * Gibibyte);
 
         Assert.Equal(finding is null, found is null);
         Assert.Contains(finding ?? "", found ?? "", StringComparison.Ordinal);
