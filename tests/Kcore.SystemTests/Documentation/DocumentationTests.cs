@@ -118,7 +118,7 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
 
         bool isEndless = command.Text.Contains("--follow", StringComparison.Ordinal) || command.Text.Contains("--watch", StringComparison.Ordinal);
         CommandResult result = await ShellAsync(host, $"{functions}\n{(isEndless ? "timeout 3 " : "")}{Real(command.Text)}");
-        string text = PackageVersion().Replace(Shown(result.Stdout + result.Stderr), "0.2.0");
+        string text = PackageVersion().Replace(Shown(result.Stdout + result.Stderr), "0.3.0");
         bool isRefused = command.Output.Any(line => line.StartsWith("Error: ", StringComparison.Ordinal));
         return !isEndless && isRefused != result.ExitCode is not (0 or 9 or 10) ? $"exit code {result.ExitCode}\n{text}"
             : command.Output.IsEmpty ? null
@@ -137,6 +137,6 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
     private static string Shown(string text) => _names.Where(n => !n.Shown.StartsWith("host", StringComparison.Ordinal)).Aggregate(text, (all, name) => all.Replace(name.Real, name.Shown, StringComparison.Ordinal));
 
     /// <summary>In JSON, the plus sign is an escape sequence.</summary>
-    [GeneratedRegex(@"0\.2\.0(\+|\\u002B)[0-9]{14}(\.local)?\.[0-9a-f]{10}", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
+    [GeneratedRegex(@"0\.3\.0(\+|\\u002B)[0-9]{14}(\.local)?\.[0-9a-f]{10}", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex PackageVersion();
 }

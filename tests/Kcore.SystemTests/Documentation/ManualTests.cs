@@ -9,17 +9,41 @@ namespace Kcore.SystemTests.Documentation;
 [Trait("Category", "short")]
 public sealed partial class ManualTests
 {
-    private const string Upgrades = "docs/guide/upgrade.md";
+    private const string Upgrades = "docs/reference/old-versions.md";
 
     [Fact]
     public void The_guide_can_be_read_in_an_evening()
     {
         Assert.DoesNotContain(MarkdownPage.Guide.Select(page => (page.Path, page.Words)), page => page.Words > 1800);
-        Assert.InRange(MarkdownPage.Guide.Sum(page => page.Words), 1, 24_000);
+        Assert.InRange(MarkdownPage.Guide.Sum(page => page.Words), 1, 19_999);
     }
 
     [Fact]
-    public void Only_the_page_on_upgrades_names_commits()
+    public void Every_page_of_the_guide_says_what_the_web_UI_can_do() => Assert.Empty(
+        from page in MarkdownPage.Guide where !page.Text.Contains("web UI", StringComparison.Ordinal) select page.Path);
+
+    [Fact]
+    public void The_web_UI_has_every_label_that_the_guide_names()
+    {
+        HashSet<string> texts = Repository.Files("Kcore.Web/src")
+            .SelectMany(path => Repository.Read(path).Split(['"', '<', '>'], StringSplitOptions.TrimEntries))
+            .Select(text => text.TrimEnd('…')).ToHashSet(StringComparer.Ordinal);
+        string[] labels =
+        [
+            .. from page in MarkdownPage.Guide
+               from bold in Bold().Matches(page.Text)
+               let text = bold.Groups["text"].Value
+               where char.IsUpper(text[0]) && text[^1] is not ('.' or ',')
+               from label in text.Split(" > ")
+               select label,
+        ];
+
+        Assert.NotEmpty(labels);
+        Assert.Empty(labels.Except(texts, StringComparer.Ordinal));
+    }
+
+    [Fact]
+    public void Only_the_page_on_old_versions_names_commits()
     {
         Assert.Matches(Commit(), MarkdownPage.At(Upgrades).Text);
         Assert.Empty(
@@ -71,6 +95,10 @@ public sealed partial class ManualTests
         let target = Path.GetRelativePath(Repository.Root, path)
         where !Path.Exists(path) || (parts is [_, var anchor] && !MarkdownPage.At(target).Anchors.Contains(anchor, StringComparer.OrdinalIgnoreCase))
         select $"{page.Path}: {link}";
+
+    /// <summary>Labels of the web UI, such as <c>**Nodes > Add node**</c>, or a warning, which ends with a period or a comma.</summary>
+    [GeneratedRegex(@"\*\*(?<text>[^*]+)\*\*", RegexOptions.ExplicitCapture, 10000)]
+    private static partial Regex Bold();
 
     /// <summary>A short or full hash with digits and letters, or the released commit that has only digits.</summary>
     [GeneratedRegex(@"\b(6859027|(?!ed25519)(?=[a-f]*\d)(?=\d*[a-f])([0-9a-f]{7}|[0-9a-f]{40}))\b", RegexOptions.ExplicitCapture, 10000)]

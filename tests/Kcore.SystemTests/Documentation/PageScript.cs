@@ -64,6 +64,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         {
             NeedsLinux = true,
             Skipped = [("curl", Apt), ("apt-get", Apt), ("kctl node install", Apt), ("kctl ssh", Interactive)],
+            After = "kctl delete user admin; kctl set cluster --https off",
         },
         new("docs/guide/small-office.md", "kctl create network lan --type vxlan --gateway-ip 192.168.41.1 --wait", "@h2 " + Share, Share)
         {
@@ -253,6 +254,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Between = [("kctl move nic web-01 --network private --to", 2, "kctl move nic web-01 --network private --to h1")],
             Skipped = [("virsh", "needs libvirt"), ("kctl get nics", "shows a guest of libvirt: HypervisorTests")],
         },
+        new("docs/reference/old-versions.md") { Skipped = [("", "ClusterUpgradeTests runs it")] },
         new("docs/reference/symptoms.md") { After = "rm /etc/sysctl.d/50-forward.conf" },
     ];
 }
