@@ -17,8 +17,7 @@ internal sealed record ServerProcess(int Pid, ulong StartTime, string Configurat
     {
         ServerProcess[] found =
         [
-            .. FindAll((_, arguments) => ConfigurationOf(arguments))
-                .Where(p => Path.GetDirectoryName(p.Found) == directory)
+            .. FindAll((_, arguments) => ConfigurationOf(arguments) is { } file && Path.GetDirectoryName(file) == directory ? file : null)
                 .Select(p => new ServerProcess(p.Pid, p.StartTime, p.Found)),
         ];
         HashSet<int> pids = [.. found.Select(p => p.Pid)];
