@@ -14,6 +14,9 @@ public static class PackageFile
     public static string? WhyNot() =>
         Binaries.Chosen is not null && Chosen is null ? $"needs the package: use ./dev test --native, or set {Variable}" : null;
 
+    /// <summary>The package of the provider, which is beside that of Kcore.</summary>
+    public static string Provider => Path.Combine(Path.GetDirectoryName(Find())!, "terraform-provider-kcore.deb");
+
     public static string Find()
     {
         FileInfo file = new(Chosen ?? Path.Combine(Repository.Root, "out/kcore.deb"));

@@ -20,7 +20,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
     private readonly long _begun = Stopwatch.GetTimestamp();
 
     [SkippableFact]
-    public async Task A_guest_that_writes_all_the_time_becomes_protected_and_has_its_flushed_records_after_the_failover()
+    public async Task A_guest_that_writes_all_the_time_is_protected_migrates_and_has_its_flushed_records_after_the_failover()
     {
         Skip.If(RealCluster.WhyNot is not null, RealCluster.WhyNot);
         string package = PackageFile.Find();
@@ -64,6 +64,9 @@ public sealed class FailoverTests(ITestOutputHelper output)
         await owner.RunAsync($"kctl set vm guarded --copy-on {replica.Name}");
         await owner.UntilAsync(IsProtected);
         Say($"the VM is protected: record {await FlushedAsync(observer)}");
+        await owner.RunAsync($"kctl move vm guarded --to {replica.Name}");
+        (owner, replica) = (replica, owner);
+        Say($"the VM has migrated: record {await FlushedAsync(observer)}");
         await WritesAsync(observer, 50);
         Assert.Equal(boot, (await ObserveAsync(observer, address))[0]);
         Say($"journal of {owner.Name} before its power cut\n{await owner.RunAsync(Journal)}");

@@ -28,7 +28,7 @@ public sealed class RepositoryTests(ITestOutputHelper output)
         using RepositoryServer server = new();
         await server.PublishAsync(PackageFile.Find());
         await using SystemdLan lan = await SystemdLan.BootAsync(1, DebianRelease.Trixie);
-        string[] packages = [PackageFile.Find(), Path.Combine(Repository.Root, "out/terraform-provider-kcore.deb"), server.Keyring];
+        string[] packages = [PackageFile.Find(), PackageFile.Provider, server.Keyring];
         foreach (string package in packages)
         {
             File.Copy(package, lan.Hosts[0].PathOf($"/root/{Path.GetFileName(package)}"));
