@@ -27,11 +27,11 @@ give_back() {
 }
 
 finish() {
-  local job
-  for job in $(jobs -rp); do
-    kill -- "-$job" 2>/dev/null || true
-    wait "$job" 2>/dev/null || true
-  done
+  local job running
+  running=$(jobs -rp)
+  # Signal all jobs first, because a second Ctrl-C ends the wait.
+  for job in $running; do kill -- "-$job" 2>/dev/null || true; done
+  for job in $running; do wait "$job" 2>/dev/null || true; done
   stop_compiler
   give_back
 }
