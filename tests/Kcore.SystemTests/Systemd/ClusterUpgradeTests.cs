@@ -63,7 +63,7 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         Assert.StartsWith("all nodes run version ", (await desk.RunAsync(command)).Stdout, StringComparison.Ordinal);
     }
 
-    /// <summary>The commands are those of docs/guide/upgrade.md. They run on a node, so that the last reboot ends kctl.</summary>
+    /// <summary>The commands are those of docs/reference/old-versions.md. They run on a node, so the last reboot ends kctl.</summary>
     [SkippableFact]
     public async Task Three_hosts_with_the_package_of_18e2f6a_survive_a_broken_package_and_are_upgraded_and_rebooted_by_one_command()
     {
@@ -208,10 +208,10 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         Assert.DoesNotContain("drained", await first.RunAsync("kctl", "get", "nodes"), StringComparison.Ordinal);
     }
 
-    private static Task<string> VersionsAsync(SystemdHost host) =>
+    internal static Task<string> VersionsAsync(SystemdHost host) =>
         host.RunAsync("sh", "-c", """kctl get nodes -o json | sed -n 's/.*"version": "\(.*\)".*/\1/p'""");
 
-    private static async Task<string> ReleasedAsync(params string[] arguments) =>
+    internal static async Task<string> ReleasedAsync(params string[] arguments) =>
         (await Command.RunAsync(Path.Combine(Repository.Root, "bench/upgrade/release"), arguments, limit: TimeSpan.FromMinutes(40))).OrThrow().Stdout.Trim();
 
     private static async Task InstallReleasedAsync(SystemdLan lan, Workstation desk, string image)

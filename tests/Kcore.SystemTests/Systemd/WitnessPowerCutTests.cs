@@ -47,11 +47,11 @@ public sealed class WitnessPowerCutTests(ITestOutputHelper output)
         await witness.RunAsync("kctl", "attach", "nic", "box", "--network", "private");
     }
 
-    internal static async Task InstallAsync(SystemdHost first, SystemdHost second, SystemdHost witness)
+    internal static async Task InstallAsync(SystemdHost first, SystemdHost second, SystemdHost witness, string? package = null)
     {
         await Task.WhenAll(HypervisorFiles.InstallAsync(first), HypervisorFiles.InstallAsync(second));
         await RootLogin.AllowAsync(first, second, witness);
-        File.Copy(PackageFile.Find(), first.PathOf(Package));
+        File.Copy(package ?? PackageFile.Find(), first.PathOf(Package));
         (await first.TryAsync(["apt-get", "install", "--yes", Package], Patience)).OrThrow();
         (await first.TryAsync(["kctl", "node", "install", "--ssh", $"root@{second.Address}", "--package", Package], Patience)).OrThrow();
         (await first.TryAsync(["kctl", "node", "install", "--ssh", $"root@{witness.Address}", "--package", Package, "--witness"], Patience)).OrThrow();

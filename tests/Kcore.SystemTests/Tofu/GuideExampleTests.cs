@@ -27,7 +27,7 @@ public sealed class GuideExampleTests(ITestOutputHelper output)
                 version => Assert.True(File.Exists(Path.Combine(version, "linux_amd64/terraform-provider-kcore"))));
             await RunExampleAsync(cluster, tofu);
         },
-        Path.Combine(Repository.Root, "out/terraform-provider-kcore.deb"));
+        usesPackage: true);
 
     private static async Task RunExampleAsync(ProtectedCluster cluster, Workspace tofu)
     {

@@ -1,14 +1,13 @@
 using System.Text.Json.Nodes;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
-using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Tofu;
 
-/// <summary>A directory with a configuration, in which the real tofu runs. It runs in the namespace of a node, so it cannot reach a registry.</summary>
-internal sealed class Workspace(LanNode node, string directory, ITestOutputHelper output)
+/// <summary>A directory with a configuration, in which the real tofu runs. Its network namespace reaches no registry.</summary>
+internal sealed class Workspace(string netns, string directory, ITestOutputHelper output)
 {
     private const string Requirement = """
         terraform {
@@ -21,10 +20,9 @@ internal sealed class Workspace(LanNode node, string directory, ITestOutputHelpe
 
     private static readonly string Program = Path.Combine(Repository.Root, "out/tools/opentofu/bin/tofu");
 
-    /// <summary>The provider uses the socket of the node, unless a test changes these.</summary>
     public Dictionary<string, string> Variables { get; } = new(StringComparer.Ordinal)
     {
-        ["KCORE_SOCKET"] = node.Socket,
+        ["KCORE_SOCKET"] = "",
         ["HOME"] = directory,
         ["TMPDIR"] = Directory.CreateDirectory(Path.Combine(directory, "tmp")).FullName,
         ["XDG_DATA_DIRS"] = Path.Combine(directory, "usr/share"),
@@ -34,23 +32,26 @@ internal sealed class Workspace(LanNode node, string directory, ITestOutputHelpe
         ["TF_CLI_ARGS"] = "-no-color",
     };
 
-    /// <summary>Runs a test on three nodes of its own, with a workspace on the third one.</summary>
-    /// <param name="package">The package of the provider. Null uses the program that was built with the tests, which is not native.</param>
-    public static Task RunAsync(ITestOutputHelper output, Func<ProtectedCluster, Workspace, Task> test, string? package = null)
-    {
+    public static void SkipWithoutTofu() =>
         Skip.IfNot(File.Exists(Program), "needs tofu in out/tools/opentofu, which ./dev test long installs with micromamba");
-        Skip.If(package is not null && PackageFile.WhyNot() is not null, PackageFile.WhyNot());
+
+    /// <summary>Runs a test on three nodes of its own, with a workspace that uses the socket of the third one.</summary>
+    /// <param name="usesPackage">False uses the provider that was built with the tests, which is not native.</param>
+    public static Task RunAsync(ITestOutputHelper output, Func<ProtectedCluster, Workspace, Task> test, bool usesPackage = false)
+    {
+        SkipWithoutTofu();
+        Skip.If(usesPackage && PackageFile.WhyNot() is not null, PackageFile.WhyNot());
         return ProtectedCluster.RunAsync(output, async cluster =>
         {
             string directory = Path.Combine(cluster.Lan.Directory, "tofu");
-            var workspace = new Workspace(cluster.C, directory, output);
-            if (package is null)
+            var workspace = new Workspace(cluster.C.Namespace, directory, output) { Variables = { ["KCORE_SOCKET"] = cluster.C.Socket } };
+            if (usesPackage)
             {
-                Install(directory);
+                await workspace.InstallAsync(PackageFile.Provider);
             }
             else
             {
-                await Command.OutputAsync("dpkg-deb", "--extract", package, directory);
+                Install(directory);
             }
 
             await workspace.ConfigureAsync("");
@@ -58,6 +59,10 @@ internal sealed class Workspace(LanNode node, string directory, ITestOutputHelpe
             await test(cluster, workspace);
         });
     }
+
+    /// <summary>Unpacks a package of the provider, and removes the files of an earlier one as dpkg does.</summary>
+    public Task InstallAsync(string package) =>
+        Command.OutputAsync("sh", "-euc", """rm -rf "${1:?}/usr"; dpkg-deb --extract "$0" "$1" """, package, directory);
 
     public Task ConfigureAsync(string resources) => WriteAsync("main.tf", Requirement + resources);
 
@@ -114,5 +119,5 @@ internal sealed class Workspace(LanNode node, string directory, ITestOutputHelpe
         return result;
     }
 
-    private string[] Line(params string[] words) => ["netns", "exec", node.Namespace, Program, $"-chdir={directory}", .. words];
+    private string[] Line(params string[] words) => ["netns", "exec", netns, Program, $"-chdir={directory}", .. words];
 }

@@ -43,12 +43,8 @@ public sealed class AnyPartTests(ITestOutputHelper output)
         {
             // The exception for a crashed daemon would replace this one.
             output.WriteLine(e.Message);
-            foreach (SystemdHost host in office.Hosts)
-            {
-                await host.ThawDriveAsync();
-                output.WriteLine($"{await host.JournalAsync("kcored")}\n{await host.TryAsync("kctl", "events")}");
-            }
-
+            await Task.WhenAll(office.Hosts.Select(host => host.ThawDriveAsync()));
+            output.WriteLine(await office.JournalsAsync());
             throw;
         }
     }

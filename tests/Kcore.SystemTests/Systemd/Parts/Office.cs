@@ -17,7 +17,7 @@ internal sealed class Office(SystemdLan lan) : IAsyncDisposable
     /// <summary>The bridges in the namespace of the switch. The direct cable is one too, so that both ends can lose the carrier.</summary>
     public const string Switch = "lan", Cable = "cable";
 
-    private const string Image = "/root/tiny.raw";
+    public const string Image = "/root/tiny.raw";
 
     public static TimeSpan Patience { get; } = TimeSpan.FromMinutes(4);
 
@@ -37,22 +37,25 @@ internal sealed class Office(SystemdLan lan) : IAsyncDisposable
     /// <summary>The port of a host on the <see cref="Switch"/> has the name of the host.</summary>
     public static string CableEndOf(SystemdHost host) => $"{host.Name}-cable";
 
-    public async Task CreateAsync(string image)
+    /// <param name="released">A package to install instead of the present one. The cable then stays unused, which 0.2.0 requires.</param>
+    public async Task CreateAsync(string image, string? released = null)
     {
         SystemdHost first = Servers[0];
         await Command.OutputAsync("ip", "netns", "attach", Users, $"{lan.SwitchPid}");
         await LinkAsync("add", Cable, "up", "type", "bridge");
         await Task.WhenAll(Servers.Select(PlugInAsync));
-        await WitnessPowerCutTests.InstallAsync(first, Servers[1], Witness);
+        await WitnessPowerCutTests.InstallAsync(first, Servers[1], Witness, released);
         File.Copy(image, first.PathOf(Image));
         await KctlAsync("create", "network", "lan", "--type", "bridge", "--all-nodes", "--wait");
-        await KctlAsync("set", "cluster", "--link", "10.99.0.0/24");
+        await (released is null ? KctlAsync("set", "cluster", "--link", "10.99.0.0/24") : Task.CompletedTask);
         await KctlAsync("set", "cluster", "--address", ClusterAddress);
         await KctlAsync(TestVm.CreateWords(Vm, "lan", Image, "--ip", VmAddress, "--protect", "--wait"));
         await Task.WhenAll(Hosts.Select(host => host.RunAsync("sync", "--file-system", "/")));
-
-        async Task KctlAsync(params string[] words) => (await first.TryAsync(["kctl", .. words], Patience)).OrThrow();
     }
+
+    /// <summary>Runs a command that has to succeed on the first server, and returns its output.</summary>
+    public async Task<string> KctlAsync(params string[] words) =>
+        (await Servers[0].TryAsync(["kctl", .. words], Patience)).OrThrow().Stdout;
 
     /// <summary>Runs <c>ip link</c> in the namespace of the switch.</summary>
     public Task LinkAsync(params string[] words) => Command.OutputAsync("ip", ["-n", Users, "link", .. words]);
@@ -72,7 +75,7 @@ internal sealed class Office(SystemdLan lan) : IAsyncDisposable
             && route.Contains("dev eth1", StringComparison.Ordinal) ? null : route);
 
     /// <summary>Waits until any part may fail: the VM is protected, and no host has a failure.</summary>
-    public Task HealthyAsync() => Until.SeenAsync(Patience, "the office is healthy", async () =>
+    public Task HealthyAsync(string name = Vm) => Until.SeenAsync(Patience, "the office is healthy", async () =>
     {
         await Task.Delay(TimeSpan.FromSeconds(2));
         foreach (SystemdHost host in Hosts)
@@ -80,9 +83,13 @@ internal sealed class Office(SystemdLan lan) : IAsyncDisposable
             await host.RunAsync("kctl", "status");
         }
 
-        string vm = await Witness.RunAsync("kctl", "describe", "vm", Vm, "-o", "json");
+        string vm = await Witness.RunAsync("kctl", "describe", "vm", name, "-o", "json");
         return JsonSerializer.Deserialize(vm, ApiJson.Default.VmDetail) is { Copy.IsComplete: true, Summary.State: "Running" } ? null : vm;
     });
+
+    /// <summary>Returns the journal and the events of each host, for the output of a failed test.</summary>
+    public async Task<string> JournalsAsync() => string.Join('\n', await Task.WhenAll(Hosts.Select(async host =>
+        $"{await host.JournalAsync("kcored")}\n{await host.TryAsync("kctl", "events")}")));
 
     public async ValueTask DisposeAsync() => await Command.RunAsync("ip", ["netns", "delete", Users]);
 
