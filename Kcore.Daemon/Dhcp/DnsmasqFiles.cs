@@ -9,6 +9,8 @@ internal sealed class DnsmasqFiles(string directory)
     /// <summary>The file with the names of all guests can have some megabytes.</summary>
     private const int BufferChars = 16 * 1024;
 
+    private const int LogBytesMax = 256 * 1024, LogLinesKept = 200;
+
     private const UnixFileMode ForAllToRead =
         UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
 
@@ -57,6 +59,16 @@ internal sealed class DnsmasqFiles(string directory)
 
         File.SetUnixFileMode(temporary, ForAllToRead);
         File.Move(temporary, path, overwrite: true);
+    }
+
+    /// <summary>Cuts a long log to its last lines, because /run is memory. The file stays the same, so dnsmasq keeps appending.</summary>
+    public void TrimLog(string network)
+    {
+        if (new FileInfo(LogOf(network)) is { Exists: true, Length: > LogBytesMax, FullName: var log })
+        {
+            string[] last = [.. File.ReadLines(log).TakeLast(LogLinesKept)];
+            File.WriteAllLines(log, last);
+        }
     }
 
     /// <summary>Removes configurations of other versions. They belong to servers that have ended.</summary>

@@ -49,6 +49,11 @@ internal sealed partial class DnsmasqKeeper(
             return;
         }
 
+        if (look)
+        {
+            files.TrimLog(name);
+        }
+
         string configuration = server.Configuration(files, files.IsOpenToAll() ? null : "root");
         string path = files.ConfigurationOf(name, DnsmasqText.Version(configuration));
         ImmutableArray<string> hosts = server.Hosts;
