@@ -30,6 +30,14 @@ internal sealed partial class DhcpChecksums(HomeNamespace home, ILogger logger)
         _done[bridge] = index;
     }
 
+    public void ForgetExcept(IEnumerable<string> bridges)
+    {
+        foreach (string gone in _done.Keys.Except(bridges, StringComparer.Ordinal).ToArray())
+        {
+            _done.Remove(gone);
+        }
+    }
+
     private NetlinkError? Set(int index)
     {
         using RouteSocket socket = home.OpenRoute();

@@ -126,6 +126,8 @@ internal sealed partial class DhcpLoop(
             _keepers.Remove(network);
             Log.Removed(Logger, network);
         }
+
+        _checksums?.ForgetExcept(wanted.Select(n => n.Bridge));
     }
 
     /// <summary>Returns the bridge's interface index. It is cached until the next pass of the data plane, because only a pass can recreate a bridge.</summary>

@@ -27,6 +27,7 @@ internal sealed class EndedMoves
     /// <param name="now">Monotonic time.</param>
     public IReadOnlySet<AttachmentId> Find(NodeId self, CatalogView view, AttachmentSet set, TimeSpan now)
     {
+        _seen.IntersectWith(set.Unsettled.Select(r => r.PreparedFor).OfType<MoveId>());
         _seen.UnionWith(view.Moves.Select(m => m.Move));
         AttachmentRecord[] prepared = [.. set.Unsettled.Where(r => r.PreparedFor is { } move && view.Moves.All(m => m.Move != move))];
         _missing.Update(prepared.Select(r => r.Id), now);

@@ -39,6 +39,7 @@ internal sealed partial class NicLoop(
         AttachmentSet set = read.Read(table.Current);
         string heard = read.Read(kernel.Status, s => s.Heard6).Heard6;
         NicStep[] guests = [.. _shortLived.Due(set, Now).Concat(NicRules.Heard(heard, view, set)).Select(next => new NicStep.Change(set.Records[next.Id], next))];
+        _takenOver.IntersectWith(view.Moves.Select(m => m.Move));
         var observed = new NicObservations { Abandoned = _ended.Find(self.Id, view, set, Now), TakenOver = _takenOver };
 
         // Guests end without a message.

@@ -165,10 +165,13 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
     {
         // Disposing the object is safe, because the runtime reaps all children that it started.
         using Process _ = process;
+
+        // The process object does not close a stream that was read.
+        using StreamReader errors = process.StandardError;
         using var limit = new TimeLimit(_patience, time, token);
         try
         {
-            string said = await process.StandardError.ReadToEndAsync(limit.Token);
+            string said = await errors.ReadToEndAsync(limit.Token);
             if (said.Length == 0)
             {
                 return null;
@@ -187,6 +190,9 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
     /// <summary>Waits until the process executes the program itself. Before that, it executes the commands that set user and output.</summary>
     private async Task<string?> ExecutedAsync(ProgramDescription program, Process process, CancellationToken token)
     {
+        // A program that writes to a file needs no pipes. After a restart, they would stay open until a full garbage collection.
+        using StreamReader? unusedOutput = program.Output is null ? null : process.StandardOutput;
+        using StreamReader? unusedErrors = program.Output is null ? null : process.StandardError;
         for (long begun = time.GetTimestamp(); time.GetElapsedTime(begun) < _patience;)
         {
             if (process.HasExited)

@@ -416,6 +416,7 @@ internal sealed class VmArrivals(
         NodeId? predecessor = ownership.MayHaveRow(vm) ? vm.Move?.Peer : null;
         VmRecord ready = table.Change(vm, v => v with { Phase = VmPhase.Ready, Move = null, Predecessor = predecessor, Protection = ProtectionAfter(v) })
             ?? throw Missing(vm.Id);
+        _heardAt.TryRemove(vm.Id, out _);
         string from = vm.Move is { } move ? $" from node {catalog.Current.Current.NameOf(move.Peer)}" : "";
         events.Add("VmArrived", $"VM {vm.Name} moved{from} to node {self.Name}", self.Id.ToString(), null, ("vm", vm.Name));
         return ready;

@@ -45,7 +45,11 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
     public bool IsOpen(UInt128 id) => _accesses.ContainsKey(id);
 
     /// <summary>Lets the other node write the copy. No hypervisor of this node may have its files open.</summary>
-    public void Open(UInt128 id) => _accesses.TryAdd(id, new CopyAccess());
+    public void Open(UInt128 id)
+    {
+        _accesses.TryAdd(id, new CopyAccess());
+        ForgetDeletedVms();
+    }
 
     /// <summary>Ends all connections, and waits for their last writes. Nobody can write the copy until <see cref="Open"/>.</summary>
     public Task CloseAsync(UInt128 id) => _accesses.TryRemove(id, out CopyAccess? access) ? access.EndAsync() : Task.CompletedTask;
@@ -273,6 +277,17 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         {
             Seal(vm, isRepaired: false, l =>
                 l with { History = stored.WithLast(last), Bases = stamps ?? l.Bases, FlushedAt = now, HasFlushes = report.HasFlushes });
+        }
+    }
+
+    /// <summary>The end of a replica is too early for this, because a late update could reach the next replica of the VM.</summary>
+    private void ForgetDeletedVms()
+    {
+        IEnumerable<UInt128> listed = catalog.Current.Current.View.Vms.Select(vm => vm.Fact.Id);
+        foreach (UInt128 id in _firmware.Keys.Union(_confirmedAt.Keys).Except(listed).Where(id => table.Current.Current.Find(id) is null))
+        {
+            _firmware.TryRemove(id, out _);
+            _confirmedAt.TryRemove(id, out _);
         }
     }
 

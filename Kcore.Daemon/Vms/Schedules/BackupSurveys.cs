@@ -54,6 +54,10 @@ internal sealed class BackupSurveys(
         }
 
         _last[name] = occasion;
+        foreach (string deleted in _last.Keys.Where(known => BackupSchedule.Find(catalog.Current.Current.View, known) is null))
+        {
+            _last.TryRemove(deleted, out _);
+        }
     }
 
     /// <summary>Returns the folders by the present names of their VMs.</summary>

@@ -24,6 +24,15 @@ public sealed class EndedMovesTests
     }
 
     [Fact]
+    public void A_move_is_forgotten_when_neither_the_catalog_nor_a_NIC_names_it()
+    {
+        var ended = new EndedMoves();
+        Find(ended, TimeSpan.Zero, Move(70, 5, begun: 10));
+        ended.Find(B, CatalogViewBuilder.Build([]), Set(Prepared with { PreparedFor = null }), TimeSpan.Zero);
+        Assert.Empty(Find(ended, TimeSpan.Zero));
+    }
+
+    [Fact]
     public void After_a_start_the_committed_facts_must_have_arrived_for_a_while()
     {
         var ended = new EndedMoves();
