@@ -6,6 +6,7 @@ using Kcore.TestKit;
 // the node of a protected VM, and of all nodes, again and again. 'writes' measures how fast a protected disk is written.
 // 'install' installs Debian from an ISO file on the screen of a VM.
 // 'storm' mixes all commands with faults and power cuts, and checks that no flushed write is lost. 'big' measures copies of disks with much data.
+// 'everyday' repeats ordinary work, and fails if the memory, descriptors, threads, processes or files of a node keep growing.
 if (args is ["faults"])
 {
     return await Faults.RunAsync() == 0 ? 0 : 1;
@@ -19,15 +20,15 @@ if (args is ["install"])
 
 var options = ProgramArguments.Read(args, "Measures and checks VMs. 'faults' and 'install' take no other arguments.", line => (
     Parts: line.Parts(
-        "create, traffic, moves, backups and memory (default); or one of protect, writes, storm, import and upload; "
+        "create, traffic, moves, backups and memory (default); or one of protect, writes, storm, everyday, import and upload; "
             + "or big with any of backups, snapshot, moves, protection, restart, offsite, memory and empty",
-        "create", "traffic", "moves", "backups", "memory", "protect", "writes", "storm", "import", "upload",
+        "create", "traffic", "moves", "backups", "memory", "protect", "writes", "storm", "everyday", "import", "upload",
         "big", "snapshot", "protection", "restart", "offsite", "empty"),
     Rounds: line.Number("--rounds", args.Contains("writes") ? 3 : 10, "create, traffic, moves, writes: rounds"),
     Vms: line.Number("--vms", 20, "memory: number of VMs"),
     Backups: line.Number("--backups", 50, "backups: their number"),
-    Minutes: line.Number("--minutes", 60, "storm: the duration"),
-    Seed: line.Number("--seed", 1, "storm: the seed"),
+    Minutes: line.Number("--minutes", 60, "storm, everyday: the duration"),
+    Seed: line.Number("--seed", 1, "storm, everyday: the seed"),
     Gibibytes: line.Number("--gibibytes", 4, "big, import, upload: size of the data"),
     Seconds: line.Number("--seconds", 3, "writes: duration of each measurement"),
     Lans: line.Number("--lans", 1, "protect: clusters that share the power cuts"),
@@ -50,6 +51,11 @@ if (words.Contains("writes"))
 if (words.Contains("storm"))
 {
     return await Storm.RunAsync(TimeSpan.FromMinutes(options.Minutes), options.Seed) ? 0 : 1;
+}
+
+if (words.Contains("everyday"))
+{
+    return await Everyday.RunAsync(TimeSpan.FromMinutes(options.Minutes), options.Seed) ? 0 : 1;
 }
 
 if (words.Contains("import"))

@@ -1,0 +1,108 @@
+using System.Globalization;
+using Kcore.TestKit.Lan;
+
+namespace Kcore.Bench.Vms;
+
+/// <summary>How much of one resource a node holds.</summary>
+/// <param name="Parts">Amounts by the names of files, threads and the like, so that a report can name what has grown.</param>
+/// <param name="Noise">The rise in a quarter of the run that is not yet a leak.</param>
+/// <param name="Bound">The limit of a store that may take longer than a run to fill. It replaces the rule for growth.</param>
+internal sealed record Holding(string Name, Dictionary<string, long> Parts, long Noise = 0, long? Bound = null)
+{
+    public long Total => Parts.Values.Sum();
+}
+
+/// <summary>Reads what the daemon of a node and its web process hold, from proc(5) and from the directories of the node.</summary>
+internal static class Footprint
+{
+    /// <summary>10,000 events of at most 1 KiB, a journal of 2 MiB, and 4 MiB for the catalog and the charts.</summary>
+    private const long DatabaseBytes = 16 << 20;
+
+    /// <summary>The ballast of four segments of 4 MiB, and as much for snapshots and the 4,096 entries between two of them.</summary>
+    private const long RaftBytes = 32 << 20;
+
+    /// <summary><c>DnsmasqFiles.LogBytesMax</c>, and the lines until the daemon looks again.</summary>
+    private const long ResolverLogBytes = (256 + 16) << 10;
+
+    /// <summary><c>TaskBoard.EndedMax</c>, and the few tasks that ran when the list was last trimmed.</summary>
+    private const int Tasks = 50 + 4;
+
+    public static async Task<Holding[]> ReadAsync(LanNode node)
+    {
+        // The lab writes the log of the daemon, in place of the journal.
+        ILookup<string, KeyValuePair<string, long>> files = ((string[])[node.Directory, node.VmSocketDirectory])
+            .SelectMany(SizesIn).Where(file => file.Key != node.LogPath)
+            .ToLookup(file => Path.GetRelativePath(node.DataDirectory, file.Key) switch
+            {
+                "state.db" or "state.db-wal" or "state.db-shm" => "database",
+                "../dns/resolver.log" => "resolver",
+                var path => path.StartsWith("raft/", StringComparison.Ordinal) ? "raft" : "other",
+            });
+        string daemon = $"/proc/{node.Pid}";
+        return
+        [
+            .. OfProcess("", daemon),
+            .. OfProcess("web ", WebProcessOf(node)),
+            new("processes", Count(ProcessesOf(node).Select(process => Field(process, "Name")))),
+            new("links", Count((await File.ReadAllLinesAsync($"{daemon}/net/dev")).Skip(2).Select(line => line.Split(':')[0].Trim()))),
+            new("files", Count(files["other"].Select(file => file.Key))),
+            new("file bytes", new(files["other"]), Noise: 64),
+            new("database bytes", new(files["database"]), Bound: DatabaseBytes),
+            new("Raft bytes", new(files["raft"]), Bound: RaftBytes),
+            new("DNS log bytes", new(files["resolver"]), Bound: ResolverLogBytes),
+            new("tasks", Count((await node.TasksAsync()).Where(task => task.Node == node.Name).Select(task => task.Kind)), Bound: Tasks),
+        ];
+    }
+
+    /// <summary>Returns the directory of the web process in /proc.</summary>
+    public static string WebProcessOf(LanNode node) =>
+        ProcessesOf(node).FirstOrDefault(process => IfPresent(() => File.ReadAllText($"{process}/cmdline"))?.Split('\0') is [_, "web", ..])
+        ?? throw new InvalidOperationException($"{node.Name} has no web process");
+
+    /// <summary>The memory leaves out the pages of files, because the kernel reads and evicts them as it likes.</summary>
+    private static Holding[] OfProcess(string prefix, string process) =>
+    [
+        new(prefix + "memory KiB", ((string[])["RssAnon", "VmSwap"]).ToDictionary(f => f, f => Kibibytes(process, f)), Noise: 1024),
+        new(prefix + "fds", Count(Directory.GetFileSystemEntries($"{process}/fd").Select(fd => TargetOf(fd)?.Split(":[")[0])), Noise: 2),
+        new(prefix + "threads", Count(Directory.GetDirectories($"{process}/task").Select(thread => Field(thread, "Name"))), Noise: 2),
+    ];
+
+    /// <summary>A detached program has only the namespace of the daemon, and a zombie has only its parent.</summary>
+    private static IEnumerable<string> ProcessesOf(LanNode node)
+    {
+        string? network = TargetOf($"/proc/{node.Pid}/ns/net");
+        return Directory.GetDirectories("/proc").Where(process => Path.GetFileName(process).All(char.IsAsciiDigit)
+            && (TargetOf($"{process}/ns/net") == network || Field(process, "PPid") == $"{node.Pid}"));
+    }
+
+    private static IEnumerable<KeyValuePair<string, long>> SizesIn(string directory) =>
+        from entry in IfPresent(new DirectoryInfo(directory).GetFileSystemInfos) ?? []
+        from size in (entry is DirectoryInfo { LinkTarget: null } ? SizesIn(entry.FullName) : [])
+            .Append(new(entry.FullName, entry is FileInfo { Exists: true } file ? file.Length : 0))
+        select size;
+
+    private static Dictionary<string, long> Count(IEnumerable<string?> names) =>
+        names.OfType<string>().CountBy(name => name).ToDictionary(count => count.Key, count => (long)count.Value);
+
+    private static long Kibibytes(string process, string field) =>
+        long.Parse(Field(process, field)?.Split(' ')[0] ?? throw new IOException($"{process} has ended"), CultureInfo.InvariantCulture);
+
+    private static string? Field(string process, string name) => IfPresent(() => File.ReadAllLines($"{process}/status"))
+        ?.Select(line => line.Split(':', 2, StringSplitOptions.TrimEntries)).FirstOrDefault(line => line[0] == name)?[1];
+
+    private static string? TargetOf(string link) => IfPresent(() => new FileInfo(link).LinkTarget);
+
+    /// <summary>Processes, threads and files can disappear between a listing and a read.</summary>
+    private static T? IfPresent<T>(Func<T?> read)
+        where T : class
+    {
+        try
+        {
+            return read();
+        }
+        catch (IOException)
+        {
+            return null;
+        }
+    }
+}
