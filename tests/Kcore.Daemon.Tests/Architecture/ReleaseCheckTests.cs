@@ -153,7 +153,8 @@ public sealed class ReleaseCheckTests : IDisposable
     public async Task The_parts_of_this_repository_are_valid(string command, string part)
     {
         Skip.IfNot(Path.Exists(Path.Combine(Repository.Root, ".git")), "needs a git clone");
-        Assert.Contains(part, await Command.OutputAsync(Path.Combine(Repository.Root, "dev"), command, "--list"), StringComparison.Ordinal);
+        string list = await Command.OutputAsync(Path.Combine(Repository.Root, "dev"), command, "--list");
+        Assert.Contains(part, list, StringComparison.Ordinal);
     }
 
     public void Dispose() => Directory.Delete(_tree, recursive: true);
