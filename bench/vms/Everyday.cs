@@ -73,9 +73,9 @@ internal static class Everyday
     {
         ILookup<string, Holding> series = samples.ToLookup(sample => $"{sample.Node} {sample.Held.Name}", sample => sample.Held);
         int rounds = series.First().Count();
-        if (rounds < Growth.SamplesMin)
+        if (rounds < Trend.SamplesMin)
         {
-            Console.WriteLine($"FAILED: a verdict needs {Growth.SamplesMin} rounds, and this run had {rounds}. Raise --minutes.");
+            Console.WriteLine($"FAILED: a verdict needs {Trend.SamplesMin} rounds, and this run had {rounds}. Raise --minutes.");
             return false;
         }
 
@@ -89,7 +89,7 @@ internal static class Everyday
     private static bool Judge(string name, Holding[] series)
     {
         (Holding warm, Holding last, long peak) = (series[series.Length / 4], series[^1], series.Max(held => held.Total));
-        var growth = Growth.Of([.. series.Select(held => held.Total)]);
+        var growth = Trend.Of([.. series.Select(held => held.Total)]);
         (bool grows, string allowed) = last.Bound is { } bound
             ? (peak > bound, $"{bound} in all")
             : (growth.IsLeak(last.Noise), $"+{last.Noise} in a quarter");
