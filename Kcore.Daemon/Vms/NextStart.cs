@@ -16,6 +16,8 @@ internal sealed class NextStart(
     LocalNode self, VmTable table, LocalVms locals, VmBuilder builder, VmDisks disks, VmNics nics, HypervisorHost hypervisors,
     HostDevices devices, VmDirectories directories, TimeProvider time)
 {
+    private static readonly TimeSpan PendingLimit = TimeSpan.FromSeconds(15), PendingPace = TimeSpan.FromMilliseconds(100);
+
     /// <param name="getsOtherDisks">The command replaces the disks, so the present ones may be lost.</param>
     /// <exception cref="RefusedException">A guest runs, and could not start again.</exception>
     public Task CheckAsync(VmRecord vm, bool getsOtherDisks, CancellationToken token) => CheckAsync(vm, getsOtherDisks, [vm], token);
@@ -54,6 +56,13 @@ internal sealed class NextStart(
             throw Refusal(lack, local.Status.Current.Size is { } size && size.MemoryBytes < vm.Spec.MemoryBytes
                 ? Remedy.Run($"kctl set vm {vm.Name} --memory {ByteSize.Exact(size.MemoryBytes, ByteSize.MiB)}")
                 : Remedy.ShowUsage);
+        }
+
+        // After a start of the daemon, working NICs are pending until the first pass of the data plane.
+        long begun = time.GetTimestamp();
+        while (nics.Of(vm).Any(nic => nic?.State == nameof(ObjectState.Pending)) && time.GetElapsedTime(begun) < PendingLimit)
+        {
+            await Task.Delay(PendingPace, time, token);
         }
 
         string? obstacle = (getsOtherDisks ? null : disks.FaultOf(vm))
