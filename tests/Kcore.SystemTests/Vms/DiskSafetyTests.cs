@@ -114,7 +114,11 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         await ProtectedAsync(c.A, "late");
         await RestartAsync(c.A, () => File.Delete(DiskOf(c.A, "late")));
         await Task.WhenAll(ProtectedAsync(c.A, "db"), ProtectedAsync(c.A, "gone"));
-        Directory.Delete(Path.GetDirectoryName(DiskOf(c.A, "db"))!, recursive: true);
+
+        // The directory disappears in one step, because the daemon may be writing a file there.
+        string directory = Path.GetDirectoryName(DiskOf(c.A, "db"))!, lost = Path.GetFullPath("../../lost", directory);
+        Directory.Move(directory, lost);
+        Directory.Delete(lost, recursive: true);
         File.Delete(DiskOf(c.A, "gone"));
 
         Assert.Contains("Next: kctl failover vm db\n", (await c.A.KctlAsync("move", "vm", "db", "--to", c.B.Name)).Stderr, StringComparison.Ordinal);
