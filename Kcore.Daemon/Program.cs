@@ -90,6 +90,7 @@ static async Task<int> RunAsync(string? file, Dictionary<string, string?> flags)
 
         // The configuration is read at the start only; a terminal that closes or a habitual "reload" must not end the networks' keeper.
         using PosixSignalRegistration hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, static context => context.Cancel = true);
+        using PosixSignalRegistration collect = ResidentMemory.CollectOnSignal(logger);
         ResidentMemory.Keep(logger);
         try
         {

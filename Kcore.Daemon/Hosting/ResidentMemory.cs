@@ -17,6 +17,9 @@ internal static partial class ResidentMemory
     // MADV_DONTNEED_LOCKED of madvise(2), since Linux 5.18. Older kernels refuse it, and the pages stay.
     private const int NotNeededLocked = 24;
 
+    // SIGUSR1 of signal(7), for which .NET has no name.
+    private const PosixSignal User1 = (PosixSignal)10;
+
     private const int MostTries = 20;
 
     /// <summary>A quarter of this is for large objects.</summary>
@@ -54,12 +57,27 @@ internal static partial class ResidentMemory
         }
         while (++tries < MostTries && await RunnableAsync(token) > 4 * Environment.ProcessorCount);
 
-        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        Collect();
         foreach ((nuint start, nuint end) in UnchangedData(await File.ReadAllLinesAsync("/proc/self/smaps", token), Environment.ProcessPath))
         {
             _ = Advise(start, end - start, NotNeededLocked);
         }
     }
+
+    /// <summary>Lets SIGUSR1 tell a leak from garbage, because the tools of the runtime cannot inspect a native program.</summary>
+    public static PosixSignalRegistration CollectOnSignal(ILogger logger) => PosixSignalRegistration.Create(User1, signal =>
+    {
+        signal.Cancel = true;
+
+        // Finalizers release native memory and trim the buffer pools. Only the next collection frees their objects.
+        Collect();
+        GC.WaitForPendingFinalizers();
+        Collect();
+        long kibibytes = GC.GetTotalMemory(forceFullCollection: false) / 1024;
+        Log.Collected(logger, kibibytes);
+    });
+
+    private static void Collect() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
 
     /// <summary>Returns how many threads of the host run or wait for a processor (proc_loadavg(5)).</summary>
     private static async Task<int> RunnableAsync(CancellationToken token)
@@ -107,5 +125,8 @@ internal static partial class ResidentMemory
     {
         [LoggerMessage(1016, LogLevel.Information, "Memory is not locked ({Cause}): if the host runs short of memory, this node may respond slowly")]
         public static partial void NotKept(ILogger logger, string cause);
+
+        [LoggerMessage(1017, LogLevel.Information, "Collected garbage on SIGUSR1: {Kibibytes} KiB of managed objects remain")]
+        public static partial void Collected(ILogger logger, long kibibytes);
     }
 }

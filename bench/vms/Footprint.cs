@@ -1,5 +1,6 @@
 using System.Globalization;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Bench.Vms;
 
@@ -29,9 +30,9 @@ internal static class Footprint
 
     public static async Task<Holding[]> ReadAsync(LanNode node)
     {
-        // The lab writes the log of the daemon, in place of the journal.
+        // The lab writes the logs of both processes, in place of the journal.
         ILookup<string, KeyValuePair<string, long>> files = ((string[])[node.Directory, node.VmSocketDirectory])
-            .SelectMany(SizesIn).Where(file => file.Key != node.LogPath)
+            .SelectMany(SizesIn).Where(file => file.Key != node.LogPath && file.Key != node.WebLogPath)
             .ToLookup(file => Path.GetRelativePath(node.DataDirectory, file.Key) switch
             {
                 "state.db" or "state.db-wal" or "state.db-shm" => "database",
@@ -41,8 +42,8 @@ internal static class Footprint
         string daemon = $"/proc/{node.Pid}";
         return
         [
-            .. OfProcess("", daemon),
-            .. OfProcess("web ", WebProcessOf(node)),
+            .. await OfProcessAsync("", daemon, node.LogPath),
+            .. await OfProcessAsync("web ", WebProcessOf(node), node.WebLogPath),
             new("processes", Count(ProcessesOf(node).Select(process => Field(process, "Name")))),
             new("links", Count((await File.ReadAllLinesAsync($"{daemon}/net/dev")).Skip(2).Select(line => line.Split(':')[0].Trim()))),
             new("files", Count(files["other"].Select(file => file.Key))),
@@ -59,13 +60,20 @@ internal static class Footprint
         ProcessesOf(node).FirstOrDefault(process => IfPresent(() => File.ReadAllText($"{process}/cmdline"))?.Split('\0') is [_, "web", ..])
         ?? throw new InvalidOperationException($"{node.Name} has no web process");
 
-    /// <summary>The memory leaves out the pages of files, because the kernel reads and evicts them as it likes.</summary>
-    private static Holding[] OfProcess(string prefix, string process) =>
+    /// <summary>The memory comes last, because its garbage collection closes forgotten descriptors.</summary>
+    private static async Task<Holding[]> OfProcessAsync(string prefix, string process, string log) =>
     [
-        new(prefix + "memory KiB", ((string[])["RssAnon", "VmSwap"]).ToDictionary(f => f, f => Kibibytes(process, f)), Noise: 1024),
         new(prefix + "fds", Count(Directory.GetFileSystemEntries($"{process}/fd").Select(fd => TargetOf(fd)?.Split(":[")[0])), Noise: 2),
         new(prefix + "threads", Count(Directory.GetDirectories($"{process}/task").Select(thread => Field(thread, "Name"))), Noise: 2),
+        new(prefix + "memory KiB", await MemoryAsync(process, log), Noise: 1024),
     ];
+
+    /// <summary>Leaves out garbage, which varies by more than 10 MiB, and the pages of files, which the kernel reads and evicts.</summary>
+    private static async Task<Dictionary<string, long>> MemoryAsync(string process, string log)
+    {
+        await Garbage.CollectAsync(Path.GetFileName(process), log);
+        return ((string[])["RssAnon", "VmSwap"]).ToDictionary(field => field, field => Kibibytes(process, field));
+    }
 
     /// <summary>A detached program has only the namespace of the daemon, and a zombie has only its parent.</summary>
     private static IEnumerable<string> ProcessesOf(LanNode node)

@@ -37,7 +37,8 @@ internal static class WebServer
     /// <returns>The exit code.</returns>
     public static async Task<int> RunAsync(WebDirectory directory, int port)
     {
-        using var log = new DaemonLog("warn");
+        using var log = new DaemonLog("info");
+        using IDisposable collect = ResidentMemory.CollectOnSignal(log.Factory.CreateLogger("Kcore.Daemon"));
         using var daemon = new DaemonProxy(directory.Socket);
         try
         {

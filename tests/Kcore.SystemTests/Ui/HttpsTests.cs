@@ -84,6 +84,19 @@ public sealed class HttpsTests(ITestOutputHelper output)
     });
 
     [SkippableFact]
+    public Task Both_processes_collect_their_garbage_on_SIGUSR1_and_keep_serving() => OwnLan.OnAsync(1, output, async lan =>
+    {
+        await StartAsync(lan, new DaemonSettings());
+        int web = Assert.Single(await WebProcessesAsync());
+
+        await Garbage.CollectAsync($"{_node.Pid}", _node.LogPath);
+        await Garbage.CollectAsync($"{web}", _node.WebLogPath);
+
+        Assert.Equal(401, await StatusAsync("GET /v1/vms", ""));
+        Assert.Equal([web], await WebProcessesAsync());
+    });
+
+    [SkippableFact]
     public Task The_port_needs_a_token_withstands_bad_clients_and_follows_its_settings() => OwnLan.OnAsync(1, output, async lan =>
     {
         await StartAsync(lan, new DaemonSettings());

@@ -92,6 +92,8 @@ public sealed class LanNode : IAsyncDisposable
 
     public string LogPath => Path.Combine(Directory, "kcored.log");
 
+    public string WebLogPath => Path.Combine(Directory, "kcored.web", "log");
+
     public bool IsRunning => _daemon is { HasExited: false };
 
     public int Pid => _daemon?.Pid ?? throw new InvalidOperationException($"{Name} was never started");
@@ -329,7 +331,7 @@ public sealed class LanNode : IAsyncDisposable
             _crashes.AddExit(Pid, code, LogTail(40));
         }
 
-        foreach (string log in ((string[])[LogPath, Path.Combine(Directory, "kcored.web", "log")]).Where(File.Exists))
+        foreach (string log in ((string[])[LogPath, WebLogPath]).Where(File.Exists))
         {
             _crashes.ReadLog(File.ReadAllLines(log));
         }
