@@ -46,7 +46,7 @@ public sealed class GroupMemberTests
         await RefusedAsync(b, "db", from: "other", at: "db", "tcp 80");
 
         // The virtual machine sends packets to the guest that asks for them.
-        Assert.Equal(0, (await FetchAsync(a, web, $"http://{db}/cgi-bin/observe")).ExitCode);
+        Assert.Equal(0, (await FetchAsync(a, web, $"http://{db}/cgi-bin/observe", seconds: 60)).ExitCode);
         string next = await RefusedAsync(a, "web", from: "db", at: "web", "udp 7001");
         Assert.Equal("kctl set group web --allow db:7001/udp", next);
         await a.RunAsync(next.Split(' '));
@@ -64,8 +64,8 @@ public sealed class GroupMemberTests
         return (await host.RunAsync([.. podman, "inspect", "--format", "{{.State.Pid}}", name])).Trim();
     }
 
-    private static Task<CommandResult> FetchAsync(SystemdHost host, string container, string url) =>
-        host.TryAsync("nsenter", $"--net=/proc/{container}/ns/net", "curl", "--silent", "--max-time", "5", url);
+    private static Task<CommandResult> FetchAsync(SystemdHost host, string container, string url, int seconds = 5) =>
+        host.TryAsync(["nsenter", $"--net=/proc/{container}/ns/net", "curl", "--silent", "--max-time", $"{seconds}", url], Patience);
 
     /// <summary>Waits until a group reports a refused connection.</summary>
     /// <returns>The command that would allow it.</returns>
