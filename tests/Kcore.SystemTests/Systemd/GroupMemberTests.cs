@@ -65,7 +65,9 @@ public sealed class GroupMemberTests
     }
 
     private static Task<CommandResult> FetchAsync(SystemdHost host, string container, string url, int seconds = 5) =>
-        host.TryAsync(["nsenter", $"--net=/proc/{container}/ns/net", "curl", "--silent", "--max-time", $"{seconds}", url], Patience);
+        host.TryAsync(
+            ["nsenter", $"--net=/proc/{container}/ns/net", "curl", "--silent", "--connect-timeout", "5", "--max-time", $"{seconds}", url],
+            Patience);
 
     /// <summary>Waits until a group reports a refused connection.</summary>
     /// <returns>The command that would allow it.</returns>
