@@ -71,6 +71,11 @@ public static class GuestImages
             }
         }
 
+        // The boot menu of an installer has a countdown. Without one, the key that Kcore presses for Windows could open a menu that waits.
+        string settings = Path.Combine(directory, "loader.conf");
+        await File.WriteAllTextAsync(settings, "timeout 1\n");
+        await Command.OutputAsync("mcopy", "-o", "-i", Path.Combine(content, "boot.img"), settings, "::loader/");
+
         // The catalogue has no room for the size of this boot image. Firmware then reads to the end of the file.
         await Command.OutputAsync("xorriso", "-as", "mkisofs", "-quiet", "-V", "INSTALL", "-e", "boot.img", "-no-emul-boot", "-boot-load-size", "1", "-o", iso, content);
         return iso;
