@@ -31,7 +31,7 @@ public sealed class LongestFirst : ITestCollectionOrderer
 
         // These are long only in the layer slow.
         nameof(HostDiesDrills), nameof(TwoHostsDieDrills), nameof(PowerCutDrills), nameof(DisksLostDrills), nameof(LearnerDiesDrills),
-        nameof(HostTwinTests),
+        nameof(DriveHangsDrills), nameof(SwitchOutageTests), nameof(ReplacementTests), nameof(ResourceTests), nameof(HostTwinTests),
         nameof(WeekTests), nameof(LanHostTests), nameof(VmServiceTests), nameof(TrixieTests), nameof(VmShutdownTests), nameof(RotationTests),
         nameof(RecoveryTests), nameof(VoterTests),
     ];
