@@ -33,6 +33,8 @@ internal enum Scene
     DaemonEndsDuringStop,
     OtherDriveFails,
     GuestRestarts,
+    LostDiskMoves,
+    MoveEndsDuringRelease,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -96,12 +98,16 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         Scene.DaemonEndsDuringRestart => InterruptRestartAsync(),
         Scene.GuestRestarts => RestartTwiceAsync(),
         Scene.DaemonEndsDuringRelease => InterruptReleaseAsync(),
+        Scene.MoveEndsDuringRelease => CancelReleasesAsync(),
+        Scene.LostDiskMoves => MoveLostDiskAsync(),
         Scene.DaemonEndsDuringStop => InterruptStopAsync(),
         Scene.DriveOfOwnerHangs => new DriveScenes(cluster, wish, owner, peer).HangOwnerAsync(),
         Scene.DriveOfReplicaHangs => new DriveScenes(cluster, wish, owner, peer).HangReplicaAsync(),
         Scene.OtherDriveFails => new DriveScenes(cluster, wish, owner, peer).FailOtherDriveAsync(users),
         _ => CutReplicaAsync(),
     };
+
+    private bool IsProtected() => owner.Find(wish.Vm) is { } vm && Promises.IsProtected(owner, vm);
 
     private Task<bool> HasAsync(SimulatedNode node, VmPhase phase) => Scheduler.UntilAsync(() => node.Find(wish.Vm)?.Phase == phase, 90);
 
@@ -168,8 +174,6 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
             cluster.Coverage.Note(Situation.PowerFailsDuringRestart);
             await faults.CauseAsync(Scheduler.Pick([Fault.PowerCut, Fault.SiteLosesHost]), Scheduler.Pick([owner, peer]));
         }
-
-        bool IsProtected() => owner.Find(wish.Vm) is { } vm && Promises.IsProtected(owner, vm);
     }
 
     /// <summary>The guest needs its disks to shut down, and the relay to their replica ends with the daemon.</summary>
@@ -200,6 +204,27 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
                 Scheduler.Fail($"a move waits for a hypervisor that waits for its mirror ({wish.Vm})");
             }
         });
+
+    /// <summary>A user cancels moves whose mirror already discards writes. Only some cancellations interrupt the release.</summary>
+    private async Task CancelReleasesAsync()
+    {
+        for (int move = 0; move < 10 && await Scheduler.UntilAsync(IsProtected, 60); move++)
+        {
+            await InterruptMoveAsync(
+                (source, _) => source is { Phase: VmPhase.Leaving, Protection.IsAlone: true },
+                _ => users.GiveAsync(Command.Move, wish, owner, owner));
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(5));
+        }
+    }
+
+    /// <summary>The replica is the last copy of the disk. The VM is off, so no hypervisor reports the loss before the move.</summary>
+    private async Task MoveLostDiskAsync()
+    {
+        await users.GiveAsync(Command.Stop, wish, owner);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(20));
+        await faults.CauseAsync(Fault.LostDisk, owner);
+        await users.GiveAsync(Command.MoveOffline, wish, owner, Third);
+    }
 
     /// <summary>The daemon cannot release the guest from its replica, so it leaves the guest frozen.</summary>
     private Task StopWithoutQuorumAsync() =>
@@ -258,7 +283,7 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
     private async Task DieAloneAsync()
     {
         await users.GiveAsync(Command.Protect, wish, owner, peer);
-        await Scheduler.UntilAsync(() => owner.Find(wish.Vm) is { } vm && Promises.IsProtected(owner, vm), 30);
+        await Scheduler.UntilAsync(IsProtected, 30);
         await faults.CauseAsync(Fault.Crash, peer, () => Scheduler.DelayAsync(Scheduler.Between(15, 30)));
         await faults.CauseAsync(Scheduler.Pick([Fault.DeadHost, Fault.Repair, Fault.Repair]), owner, () => HasAsync(peer, VmPhase.Ready));
     }
