@@ -1,4 +1,3 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Records;
 
@@ -33,9 +32,6 @@ internal enum VmEnd
 /// <param name="LastWords">After a failure, the last line of the hypervisor's output.</param>
 internal sealed record VmRun(RunningProcess? Process, bool IsStarting, VmEnd End, int Restarts = 0, DateTimeOffset? Since = null, string? LastWords = null)
 {
-    /// <summary>What the guest got when it started. Null if it is not known.</summary>
-    public VmSize? Size { get; init; }
-
     /// <summary>Returns when the guest booted, which was on another node if it moved here while it ran. Null if no hypervisor runs.</summary>
     public DateTimeOffset? BootedAt(VmRecord vm) => vm.Continued is { } continued && (continued.Pid, continued.StartTime) == (Process?.Pid, Process?.StartTime) ? continued.BootedAt : Since;
 }

@@ -29,7 +29,6 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
         return new VmRun(process, process is null && state.Activity == ProgramActivity.Starting, end, state.Restarts)
         {
             Since = process is null ? null : state.RunningSince,
-            Size = process?.CommandLine() is { } arguments ? GuestSize.Of(arguments) : null,
             LastWords = hasFailed ? await LastWordsAsync(program, files, token) : null,
         };
     }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
@@ -371,7 +372,8 @@ internal sealed partial class VmSupervision(
     /// <summary>Publishes the status of a VM that needs no step.</summary>
     private async Task RestAsync(VmRecord vm, VmRun run, CancellationToken token)
     {
-        VmStatus now = local.Status.Current with { Process = run.Process, StartedAt = run.BootedAt(vm), Size = run.Size, Restarts = run.Restarts, Progress = null };
+        VmStatus now =
+            local.Status.Current with { Process = run.Process, StartedAt = run.BootedAt(vm), Restarts = run.Restarts, Progress = null };
         if (run.Process is null)
         {
             await ForgetAsync();
@@ -386,7 +388,10 @@ internal sealed partial class VmSupervision(
             (_, { End: VmEnd.HostStopped }) => now with { State = VmState.Stopped, Reason = "its unit was stopped on the host" },
             _ => now with { State = VmState.Failed, Reason = run.LastWords ?? "the hypervisor ended unexpectedly" },
         };
-        local.Report(_ => next);
+
+        // Until the hypervisor has answered, the process of a unit may still be its launcher, which has other arguments.
+        VmSize? size = run.Process?.CommandLine() is { } arguments ? GuestSize.Of(arguments) : null;
+        local.Report(_ => next with { Size = size });
     }
 
     private static partial class Log
