@@ -78,6 +78,7 @@ static async Task<int> RunAsync(string? file, Dictionary<string, string?> flags)
 {
     try
     {
+        ResidentMemory.ShareNativeHeap();
         ResidentMemory.PostponeCollections();
         DaemonOptions options = DaemonOptions.Load(file, flags);
         using var log = new DaemonLog(options.Node.LogLevel);

@@ -17,6 +17,9 @@ internal static partial class ResidentMemory
     // MADV_DONTNEED_LOCKED of madvise(2), since Linux 5.18. Older kernels refuse it, and the pages stay.
     private const int NotNeededLocked = 24;
 
+    // M_ARENA_MAX of mallopt(3).
+    private const int MostArenas = -8;
+
     // SIGUSR1 of signal(7), for which .NET has no name.
     private const PosixSignal User1 = (PosixSignal)10;
 
@@ -33,6 +36,12 @@ internal static partial class ResidentMemory
     /// The runtime collects as usual after <see cref="StartBytes"/>, or after <see cref="ReleaseAfterStartAsync"/>.
     /// </summary>
     public static void PostponeCollections() => _ = GC.TryStartNoGCRegion(StartBytes, lohSize: StartBytes / 4);
+
+    /// <summary>
+    /// Lets all later threads share the native heap. By default, glibc has up to eight heaps for each CPU, and each stays as large as
+    /// it ever was.
+    /// </summary>
+    public static void ShareNativeHeap() => _ = SetMallocOption(MostArenas, 1);
 
     /// <summary>Locks the memory until the process ends. This needs CAP_IPC_LOCK; without it the node works with unlocked memory.</summary>
     public static void Keep(ILogger logger)
@@ -120,6 +129,9 @@ internal static partial class ResidentMemory
 
     [DllImport("libc", EntryPoint = "madvise")]
     private static extern int Advise(nuint start, nuint length, int advice);
+
+    [DllImport("libc", EntryPoint = "mallopt")]
+    private static extern int SetMallocOption(int option, int value);
 
     private static partial class Log
     {
