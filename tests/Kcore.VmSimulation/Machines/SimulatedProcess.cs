@@ -13,17 +13,18 @@ internal sealed class SimulatedProcess : Actor, IPlatform
     public const int Killed = 137;
 
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly string[] _command;
 
     public SimulatedProcess(Machine machine, params string[] command)
         : base(machine.Scheduler, machine.ClockRate)
     {
-        (Machine, _command, Files) = (machine, command, new SimulatedFiles(this));
+        (Machine, Command, Files) = (machine, command, new SimulatedFiles(this));
         Handle = new ProcessHandle(this, ++machine.LastPid);
         machine.Processes.Add(this);
     }
 
     public Machine Machine { get; }
+
+    public string[] Command { get; set; }
 
     public RunningProcess Handle { get; }
 
@@ -174,7 +175,7 @@ internal sealed class SimulatedProcess : Actor, IPlatform
 
         public override long? MemoryBytes() => IsAlive ? 0 : null;
 
-        public override string[]? CommandLine() => IsAlive ? Process._command : null;
+        public override string[]? CommandLine() => IsAlive ? Process.Command : null;
 
         public override async Task EndedAsync()
         {
@@ -182,7 +183,7 @@ internal sealed class SimulatedProcess : Actor, IPlatform
             await Caller.PauseAsync();
         }
 
-        public override void EndAtOnce() => Caller.Deliver(Caller._command is [_, UnitCommandLine.Guard, ..] ? Process.KillAsGuard : () => Process.Exit());
+        public override void EndAtOnce() => Caller.Deliver(Caller.Command is [_, UnitCommandLine.Guard, ..] ? Process.KillAsGuard : () => Process.Exit());
 
         public override void Freeze() => Caller.Deliver(Process.Freeze);
 

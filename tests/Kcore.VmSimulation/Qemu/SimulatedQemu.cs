@@ -84,7 +84,7 @@ internal sealed class SimulatedQemu
     {
         ILookup<string, string> options = arguments.Zip(arguments.Skip(1)).ToLookup(o => o.First, o => o.Second);
         static string? Value(string option, string key) => option.Split(',').Select(p => p.Split('=')).FirstOrDefault(p => p[0] == key)?[1];
-        var qemu = new SimulatedQemu(new SimulatedProcess(machine, ["qemu", .. arguments]), Value(options["-name"].Single(), "guest")!);
+        var qemu = new SimulatedQemu(new SimulatedProcess(machine, "kcored"), Value(options["-name"].Single(), "guest")!);
         Array.ForEach([.. options["-blockdev"]], node => qemu.Blocks.Add(JsonNode.Parse(node)!));
         qemu._devices.UnionWith(options["-device"].Select(device => Value(device, "id")).OfType<string>());
         if (machine.Hypervisors.Exists(other => other.Blocks.Disks.First().File == qemu.Blocks.Disks.First().File))
@@ -107,6 +107,8 @@ internal sealed class SimulatedQemu
             var oneClient = new SemaphoreSlim(1);
             qemu.Process.Serve(Value(socket, "path")!, async client =>
             {
+                // The launcher executes QEMU in its own process. Only a connection proves that it has done so.
+                qemu.Process.Command = ["qemu", .. arguments];
                 using Turn turn = await Turn.TakeAsync(oneClient);
                 await (Value(socket, "id") is VmSockets.Control or VmSockets.Power ? qemu.ServeMonitorAsync(client) : client.CopyToAsync(Stream.Null, 1));
             });

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Runtime;
@@ -158,6 +159,11 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
     private async Task RestartTwiceAsync()
     {
         await users.GiveAsync(Command.Restart, wish, owner, peer);
+        if (owner.Daemon!.Get<LocalVms>().Of(owner.Find(wish.Vm)!).Status.Current.Size is null)
+        {
+            Scheduler.Fail($"the status of a restarted VM lacks the size of its guest ({wish.Vm})");
+        }
+
         if (!await Scheduler.UntilAsync(() => owner.Machine.Hypervisors is [{ Runs: true }] && IsProtected(), 60)
             || owner.Machine.Hypervisors is not [{ Blocks.WasCompared: false } restarted])
         {
