@@ -31,7 +31,8 @@ public sealed class LongestFirst : ITestCollectionOrderer
 
         // These are long only in the layer slow.
         nameof(HostDiesDrills), nameof(TwoHostsDieDrills), nameof(PowerCutDrills), nameof(DisksLostDrills), nameof(LearnerDiesDrills),
-        nameof(DriveHangsDrills), nameof(SwitchOutageTests), nameof(ReplacementTests), nameof(ResourceTests), nameof(HostTwinTests),
+        nameof(DriveHangsDrills), nameof(SwitchOutageTests), nameof(ReplacementTests), nameof(ResourceTests),
+        nameof(TrixieTwinTests), nameof(BookwormTwinTests),
         nameof(WeekTests), nameof(LanHostTests), nameof(VmServiceTests), nameof(TrixieTests), nameof(VmShutdownTests), nameof(RotationTests),
         nameof(RecoveryTests), nameof(VoterTests),
     ];

@@ -76,12 +76,9 @@ public sealed class HostTwinTests
         ["13 netplan dhcp"] = (Trixie, Netplan("dhcp4: true", "172.20.0.0/16")),
     };
 
-    public static TheoryData<string> Names => [.. Hosts.Keys];
+    internal static TheoryData<string> NamesOf(DebianRelease release) => [.. Hosts.Keys.Where(name => Hosts[name].Release == release)];
 
-    [SkippableTheory]
-    [Trait("Category", "slow")]
-    [MemberData(nameof(Names))]
-    public async Task A_host_equals_its_twin_after_each_step(string name)
+    internal static async Task CompareAsync(string name)
     {
         CardSetup setup = Hosts[name].Setup;
         await using DhcpLan lan = await DhcpLan.BootAsync(Hosts[name]), other = await DhcpLan.BootWithoutKcoreAsync(Hosts[name]);
@@ -191,4 +188,25 @@ public sealed class HostTwinTests
                 ? null
                 : $"{string.Join('\n', lines)}\n{failure}\n{await DhcpLan.LogsAsync(host)}";
         });
+}
+
+// The tests of one class run one after the other, so each release has a class.
+[Trait("Category", "slow")]
+public sealed class BookwormTwinTests
+{
+    public static TheoryData<string> Names => HostTwinTests.NamesOf(Bookworm);
+
+    [SkippableTheory]
+    [MemberData(nameof(Names))]
+    public Task A_host_equals_its_twin_after_each_step(string name) => HostTwinTests.CompareAsync(name);
+}
+
+[Trait("Category", "slow")]
+public sealed class TrixieTwinTests
+{
+    public static TheoryData<string> Names => HostTwinTests.NamesOf(Trixie);
+
+    [SkippableTheory]
+    [MemberData(nameof(Names))]
+    public Task A_host_equals_its_twin_after_each_step(string name) => HostTwinTests.CompareAsync(name);
 }
