@@ -1,3 +1,4 @@
+using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Drills;
@@ -7,6 +8,7 @@ namespace Kcore.SystemTests.Drills;
 internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> shell)
 {
     private const string Label = "Next: ";
+    private const string TooEarly = "the command can be repeated in some seconds";
     private const int Partial = 8;
     private const int Degraded = 9;
 
@@ -62,7 +64,7 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
             _changes.Add((node, command));
         }
 
-        CommandResult result = await shell(node, command);
+        CommandResult result = await RunAsync(node, command);
         if (IsRefused(command, result))
         {
             string remedy = NextIn(result) ?? throw new BadAdviceException($"'{command}' is refused without advice: {result}");
@@ -74,7 +76,7 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
                 return outcome;
             }
 
-            result = await shell(node, command);
+            result = await RunAsync(node, command);
             if (IsRefused(command, result))
             {
                 throw new BadAdviceException($"'{command}' is still refused after '{remedy}': {result}");
@@ -83,6 +85,21 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
 
         return NextIn(result) is { } next ? await FollowAsync(node, next, [.. path, command]) : $"the advice ends with '{command}'";
     }
+
+    /// <summary>Repeats a command while its refusal says so. After its start, a daemon does not yet know who is dead.</summary>
+    private async Task<CommandResult> RunAsync(string node, string command)
+    {
+        CommandResult result = await shell(node, command);
+        if (IsTooEarly(result))
+        {
+            await Until.SeenAsync($"'{command}' is no longer too early", async () =>
+                IsTooEarly(result = await shell(node, command)) ? result.ToString() : null);
+        }
+
+        return result;
+    }
+
+    private static bool IsTooEarly(CommandResult result) => result.Stderr.Contains(TooEarly, StringComparison.Ordinal);
 
     /// <summary>Whether the remedy is the same command with more options, or another way to bring the same VM back.</summary>
     private static bool Replaces(string remedy, string command) =>

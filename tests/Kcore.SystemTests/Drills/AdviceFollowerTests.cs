@@ -23,6 +23,20 @@ public sealed class AdviceFollowerTests
     public async Task The_advice_to_look_again_is_not_a_healthy_status() =>
         Assert.Contains("leads in a circle", await Follower(("kctl status", 9, "kctl status")).StepAsync("a"), StringComparison.Ordinal);
 
+    [Fact]
+    public async Task A_command_is_repeated_if_its_refusal_says_so()
+    {
+        Queue<(int Code, string Text)> answers = new([(4, "the command can be repeated in some seconds"), (0, "")]);
+        AdviceFollower follower = new((_, command) =>
+        {
+            (int code, string text) = answers.Dequeue();
+            return Task.FromResult(new CommandResult(command, code, "", text, TimeSpan.Zero));
+        });
+
+        Assert.Equal("the advice ends with 'kctl restore'", await follower.FollowAsync("a", "kctl restore"));
+        Assert.Empty(answers);
+    }
+
     [Theory]
     [InlineData(null, "refused without advice")]
     [InlineData("kctl get nodes", "still refused")]
