@@ -107,8 +107,12 @@ internal sealed class SimulatedQemu
             var oneClient = new SemaphoreSlim(1);
             qemu.Process.Serve(Value(socket, "path")!, async client =>
             {
-                // The launcher executes QEMU in its own process. Only a connection proves that it has done so.
-                qemu.Process.Command = ["qemu", .. arguments];
+                if (Value(socket, "id") is VmSockets.Control)
+                {
+                    // The launcher executes QEMU in its own process. The daemon may rely on that only after it has connected.
+                    qemu.Process.Command = ["qemu", .. arguments];
+                }
+
                 using Turn turn = await Turn.TakeAsync(oneClient);
                 await (Value(socket, "id") is VmSockets.Control or VmSockets.Power ? qemu.ServeMonitorAsync(client) : client.CopyToAsync(Stream.Null, 1));
             });
