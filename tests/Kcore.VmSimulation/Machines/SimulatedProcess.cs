@@ -183,7 +183,8 @@ internal sealed class SimulatedProcess : Actor, IPlatform
             await Caller.PauseAsync();
         }
 
-        public override void EndAtOnce() => Caller.Deliver(Caller.Command is [_, UnitCommandLine.Guard, ..] ? Process.KillAsGuard : () => Process.Exit());
+        public override void EndAtOnce() =>
+            Caller.Deliver(Caller.Command is [_, UnitCommandLine.Guard, ..] ? Process.KillAsGuard : () => Process.Exit());
 
         public override void Freeze() => Caller.Deliver(Process.Freeze);
 
