@@ -15,8 +15,19 @@ namespace Kcore.Daemon.Vms;
 
 /// <summary>Refuses requests that cannot succeed on this node, and changes to NICs that belong to a VM.</summary>
 internal sealed class VmAdmission(
-    LocalNode self, NodeIdentity identity, ICatalog catalog, IConfirmedCatalog log, IQuorum quorum, VmNics nics, VmTable table)
+    LocalNode self, NodeIdentity identity, ICatalog catalog, IConfirmedCatalog log, IQuorum quorum, VmNics nics, VmTable table,
+    TimeProvider time)
 {
+    /// <summary>Enough for several elections, because the votes can be split.</summary>
+    private static readonly TimeSpan ElectionPatience = TimeSpan.FromSeconds(8);
+
+    /// <summary>Waits while the voters elect a leader. The checks of NICs would take this for a lost quorum, so call it first.</summary>
+    public Task AwaitElectionAsync(CancellationToken token) =>
+        quorum.Current is { HasQuorum: false, IsMajoritySeen: true, Since: { } since }
+        && ElectionPatience - (time.GetUtcNow() - since).Duration() is { Ticks: > 0 } left
+            ? log.ReadAsync(left, token)
+            : Task.CompletedTask;
+
     /// <summary>Reads the log if another node seems to have a name, because that VM may just have been given up (<see cref="VmAbandonment"/>).</summary>
     public Task RefreshAsync(string name, CancellationToken token) =>
         catalog.Current.Current.View.Vms.Any(v => v.Node != self.Id && v.Fact.Name.Equals(name, StringComparison.OrdinalIgnoreCase))

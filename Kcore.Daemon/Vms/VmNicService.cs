@@ -17,11 +17,12 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
 
     /// <summary>Attaches a NIC. Idempotent: a repeated call returns the existing one.</summary>
     /// <returns>The NIC. Its state is <c>Waiting</c> if the guest does not have it yet.</returns>
-    public Task<NicInfo> AttachAsync(string name, VmNicRequest request, CancellationToken token)
+    public async Task<NicInfo> AttachAsync(string name, VmNicRequest request, CancellationToken token)
     {
+        await admission.AwaitElectionAsync(token);
         VmRecord vm = locals.FindReady(name);
         VmNic asked = VmRequest.CheckNic(request, isImported: vm.Hardware is not null);
-        return AttachAsync(vm, ChoiceFor(vm).ForAttaching(asked), request, token);
+        return await AttachAsync(vm, ChoiceFor(vm).ForAttaching(asked), request, token);
     }
 
     /// <summary>Detaches a NIC. Its address is released as soon as the guest has released the device.</summary>
@@ -66,6 +67,7 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
             // A VM needs a NIC at any time, so attach the new ones first.
             foreach (VmNic nic in missing)
             {
+                await admission.AwaitElectionAsync(token);
                 changed.Add(await AttachAsync(locals.FindReady(vm.Name), nic, VmRequest.RequestFor(nic), token));
             }
 

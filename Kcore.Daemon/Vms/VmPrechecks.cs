@@ -48,7 +48,7 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
     /// <summary>Checks the changes that a manifest makes to a VM of this node.</summary>
     /// <param name="nics">The NICs of the manifest, as far as their networks exist already.</param>
     /// <exception cref="RefusedException">A change is impossible.</exception>
-    public Task CheckChangeAsync(VmRecord vm, VmRequest request, IEnumerable<VmNic> nics, CancellationToken token)
+    public async Task CheckChangeAsync(VmRecord vm, VmRequest request, IEnumerable<VmNic> nics, CancellationToken token)
     {
         VmBuilder.CheckGrowth(vm, VmDisk.SizeFor(request.DiskBytes, vm.DiskBytes));
         foreach (VmDisk disk in request.Disks)
@@ -66,11 +66,12 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
 
         foreach (VmNic nic in nics.ExceptBy(vm.Nics.Select(n => n.Key), n => n.Key))
         {
+            await admission.AwaitElectionAsync(token);
             admission.CheckNic(vm, nic);
             CheckAddresses(nic.NameIn(vm.Name), nic);
         }
 
-        return CheckIsosAsync(
+        await CheckIsosAsync(
             vm.Name, request.Isos.Where(iso => !vm.Isos.Any(iso.Names)), pulls: false, token);
     }
 

@@ -23,6 +23,7 @@ internal sealed class VmRename(
 
     public async Task<VmReceipt> RunAsync(string name, RenameVmRequest request, CancellationToken token)
     {
+        await admission.AwaitElectionAsync(token);
         VmRecord vm = locals.FindReady(name);
         string newName = ObjectName.CheckNew(request.Name, "VM");
         if (newName == name)

@@ -35,6 +35,7 @@ internal sealed class VmService(
         HypervisorChoice choice = HypervisorChoice.Choose(host, request.Hypervisor);
         HardwareChoice.Check(request, choice.Kind, host);
         await TpmVersions.CheckAsync(request.Name, request.Hardware?.TpmStateVersion, host, time, token);
+        await admission.AwaitElectionAsync(token);
         await admission.RefreshAsync(request.Name, token);
         admission.Check(request);
         disks.CheckMounted(table.Current.Current);
