@@ -48,10 +48,12 @@ internal sealed class ReachProbe(TimeProvider time)
                 answers.TryAdd(gateway, Answer.None);
             }
 
-            // Sending also makes the kernel ask by ARP.
+            // Sending also makes the kernel ask by ARP. A routing rule for the device can divert the requests to another router,
+            // so every second round sends them directly.
+            SocketFlags flags = round % 2 == 0 ? SocketFlags.DontRoute : SocketFlags.None;
             foreach (IPAddress address in answers.Keys)
             {
-                _ = canSend && echo!.TrySend(address);
+                _ = canSend && echo!.TrySend(address, flags);
             }
 
             await ReceiveAsync(echo, answers, token);

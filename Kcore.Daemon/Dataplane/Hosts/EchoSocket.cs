@@ -72,7 +72,7 @@ internal sealed class EchoSocket : IDisposable
     }
 
     /// <summary>Returns false if this host could not send the request, which says nothing about the other host.</summary>
-    public bool TrySend(IPAddress address)
+    public bool TrySend(IPAddress address, SocketFlags flags = SocketFlags.None)
     {
         if (address.AddressFamily != AddressFamily.InterNetwork)
         {
@@ -82,7 +82,7 @@ internal sealed class EchoSocket : IDisposable
         EchoPacket.WriteRequest(_request, _identifier, ++_sequence, _cookie);
         try
         {
-            _socket.SendTo(_request, new IPEndPoint(address, 0));
+            _socket.SendTo(_request, flags, new IPEndPoint(address, 0));
             return true;
         }
         catch (SocketException e)

@@ -9,6 +9,27 @@ public sealed class ReachProbeKernelTests
 {
     [SkippableFact]
     [Trait("Category", "long")]
+    public async Task A_routing_rule_for_the_device_does_not_hide_the_gateway()
+    {
+        await using KernelLab lab = new();
+        string host = lab.AddNode(1).Namespace, router = lab.AddNode(2).Namespace;
+        KernelLab.Ip(host, $"route replace default via {Intents.Vtep(2)}");
+        KernelLab.Ip(host, $"route add default via {Intents.Vtep(3)} table 7");
+        KernelLab.Ip(host, "rule add oif eth0 lookup 7");
+        KernelLab.In(host, $"ping -c 1 -w 60 {Intents.Vtep(2)}");
+        using NetworkNamespace inside = NetworkNamespace.Named(host);
+        var probe = new ReachProbe(TimeProvider.System);
+        Reach asked = await inside.Run(() => probe.BeforeAsync("eth0", [], default));
+        Reach before = asked with { Answers = asked.Answers.SetItem(Intents.Vtep(2), Answer.Echo) };
+
+        Assert.Null(await inside.Run(() => probe.LossAsync("eth0", before, default)));
+
+        KernelLab.Ip(router, "link set eth0 down");
+        Assert.Equal($"the gateway {Intents.Vtep(2)} did not answer", await inside.Run(() => probe.LossAsync("eth0", before, default)));
+    }
+
+    [SkippableFact]
+    [Trait("Category", "long")]
     public async Task A_link_to_the_only_other_node_does_not_hide_the_loss_of_the_LAN()
     {
         await using KernelLab lab = new();
