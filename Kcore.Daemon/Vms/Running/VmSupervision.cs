@@ -250,7 +250,14 @@ internal sealed partial class VmSupervision(
             if (before is null)
             {
                 // The VM was already running when the daemon started, or moved here while it ran, so update its status without an event.
-                local.Report(s => s with { State = vm.Phase == VmPhase.Ready ? VmState.Running : s.State, Process = process });
+                VmSize? size = GuestSize.Of(process.CommandLine() ?? []);
+                local.Report(s => s with
+                {
+                    State = vm.Phase == VmPhase.Ready ? VmState.Running : s.State,
+                    Process = process,
+                    StartedAt = run.BootedAt(vm),
+                    Size = size,
+                });
             }
         }
 
