@@ -113,9 +113,10 @@ move_addresses() {
     echo "$3"
     routes_of "$1" | route_commands delete
     ip -o address show dev "$1" | address_commands delete "$1"
+    # networkd adds its routes at any moment. If the kernel refuses a gateway, networkd stops DHCP and router discovery on the device.
+    echo "route append $to_gateways"
     # The host may have changed, deleted or hidden the routes that the kernel has created for its addresses.
     ! grep -qs ' dev ' "$state/routes" || echo "route flush dev $2 proto kernel"
-    echo "route append $to_gateways"
     { saved routes | rename "$1" "$2" && routes_of "$2" | grep ' proto kernel '; } | route_commands prepend
     echo "route delete $to_gateways"
     saved neighbours | rename "$1" "$2" | sed -E 's/ PERMANENT//; s/^. (.*) proxy /. proxy \1 /; s/^./neighbour replace/'

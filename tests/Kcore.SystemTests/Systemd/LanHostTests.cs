@@ -17,6 +17,23 @@ public sealed class LanHostTests
     /// <summary>Replaces the script of dhclient, which would change the name servers of the host.</summary>
     private const string GuestScript = "#!/bin/sh\n[ $reason != BOUND ] || ip address add $new_ip_address/24 dev $interface\n";
 
+    /// <summary>Replaces "ip". networkd first sees the carrier of the bridge while the route of the subnet is deleted.</summary>
+    private const string InterruptedIp = """
+        #!/bin/sh
+        [ "$*" = '-force -batch -' ] || exec /bin/ip "$@"
+        batch=$(cat)
+        if echo "$batch" | grep -q '^route flush'; then
+          systemctl kill --signal=STOP systemd-networkd
+          echo "$batch" | sed '/^route flush/q' | /bin/ip "$@"
+          sleep 2
+          systemctl kill --signal=CONT systemd-networkd
+          sleep 2
+          touch /run/kcore/interrupted
+          batch=$(echo "$batch" | sed '1,/^route flush/d')
+        fi
+        echo "$batch" | /bin/ip "$@"
+        """;
+
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     [Trait("Category", "slow")]
@@ -124,6 +141,22 @@ public sealed class LanHostTests
         await lan.RenewedAsync(lan.Hosts);
         await ShellAsync(host, "kctl delete network lan");
         await RestoredAsync(lan, before);
+    }
+
+    [SkippableFact]
+    [Trait("Category", "slow")]
+    public async Task Networkd_can_add_its_gateway_in_the_middle_of_a_move()
+    {
+        await using DhcpLan lan = await BootAsync((DebianRelease.Bookworm, CardSetup.NetworkdStatic));
+        Dictionary<SystemdHost, string> before = await ConfigurationsAsync(lan);
+        SystemdHost host = lan.Hosts[0];
+        Executable.Write(host.PathOf("/usr/local/sbin/ip"), InterruptedIp);
+
+        await ShellAsync(host, Create);
+
+        await HasAsync(before, Bridge, host);
+        await KeptAsync(lan);
+        await ShellAsync(host, "test -f /run/kcore/interrupted");
     }
 
     private static Task<string> ShellAsync(SystemdHost host, string script) => host.RunAsync("sh", "-ec", script);
