@@ -14,7 +14,8 @@ public sealed class StoppingVmTests(VmNodes nodes, ITestOutputHelper output) : V
     {
         await ReadyAsync();
         LanNode node = Nodes.C;
-        TestVm vm = await TestVm.CreateAsync(node, "deaf", VmNodes.Network, Nodes.Sector, "--shutdown-timeout", "10m");
+        string image = BootSector.WriteImage(Path.Combine(Nodes.Lan.Directory, "deaf.raw"), BootSector.WaitsForKey);
+        TestVm vm = await TestVm.CreateAsync(node, "deaf", VmNodes.Network, image, "--shutdown-timeout", "10m");
         (await node.KctlAsync("set", "vm", vm.Name, "--memory", "256M")).OrThrow();
         Task<KctlResult> stopping = node.KctlAsync("stop", "vm", vm.Name);
         await IsStoppingAsync();
