@@ -41,7 +41,9 @@ internal sealed class DhcpLan : IAsyncDisposable
         BootAsync(hosts, _ => Task.CompletedTask);
 
     public static async Task<string> LogsAsync(SystemdHost host) =>
-        (await host.TryAsync("cat", $"/run/kcore/host-bridges/{Bridge}.log")).Stdout + await host.JournalAsync("kcore*");
+        (await host.TryAsync("cat", $"/run/kcore/host-bridges/{Bridge}.log")).Stdout
+        + await host.JournalAsync("kcore*")
+        + await host.JournalAsync("systemd-networkd.service");
 
     /// <summary>Returns the IPv4 addresses and routes of a device, without its name.</summary>
     public static async Task<string> ConfigurationAsync(SystemdHost host, string device) => (await host.TryAsync(
