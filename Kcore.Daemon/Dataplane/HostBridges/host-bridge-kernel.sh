@@ -113,6 +113,9 @@ move_addresses() {
     echo "$3"
     routes_of "$1" | route_commands delete
     ip -o address show dev "$1" | address_commands delete "$1"
+    # The kernel does not report the renewal of a tentative address. Without a report, networkd 252 never adds it to this device again.
+    ip -o -6 address show dev "$1" scope global tentative |
+      awk '{ print "address add", $4, "dev", $2, "noprefixroute"; print "address delete", $4, "dev", $2 }'
     # networkd adds its routes at any moment. If the kernel refuses a gateway, networkd stops DHCP and router discovery on the device.
     echo "route append $to_gateways"
     # The host may have changed, deleted or hidden the routes that the kernel has created for its addresses.

@@ -34,6 +34,17 @@ public sealed class LanHostTests
         echo "$batch" | /bin/ip "$@"
         """;
 
+    /// <summary>Keeps the SLAAC address tentative while an advertisement renews it, and drops further advertisements.</summary>
+    private const string RenewTentative = """
+        echo 600 > /proc/sys/net/ipv6/conf/kbr-lan/dad_transmits
+        networkctl reconfigure kbr-lan
+        until ip address show dev kbr-lan tentative | grep fd77; do sleep 1; done
+        nft 'add table ip6 ra; add chain ip6 ra input { type filter hook input priority 0; icmpv6 type nd-router-advert counter; }'
+        while nft list table ip6 ra | grep -q 'packets 0'; do sleep 1; done
+        nft add rule ip6 ra input icmpv6 type nd-router-advert drop
+        echo 1 > /proc/sys/net/ipv6/conf/kbr-lan/dad_transmits
+        """;
+
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     [Trait("Category", "slow")]
@@ -157,6 +168,29 @@ public sealed class LanHostTests
         await HasAsync(before, Bridge, host);
         await KeptAsync(lan);
         await ShellAsync(host, "test -f /run/kcore/interrupted");
+    }
+
+    [SkippableFact]
+    [Trait("Category", "slow")]
+    public async Task The_bridge_regains_a_SLAAC_address_that_was_tentative_when_the_card_was_released()
+    {
+        CardSetup setup = CardSetup.NetworkdStatic;
+        await using DhcpLan lan = await BootAsync((DebianRelease.Bookworm, setup));
+        SystemdHost host = lan.Hosts[0];
+        await ShellAsync(host, Create);
+        await SeenAsync("kctl wait network lan --timeout 5s");
+        await KeptAsync(lan);
+        (await host.TryAsync(["sh", "-ec", RenewTentative], Patience)).OrThrow();
+
+        await ShellAsync(host, $"printf '{setup.NewRoute}' >> {setup.File}; {setup.Apply}");
+        await SeenAsync($"ip route show dev {Bridge} | grep 172.31");
+        await KeptAsync(lan);
+        await ShellAsync(host, "nft delete table ip6 ra");
+
+        await SeenAsync($"ip address show dev {Bridge} | grep fd77");
+
+        Task SeenAsync(string script) => Until.SeenAsync(Patience, script, async () =>
+            (await host.TryAsync("sh", "-c", script)).ExitCode == 0 ? null : await LogsAsync(host));
     }
 
     private static Task<string> ShellAsync(SystemdHost host, string script) => host.RunAsync("sh", "-ec", script);
