@@ -47,7 +47,10 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
             // The guest's address is not translated, and a request for outbound NAT is refused.
             using (PacketSocket far = PacketSocket.Open(B.Namespace, "eth0", 0x0800))
             {
-                Task<IReadOnlyList<byte[]>> asked = far.CollectAsync(TimeSpan.FromSeconds(2), f => f.Length > 34 && f[23] == 1 && f[34] == 8);
+                // The daemons send echo requests too, but shorter ones.
+                const int PingFrameBytes = 98;
+                Task<IReadOnlyList<byte[]>> asked =
+                    far.CollectAsync(TimeSpan.FromSeconds(2), f => f.Length == PingFrameBytes && f[23] == 1 && f[34] == 8);
                 await pc.PingAsync(B.Address);
                 Assert.Equal(["10.77.0.77"], (await asked).Select(f => new IPAddress(f.AsSpan(26, 4)).ToString()).Distinct());
             }
