@@ -61,7 +61,7 @@ internal sealed class HostBridgeMover(HostBridgeScript script, NetworkdPorts por
     public async Task<string?> MoveAsync(string bridge, string card, uint? iaid, TimeSpan trial, CancellationToken token)
     {
         string? networkd = Find(card) is { } link && await script.InspectAsync(bridge, card, token) is { Client: CardClient.Networkd }
-            ? NetworkdConfiguration.ForBridge(bridge, NetworkdFiles.Of(card, link.Index), IaidOf(card) ?? iaid)
+            ? NetworkdConfiguration.ForBridge(bridge, card, NetworkdFiles.Of(card, link.Index), IaidOf(card) ?? iaid)
             : null;
         script.Prepare(bridge, card, networkd);
         _bareSince.TryRemove(card, out _);

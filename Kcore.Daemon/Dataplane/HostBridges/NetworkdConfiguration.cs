@@ -12,7 +12,7 @@ internal static class NetworkdConfiguration
 
     /// <param name="files">The text of the card's .network file, followed by those of its drop-ins.</param>
     /// <param name="iaid">The IAID of the card. networkd would derive another one from the name of the bridge, and the host would get another address.</param>
-    public static string ForBridge(string bridge, IEnumerable<string> files, uint? iaid)
+    public static string ForBridge(string bridge, string card, IEnumerable<string> files, uint? iaid)
     {
         StringBuilder text = new($"# The configuration of the card that is a port of this bridge. Written by kcored.\n[Match]\nName={bridge}\n");
         if (iaid is { } number)
@@ -31,7 +31,7 @@ internal static class NetworkdConfiguration
                 bool isStacked = section == "[Network]" && _stacked.Contains(line.Split('=')[0].TrimEnd(), StringComparer.Ordinal);
                 if (line.Length > 0 && section is not (null or "[Match]") && !isStacked)
                 {
-                    text.Append(line.TrimEnd('\\')).Append('\n');
+                    text.Append(Retarget(line.TrimEnd('\\'), card, bridge)).Append('\n');
                 }
             }
         }
@@ -49,4 +49,13 @@ internal static class NetworkdConfiguration
         })
         .Select(hex => uint.TryParse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out uint iaid) ? iaid : (uint?)null)
         .FirstOrDefault(iaid => iaid is not null);
+
+    /// <summary>Routing rules and next hops can name their device, which must be the one with the addresses.</summary>
+    private static string Retarget(string line, string card, string bridge) => line.Split('=', 2, StringSplitOptions.TrimEntries) switch
+    {
+        [("IncomingInterface" or "OutgoingInterface") and var key, var device] when device == card => $"{key}={bridge}",
+        ["MultiPathRoute", var hop] when hop.Split(['@', ' ', '\t'], 3) is [var gateway, var device, .. var weight] && device == card =>
+            string.Join(' ', [$"MultiPathRoute={gateway}@{bridge}", .. weight]),
+        _ => line,
+    };
 }

@@ -40,10 +40,13 @@ has_resolved() { has_systemd && systemctl --quiet is-active systemd-resolved.ser
 # resolved_value SETTING DEVICE. resolvectl breaks a long list into lines.
 resolved_value() { resolvectl "$1" "$2" | paste -sd ' ' | cut -d: -f2-; }
 
+# networkd does not apply a changed GatewayOnLink to an existing route. On another device, it adds a duplicate with the new flag.
+without_onlink() { sed 's/ onlink / /g' | awk -F '#unused' '!seen[$1]++'; }
+
 # Prints the input of HostNetworking.Parse. "route get" sends nothing, and addresses for documentation stand for the default routes.
 show() {
   addresses_of "$1" | sed 's/^/address /'
-  { routes_of "$1" && dead_ends; } | grep -v ' proto 107 ' | sed 's/^/route /'
+  { routes_of "$1" && dead_ends; } | grep -v ' proto 107 ' | without_onlink | sed 's/^/route /'
   rules | sed 's/^/rule /'
   neighbours_of "$1" | sed 's/^/neighbour /'
   # In this order, a change between the two lines counts as one of the whole host.

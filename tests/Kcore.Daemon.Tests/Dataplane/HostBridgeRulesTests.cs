@@ -165,11 +165,23 @@ public sealed class HostBridgeRulesTests
         uint? iaid = NetworkdConfiguration.IaidOf(["ADDRESS=192.0.2.11", "CLIENTID=ff0000010200020000ab11"]);
         Assert.EndsWith(
             "\n[Match]\nName=kbr-lan\n[DHCPv4]\nIAID=258\n[Network]\nDHCP=yes\n[Route]\nGateway=192.0.2.1\n",
-            NetworkdConfiguration.ForBridge("kbr-lan", files, iaid),
+            NetworkdConfiguration.ForBridge("kbr-lan", "eth0", files, iaid),
             StringComparison.Ordinal);
         Assert.Null(NetworkdConfiguration.IaidOf(["CLIENTID=01020000770001"]));
         Assert.Equal(0xabcu, NetworkdConfiguration.IaidOf(["CLIENTID=01020000770001", "DHCP6_CLIENT_IAID=0xabc"]));
     }
+
+    [Theory]
+    [InlineData("RoutingPolicyRule", "IncomingInterface=eth0", "IncomingInterface=kbr-lan")]
+    [InlineData("RoutingPolicyRule", "OutgoingInterface = eth0", "OutgoingInterface=kbr-lan")]
+    [InlineData("RoutingPolicyRule", "OutgoingInterface=eth0.20", null)]
+    [InlineData("Route", "MultiPathRoute=fe80::1@eth0", "MultiPathRoute=fe80::1@kbr-lan")]
+    [InlineData("Route", "MultiPathRoute=192.0.2.1@eth0\t10", "MultiPathRoute=192.0.2.1@kbr-lan 10")]
+    [InlineData("Route", "MultiPathRoute=192.0.2.1@eth01 10", null)]
+    [InlineData("Route", "MultiPathRoute=192.0.2.1 10", null)]
+    [InlineData("Network", "BindCarrier=eth0", null)]
+    public void Rules_and_next_hops_name_the_bridge_instead_of_its_card(string section, string line, string? changed) =>
+        Assert.Equal(changed ?? line, NetworkdConfiguration.ForBridge("kbr-lan", "eth0", [$"[{section}]\n{line}"], null).Split('\n')[^2]);
 
     [Fact]
     public void No_file_of_a_card_makes_the_bridge_match_another_device()
@@ -179,7 +191,7 @@ public sealed class HostBridgeRulesTests
         {
             var random = new Random(seed);
             string[] files = [string.Join('\n', random.GetItems(lines, 8)), string.Join('\n', random.GetItems(lines, 4))];
-            string[] result = NetworkdConfiguration.ForBridge("kbr-lan", files, null).Split('\n');
+            string[] result = NetworkdConfiguration.ForBridge("kbr-lan", "eth0", files, null).Split('\n');
             Assert.True(result.Count(l => l == "[Match]") == 1 && result[3] is "" or ['[', .., ']'], $"seed {seed}");
             Assert.DoesNotContain(result, l => l.EndsWith('\\'));
         }

@@ -84,7 +84,7 @@ internal static class KernelTargets
             _ = new Counterparts("eth0", "kbr-lan", [], isMoved: false).MissingIn(text).Count();
             _ = CardUsers.Parse(text, "eth0");
             _ = HostNetworking.Parse(text, "eth0").DifferenceFrom(HostNetworking.Parse(text, "kbr-lan"), mayGrow: false);
-            return NetworkdConfiguration.ForBridge("kbr-lan", [text], NetworkdConfiguration.IaidOf(text.Split('\n')));
+            return NetworkdConfiguration.ForBridge("kbr-lan", "eth0", [text], NetworkdConfiguration.IaidOf(text.Split('\n')));
         })
     {
         AllocationPerByte = 512,

@@ -178,20 +178,58 @@ public sealed class LanHostTests
         await using DhcpLan lan = await BootAsync((DebianRelease.Bookworm, setup));
         SystemdHost host = lan.Hosts[0];
         await ShellAsync(host, Create);
-        await SeenAsync("kctl wait network lan --timeout 5s");
+        await SeenAsync(host, "kctl wait network lan --timeout 5s");
         await KeptAsync(lan);
         (await host.TryAsync(["sh", "-ec", RenewTentative], Patience)).OrThrow();
 
         await ShellAsync(host, $"printf '{setup.NewRoute}' >> {setup.File}; {setup.Apply}");
-        await SeenAsync($"ip route show dev {Bridge} | grep 172.31");
+        await SeenAsync(host, $"ip route show dev {Bridge} | grep 172.31");
         await KeptAsync(lan);
         await ShellAsync(host, "nft delete table ip6 ra");
 
-        await SeenAsync($"ip address show dev {Bridge} | grep fd77");
-
-        Task SeenAsync(string script) => Until.SeenAsync(Patience, script, async () =>
-            (await host.TryAsync("sh", "-c", script)).ExitCode == 0 ? null : await LogsAsync(host));
+        await SeenAsync(host, $"ip address show dev {Bridge} | grep fd77");
     }
+
+    [SkippableTheory]
+    [Trait("Category", "slow")]
+    [InlineData("[RoutingPolicyRule]\nPriority=100\nTable=7\nIncomingInterface=eth0", "ip rule show table 7")]
+    [InlineData("[Route]\nTable=7\nMultiPathRoute=10.77.0.252@eth0 2\nMultiPathRoute=10.77.0.253@eth0", "ip route show table 7")]
+    public async Task A_setting_that_names_the_card_applies_to_the_bridge_after_networkd_restarts(string section, string show)
+    {
+        CardSetup setup = CardSetup.Networkd($"Address=ADDRESS/24\nGateway={SystemdLan.Router}\n{section}");
+        await using DhcpLan lan = await BootAsync((DebianRelease.Bookworm, setup));
+        SystemdHost host = lan.Hosts[0];
+        await SeenAsync(host, $"{show} | grep {Card}");
+        string before = await ShellAsync(host, show);
+        await ShellAsync(host, $"{Create} --wait");
+        await KeptAsync(lan);
+
+        await ShellAsync(host, "systemctl restart systemd-networkd");
+        await SeenAsync(host, $"networkctl list {Bridge} | grep -w configured");
+
+        Assert.Equal(before.Replace(Card, Bridge, StringComparison.Ordinal), await ShellAsync(host, show));
+        await ShellAsync(host, "kctl delete network lan");
+        await Until.SeenAsync(Patience, before, async () =>
+            (await host.TryAsync("sh", "-c", show)).Stdout is var now && now.Trim() == before.Trim() ? null : now);
+    }
+
+    [SkippableFact]
+    [Trait("Category", "slow")]
+    public async Task A_gateway_that_became_on_link_since_the_boot_does_not_undo_the_move()
+    {
+        CardSetup setup = CardSetup.Networkd($"Address=ADDRESS/24\n[Route]\nGateway={SystemdLan.Router}");
+        await using DhcpLan lan = await BootAsync((DebianRelease.Bookworm, setup));
+        SystemdHost host = lan.Hosts[0];
+        await ShellAsync(host, $"echo GatewayOnLink=yes >> {setup.File}; {setup.Apply}");
+        await SeenAsync(host, $"networkctl list {Card} | grep -w configured");
+
+        await ShellAsync(host, $"{Create} --wait");
+
+        await KeptAsync(lan);
+    }
+
+    private static Task<TimeSpan> SeenAsync(SystemdHost host, string script) => Until.SeenAsync(Patience, script, async () =>
+        (await host.TryAsync("sh", "-c", script)).ExitCode == 0 ? null : await LogsAsync(host));
 
     private static Task<string> ShellAsync(SystemdHost host, string script) => host.RunAsync("sh", "-ec", script);
 
