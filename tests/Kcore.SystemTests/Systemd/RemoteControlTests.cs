@@ -1,3 +1,4 @@
+using Kcore.SystemTests.Lab;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
@@ -16,10 +17,6 @@ public sealed class RemoteControlTests(ITestOutputHelper output)
 
     [SkippableFact]
     public Task A_machine_without_kcored_creates_a_VM_controls_it_and_deletes_it() => ControlAsync(debian: null);
-
-    [Trait("Category", "slow")]
-    [SkippableFact]
-    public async Task A_machine_without_kcored_logs_in_to_a_VM_with_Debian() => await ControlAsync(await RequiresVms.DebianAsync());
 
     /// <param name="debian">The image of Debian. Without it, the guest is a boot sector.</param>
     private async Task ControlAsync(string? debian)
@@ -56,9 +53,19 @@ public sealed class RemoteControlTests(ITestOutputHelper output)
         else
         {
             // The guest is still booting. Like Alpine, it has no program that writes /etc/resolv.conf.
-            Assert.Equal(
-                "web-01\nnameserver 10.250.0.1\n",
-                await KctlAsync("ssh", "web-01", "--user", "debian", "--", "hostname; grep ^nameserver /etc/resolv.conf"));
+            try
+            {
+                Assert.Equal(
+                    "web-01\nnameserver 10.250.0.1\n",
+                    await KctlAsync("ssh", "web-01", "--user", "debian", "--", "hostname; grep ^nameserver /etc/resolv.conf"));
+            }
+            catch (TimeoutException)
+            {
+                // The console shows whether the guest hangs or is only slow.
+                await KctlAsync("logs", "web-01");
+                throw;
+            }
+
             Assert.Contains("cloud-init", await KctlAsync("logs", "web-01"), StringComparison.Ordinal);
             await Until.SeenAsync(Patience, "the console asks for a name", async () =>
                 (await laptop.TryAsync("sh", "-c", $"echo | KCORE_HOST=ssh://root@{host.Address} kctl console vm web-01")).ToString() is var said
@@ -71,5 +78,15 @@ public sealed class RemoteControlTests(ITestOutputHelper output)
         Assert.Contains("Running", await KctlAsync("get", "vm", "web-01"), StringComparison.Ordinal);
         await KctlAsync("delete", "vm", "web-01", "--force");
         Assert.DoesNotContain("web-01", await KctlAsync("get", "vms"), StringComparison.Ordinal);
+    }
+
+    /// <summary>Runs alone, because an emulated Debian gets too little CPU time beside the hosts of other tests.</summary>
+    [Collection(Alone.Name)]
+    public sealed class WithDebian(ITestOutputHelper output)
+    {
+        [Trait("Category", "slow")]
+        [SkippableFact]
+        public async Task A_machine_without_kcored_logs_in_to_a_VM_with_Debian() =>
+            await new RemoteControlTests(output).ControlAsync(await RequiresVms.DebianAsync());
     }
 }
