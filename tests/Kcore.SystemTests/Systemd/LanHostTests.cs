@@ -193,7 +193,9 @@ public sealed class LanHostTests
     [SkippableTheory]
     [Trait("Category", "slow")]
     [InlineData("[RoutingPolicyRule]\nPriority=100\nTable=7\nIncomingInterface=eth0", "ip rule show table 7")]
-    [InlineData("[Route]\nTable=7\nMultiPathRoute=10.77.0.252@eth0 2\nMultiPathRoute=10.77.0.253@eth0", "ip route show table 7")]
+    [InlineData(
+        "[Route]\nDestination=192.0.2.0/24\nMultiPathRoute=10.77.0.252@eth0 2\nMultiPathRoute=10.77.0.253@eth0",
+        "ip route show 192.0.2.0/24")]
     public async Task A_setting_that_names_the_card_applies_to_the_bridge_after_networkd_restarts(string section, string show)
     {
         CardSetup setup = CardSetup.Networkd($"Address=ADDRESS/24\nGateway={SystemdLan.Router}\n{section}");
