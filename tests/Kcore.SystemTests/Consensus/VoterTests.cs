@@ -124,6 +124,11 @@ public sealed class VoterTests(ITestOutputHelper output)
         output.Took("refusal-without-quorum", Stopwatch.GetElapsedTime(asked));
         Assert.Equal(11, refused.ExitCode);
         Assert.Contains("quorum", refused.Stderr, StringComparison.Ordinal);
+
+        // A node that is short of CPU time gives each silent member 5 s, so the first refusal can come before it suspects both.
+        await Until.SeenAsync("both voters are suspected", async () =>
+            (await here.StatusAsync()).Members.Count(m => m.Status == "alive") is > 1 and var alive ? $"{alive} are alive" : null);
+        refused = await cluster.AttachAsync(here, "waiting");
         foreach (LanNode node in others)
         {
             Assert.Contains($"voter {node.Name}: missing", refused.Stderr, StringComparison.Ordinal);
