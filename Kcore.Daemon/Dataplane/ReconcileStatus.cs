@@ -111,7 +111,10 @@ internal sealed record NicHealth(string AttachmentId, string? Failure)
     public bool IsGuestGone { get; init; }
 
     /// <summary>True if the device passes no frames, because another node owned the NIC at the time of this result.</summary>
-    public bool IsClosed { get; init; }
+    public bool IsClosed => Move is not null;
+
+    /// <inheritdoc cref="LocalNicIntent.Move"/>
+    public MoveId? Move { get; init; }
 
     /// <inheritdoc cref="LocalNicIntent.LacksIpv6"/>
     public bool LacksIpv6 { get; init; }
@@ -119,8 +122,13 @@ internal sealed record NicHealth(string AttachmentId, string? Failure)
     /// <summary>The VLANs that the NIC had at the time of this result.</summary>
     public VlanList Vlans { get; init; }
 
-    public static NicHealth Of(LocalNicIntent nic, string? failure) =>
-        new(nic.AttachmentId, failure) { Attachment = nic.Attachment, IsClosed = nic.Arriving, LacksIpv6 = nic.LacksIpv6, Vlans = nic.Vlans ?? default };
+    public static NicHealth Of(LocalNicIntent nic, string? failure) => new(nic.AttachmentId, failure)
+    {
+        Attachment = nic.Attachment,
+        Move = nic.Move,
+        LacksIpv6 = nic.LacksIpv6,
+        Vlans = nic.Vlans ?? default,
+    };
 
     /// <summary>
     /// True if this result is about the present attachment of the NIC. A NIC whose guest ended may have been connected to another namespace since.

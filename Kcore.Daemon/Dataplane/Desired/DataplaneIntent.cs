@@ -250,7 +250,10 @@ internal sealed record LocalNicIntent
     public NicFilter? Filter { get; init; }
 
     /// <summary>True if the NIC still belongs to another node and is being moved to this one. Its device already exists here but carries no traffic.</summary>
-    public bool Arriving { get; init; }
+    public bool Arriving => Move is not null;
+
+    /// <summary>The move that brings the NIC to this node. Null after the hand-over.</summary>
+    public MoveId? Move { get; init; }
 }
 
 /// <summary>How a NIC is connected to its guest.</summary>

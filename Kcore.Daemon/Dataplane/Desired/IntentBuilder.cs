@@ -366,7 +366,7 @@ internal sealed class IntentBuilder
         Vlans = network.Spec.AllNodes ? record.Vlans : null,
         Aliases = record.Aliases,
         AsksHostServers = record is { Port: not null, Rest: not null },
-        Arriving = isArriving,
+        Move = isArriving ? record.PreparedFor : null,
         Filter = filter,
     };
 

@@ -215,8 +215,14 @@ internal static class OwnFacts
             return (ObjectState.Pending, null);
         }
 
+        // If a NIC returns at once, the last result may be about its earlier device, which is being deleted.
+        if (nic.Move != record.PreparedFor && record.IsArriving(catalog.View, catalog.Gossip.Members.Self))
+        {
+            return (ObjectState.Pending, null);
+        }
+
         return nic.Failure is { } failure ? (ObjectState.Failed, Shortened(failure))
-            : nic.IsClosed || record.IsArriving(catalog.View, catalog.Gossip.Members.Self) ? (ObjectState.Prepared, null)
+            : nic.IsClosed ? (ObjectState.Prepared, null)
             : (
                 ObjectState.Ready,
                 record.State != NicState.Reserved ? null : "its address is from the emergency reserve; the Raft log records it when there is a quorum");

@@ -33,8 +33,8 @@ public sealed class AnnouncementTests
     [Fact]
     public void A_NIC_that_is_prepared_is_announced_when_it_is_handed_over_and_on_a_physical_network_by_RARP_too()
     {
-        LocalNicIntent coming = Intents.Tap("web-02", 2) with { Arriving = true };
-        LocalNicIntent pc = Intents.Tap("pc", 8) with { Arriving = true };
+        LocalNicIntent coming = Intents.Tap("web-02", 2) with { Move = new(70) };
+        LocalNicIntent pc = Intents.Tap("pc", 8) with { Move = new(70) };
         DataplaneIntent before = Intents.With(Intents.Prod with { LocalNics = [coming] }) with { Locals = [Intents.Office with { LocalNics = [pc] }] };
         ModelKernel kernel = new();
         DataplanePlan prepared = Planner.Plan(DesiredStateBuilder.From(before), kernel.Observe(DesiredStateBuilder.From(before)));
@@ -44,9 +44,9 @@ public sealed class AnnouncementTests
             kernel.Apply(step);
         }
 
-        DataplaneIntent after = Intents.With(Intents.Prod with { LocalNics = [coming with { Arriving = false }], RemoteNics = [] }) with
+        DataplaneIntent after = Intents.With(Intents.Prod with { LocalNics = [coming with { Move = null }], RemoteNics = [] }) with
         {
-            Locals = [Intents.Office with { LocalNics = [pc with { Arriving = false }] }],
+            Locals = [Intents.Office with { LocalNics = [pc with { Move = null }] }],
         };
         DesiredState desired = DesiredStateBuilder.From(after);
         Assert.Equal(
@@ -81,7 +81,7 @@ public sealed class AnnouncementTests
         queue.Add([leaves, leaves with { Vlan = 20 }, stays], TimeSpan.Zero);
         Assert.Equal(3, queue.Due(TimeSpan.FromSeconds(1)).Length);
 
-        LocalNetworkIntent office = Intents.Office with { LocalNics = [pc with { Arriving = true }, other] };
+        LocalNetworkIntent office = Intents.Office with { LocalNics = [pc with { Move = new(70) }, other] };
         queue.Follow(Intents.With() with { Locals = [office] }, TimeSpan.FromSeconds(1));
         queue.Add([leaves], TimeSpan.FromSeconds(2));
 

@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 /// <summary>How the kernel state of each node changes when a NIC moves.</summary>
 public sealed class ArrivalTests
 {
-    private static readonly LocalNicIntent Coming = Intents.Tap("web-02", 2) with { Arriving = true };
+    private static readonly LocalNicIntent Coming = Intents.Tap("web-02", 2) with { Move = new(70) };
 
     [Fact]
     public void A_prepared_NIC_has_its_device_and_nothing_leads_to_it_or_gets_out_of_it()
@@ -26,7 +26,7 @@ public sealed class ArrivalTests
     public void Taking_a_NIC_over_moves_its_bridge_entry_to_the_port_in_place()
     {
         ModelKernel kernel = Applied(Intents.With(Intents.Prod with { LocalNics = [Coming] }));
-        DataplanePlan plan = Plan(kernel, Intents.With(Intents.Prod with { LocalNics = [Coming with { Arriving = false }], RemoteNics = [] }));
+        DataplanePlan plan = Plan(kernel, Intents.With(Intents.Prod with { LocalNics = [Coming with { Move = null }], RemoteNics = [] }));
 
         Assert.Contains(plan.Steps, s => s is DataplaneStep.SetEntry { Entry: BridgeEntry entry } && entry.Device == Coming.Device && entry.Mac.Equals(Coming.Mac));
         Assert.DoesNotContain(plan.Steps, s => s is DataplaneStep.RemoveEntry { Entry: BridgeEntry or Neighbour or TunnelEntry { OnBridge: true } });

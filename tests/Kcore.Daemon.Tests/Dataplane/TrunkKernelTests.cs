@@ -84,7 +84,7 @@ public sealed class TrunkKernelTests
         }
 
         node.Start();
-        await ConvergeAsync(node, Intents.Office with { LocalNics = [nic with { Arriving = true }] });
+        await ConvergeAsync(node, Intents.Office with { LocalNics = [nic with { Move = new(70) }] });
         await UpAsync(node, "eth1");
         await ConvergeAsync(node, Intents.Office with { LocalNics = [nic] });
 

@@ -79,7 +79,9 @@ public sealed class MoveServiceTests
         ReconcileStatus Status(bool isClosed) => ReconcileStatus.None with
         {
             Networks = ReconcileStatus.None.Networks.Add(
-                nic.NetworkName, new NetworkHealth(null, ImmutableSortedDictionary<string, NicHealth>.Empty.Add(nic.Name, new NicHealth(nic.Key, null) { IsClosed = isClosed }))),
+                nic.NetworkName,
+                new NetworkHealth(null, ImmutableSortedDictionary<string, NicHealth>.Empty.Add(
+                    nic.Name, new NicHealth(nic.Key, null) { Move = isClosed ? new MoveId(70) : null }))),
         };
     }
 }

@@ -157,20 +157,24 @@ public sealed class OwnFactsTests
     {
         CatalogEntry[] entries = [Claim(Prod), Lease(5, 1, "10.88.0.2", B, 7)];
         AttachmentRecord prepared = Web with { PreparedFor = new MoveId(70) };
-        LocalWrite write = Difference(entries, [prepared]).Single(w => w.Key == FactKeys.Nic(new AttachmentId(5)));
-        Assert.True(FactCodec.TryDecode(Entry(A, write.Key, FactKind.Nic, write.Value), out NicFact? fact));
+        CatalogSnapshot catalog = Snapshot(entries);
+        NicFact fact = OwnFacts.Of(prepared, catalog, KernelDuring(prepared.PreparedFor), null, catalog.View.Leases[prepared.Id]);
         Assert.Equal((ObjectState.Prepared, 0ul), (fact.State, fact.LeaseIndex));
     }
 
     [Fact]
-    public void A_NIC_that_was_handed_over_is_not_ready_while_its_port_is_closed()
+    public void The_device_of_an_earlier_stay_or_move_does_not_make_a_NIC_prepared()
     {
-        ReconcileStatus open = Kernel(null, null);
-        NetworkHealth prod = open.Networks["prod"];
-        NetworkHealth closed = prod with { Nics = prod.Nics.SetItem(Web.Name, prod.Nics[Web.Name] with { IsClosed = true }) };
+        AttachmentRecord returning = Web with { PreparedFor = new MoveId(70) };
 
-        Assert.Equal((ObjectState.Prepared, null), State(Web, open with { Networks = open.Networks.SetItem("prod", closed) }));
+        Assert.Equal((ObjectState.Pending, null), State(returning, KernelDuring(null)));
+        Assert.Equal((ObjectState.Pending, null), State(returning, KernelDuring(new MoveId(69))));
+        Assert.Equal((ObjectState.Pending, null), State(returning, Kernel(null, "no such namespace")));
     }
+
+    [Fact]
+    public void A_NIC_that_was_handed_over_is_not_ready_while_its_port_is_closed() =>
+        Assert.Equal((ObjectState.Prepared, null), State(Web, KernelDuring(new MoveId(70))));
 
     [Fact]
     public void A_NIC_on_a_network_that_lost_its_VNI_fails_with_the_reason()
@@ -223,6 +227,14 @@ public sealed class OwnFactsTests
     private static Underlay At(string address) => new(new AdvertisedAddress.Chosen(IPAddress.Parse(address), "eth0", "a test"), 1500);
 
     private static AttachmentSet Set(IEnumerable<AttachmentRecord> records) => new(records.ToImmutableSortedDictionary(r => r.Id, r => r));
+
+    private static ReconcileStatus KernelDuring(MoveId? move)
+    {
+        ReconcileStatus open = Kernel(null, null);
+        NetworkHealth prod = open.Networks["prod"];
+        NetworkHealth changed = prod with { Nics = prod.Nics.SetItem(Web.Name, prod.Nics[Web.Name] with { Move = move }) };
+        return open with { Networks = open.Networks.SetItem("prod", changed) };
+    }
 
     private static ReconcileStatus Kernel(string? failure, string? nicFailure) => ReconcileStatus.None with
     {
