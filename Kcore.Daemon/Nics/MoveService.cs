@@ -177,11 +177,11 @@ internal sealed class MoveService(
         {
             bool isThere = s.View.Moves.Any(m => m.Move == move);
             wasSeen |= isThere;
-            return (wasSeen && !isThere) || s.View.Arriving.GetValueOrDefault(attachment)?.Fact.State is ObjectState.Prepared or ObjectState.Failed;
+            return (wasSeen && !isThere) || s.View.ArrivingBy(move, attachment)?.Fact.State is ObjectState.Prepared or ObjectState.Failed;
         }
 
         CatalogSnapshot now = await WaitAsync(Decides, DevicePatience, token);
-        HostedNic? arriving = now.View.Arriving.GetValueOrDefault(attachment);
+        HostedNic? arriving = now.View.ArrivingBy(move, attachment);
         string target = now.NameOf(movable.To);
         return arriving switch
         {
@@ -210,8 +210,10 @@ internal sealed class MoveService(
         (string network, string to) = (NetworkOf(move, now), now.NameOf(move.Nic.To));
 
         // The device may be checked again at this moment, or its state may not have arrived here yet.
-        now = await WaitAsync(s => s.View.Arriving.GetValueOrDefault(move.Nic.Attachment)?.Fact.State is ObjectState.Prepared or ObjectState.Failed, NewsPatience, token);
-        HostedNic? arriving = now.View.Arriving.GetValueOrDefault(move.Nic.Attachment);
+        now = await WaitAsync(
+            s => s.View.ArrivingBy(move.Move, move.Nic.Attachment)?.Fact.State is ObjectState.Prepared or ObjectState.Failed,
+            NewsPatience, token);
+        HostedNic? arriving = now.View.ArrivingBy(move.Move, move.Nic.Attachment);
         if (arriving is not { Fact.State: ObjectState.Prepared })
         {
             throw Errors.Precondition(
@@ -237,7 +239,8 @@ internal sealed class MoveService(
         (string network, string to) = (NetworkOf(move, now), now.NameOf(move.Nic.To));
         events.Add("MoveAborted", $"the move of NIC {move.Nic.Name} on {network} to node {to} was aborted", move.Nic.From.ToString(), network, ("to", to));
         now = await WaitAsync(
-            s => s.View.Moves.All(m => m.Move != move.Move) && Stated(move, move.Nic.To, s) is null && !s.View.Arriving.ContainsKey(move.Nic.Attachment),
+            s => s.View.Moves.All(m => m.Move != move.Move) && Stated(move, move.Nic.To, s) is null
+                && s.View.ArrivingBy(move.Move, move.Nic.Attachment) is null,
             DevicePatience,
             token);
         return SourceOf(move, now) is { } kept ? Report("aborted", kept, move.Nic.From, move.Nic.To, now) : throw Errors.NotFound(

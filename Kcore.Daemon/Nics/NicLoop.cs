@@ -114,7 +114,7 @@ internal sealed partial class NicLoop(
                 Device = device,
                 Queues = before?.Queues ?? 1,
                 Netns = nic.Netns,
-                NetnsIdentity = before?.NetnsIdentity ?? IdentityOf(nic.Netns),
+                NetnsIdentity = IdentityOf(nic.Netns),
                 Ifname = nic.Ifname,
                 Address = nic.Address,
                 Local = !network.IsOverlay,

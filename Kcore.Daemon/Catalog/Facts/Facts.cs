@@ -137,6 +137,9 @@ internal sealed record NicFact(
 
     /// <summary>Further names of the guest in the DNS, separated by spaces.</summary>
     public string? Aliases { get; init; }
+
+    /// <summary>The move for which the node prepares the NIC. Null if it owns the NIC, and from nodes with an older version.</summary>
+    public MoveId? PreparedFor { get; init; }
 }
 
 /// <summary>

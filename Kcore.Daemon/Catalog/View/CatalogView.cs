@@ -133,6 +133,10 @@ internal sealed record CatalogView
     /// <summary>NICs that the target node of a move publishes already, although the source node still owns them. Each attachment occurs once.</summary>
     public required FrozenDictionary<AttachmentId, HostedNic> Arriving { get; init; }
 
+    /// <summary>Returns null also if the target node still publishes the NIC for an earlier move, which was aborted.</summary>
+    public HostedNic? ArrivingBy(MoveId move, AttachmentId attachment) =>
+        Arriving.GetValueOrDefault(attachment) is { } nic && (nic.Fact.PreparedFor ?? move) == move ? nic : null;
+
     /// <summary>Addresses in the emergency reserves of the nodes, ordered by network.</summary>
     public required ImmutableArray<ParkedFact> Parked { get; init; }
 

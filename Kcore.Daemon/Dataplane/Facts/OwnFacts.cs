@@ -123,6 +123,7 @@ internal static class OwnFacts
             NeverUsedIpv6 = hasIpv6 && !record.UsesAddressIn(prefix),
             Aliases = record.Aliases,
             Learnt = record.Learnt,
+            PreparedFor = record.PreparedFor,
         };
     }
 

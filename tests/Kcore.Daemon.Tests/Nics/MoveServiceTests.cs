@@ -61,6 +61,27 @@ public sealed class MoveServiceTests
     }
 
     [Fact]
+    public async Task A_NIC_is_not_handed_over_to_the_device_of_an_aborted_move()
+    {
+        await using var node = new LoneNode();
+        NicFact outdated = TestFacts.NicFact(1, 5, "web-01", 1, "10.88.0.2") with { State = ObjectState.Prepared, PreparedFor = new(69) };
+        var catalog = new GivenCatalog();
+        catalog.Current.Replace(TestFacts.Snapshot(
+            [
+                TestFacts.Node(TestFacts.A), TestFacts.Node(TestFacts.B, "node-b", "192.0.2.11"), TestFacts.Nic(TestFacts.B, outdated),
+                TestFacts.Claim(TestFacts.Created(TestFacts.A, "prod", 1, 5)), TestFacts.Move(70, 5, begun: 3),
+            ],
+            TestFacts.Member(TestFacts.A), TestFacts.Member(TestFacts.B)));
+        Assert.Single(catalog.Current.Current.View.Arriving);
+        var moves = new MoveService(node.Self, catalog, null!, node.Proposals, node.Quorum, null!, node.Events, TimeProvider.System);
+
+        RefusedException refused = await Assert.ThrowsAsync<RefusedException>(
+            () => moves.MoveAsync("prod", "web-01", new MoveNicRequest { Step = "complete" }, default));
+
+        Assert.StartsWith("NIC 'web-01' is not prepared on node", refused.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_device_is_open_after_the_pass_that_follows_the_hand_over()
     {
         await using var node = new LoneNode();

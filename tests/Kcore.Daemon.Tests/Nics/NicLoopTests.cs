@@ -152,9 +152,31 @@ public sealed class NicLoopTests
         Assert.Equal(new MoveId(9), Assert.Single(set.Records.Values).PreparedFor);
     }
 
-    private sealed class GivenCatalog : ICatalog
+    [Fact]
+    public async Task A_new_move_keeps_nothing_of_the_namespace_of_an_aborted_one()
     {
-        public Published<CatalogSnapshot> Current { get; } = new(TestFacts.Snapshot([]));
+        var catalog = new GivenCatalog();
+        await using var lab = new Lab(catalog);
+        await lab.StartAsync();
+        NodeId self = lab.Node.Self.Id;
+        lab.Table.Change(_ => AttachmentTableTests.Record(1, address: "10.88.0.2") with
+        {
+            Network = new NetworkUid(5),
+            PreparedFor = new MoveId(8),
+            Netns = "/run/netns/first",
+            NetnsIdentity = "first",
+        });
+        catalog.Current.Replace(TestFacts.Snapshot(
+        [
+            TestFacts.Node(TestFacts.A), TestFacts.Node(self, "node-b", "192.0.2.11"),
+            TestFacts.Claim(TestFacts.Created(TestFacts.A, "prod", 1, 5)), TestFacts.Move(9, 5, begun: 3, to: self),
+        ]));
+
+        _ = lab.Run();
+
+        AttachmentSet set =
+            await lab.Table.Current.WhenAsync(s => s.Wanted.Any(r => r.PreparedFor == new MoveId(9)), default).WaitAsync(Patience);
+        Assert.Null(Assert.Single(set.Wanted).NetnsIdentity);
     }
 
     private sealed class Lab : IAsyncDisposable

@@ -111,7 +111,10 @@ internal sealed class SimulatedNics(SimulatedNode node, ClusterView view, Attach
         CatalogView catalog = view.Current.Current.View;
         ObjectState state = nic.IsArriving(catalog, node.Id) ? ObjectState.Prepared : nic.Address is null ? ObjectState.PendingAddress : ObjectState.Ready;
         ulong lease = catalog.Leases.GetValueOrDefault(nic.Id)?.Index ?? 0;
-        return new NicFact(nic.Id, nic.Network, nic.Name, nic.Mac, nic.Address, lease, nic.Device, null, null, state, null);
+        return new NicFact(nic.Id, nic.Network, nic.Name, nic.Mac, nic.Address, lease, nic.Device, null, null, state, null)
+        {
+            PreparedFor = nic.PreparedFor,
+        };
     }
 
     private NicInfo InfoOf(NicFact nic) => new(

@@ -71,6 +71,7 @@ public sealed class FactCodecTests
         Sample(FactKind.Claim, new ClaimFact("prod", new NetworkUid(5), Stamp, Stamp, TestFacts.Overlay() with { Prefix6 = IPAddress.Parse("2001:db8:5:1::") }), FactCodec.Encode),
         Sample(FactKind.Nic, TestFacts.NicFact(1, 2, "web-01", 3, "10.88.0.2") with { HasIpv6 = true }, FactCodec.Encode),
         Sample(FactKind.Nic, TestFacts.NicFact(1, 2, "web-01", 3, "10.88.0.2") with { HasIpv6 = true, NeverUsedIpv6 = true }, FactCodec.Encode),
+        Sample(FactKind.Nic, TestFacts.NicFact(1, 2, "web-01", 3, "10.88.0.2") with { PreparedFor = new MoveId(70) }, FactCodec.Encode),
         Sample(FactKind.Claim, new ClaimFact("prod", new NetworkUid(5), Stamp, Stamp, TestFacts.Overlay() with { Dhcp = true, Adoption = Adoption.Off }), FactCodec.Encode),
         Sample(FactKind.Claim, new ClaimFact("prod", new NetworkUid(5), Stamp, Stamp, TestFacts.Overlay() with { Nodes = new NodeSelection([new NodeId(1)], [new NodeId(2)]) }), FactCodec.Encode),
         Sample(FactKind.Node, new NodeFact("node-a", IPAddress.Parse("192.0.2.10"), false, "0.1.0", 1500, "eth0", true, 77, DivergedAt: 2048), FactCodec.Encode),

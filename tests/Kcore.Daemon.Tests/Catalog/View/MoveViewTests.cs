@@ -23,6 +23,19 @@ public sealed class MoveViewTests
         Assert.Equal(B, Assert.Single(view.Arriving).Value.Node);
     }
 
+    [Theory]
+    [InlineData(70u, true)]
+    [InlineData(69u, false)]
+    [InlineData(null, true)]
+    public void A_prepared_NIC_counts_for_a_move_unless_it_names_another_one(uint? named, bool counts)
+    {
+        NicFact fact = NicFact(1, 5, "web-01", 1, "10.88.0.2") with { PreparedFor = named is { } move ? new MoveId(move) : null };
+
+        CatalogView view = CatalogViewBuilder.Build([There, Nic(B, fact), Before, Pending]);
+
+        Assert.Equal(counts, view.ArrivingBy(new MoveId(70), fact.AttachmentId) is not null);
+    }
+
     [Fact]
     public void A_NIC_is_on_the_node_that_has_its_lease_even_while_the_old_node_still_states_it()
     {

@@ -159,7 +159,7 @@ public sealed class OwnFactsTests
         AttachmentRecord prepared = Web with { PreparedFor = new MoveId(70) };
         CatalogSnapshot catalog = Snapshot(entries);
         NicFact fact = OwnFacts.Of(prepared, catalog, KernelDuring(prepared.PreparedFor), null, catalog.View.Leases[prepared.Id]);
-        Assert.Equal((ObjectState.Prepared, 0ul), (fact.State, fact.LeaseIndex));
+        Assert.Equal((ObjectState.Prepared, 0ul, prepared.PreparedFor), (fact.State, fact.LeaseIndex, fact.PreparedFor));
     }
 
     [Fact]
