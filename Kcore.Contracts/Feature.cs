@@ -10,7 +10,8 @@ public enum KcoreRelease
     Build3 = 9,
     Build4 = 13,
     Version020 = 18,
-    Unreleased = 19,
+    Version030 = 19,
+    Unreleased = 20,
 }
 
 /// <summary>Something that nodes of earlier releases lack. Commands of the Raft log have their own levels, which are stored.</summary>
@@ -75,31 +76,31 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature BootDisks = new(Version020, "boots only from the first disk");
     public static readonly Feature HostDevices = new(Version020, "does not know devices");
 
-    public static readonly Feature DhcpIdentity = new(Unreleased, "chooses no DHCP client id for VMs");
-    public static readonly Feature KeptBlocks = new(Unreleased, "cannot save the blocks that a comparison overwrites");
-    public static readonly Feature Acknowledgements = new(Unreleased, "does not know acknowledged warnings");
-    public static readonly Feature ImmediateReclaims = new(Unreleased, "reclaims addresses only after ten minutes");
-    public static readonly Feature VmLayouts = new(Unreleased, "restores neither machine types nor PCI ports");
-    public static readonly Feature ShutdownTimeout = new(Unreleased, "does not know shutdown timeouts");
-    public static readonly Feature HostCare = new(Unreleased, "neither reboots its host nor shows its journal");
-    public static readonly Feature Apart = new(Unreleased, "does not keep VMs apart");
-    public static readonly Feature ChangeDryRuns = new(Unreleased, "has no dry run of this change");
-    public static readonly Feature Shares = new(Unreleased, "cannot mount shares");
-    public static readonly Feature BackupDeletion = new(Unreleased, "cannot delete backups");
-    public static readonly Feature LearntAddresses = new(Unreleased, "does not learn the addresses of guests in a LAN");
-    public static readonly Feature ClusterImages = new(Unreleased, "keeps its images until they are deleted there");
-    public static readonly Feature IsoTransfers = new(Unreleased, "takes only VMs with empty CD drives");
-    public static readonly Feature Successors = new(Unreleased, "cannot keep data disks for a successor");
-    public static readonly Feature SecondFactors = new(Unreleased, "does not know second factors");
-    public static readonly Feature RoleChanges = new(Unreleased, "keeps consoles and streams open when a role changes");
-    public static readonly Feature Sha512 = new(Unreleased, "takes only a SHA-256");
-    public static readonly Feature CardOptions = new(Unreleased, "does not know options of PCI devices");
-    public static readonly Feature Links = new(Unreleased, "uses only the advertised network");
-    public static readonly Feature ReducedCpuModels = new(Unreleased, "cannot remove features from a CPU model");
-    public static readonly Feature ChosenModels = new(Unreleased, "has other controllers and NIC models only for imported VMs");
-    public static readonly Feature KeylessFirmware = new(Unreleased, "does not know the firmware secure-boot-off");
-    public static readonly Feature WindowsTuning = new(Unreleased, "has older hardware for Windows");
-    public static readonly Feature DirectoryIds = new(Unreleased, "does not know the ids of backup directories");
+    public static readonly Feature DhcpIdentity = new(Version030, "chooses no DHCP client id for VMs");
+    public static readonly Feature KeptBlocks = new(Version030, "cannot save the blocks that a comparison overwrites");
+    public static readonly Feature Acknowledgements = new(Version030, "does not know acknowledged warnings");
+    public static readonly Feature ImmediateReclaims = new(Version030, "reclaims addresses only after ten minutes");
+    public static readonly Feature VmLayouts = new(Version030, "restores neither machine types nor PCI ports");
+    public static readonly Feature ShutdownTimeout = new(Version030, "does not know shutdown timeouts");
+    public static readonly Feature HostCare = new(Version030, "neither reboots its host nor shows its journal");
+    public static readonly Feature Apart = new(Version030, "does not keep VMs apart");
+    public static readonly Feature ChangeDryRuns = new(Version030, "has no dry run of this change");
+    public static readonly Feature Shares = new(Version030, "cannot mount shares");
+    public static readonly Feature BackupDeletion = new(Version030, "cannot delete backups");
+    public static readonly Feature LearntAddresses = new(Version030, "does not learn the addresses of guests in a LAN");
+    public static readonly Feature ClusterImages = new(Version030, "keeps its images until they are deleted there");
+    public static readonly Feature IsoTransfers = new(Version030, "takes only VMs with empty CD drives");
+    public static readonly Feature Successors = new(Version030, "cannot keep data disks for a successor");
+    public static readonly Feature SecondFactors = new(Version030, "does not know second factors");
+    public static readonly Feature RoleChanges = new(Version030, "keeps consoles and streams open when a role changes");
+    public static readonly Feature Sha512 = new(Version030, "takes only a SHA-256");
+    public static readonly Feature CardOptions = new(Version030, "does not know options of PCI devices");
+    public static readonly Feature Links = new(Version030, "uses only the advertised network");
+    public static readonly Feature ReducedCpuModels = new(Version030, "cannot remove features from a CPU model");
+    public static readonly Feature ChosenModels = new(Version030, "has other controllers and NIC models only for imported VMs");
+    public static readonly Feature KeylessFirmware = new(Version030, "does not know the firmware secure-boot-off");
+    public static readonly Feature WindowsTuning = new(Version030, "has older hardware for Windows");
+    public static readonly Feature DirectoryIds = new(Version030, "does not know the ids of backup directories");
 
     /// <summary>The lowest feature level of a node that has the feature.</summary>
     public int Level => (int)Since;

@@ -47,6 +47,7 @@ public sealed class ReleasedStateTests : IDisposable
         ["d4ee113.tar.xz"] = (9, 3),
         ["18e2f6a.tar.xz"] = (13, 4),
         ["b4e8cc8.tar.xz"] = (18, 4),
+        ["d423c01.tar.xz"] = (19, 4),
     };
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-released-");
@@ -138,6 +139,11 @@ public sealed class ReleasedStateTests : IDisposable
         {
             CheckOffice(view);
         }
+
+        if (File.Exists(Path.Combine(Root, "totp.secret")))
+        {
+            CheckVersion030(view, $"n{number}", database);
+        }
     }
 
     public void Dispose() => _directory.Delete(recursive: true);
@@ -215,6 +221,15 @@ public sealed class ReleasedStateTests : IDisposable
         var accounts = new StoredAccounts(view);
         Assert.True(accounts.PasswordOf(accounts.Find("owner")!)!.Hash.Matches("the password of this test"));
         Assert.Equal("192.168.40.50", $"{ClusterAddress.Of(view)}");
+    }
+
+    private void CheckVersion030(CatalogView view, string node, StateDatabase database)
+    {
+        Assert.Equal("10.99.0.0/24", ClusterLinks.TextOf(ClusterLinks.Of(view)));
+        Assert.Equal(File.ReadAllText(Path.Combine(Root, "totp.secret")), new StoredAccounts(view).Find("guarded")?.Totp?.Key);
+
+        IEnumerable<VmRecord> apart = new VmTable(database).Current.Current.Records.Values.Where(v => v.Spec.Apart is not null);
+        Assert.Equal(node == "n1" ? ["off-1 dns 420"] : [], apart.Select(v => $"{v.Name} {v.Spec.Apart} {v.Spec.ShutdownSeconds}"));
     }
 
     /// <summary>n1 has the VM with a label, and the replica of the VM of n2. n3 has the imported VM.</summary>
