@@ -3,8 +3,8 @@
 # $STATE/HOST has the disk of a host (etc, var), its log, and the files that a power cut loses (run).
 
 HOSTS=(node-a node-b node-c)
-ROUTER=192.0.2.1
-declare -A ADDRESS=([node-a]=192.0.2.11 [node-b]=192.0.2.12 [node-c]=192.0.2.13)
+ROUTER=192.168.77.1
+declare -A ADDRESS=([node-a]=192.168.77.11 [node-b]=192.168.77.12 [node-c]=192.168.77.13)
 # Links to the API socket of a host that has power.
 ANY_SOCKET=$STATE/kcored.sock
 # With diagnostics, each killed .NET process would leave its sockets in /tmp.
