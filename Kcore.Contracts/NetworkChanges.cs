@@ -28,6 +28,11 @@ public sealed record ChangeNetworkRequest
 
     public bool? Isolated { get; init; }
 
+    public bool? PublicAccess { get; init; }
+
+    /// <summary>Interrupts the traffic between the nodes briefly, and changes the MTU of guests at their next start.</summary>
+    public string? Encryption { get; init; }
+
     public bool? Dhcp { get; init; }
 
     public string? Adopt { get; init; }

@@ -91,6 +91,12 @@ public sealed record CreateNetworkRequest
     public bool? Isolated { get; init; }
 
     /// <summary>
+    /// <c>--public-access</c>: hosts pass new connections from their public NICs to the guests. Otherwise only forwarded ports and replies
+    /// pass. Null means false, but leaves a network of version 0.3.0 or earlier open. Only for <c>vxlan</c> and <c>routed</c>.
+    /// </summary>
+    public bool? PublicAccess { get; init; }
+
+    /// <summary>
     /// <c>--dhcp</c>: every node runs a DHCP server for its own guests, which gives them the addresses that the cluster assigned. Only for <c>vxlan</c>.
     /// </summary>
     public bool? Dhcp { get; init; }
@@ -265,6 +271,12 @@ public sealed record NetworkDetail
 
     /// <summary>True if the network's guests are separated from other networks and other nodes. Only for <c>vxlan</c>.</summary>
     public bool? Isolated { get; init; }
+
+    /// <summary>
+    /// True if hosts pass new connections from their public NICs to the guests. Only for <c>vxlan</c> and <c>routed</c>. Null if no node has
+    /// a public NIC, unless the network was opened with <c>--public-access</c>.
+    /// </summary>
+    public bool? PublicAccess { get; init; }
 
     /// <summary>True if every node runs a DHCP server for its own guests. Only for <c>vxlan</c>.</summary>
     public bool? Dhcp { get; init; }

@@ -39,6 +39,9 @@ public sealed record NodeDetail
 
     public int? UnderlayMtu { get; init; }
 
+    /// <summary>The NICs of the node that have public addresses and are not trusted. Null if there are none, and for older nodes.</summary>
+    public ImmutableArray<string>? PublicInterfaces { get; init; }
+
     /// <summary>
     /// Whether the node's host answers the ICMP echo requests of the serving node. This distinguishes a host that is down from a kcored that is down.
     /// <c>answers</c>: the host is up. <c>silent</c>: neither kcored nor the host answers, so the node's forwarding entries are removed.

@@ -44,10 +44,18 @@ internal static class CreateNetwork
         };
         var publish = new Option<string[]>("--publish") { Description = "forward a port of the host to a guest: HOSTPORT:NIC:GUESTPORT[/udp]; repeatable", HelpName = "RULE" };
         var exclude = new Option<string[]>("--exclude") { Description = "vxlan: addresses that are never assigned: A or A-B; repeatable", HelpName = "RANGE" };
-        var encryption = new Option<string?>("--encryption") { Description = "vxlan: none or wireguard (default: the setting of the cluster)", HelpName = "HOW" };
+        var encryption = new Option<string?>("--encryption")
+        {
+            Description = "vxlan: none or wireguard (default: the setting of the cluster, otherwise wireguard on public addresses)",
+            HelpName = "HOW",
+        };
         var reuse = new Option<string?>("--address-reuse") { Description = "vxlan: addresses of deleted guests are assigned again never (default), or after 10 minutes if no other is free (quarantine)", HelpName = "RULE" };
         var reserve = new Option<int?>("--emergency-reserve") { Description = "vxlan: addresses reserved for each node, so that guests can start while most voters are down (default 0)", HelpName = "COUNT" };
         var isolated = new Option<bool>("--isolated") { Description = "vxlan: block traffic to and from other networks and hosts" };
+        var publicAccess = new Option<bool>("--public-access")
+        {
+            Description = "vxlan and routed: guests are reachable through public NICs of the hosts, not only by forwarded ports",
+        };
         var dhcp = new Option<bool>("--dhcp") { Description = "vxlan: assign addresses by DHCP, for guests without cloud-init" };
         var adopt = new Option<string?>("--adopt") { Description = "vxlan: accept guests of libvirt, Incus and LXC: any (default), only those with a reserved MAC (reserved), or none (off)", HelpName = "WHICH" };
         var ipv6 = new Option<bool>("--ipv6") { Description = "vxlan, nat and routed: guests have an IPv6 address in addition" };
@@ -64,7 +72,7 @@ internal static class CreateNetwork
             "kctl create network lan --type bridge --all-nodes --wait")
         {
             name, type, allNodes, externalIp, gatewayIp, netmask, vlan, router, enableNat, noNat, target, uplink, moveIp, publish, exclude, reuse, reserve,
-            encryption, isolated, dhcp, adopt, ipv6, ipv6Prefix, podCidr, nodePrefix, wait, timeout,
+            encryption, isolated, publicAccess, dhcp, adopt, ipv6, ipv6Prefix, podCidr, nodePrefix, wait, timeout,
         };
         command.SetAction(parsed => (int)Run(
             open(parsed),
@@ -88,6 +96,7 @@ internal static class CreateNetwork
                 AddressReuse = parsed.GetValue(reuse),
                 EmergencyReserve = parsed.GetValue(reserve),
                 Isolated = parsed.GetValue(isolated) ? true : null,
+                PublicAccess = parsed.GetValue(publicAccess) ? true : null,
                 Dhcp = parsed.GetValue(dhcp) ? true : null,
                 Adopt = parsed.GetValue(adopt),
                 Ipv6 = parsed.GetValue(ipv6) ? true : null,

@@ -23,6 +23,15 @@ internal static class SetNetwork
         var uplink = new Option<string?>("--uplink") { Description = "another NIC or bridge to connect to; auto: Kcore chooses it", HelpName = "IFACE" };
         var nat = new Option<bool?>("--enable-outbound-nat") { Description = "guests use the address of the host for outgoing connections; =false: their own" };
         var isolated = new Option<bool?>("--isolated") { Description = "vxlan: block traffic to and from other networks and hosts; =false: allow it" };
+        var publicAccess = new Option<bool?>("--public-access")
+        {
+            Description = "vxlan and routed: guests are reachable through public NICs of the hosts; =false: only by forwarded ports",
+        };
+        var encryption = new Option<string?>("--encryption")
+        {
+            Description = "vxlan: none or wireguard. Traffic between the nodes pauses briefly",
+            HelpName = "HOW",
+        };
         var dhcp = new Option<bool?>("--dhcp") { Description = "vxlan: assign addresses by DHCP; =false: do not" };
         var adopt = new Option<string?>("--adopt") { Description = "vxlan: accept guests of libvirt, Incus and LXC: any, reserved or off", HelpName = "WHICH" };
         var ipv6 = new Option<bool?>("--ipv6") { Description = "vxlan, nat and routed: give guests an IPv6 address in addition; =false: do not" };
@@ -38,7 +47,7 @@ internal static class SetNetwork
             "kctl set network lab --publish 8080:web-01:80",
             "kctl set network private --dhcp --isolated=false")
         {
-            name, publish, unpublish, externalIp, uplink, router, nat, isolated, dhcp, adopt, ipv6, ipv6Prefix, target,
+            name, publish, unpublish, externalIp, uplink, router, nat, isolated, publicAccess, encryption, dhcp, adopt, ipv6, ipv6Prefix, target,
         };
         return command.Does(open, (parsed, session) =>
         {
@@ -61,6 +70,8 @@ internal static class SetNetwork
                 VlanRouter = parsed.GetValue(router),
                 EnableOutboundNat = parsed.GetValue(nat),
                 Isolated = parsed.GetValue(isolated),
+                PublicAccess = parsed.GetValue(publicAccess),
+                Encryption = parsed.GetValue(encryption),
                 Dhcp = parsed.GetValue(dhcp),
                 Adopt = parsed.GetValue(adopt),
                 Ipv6 = parsed.GetValue(ipv6),

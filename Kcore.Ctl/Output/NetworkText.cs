@@ -96,6 +96,11 @@ internal static class NetworkText
             labels.Add("Isolated", isolated ? "yes" : "no");
         }
 
+        if (network.PublicAccess is { } isOpen)
+        {
+            labels.Add("Public access", isOpen ? "yes" : "only forwarded ports");
+        }
+
         if (network.Dhcp is { } dhcp)
         {
             labels.Add("DHCP", dhcp ? "yes" : "no");

@@ -35,6 +35,11 @@ internal static class NodeText
             .Add("Underlay", node.UnderlayInterface is null ? "-" : $"{node.UnderlayInterface}, MTU {node.UnderlayMtu}")
             .Add("Gossip port", node.GossipPort == 0 ? "-" : $"{node.GossipPort}")
             .Add("Raft port", node.RaftPort == 0 ? "-" : $"{node.RaftPort}");
+        if (node.PublicInterfaces is { } nics)
+        {
+            labels.Add("Public NICs", string.Join(", ", nics.OrEmpty()));
+        }
+
         if (summary.Links is { } links)
         {
             labels.Add("Links", "in the order of preference").Indent(links.OrEmpty().Select(LinkText));

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Members;
@@ -48,6 +49,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         .. Finding.ClusterWide(OfNodes(now)), .. Conflicts(now, self, name),
         .. Undrained(now.View, self, name), .. Unplugged(now.View, self),
         .. Finding.ClusterWide(PoolFindings.Of(now.View)), .. CatalogSpace.FindingsOf(now),
+        .. Finding.ClusterWide(PublicNetworks.FindingsOf(now)),
     ];
 
     /// <summary>A bridge with the address of the node has a carrier while a guest runs, so only its network notices the cable.</summary>

@@ -32,6 +32,7 @@ internal static class OlderNodes
             spec.AllNodes && !software.IsWitness ? Feature.ClusterBridges : null,
             spec.VlanRouter is not null ? Feature.VlanRouters : null,
             spec.Prefix6 is not null ? Feature.Ipv6 : null,
+            spec.PublicAccess == PublicAccess.Closed && software.HasPublicTunnels ? Feature.PublicAccess : null,
             spec.Type == NetworkType.Vxlan && !PortChecks.On(spec, node, now).IsEmpty ? Feature.OverlayPorts : null,
         ];
         string[] missing = [.. used.OfType<Feature>().Where(f => !software.Has(f)).Select(f => f.Lack)];

@@ -28,6 +28,13 @@ internal sealed class DataplaneOptions
     /// <summary>The host may forward between its own cards, although it was Kcore that turned forwarding on.</summary>
     public bool Router { get; set; }
 
+    /// <summary>Comma-separated devices that count as private although they have public addresses.</summary>
+    [RegularExpression(
+        "^[, ]*([A-Za-z0-9._-]{1,127}([, ]+|$))*$", ErrorMessage = "dataplane.trustedInterfaces: names of devices, such as [eth0, eth1]")]
+    public string? TrustedInterfaces { get; set; }
+
     /// <summary>Keeps other programs from changing or flushing the nftables tables of Kcore, if the kernel can.</summary>
     public bool LockTables { get; set; } = true;
+
+    public string[] TrustedNames() => (TrustedInterfaces ?? "").Split([',', ' '], StringSplitOptions.RemoveEmptyEntries);
 }

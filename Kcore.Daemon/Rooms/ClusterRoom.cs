@@ -95,7 +95,8 @@ internal static class ClusterRoom
             p.GetRequiredService<TimeProvider>(),
             p.GetRequiredService<ILogger>(),
             options.Dataplane.GatewayInterface,
-            () => p.GetRequiredService<ClusterLoop>().Peers())
+            () => p.GetRequiredService<ClusterLoop>().Peers(),
+            options.Dataplane.TrustedNames())
         {
             Demands = () => DemandsOf(p.GetRequiredService<ICatalog>().Current.Current.View, p.GetRequiredService<LocalNode>().Id),
         };

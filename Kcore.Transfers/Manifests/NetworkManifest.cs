@@ -32,6 +32,7 @@ internal static class NetworkManifest
             AddressReuse = spec.Text("addressReuse"),
             EmergencyReserve = spec.Number("emergencyReserve"),
             Isolated = spec.Flag("isolated"),
+            PublicAccess = spec.Flag("publicAccess"),
             Dhcp = spec.Flag("dhcp"),
             Adopt = spec.Text("adopt"),
             Ipv6 = spec.Flag("ipv6"),

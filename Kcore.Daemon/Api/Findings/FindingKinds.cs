@@ -100,6 +100,8 @@ internal static class FindingKinds
         new("networks", "vlan-silent", "nothing answers in the VLAN of network {name}", Link),
         new("networks", "transit-range-taken", "another cluster uses the transit range"),
         new("firewall", "bridge-differs", "the host's firewall lacks rules for {name}"),
+        new("networks", "open-to-public", "network {name} is open on a public NIC"),
+        new("networks", "not-encrypted", "network {name} crosses a public network unencrypted"),
         new("fights", "changed-back", "another program keeps changing the network"),
         new("drift", "differs", "the kernel differs from the desired state"),
         new("groups", "older-node", "an older node does not apply firewall groups"),

@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Gossip;
@@ -18,7 +19,7 @@ internal sealed class NetworkChanges(NetworkService networks, CatalogHub catalog
     public async Task<ChangeReceipt> ChangeAsync(string name, string? target, ChangeNetworkRequest request, ApiCaller? caller, CancellationToken token)
     {
         (Network known, NodeId? node) = networks.ToChange(name, target);
-        if (node is not { } keeper || caller?.ForwardedBy is not null)
+        if (node is not { } keeper || caller?.ForwardedBy is not null || !CanChange(keeper, known, request))
         {
             return await networks.ChangeAsync(name, target, request, token);
         }
@@ -40,4 +41,9 @@ internal sealed class NetworkChanges(NetworkService networks, CatalogHub catalog
 
         return receipt;
     }
+
+    /// <summary>An older node would refuse the new settings, or would drop the public access of the network from its claim.</summary>
+    private bool CanChange(NodeId keeper, Network network, ChangeNetworkRequest request) =>
+        catalog.Current.Current.Has(keeper, Feature.PublicAccess)
+        || (request is { PublicAccess: null, Encryption: null } && network.Spec.PublicAccess == PublicAccess.Unset);
 }

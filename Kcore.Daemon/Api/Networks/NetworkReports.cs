@@ -154,6 +154,7 @@ internal sealed class NetworkReports(
             Mtu = spec.AllNodes ? connection?.Mtu : Mtu(network, parent, link, now),
             AddressReuse = overlay ? NetworkSpec.NameOf(spec.Reuse) : null,
             Isolated = overlay ? spec.Isolated : null,
+            PublicAccess = PublicNetworks.AccessOf(spec, now),
             Dhcp = overlay ? spec.Dhcp : null,
             Adopt = overlay ? NetworkSpec.NameOf(spec.Adoption) : null,
             Ipv6Cidr = network.Prefix6?.ToString(),

@@ -37,6 +37,7 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
             Summary = Summary(member, now),
             AddressReason = isSelf ? underlay.Current.Advertised.Reason : null,
             UnderlayInterface = fact?.UnderlayInterface,
+            PublicInterfaces = fact is { Exposure.PublicNics.Count: > 0 } ? [.. fact.Exposure.PublicNics] : null,
             UnderlayMtu = fact?.UnderlayMtu,
             Host = isSelf ? null : TextOf(host),
             Path = paths.Direct.Current.Of(member.Id) is { } path ? new NodePath(TextOf(path.State), path.Full, path.Passes) : null,

@@ -60,8 +60,11 @@ internal static partial class FactCodec
         NodeUplinks uplinks = f.Value(26, v is { NodeUplinks.Entries.IsEmpty: false } ? v.NodeUplinks : null, WriteUplinks, ReadUplinks) ?? NodeUplinks.None;
         ulong floating = f.OptionalNumber(27, v?.Ports.ToFloating);
         ulong onAllCards = f.OptionalNumber(28, v?.Ports.OnAllCards);
+        var access = (PublicAccess)f.OptionalNumber(29, (ulong?)v?.PublicAccess, 255);
         return v ?? Validated(spec with
         {
+            // A value of a newer version must not open the network.
+            PublicAccess = Enum.IsDefined(access) ? access : PublicAccess.Closed,
             Ports = WithAddresses(Completed(spec.Ports, hosts, ids, atIpv6, onAllCards), floating),
             VlanRouter = router,
             AllNodes = allNodes,

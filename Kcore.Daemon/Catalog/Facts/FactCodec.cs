@@ -130,7 +130,19 @@ internal static partial class FactCodec
                     ? new IPAddress(bytes)
                     : throw new WireFormatException("not an IPv4 address")) ?? []]),
             Links = Maps(ref f, 30, v?.Links, LinkEnd.Max, End),
+            Exposure = ExposureOf(ref f, v?.Exposure),
         };
+    }
+
+    private static Exposure ExposureOf(ref MapFields f, Exposure? v)
+    {
+        string[]? nics = f.List(
+            40,
+            v is { PublicNics.Count: > 0 } ? v.PublicNics.Take(Exposure.PublishedMax).ToArray() : null,
+            Exposure.PublishedMax,
+            static (ref writer, name) => writer.WriteString(name),
+            static (ref reader) => reader.ReadString(DeviceName.MaxLength));
+        return new Exposure([.. nics ?? []], f.OptionalFlag(41, v?.TrustsAdvertised));
     }
 
     private static ParticipationFact Participation(ref MapFields f, ParticipationFact? v) => new(

@@ -77,6 +77,12 @@ internal sealed record NodeFact(
 
     /// <summary>The connections of the node to further networks between hosts.</summary>
     public ValueList<LinkEnd> Links { get; init; } = [];
+
+    /// <summary>Has no public NICs for versions that do not know them.</summary>
+    public Exposure Exposure { get; init; } = Exposure.None;
+
+    /// <summary>True if strangers may read and forge the tunnel packets of this node.</summary>
+    public bool HasPublicTunnels => !VxlanDisabled && AddressScope.IsPublic(Vtep) && !Exposure.TrustsAdvertised;
 }
 
 /// <summary>How other nodes reach this node through WireGuard, at its tunnel address.</summary>

@@ -36,6 +36,18 @@ internal enum Adoption
     Off = 2,
 }
 
+/// <summary>Whether hosts pass new connections from their public NICs to the guests. The numbers are part of the wire format.</summary>
+internal enum PublicAccess
+{
+    /// <summary>The network is from a version without this setting. It is open, but nobody has chosen that.</summary>
+    Unset = 0,
+
+    /// <summary>Only forwarded ports and replies pass.</summary>
+    Closed = 1,
+
+    Open = 2,
+}
+
 /// <summary>
 /// The validated specification of a network. If a network is created again, an equal specification means "unchanged". A different one is an error, because the
 /// fields are immutable.
@@ -108,6 +120,12 @@ internal sealed record NetworkSpec
     /// Guests can exchange packets only with guests of the same network, with their own hosts, and with destinations outside of the cluster. Only for vxlan.
     /// </summary>
     public bool Isolated { get; init; }
+
+    /// <summary>Only for vxlan. A nat network is closed to all NICs.</summary>
+    public PublicAccess PublicAccess { get; init; }
+
+    /// <summary>The value of <see cref="PublicAccess"/> in a request.</summary>
+    public bool? AllowsPublicAccess => PublicAccess == PublicAccess.Unset ? null : PublicAccess == PublicAccess.Open;
 
     /// <summary>Every node runs a DHCP server for its own guests. Only for vxlan; a nat network always has one.</summary>
     public bool Dhcp { get; init; }
@@ -192,6 +210,7 @@ internal sealed record NetworkSpec
         Compare("addressReuse", NameOf(Reuse), NameOf(other.Reuse));
         Compare("emergencyReserve", EmergencyReserve.ToString(CultureInfo.InvariantCulture), other.EmergencyReserve.ToString(CultureInfo.InvariantCulture));
         Compare("isolated", Isolated ? "true" : "false", other.Isolated ? "true" : "false");
+        Compare("publicAccess", AllowsPublicAccess?.ToString().ToLowerInvariant(), other.AllowsPublicAccess?.ToString().ToLowerInvariant());
         Compare("dhcp", Dhcp ? "true" : "false", other.Dhcp ? "true" : "false");
         Compare("adopt", NameOf(Adoption), NameOf(other.Adoption));
         Compare("nodePrefix", NodePrefix.ToString(CultureInfo.InvariantCulture), other.NodePrefix.ToString(CultureInfo.InvariantCulture));
@@ -220,7 +239,7 @@ internal sealed record SpecDifference(string Field, string From, string To)
     /// True if the field can change while guests use the network. All other fields determine what guests have configured, or the addresses that the log assigns.
     /// </summary>
     public bool IsChangeable => Field is "publish" or "externalIp" or "vlanRouter" or "enableOutboundNat" or "isolated" or "dhcp" or "adopt" or "ipv6"
-        or "uplink" or "nodeUplinks" || (IsOfLan && Field is "gatewayIp" or "internalNetmask");
+        or "uplink" or "nodeUplinks" or "publicAccess" or "encryption" || (IsOfLan && Field is "gatewayIp" or "internalNetmask");
 
     public override string ToString() => $"{Field}: {From} -> {To}";
 }

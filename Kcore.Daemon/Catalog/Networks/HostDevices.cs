@@ -48,6 +48,11 @@ internal sealed class HostDevices(Published<Underlay> underlay, string? chosen, 
                 OtherUplinks(devices, uplink).Prepend(bridge.Name));
         }
 
+        if (spec.VlanId == 0)
+        {
+            LanDevice.Named(uplink, underlay.Current, devices).RequireLan();
+        }
+
         // This applies only without a VLAN, because a VLAN does not change the device that carries it.
         if (spec.VlanId == 0 && ManagementReason(device) is { } reason)
         {
@@ -76,6 +81,11 @@ internal sealed class HostDevices(Published<Underlay> underlay, string? chosen, 
     {
         ImmutableArray<HostInterface> devices = read();
         LanDevice device = LanDevice.Of(spec, self, underlay.Current, devices);
+        if (spec.VlanId == 0)
+        {
+            device.RequireLan();
+        }
+
         if (device.Use is not (LanDeviceUse.Unusable or LanDeviceUse.OtherLan))
         {
             return;

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Gossip;
@@ -21,12 +22,43 @@ internal enum LanDeviceUse
 
     /// <summary>No device is named, and the host has no address in the subnet of the network. Its card may lead to another LAN.</summary>
     OtherLan,
+
+    /// <summary>A card whose subnets have no room for guests, as on a rented server with a /32. A VLAN can use it.</summary>
+    NoLan,
 }
 
 /// <summary>The device that connects one node to a bridge network on all nodes (<see cref="NetworkSpec.AllNodes"/>).</summary>
 /// <param name="Name">The card, or its bridge if the card is a port of a bridge of the host.</param>
 internal sealed record LanDevice(string Name, LanDeviceUse Use)
 {
+    /// <summary>A /30 has only the host and its gateway.</summary>
+    private const int LanPrefixMax = 29;
+
+    /// <summary>Explains <see cref="LanDeviceUse.NoLan"/>.</summary>
+    public string NoLanText => $"{Name} leads to no LAN, because its subnet has no address for a guest";
+
+    /// <exception cref="RefusedException">FailedPrecondition: the device leads to no LAN.</exception>
+    public void RequireLan()
+    {
+        if (Use != LanDeviceUse.NoLan)
+        {
+            return;
+        }
+
+        throw new NetworkConflictException(
+            ErrorCode.FailedPrecondition,
+            NoLanText,
+            [
+                "a provider may block a server that sends frames with the MACs of guests",
+                "guests of a vxlan network reach the outside with the address of the host, and are reached by forwarded ports",
+                "if your provider has given you addresses and MACs for guests, create a bridge, and name it with --uplink",
+            ],
+            OtherSubnets.Gateways(24).Select(AsOverlay));
+
+        static Func<CreateNetworkRequest, CreateNetworkRequest> AsOverlay(string gateway) =>
+            request => new CreateNetworkRequest { Name = request.Name, Type = "vxlan", GatewayIp = gateway };
+    }
+
     /// <summary>Returns the device that the network names for this node, otherwise the device of the host's address in the LAN.</summary>
     public static LanDevice Of(NetworkSpec spec, NodeId self, Underlay underlay, ImmutableArray<HostInterface> devices)
     {
@@ -63,6 +95,7 @@ internal sealed record LanDevice(string Name, LanDeviceUse Use)
             _ when !IsEthernet(card) => LanDeviceUse.Unusable,
             { Kind: InterfaceKind.Bridge } => LanDeviceUse.HostBridge,
             { Addresses.IsEmpty: true, DefaultRouteMetric: null } when !isNeeded => LanDeviceUse.SpareCard,
+            { Subnets.IsEmpty: false } when card.Subnets.All(subnet => subnet.PrefixLength > LanPrefixMax) => LanDeviceUse.NoLan,
             _ => LanDeviceUse.HostCard,
         });
     }

@@ -68,6 +68,8 @@ internal sealed partial class NetworkService
             EnableOutboundNat = translates,
             NoOutboundNat = !translates,
             Isolated = request.Isolated ?? now.Isolated,
+            PublicAccess = request.PublicAccess ?? now.PublicAccess,
+            Encryption = request.Encryption ?? now.Encryption,
             Dhcp = request.Dhcp ?? now.Dhcp,
             Adopt = request.Adopt ?? now.Adopt,
             Ipv6 = request.Ipv6 ?? (request.Ipv6Prefix is null ? now.Ipv6 : true),

@@ -20,6 +20,9 @@ internal sealed partial class NetworkService
     /// <param name="Changes">The changed fields.</param>
     private sealed record Decision(string Name, NodeId? Home, NetworkSpec? Spec, Network? Existing, string Place, ImmutableArray<string> Changes)
     {
+        /// <summary>True if a new overlay has the default encryption of the cluster.</summary>
+        public bool IsEncryptionLeftOpen { get; init; }
+
         public ChangeReceipt Receipt(bool isDry) => new(
             Spec is null ? "unchanged" : (Changes.IsEmpty, isDry) switch
             {
@@ -55,7 +58,7 @@ internal sealed partial class NetworkService
             events.Add(
                 decision.Existing is null ? "NetworkCreated" : "NetworkChanged",
                 decision.Existing is not { } before ? $"network '{decision.Name}' created" : $"network '{decision.Name}' changed: " + ChangeText.Between(
-                    RequestOf(decision.Name, before.Spec, null, now), RequestOf(decision.Name, spec, null, now), ApiJson.Default.CreateNetworkRequest),
+                    Described(before.Spec), Described(spec), ApiJson.Default.CreateNetworkRequest),
                 (decision.Home ?? self.Id).ToString(),
                 decision.Name,
                 ("type", spec.TypeName),
@@ -63,6 +66,9 @@ internal sealed partial class NetworkService
         }
 
         return ReceiptOf(decision, isDry: false, now);
+
+        // A request omits the default, so it would not show that an old network was closed.
+        CreateNetworkRequest Described(NetworkSpec of) => RequestOf(decision.Name, of, null, now) with { PublicAccess = of.AllowsPublicAccess };
     }
 
     private static ChangeReceipt ReceiptOf(Decision decision, bool isDry, CatalogSnapshot now) => decision.Receipt(isDry) with
@@ -180,9 +186,11 @@ internal sealed partial class NetworkService
         }
 
         Network? existing = Existing(name, home, now.View) is { } found ? found with { Spec = PortChecks.Named(found.Spec, now) } : null;
+        bool keepsAccess = request.PublicAccess is null && existing?.Spec.PublicAccess == PublicAccess.Unset;
         spec = spec with
         {
             TargetNode = null,
+            PublicAccess = keepsAccess ? PublicAccess.Unset : spec.PublicAccess,
             Ports = PortChecks.Settled(spec.Ports, existing?.Spec, spec.Prefix6 is not null, now),
             Encryption = LeavesEncryptionOpen(request, spec) ? EncryptionLeftOpen(name, now.View) : spec.Encryption,
             Nodes = home is null && target is { } only ? NodeSelection.OnlyOn(only) : NodeSelection.All,
@@ -219,7 +227,7 @@ internal sealed partial class NetworkService
             CheckHost(spec, now);
         }
 
-        return new Decision(name, home, spec, null, place, []);
+        return new Decision(name, home, spec, null, place, []) { IsEncryptionLeftOpen = LeavesEncryptionOpen(request, spec) };
 
         Decision Change(Network known, NetworkSpec wanted, bool isUpdate, NodeId? joins, string where)
         {

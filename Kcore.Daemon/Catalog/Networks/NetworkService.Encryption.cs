@@ -37,6 +37,12 @@ internal sealed partial class NetworkService
         }
     }
 
+    /// <summary>Encryption that follows only from public addresses differs from both values, so that either choice is stored.</summary>
+    private static string EncryptionSetting(CatalogView view) =>
+        view.ChosenEncryption is null && NetworkSpec.EncryptionOf(view.DefaultEncryption) != Encryption.None
+            ? $"{view.DefaultEncryption} because of public addresses"
+            : view.DefaultEncryption;
+
     /// <summary>
     /// The encryption of an overlay whose request does not specify one. An existing network keeps its encryption, so that a repeated request changes nothing,
     /// even if the default is different now. A new network gets the default.

@@ -40,7 +40,8 @@ internal sealed partial class NetworkService
     private static ImmutableArray<string>? WarningsOf(Decision decision, CatalogSnapshot now)
     {
         if (decision.Spec is not { } spec
-            || (decision.Existing is not null && !decision.Changes.Any(c => c is "ipv6" or "publish" or "externalIp" or "vlanRouter" or "nodes")))
+            || (decision.Existing is not null && !decision.Changes.Any(
+                c => c is "ipv6" or "publish" or "externalIp" or "vlanRouter" or "nodes" or "publicAccess" or "encryption")))
         {
             return null;
         }
@@ -48,6 +49,9 @@ internal sealed partial class NetworkService
         ImmutableArray<string> warnings =
         [
             .. OlderNodes.Ignoring(spec, decision.Home, now),
+            .. decision.Existing is null
+                ? PublicNetworks.WarningsForNew(decision.Name, spec, decision.IsEncryptionLeftOpen, now)
+                : PublicNetworks.WarningsForChange(decision.Name, decision.Existing.Spec, spec, now),
             .. (decision.Existing is null || decision.Changes.Contains("vlanRouter")) && VlanRequest.NoteOn(decision.Name, spec) is { } note
                 ? (string[])[note] : [],
             .. decision.Existing is { } existing && decision.Changes.Contains("ipv6") && spec.Prefix6 is not null && now.View.NicsOf(existing.Uid).Any(n => n.Fact.Netns is null)

@@ -19,7 +19,7 @@ internal sealed partial class NetworkService
         (null, null) when Given(request.PathMtu) is { } mtu => SetPathMtuAsync(mtu.Trim(), token),
         ({ } encryption, null) when Given(request.PathMtu) is null
             && NetworkSpec.NameOf(NetworkRequest.EncryptionOf(encryption)) is var value =>
-            SetAsync(new Setting(SettingFact.Encryption, "DefaultEncryption", value, "encryption of new vxlan networks", v => v.DefaultEncryption, _ => { }), token),
+            SetAsync(new Setting(SettingFact.Encryption, "DefaultEncryption", value, "encryption of new vxlan networks", EncryptionSetting, _ => { }), token),
         (null, { } text) when Given(request.PathMtu) is null && Range(text) is var range => SetAsync(TransitRange(range), token),
         (null, null) => throw Errors.Invalid("the request has no setting", Remedy.Run("kctl cluster set --help")),
         _ => throw Errors.Invalid("the request has two settings", "each setting needs a request of its own"),

@@ -47,6 +47,7 @@ internal static class KctlCommand
             .. Option("--address-reuse", request.AddressReuse),
             .. Option("--emergency-reserve", request.EmergencyReserve?.ToString(CultureInfo.InvariantCulture)),
             .. Flag("--isolated", request.Isolated),
+            .. Flag("--public-access", request.PublicAccess),
             .. Flag("--dhcp", request.Dhcp),
             .. Option("--adopt", request.Adopt),
             .. Flag("--ipv6", request.Ipv6 == true && string.IsNullOrWhiteSpace(request.Ipv6Prefix)),

@@ -119,6 +119,13 @@ internal static class NetworkRequest
             throw Invalid($"only a vxlan network takes {field}: on other networks {wrong.Reason}", $"{field}: {wrong.Value}", KctlCommand.Of(wrong.Instead));
         }
 
+        if (request.PublicAccess == true && (type != NetworkType.Vxlan || request.Isolated == true))
+        {
+            throw Invalid(
+                "only a vxlan or routed network that is not isolated takes public-access",
+                next: KctlCommand.Of(request with { PublicAccess = null }));
+        }
+
         if (type == NetworkType.Bridge && request.Dhcp == true)
         {
             throw Invalid("a bridge network has no DHCP server of Kcore: its guests use the one of the uplink's network", next: KctlCommand.Of(request with { Dhcp = null }));
@@ -155,6 +162,7 @@ internal static class NetworkRequest
             Reuse = reuse,
             EmergencyReserve = reserve,
             Isolated = request.Isolated == true,
+            PublicAccess = type == NetworkType.Vxlan ? PublicAccessOf(request) : PublicAccess.Unset,
             Dhcp = type == NetworkType.Vxlan && request.Dhcp == true,
             Adoption = adoption,
             Prefix6 = Ipv6Request.PrefixOf(request, type),
@@ -193,11 +201,15 @@ internal static class NetworkRequest
         AddressReuse = spec.Reuse == AddressReuse.Never ? null : NetworkSpec.NameOf(spec.Reuse),
         EmergencyReserve = spec.EmergencyReserve == 0 ? null : spec.EmergencyReserve,
         Isolated = spec.Isolated ? true : null,
+        PublicAccess = spec.PublicAccess == PublicAccess.Open ? true : null,
         Dhcp = spec.Dhcp ? true : null,
         Adopt = spec.Adoption == Adoption.Any ? null : NetworkSpec.NameOf(spec.Adoption),
         Ipv6 = spec.Prefix6 is null ? null : true,
         Ipv6Prefix = Ipv6Request.TextOf(spec.Prefix6),
     };
+
+    public static PublicAccess PublicAccessOf(CreateNetworkRequest request) =>
+        request.PublicAccess == true ? PublicAccess.Open : PublicAccess.Closed;
 
     private static ImmutableArray<T>? NullIfEmpty<T>(ImmutableArray<T> list) => list.IsEmpty ? null : list;
 

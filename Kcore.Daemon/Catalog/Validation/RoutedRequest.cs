@@ -61,6 +61,7 @@ internal static class RoutedRequest
             // After a node was removed, its containers may still run. Its subnet is not assigned again before an operator confirms that they are gone.
             Reuse = AddressReuse.Quarantine,
             Adoption = Adoption.Off,
+            PublicAccess = NetworkRequest.PublicAccessOf(request),
             Prefix6 = Ipv6Request.PrefixOf(request, NetworkType.Vxlan),
         };
     }
@@ -77,6 +78,7 @@ internal static class RoutedRequest
         EnableOutboundNat = spec.OutboundNat,
         NoOutboundNat = !spec.OutboundNat,
         TargetNode = targetNode,
+        PublicAccess = spec.PublicAccess == PublicAccess.Open ? true : null,
         Ipv6 = spec.Prefix6 is null ? null : true,
         Ipv6Prefix = Ipv6Request.TextOf(spec.Prefix6),
     };

@@ -166,7 +166,11 @@ internal sealed record CatalogView
     public required ImmutableArray<Group> Groups { get; init; }
 
     /// <summary>Name of the encryption for new overlays whose request does not specify one. This version may not know it.</summary>
-    public string DefaultEncryption => Settings.GetValueOrDefault(SettingFact.Encryption)?.Value ?? NetworkSpec.NameOf(Encryption.None);
+    public string DefaultEncryption =>
+        ChosenEncryption ?? NetworkSpec.NameOf(Nodes.Values.Any(n => n.HasPublicTunnels) ? Encryption.Wireguard : Encryption.None);
+
+    /// <summary>Null unless an operator has set <see cref="DefaultEncryption"/>.</summary>
+    public string? ChosenEncryption => Settings.GetValueOrDefault(SettingFact.Encryption)?.Value;
 
     /// <summary>
     /// The range of the nodes' addresses for routing between hosts (<see cref="Facts.TransitRange"/>). Null if a newer version has set a value that this one

@@ -17,6 +17,9 @@ internal sealed record HostCards(ImmutableArray<string> Names, AddressList Addre
 {
     public static HostCards None { get; } = new([], AddressList.Empty);
 
+    /// <summary>The other cards in the subnet of the advertised address. Linux answers ARP for this address on each of them.</summary>
+    public ValueList<string> BesideAdvertised { get; init; } = [];
+
     /// <param name="links">The devices with an address or a default route, and the ports of the bridges among them.</param>
     /// <param name="interfaces">The same devices.</param>
     public static HostCards Of(
@@ -34,8 +37,13 @@ internal sealed record HostCards(ImmutableArray<string> Names, AddressList Addre
             from address in device.Addresses.Take(1).Concat(HostInterfaceReader.Ipv6Of(link.Index, addresses))
             where !address.Equals(underlay.Advertised.Address) && !IsLinkLocal(address)
             select address;
-        return new HostCards(
-            [.. cards.Select(c => c.Name).Where(IsPlain).Order(StringComparer.Ordinal)], new AddressList([.. further.Distinct().Take(AddressList.Max)]));
+        ImmutableArray<string> names = [.. cards.Select(c => c.Name).Where(IsPlain).Order(StringComparer.Ordinal)];
+        IEnumerable<string> beside =
+            from name in names
+            join device in interfaces on name equals device.Name
+            where name != underlay.Advertised.Interface && device.Subnets.Any(subnet => subnet.Contains(underlay.Advertised.Address))
+            select name;
+        return new HostCards(names, new AddressList([.. further.Distinct().Take(AddressList.Max)])) { BesideAdvertised = [.. beside] };
 
         bool IsCard(LinkInfo link) => link.Kind switch
         {
@@ -49,12 +57,14 @@ internal sealed record HostCards(ImmutableArray<string> Names, AddressList Addre
         };
     }
 
-    public bool Equals(HostCards? other) => other is not null && Names.SequenceEqual(other.Names, StringComparer.Ordinal) && Addresses == other.Addresses;
+    public bool Equals(HostCards? other) =>
+        other is not null && Names.SequenceEqual(other.Names, StringComparer.Ordinal) && Addresses == other.Addresses
+        && BesideAdvertised.Equals(other.BesideAdvertised);
 
     public override int GetHashCode() => Names.Length;
 
     /// <summary>The kernel allows characters in a name that have a meaning in the rules of nftables.</summary>
-    private static bool IsPlain(string name) => name.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');
+    public static bool IsPlain(string name) => name.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');
 
     /// <summary>169.254.0.0/16 (RFC 3927), which a card has while its DHCP server does not answer.</summary>
     private static bool IsLinkLocal(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork && address.GetAddressBytes() is [169, 254, ..];

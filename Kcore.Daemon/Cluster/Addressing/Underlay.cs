@@ -18,6 +18,8 @@ internal sealed record Underlay(AdvertisedAddress.Chosen Advertised, int Mtu)
 
     public HostCards Cards { get; init; } = HostCards.None;
 
+    public Exposure Exposure { get; init; } = Exposure.None;
+
     /// <summary>In the order of preference.</summary>
     public ValueList<LinkEnd> Links { get; init; } = [];
 

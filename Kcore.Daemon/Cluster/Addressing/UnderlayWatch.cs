@@ -27,6 +27,7 @@ internal sealed partial class UnderlayWatch : HostUpkeep
 
     private readonly string? _advertise;
     private readonly string? _gateway;
+    private readonly IReadOnlyCollection<string> _trusted;
     private readonly Func<IEnumerable<PeerAddress>> _peers;
     private readonly Lock _looking = new();
     private readonly GatewayWatch _gateways = new();
@@ -43,11 +44,15 @@ internal sealed partial class UnderlayWatch : HostUpkeep
     /// <param name="logger">The log.</param>
     /// <param name="gateway">The device that the operator chose for guests, by any of its names. Null if none was chosen.</param>
     /// <param name="peers">Returns the known and possible addresses of the other nodes.</param>
-    public UnderlayWatch(string? advertise, Underlay? last, TimeProvider time, ILogger logger, string? gateway = null, Func<IEnumerable<PeerAddress>>? peers = null)
+    /// <param name="trusted">The devices that count as private whatever their addresses are, by any of their names.</param>
+    public UnderlayWatch(
+        string? advertise, Underlay? last, TimeProvider time, ILogger logger, string? gateway = null,
+        Func<IEnumerable<PeerAddress>>? peers = null, IReadOnlyCollection<string>? trusted = null)
         : base("the advertised address", time, logger)
     {
         _advertise = advertise;
         _gateway = gateway;
+        _trusted = trusted ?? [];
         _peers = peers ?? (() => []);
         Current = new Published<Underlay>(last ?? Underlay.None);
         Look([]);
@@ -194,7 +199,7 @@ internal sealed partial class UnderlayWatch : HostUpkeep
 
         // The cards of a host that uses BGP can be without an address, and the address of the host is on the loopback device.
         LinkInfo[] links = HostInterfaceReader.Relevant(
-            socket, addresses, [.. routes.Select(r => r.Device), _advertise ?? "", .. last.LinkedDevices]);
+            socket, addresses, [.. routes.Select(r => r.Device), _advertise ?? "", .. last.LinkedDevices, .. last.Exposure.PublicNics]);
         ImmutableArray<HostInterface> interfaces = HostInterfaceReader.Read(socket, links, addresses);
 
         // Keep the last device if the default route is missing. It disappears briefly when a DHCP lease is renewed, which must not affect guests.
@@ -212,6 +217,8 @@ internal sealed partial class UnderlayWatch : HostUpkeep
 
         // Keep the object while nothing changes, because the data plane compares the array of names by reference.
         next = cards == last.Cards ? next : next with { Cards = cards };
+        string[] trusted = [.. _trusted.Select(name => HostInterfaceReader.NameOf(socket, name) ?? name)];
+        next = next with { Exposure = Exposure.Of(next, links, interfaces, addresses, trusted) };
         _router = HostInterfaceReader.ReadGateway(socket);
         ImmutableArray<IPAddress> second = HostInterfaceReader.Ipv6Beside(next.Advertised.Address, addresses);
         return WithGateway(next.On(interfaces) with { Addresses6 = second.SequenceEqual(last.Addresses6) ? last.Addresses6 : second });

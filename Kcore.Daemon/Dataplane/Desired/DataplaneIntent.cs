@@ -70,6 +70,12 @@ internal sealed record NodeIntent
     /// <summary>All devices that can receive the packets of other nodes, with <see cref="UnderlayInterface"/> first.</summary>
     public IEnumerable<string?> PeerDevices => Links.Select(end => end.Device).Prepend(UnderlayInterface).Distinct(StringComparer.Ordinal);
 
+    /// <inheritdoc cref="HostCards.BesideAdvertised"/>
+    public ValueList<string> BesideUnderlay { get; init; } = [];
+
+    /// <summary>The NICs from which only forwarded ports and replies reach closed networks.</summary>
+    public ValueList<string> PublicNics { get; init; } = [];
+
     /// <summary>The device through which guests reach the outside. At most 15 bytes.</summary>
     public required string EgressInterface { get; init; }
 
@@ -143,6 +149,9 @@ internal sealed record OverlayIntent
 
     /// <summary>True if guests can reach the outside but no other network.</summary>
     public bool Isolated { get; init; }
+
+    /// <summary>True if only forwarded ports and replies reach the guests from <see cref="NodeIntent.PublicNics"/>.</summary>
+    public bool IsClosed { get; init; }
 
     /// <summary>True if this node runs a DHCP server for its guests.</summary>
     public bool Dhcp { get; init; }

@@ -53,6 +53,7 @@ internal sealed partial class DesiredStateBuilder
             elements.AddRange(devices.Select(device => (NftSkeleton.Router6, $"{device} : {InTransit(transit.Address)}")));
         }
 
+        elements.AddRange(PublicFilter.Closing(_self, transit.Range, TransitIntent.Prefix6));
         _nft = new NftContribution(TransitIntent.Name, [.. elements]);
         return Take();
 
@@ -92,6 +93,7 @@ internal sealed partial class DesiredStateBuilder
             [
                 (NftSkeleton.Tunnels, TransitIntent.Device),
                 (NftSkeleton.Routed, range),
+                .. routed.IsClosed ? PublicFilter.Closing(_self, routed.Range, routed.Prefix6) : [],
                 .. routed.OutboundNat ? Translation(routed.Range) : [],
                 .. routed.Prefix6 is { } six ? AddRouted6(routed, six, origin) : [],
             ]);

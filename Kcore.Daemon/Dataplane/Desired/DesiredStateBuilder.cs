@@ -131,6 +131,8 @@ internal sealed partial class DesiredStateBuilder
                 .. intent.VtepMembers.Concat(intent.Mesh is null ? [] : intent.Mesh.Peers.Select(p => p.Address)).Select(Plain)
                     .Select(v => (v.AddressFamily == AddressFamily.InterNetworkV6 ? "inet vteps6" : "inet vteps4", v.ToString())),
                 (NftSkeleton.Vnis, PathPacket.Vni.ToString(CultureInfo.InvariantCulture)),
+                .. TunnelSourceFilter.Elements(intent),
+                .. PublicFilter.Elements(intent.Self),
             ],
             NftGroups = intent.Groups.Shared,
             DeletionsHeldBack = intent.Self.DeletionsHeldBack,
@@ -416,6 +418,11 @@ internal sealed partial class DesiredStateBuilder
             string subnet = Subnets.Element(Subnets.Of(overlay.Gateway, overlay.PrefixLength));
             elements.AddRange(IsRouted(overlay) ? [(NftSkeleton.Routed, subnet)] : []);
             elements.AddRange(overlay.Encrypted ? [(NftSkeleton.SecretSubnets, subnet)] : []);
+        }
+
+        if (overlay.IsClosed)
+        {
+            elements.AddRange(PublicFilter.Closing(_self, Subnets.Of(overlay.Gateway, overlay.PrefixLength), overlay.Prefix6));
         }
 
         elements.AddRange(SegmentLimit.Elements(overlay, _mtu, _encryptedMtu));

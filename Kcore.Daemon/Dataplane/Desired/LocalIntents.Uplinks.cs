@@ -47,6 +47,7 @@ internal sealed partial class LocalIntents
         {
             LanDeviceUse.OtherLan => intent with { Conflict = $"this host has no address in {spec.Subnet}; name its NIC: {remedy}" },
             null or LanDeviceUse.Unusable => intent with { Conflict = $"this host has no NIC or bridge {intent.Connection?.Uplink}; name another: {remedy}" },
+            LanDeviceUse.NoLan when spec.VlanId == 0 => intent with { Conflict = $"{choice.Device.NoLanText}; name another: {remedy}" },
             LanDeviceUse.HostCard when spec.VlanId == 0 =>
                 intent with { Conflict = $"waits until {choice.Card}, which the host itself uses, is a port of a bridge", IsWaiting = true },
             _ when !intent.IsOnHostBridge

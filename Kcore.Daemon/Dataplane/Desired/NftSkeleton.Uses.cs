@@ -51,6 +51,9 @@ internal static partial class NftSkeleton
 
         /// <summary>The mesh runs over further links.</summary>
         Links = 4096,
+
+        /// <summary>The host has a public NIC, and there is an overlay.</summary>
+        PublicNics = 8192,
     }
 
     private static Uses UsesOf(IReadOnlyDictionary<string, ImmutableSortedSet<string>> elements)
@@ -60,6 +63,7 @@ internal static partial class NftSkeleton
             | (Has(Nat4) || Has(Nat6) || Has(Published) || Has(Published6) || Has(Resolvers) ? Uses.Translation : Uses.None)
             | (Has(ClusterPortIntent.Relayed) ? Uses.ClusterRelays : Uses.None)
             | (Has(MeshRerouting.Ports) ? Uses.Links : Uses.None)
+            | (Has(PublicFilter.Nics) ? Uses.PublicNics : Uses.None)
             | (Has(Isolated) ? Uses.Isolation : Uses.None)
             | ((Has(Published) || Has(Published6)) && Has(Tunnels) ? Uses.FarPorts : Uses.None)
             | (Has(GroupFilter.Filtered) || Has(OutgoingFilter.Limited) ? Uses.Groups : Uses.None)

@@ -158,6 +158,15 @@ internal static partial class NftSkeleton
 
     private const string ToOpened6 = "ip6 daddr . meta l4proto . th dport";
 
+    /// <summary>
+    /// A client in an encrypted network keeps its address on the way to a forwarded port of an unencrypted one. With the address of its host,
+    /// it would get the answers unencrypted.
+    /// </summary>
+    private const string FromSecretToPlain = "ip saddr @secret4 ip daddr != @secret4 return";
+
+    /// <inheritdoc cref="FromSecretToPlain"/>
+    private const string FromSecretToPlain6 = "ip6 saddr @secret6 ip6 daddr != @secret6 return";
+
     /// <summary>Ends connections whose destination was translated by this host, but not their source.</summary>
     private const string EndTranslated = "ct state established ct direction original ct status & (dnat | snat) == dnat meta l4proto tcp reject with tcp reset";
 
@@ -244,6 +253,8 @@ internal static partial class NftSkeleton
         new(Bridge, "guest_macs", "ifname . ether_addr"),
         new(Bridge, "guest_ips", "ifname . ipv4_addr"),
         new(Bridge, "guest_pairs", "ifname . ether_addr . ipv4_addr"),
+        TunnelSourceFilter.Set,
+        .. PublicFilter.Sets,
         .. CardFilter.Sets,
         .. GuestGuard.Sets,
         .. SegmentLimit.Sets,
@@ -292,13 +303,20 @@ internal static partial class NftSkeleton
             $"iifname \"{MeshIntent.Device}\" drop",
             $"oifname \"{MeshIntent.Device}\" drop",
             .. _secretRoutes,
+            // Nodes send such packets only through the mesh, so these are forged.
+            $"iifname \"{TransitIntent.Device}\" ip daddr @secret4 drop",
         ],
-        For: Uses.Mesh) { Rules6 = _secretRoutes6 },
+        For: Uses.Mesh) { Rules6 = [.. _secretRoutes6, $"iifname \"{TransitIntent.Device}\" ip6 daddr @secret6 drop"] },
+        // Guests use the gateway of their own host. A frame for it from an unencrypted tunnel could be routed into an encrypted network.
+        new(Bridge, "mesh_gateway", "filter", "input", -20, ["iifname @tunnels meta pkttype host drop"], For: Uses.Mesh),
+        .. PublicFilter.Chains,
         // A drop is final, but an accept ends only this chain. All rules are in one chain, because each further chain costs time for every tunnel packet. The
         // rule that matches most packets comes first. The chain runs after the filters of other programs (priority 0). So a path probe reaches the daemon only
         // if packets of an overlay would pass as well.
         new(Inet, "input", "filter", "input", 300,
         [
+            $"udp dport 4789 {TunnelSourceFilter.OnUsualDevice} ip saddr @vteps4 {Vni} != {PathPacket.Vni} accept",
+            $"{OurTunnels} {TunnelSourceFilter.OnWrongDevice} drop",
             $"udp dport 4789 ip saddr @vteps4 {Vni} != {PathPacket.Vni} accept",
             ProbeFilter.FromNodes,
             ProbeFilter.FromOthers,
@@ -345,15 +363,17 @@ internal static partial class NftSkeleton
         For: Uses.Translation) { Rules6 = [$"oifname {{ \"{TransitIntent.Device}\", \"{TransitIntent.SecretDevice}\" }} ip6 saddr != @routed6 masquerade"] },
         // The answers of a guest on another host must return to this host, which translates them back. So all clients of published ports get its address.
         // With masquerade, the kernel would end the connection when the guest moves to this host, because its packets then leave by another device.
-        new(Inet, "far_ports", "nat", "postrouting", 99, [$"ct status dnat {ToOpened} @opened4 snat ip to oifname map @router4"], For: Uses.FarPorts)
+        new(Inet, "far_ports", "nat", "postrouting", 99,
+            [FromSecretToPlain, $"ct status dnat {ToOpened} @opened4 snat ip to oifname map @router4"], For: Uses.FarPorts)
         {
-            Rules6 = [$"ct status dnat {ToOpened6} @opened6 snat ip6 to oifname map @router6"],
+            Rules6 = [FromSecretToPlain6, $"ct status dnat {ToOpened6} @opened6 snat ip6 to oifname map @router6"],
         },
         new(Inet, "relayed_ports", "nat", "postrouting", 98, [ClusterPortIntent.Masquerade], For: Uses.ClusterRelays),
         // The guest has moved to another host, where the address of the client leads elsewhere. End the connection, so that the client opens another one at once.
-        new(Inet, "moved_away", "filter", "forward", -14, [$"{_toOtherHosts} {ToOpened} @opened4 {EndTranslated}"], For: Uses.FarPorts)
+        new(Inet, "moved_away", "filter", "forward", -14,
+            [FromSecretToPlain, $"{_toOtherHosts} {ToOpened} @opened4 {EndTranslated}"], For: Uses.FarPorts)
         {
-            Rules6 = [$"{_toOtherHosts} {ToOpened6} @opened6 {EndTranslated}"],
+            Rules6 = [FromSecretToPlain6, $"{_toOtherHosts} {ToOpened6} @opened6 {EndTranslated}"],
         },
         // The gateway has the same MAC and address on every node, and each node answers only its own guests. So frames from the gateway and ARP requests for it
         // must neither enter nor leave through a tunnel. The bridge does not forward guests' ARP requests for the gateway to ports with neigh_suppress. Frames

@@ -80,6 +80,7 @@ internal static class OwnFacts
             IsWitness = self.IsWitness,
             CardAddresses = underlay.Cards.Addresses.Ipv4(),
             Links = underlay.Links,
+            Exposure = underlay.Exposure,
         });
         foreach (Network network in catalog.View.AllNetworks.Where(n =>
             n.Spec.AllNodes ? !self.IsWitness :

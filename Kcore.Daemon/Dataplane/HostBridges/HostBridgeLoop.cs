@@ -66,6 +66,7 @@ internal sealed partial class HostBridgeLoop(
         // The address must not move to the bridge of a deleted network, because the host would lose it together with this bridge.
         await feed.WhenRemovedAsync(name, RemovalWithin, token);
         string card = string.IsNullOrWhiteSpace(request.Uplink) ? await AdvertisedCardAsync(token) : request.Uplink.Trim();
+        LanDevice.Named(card, underlay.Current, HostInterfaceReader.Read()).RequireLan();
         HostCard found = await mover.ReadAsync(bridge, card, token);
         if (!found.IsNameTaken && HostBridgeMover.Find(card) is { Kind: "bridge" })
         {

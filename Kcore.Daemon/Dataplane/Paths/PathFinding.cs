@@ -29,7 +29,8 @@ internal sealed record PathFinding(string What, string Advice, Remedy Next)
             Next: Remedy.ShowNode(peer)),
         { State: PathState.Broken } => new(
             $"UDP {PathPacket.Port} to node {peer} ({sight.Address}): tunnel packets are not answered, and none of its own arrive here",
-            $"let UDP {PathPacket.Port} pass between {local.Advertised.Address} and {sight.Address}, both ways: firewalls of both hosts (kctl doctor on node {peer}) and of the network between them",
+            $"let UDP {PathPacket.Port} pass between {local.Advertised.Address} and {sight.Address}, both ways: firewalls of both hosts (kctl doctor on node {peer}) and of the network between them"
+                + OtherNics(local),
             Next: Remedy.ShowNode(peer)),
         { Loss: > 0 } => new(
             string.Create(
@@ -46,6 +47,11 @@ internal sealed record PathFinding(string What, string Advice, Remedy Next)
     };
 
     public override string ToString() => $"{What}: {Advice}";
+
+    /// <summary>Linux answers ARP on every NIC, so a peer may send its tunnel packets to one on which they are dropped.</summary>
+    private static string OtherNics(Underlay local) => local.Cards.Names.Length < 2
+        ? ""
+        : $"; if another NIC of this host is on the switch of {local.Advertised.Interface}, set net.ipv4.conf.all.arp_ignore=1";
 
     private static PathFinding Translated(string what, string peer, PathObservation sight, Underlay local) => new(
         $"{what} and are dropped, because a router translates addresses (NAT)",

@@ -24,6 +24,9 @@ internal sealed record RoutedIntent(string Name, IPNetwork Range, bool OutboundN
     /// <summary>True if this node has no subnet, and none is free.</summary>
     public bool IsExhausted { get; init; }
 
+    /// <inheritdoc cref="Desired.OverlayIntent.IsClosed"/>
+    public bool IsClosed { get; init; }
+
     public static RoutedIntent Of(Network network, CatalogView view, NodeId self)
     {
         LeaseFact[] subnets = [.. view.Leases.Values.Where(l => l.Network == network.Uid && !l.IsReserved).OrderBy(l => l.AttachmentId)];
@@ -34,13 +37,15 @@ internal sealed record RoutedIntent(string Name, IPNetwork Range, bool OutboundN
             subnets.Any(l => l.Node == self),
             [.. subnets.Where(l => l.Node != self).Select(l => new RemoteSubnet(l.Node, NodeSubnets.Of(network.Spec, l.Address)))])
         {
+            IsClosed = network.Spec.PublicAccess == PublicAccess.Closed,
             IsExhausted = subnets.Length >= NodeSubnets.Count(network.Spec) && subnets.All(l => l.Node != self),
         };
     }
 
     public bool Equals(RoutedIntent? other) =>
         other is not null && Name == other.Name && Range.Equals(other.Range) && OutboundNat == other.OutboundNat && HasSubnet == other.HasSubnet
-        && Prefix6 == other.Prefix6 && Obstacle6 == other.Obstacle6 && IsExhausted == other.IsExhausted && Others.SequenceEqual(other.Others);
+        && Prefix6 == other.Prefix6 && Obstacle6 == other.Obstacle6 && IsExhausted == other.IsExhausted && IsClosed == other.IsClosed
+        && Others.SequenceEqual(other.Others);
 
     public override int GetHashCode() => HashCode.Combine(Name, Others.Length);
 }

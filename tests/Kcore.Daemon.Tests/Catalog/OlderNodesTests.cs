@@ -49,7 +49,7 @@ public sealed class OlderNodesTests
         Assert.Single(OlderNodes.Ignoring(six with { Type = NetworkType.Nat }, C, now));
         Assert.Empty(OlderNodes.Ignoring(plain with { Ports = new PortRules([ports.Rules[0] with { Host = "node-a" }]) }, null, now));
         now = Snapshot([.. nodes, Claim(Created(A, "prod", 1, 1, six with { Ports = ports }))]);
-        Assert.Single(CatalogFindings.Of(now, A, "node-a"), f => f.Check == "networks");
+        Assert.Single(CatalogFindings.Of(now, A, "node-a"), f => f.Key is { Check: "networks", Kind: "older-node" });
     }
 
     [Fact]

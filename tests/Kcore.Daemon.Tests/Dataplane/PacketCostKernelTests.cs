@@ -95,7 +95,9 @@ public sealed class PacketCostKernelTests
             RemoteNics = [Intents.Remote("far", other, other)],
         };
         return new DataplaneIntent(
-            node.Self, [first, .. Enumerable.Range(1, furtherNetworks).Select(Further)], [Intents.Vtep(1), Intents.Vtep(2)])
+            node.Self with { UnderlayInterface = "eth0" },
+            [first, .. Enumerable.Range(1, furtherNetworks).Select(Further)],
+            [Intents.Vtep(1), Intents.Vtep(2)])
         {
             Groups = groups,
             Locals = [Intents.Lan with { LocalNics = [], Nat = Intents.Lan.Nat! with { Ports = [] } }],

@@ -1,7 +1,9 @@
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster.Addressing;
 
 namespace Kcore.Daemon.Tests.Catalog.Networks;
 
@@ -83,6 +85,31 @@ public sealed class LanNetworkServiceTests : IAsyncLifetime
         await RefusedAsync(Lan with { Uplink = "eth9" }, "eth9 is not a NIC", $"{Right} --uplink eth1");
         await RefusedAsync(Lan with { GatewayIp = "192.168.7.1" }, "no address in 192.168.7.0/24", $"{Right} --gateway-ip 192.168.7.1 --uplink eth1");
         await RefusedAsync(Lan with { NodeUplinks = LabelText.Parse("node-a=none") }, "uplink of node node-a", "ip -brief link");
+    }
+
+    [Fact]
+    public async Task A_host_without_a_LAN_is_refused_but_can_have_a_VLAN()
+    {
+        const string Overlay = "kctl create network lan --type vxlan --gateway-ip 10.250.0.1/24";
+        using NetworkService service = _node.Networks(vxlanDisabled: false);
+        _node.Devices =
+        [
+            new("eth0", InterfaceKind.Link, true, [IPAddress.Parse("198.51.100.10")], DefaultRouteMetric: 0)
+            {
+                Subnets = [IPNetwork.Parse("198.51.100.10/32")],
+                DefaultGateway = IPAddress.Parse("192.0.2.254"),
+            },
+        ];
+
+        foreach (CreateNetworkRequest request in (CreateNetworkRequest[])
+            [Lan, Lan with { Uplink = "eth0" }, Lan with { AllNodes = null, Uplink = "eth0", GatewayIp = "192.0.2.254" }])
+        {
+            RefusedException refusal = await Assert.ThrowsAsync<RefusedException>(() => service.CreateAsync(request, updates: false, default));
+            Assert.StartsWith("eth0 leads to no LAN", refusal.Problem.Message, StringComparison.Ordinal);
+            Assert.Equal(Overlay, refusal.Problem.Next);
+        }
+
+        Assert.Equal("created", (await service.CreateAsync(Lan with { VlanId = 4000 }, updates: false, default)).Verb);
     }
 
     public async Task DisposeAsync()

@@ -222,7 +222,7 @@ public sealed class NetworkServiceTests : IAsyncLifetime
         Assert.Equal("unchanged", (await _service.CreateAsync(Prod, updates: false, default)).Verb);
         await SetAsync("none");
         Assert.Equal("unchanged", (await _service.CreateAsync(Prod with { Name = "left-open", GatewayIp = "10.89.0.1" }, updates: false, default)).Verb);
-        await RefusedAsync(ErrorCode.InvalidArgument, "immutable", () => _service.CreateAsync(Prod with { Encryption = "wireguard" }, updates: false, default), "encryption: none -> wireguard");
+        await RefusedAsync(ErrorCode.InvalidArgument, "another specification", () => _service.CreateAsync(Prod with { Encryption = "wireguard" }, updates: false, default), "encryption: none -> wireguard");
     }
 
     [Fact]

@@ -1,0 +1,128 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Catalog.Networks;
+
+/// <summary>Tells users what the public addresses of the nodes mean for a network. Pure.</summary>
+internal static class PublicNetworks
+{
+    private const string Trust = "if you trust that network, set trustedInterfaces in kcored.yaml there";
+
+    /// <summary>Returns <see cref="NetworkDetail.PublicAccess"/>.</summary>
+    public static bool? AccessOf(NetworkSpec spec, CatalogSnapshot now)
+    {
+        bool matters = spec.PublicAccess == PublicAccess.Open || WithPublicNics(spec, now).Length > 0;
+        return spec.Type == NetworkType.Vxlan && matters ? spec.PublicAccess != PublicAccess.Closed && !spec.Isolated : null;
+    }
+
+    public static IEnumerable<Finding> FindingsOf(CatalogSnapshot now)
+    {
+        // Most clusters have no public address, and can have a thousand networks.
+        if (!now.View.Nodes.Values.Any(n => n.HasPublicTunnels || n.Exposure.PublicNics.Count > 0))
+        {
+            yield break;
+        }
+
+        foreach (Network network in now.View.Networks.Values.Where(n => n is { Conflict: null, Spec.Type: NetworkType.Vxlan }))
+        {
+            NetworkSpec spec = network.Spec;
+            NodeFact[] exposed = spec is { PublicAccess: PublicAccess.Unset, Isolated: false } ? WithPublicNics(spec, now) : [];
+            if (exposed.Length > 0)
+            {
+                yield return new Finding(
+                    FindingKey.OfNetwork("open-to-public", network.Name),
+                    Severity.Warning,
+                    $"strangers can open connections to the guests of network {network.Name} through {NicsOf(exposed)}; {Trust}",
+                    Remedy.Run($"kctl set network {network.Name} --public-access=false"));
+            }
+
+            string? clearText = ClearText(network.Name, spec, now);
+            if (clearText is not null)
+            {
+                yield return new Finding(
+                    FindingKey.OfNetwork("not-encrypted", network.Name),
+                    Severity.Warning,
+                    $"{clearText}; {Trust}",
+                    spec.IsRouted ? Remedy.ShowNetwork(network.Name) : Remedy.Run($"kctl set network {network.Name} --encryption wireguard"));
+            }
+        }
+    }
+
+    /// <param name="isEncryptionLeftOpen">True if the request did not name the encryption.</param>
+    public static IEnumerable<string> WarningsForNew(string name, NetworkSpec spec, bool isEncryptionLeftOpen, CatalogSnapshot now)
+    {
+        if (isEncryptionLeftOpen && spec.Encryption != Encryption.None && now.View.ChosenEncryption is null)
+        {
+            NodeFact first = now.View.Nodes.Values.Where(n => n.HasPublicTunnels).OrderBy(n => n.Name, StringComparer.Ordinal).First();
+            yield return $"network {name} is encrypted with WireGuard, because node {first.Name} has the public address {first.Vtep}; "
+                + "--encryption none creates a network without encryption";
+        }
+
+        string? clearText = ClearText(name, spec, now);
+        if (clearText is not null)
+        {
+            yield return clearText;
+        }
+
+        NodeFact[] exposed = WithPublicNics(spec, now);
+        bool hasPublicSubnet = spec.HasGateway && AddressScope.IsPublic(spec.Gateway);
+        bool hasPublicPrefix = spec.Prefix6 is not null && AddressScope.IsPublic(spec.Prefix6);
+        if (exposed.Length > 0 && spec is { PublicAccess: PublicAccess.Closed, Isolated: false } && (hasPublicSubnet || hasPublicPrefix))
+        {
+            yield return $"network {name} has public addresses, but only forwarded ports are open from {NicsOf(exposed)}; "
+                + "--public-access opens all ports";
+        }
+
+        if (exposed.Length > 0 && spec is { Type: NetworkType.Bridge, Uplink: not NetworkSpec.NoUplink } && hasPublicSubnet)
+        {
+            yield return $"the guests of network {name} are in the public subnet {spec.Subnet}, so anybody can reach them; "
+                + "a provider may block a server that sends frames with their MACs";
+        }
+    }
+
+    public static IEnumerable<string> WarningsForChange(string name, NetworkSpec before, NetworkSpec spec, CatalogSnapshot now)
+    {
+        if (before.Encryption == spec.Encryption)
+        {
+            return [];
+        }
+
+        return spec.Encryption == Encryption.None
+            ? [ClearText(name, spec, now) ?? $"network {name} is no longer encrypted"]
+            : ["guests that run keep their larger MTU until they start again, and may lose large packets other than those of TCP"];
+    }
+
+    /// <summary>Says that the tunnel packets of a network cross a public network unencrypted. Null if they do not.</summary>
+    private static string? ClearText(string name, NetworkSpec spec, CatalogSnapshot now)
+    {
+        NodeFact[] nodes = spec is { Type: NetworkType.Vxlan, Encryption: Encryption.None } ? NodesOf(spec, now) : [];
+        NodeFact? exposed = nodes.Length > 1 ? Array.Find(nodes, n => n.HasPublicTunnels) : null;
+        return exposed is null
+            ? null
+            : $"network {name} is not encrypted, and node {exposed.Name} has the public address {exposed.Vtep}, "
+                + "so strangers can read and forge its packets between the nodes";
+    }
+
+    private static NodeFact[] WithPublicNics(NetworkSpec spec, CatalogSnapshot now) =>
+        Array.FindAll(NodesOf(spec, now), n => n.Exposure.PublicNics.Count > 0);
+
+    /// <summary>Returns the nodes that can have guests of the network, ordered by name.</summary>
+    private static NodeFact[] NodesOf(NetworkSpec spec, CatalogSnapshot now) =>
+    [
+        .. now.View.Nodes
+            .Where(n => !n.Value.VxlanDisabled && spec.Nodes.Contains(n.Key))
+            .Where(n => now.Gossip.Members.Find(n.Key) is not { Status: MemberStatus.Left })
+            .Select(n => n.Value)
+            .OrderBy(n => n.Name, StringComparer.Ordinal),
+    ];
+
+    private static string NicsOf(NodeFact[] nodes)
+    {
+        string first = $"the public NIC {nodes[0].Exposure.PublicNics[0]} of node {nodes[0].Name}";
+        return nodes.Length == 1 ? first : $"{first} and those of other nodes";
+    }
+}

@@ -1,0 +1,52 @@
+using System.Collections.Immutable;
+using System.Net;
+using Kcore.Netlink.Route;
+
+namespace Kcore.Daemon.Cluster.Addressing;
+
+/// <summary>Where strangers can send packets to this host.</summary>
+/// <param name="PublicNics">Sorted. A NIC that the operator trusts is not public.</param>
+/// <param name="TrustsAdvertised">True if the advertised address is public, but the operator trusts its device.</param>
+internal sealed record Exposure(ValueList<string> PublicNics, bool TrustsAdvertised)
+{
+    /// <summary>The largest number of public NICs that a node names to the others.</summary>
+    public const int PublishedMax = 16;
+
+    public static Exposure None { get; } = new([], TrustsAdvertised: false);
+
+    /// <summary>Classifies the NICs of the host, and the device of its default route, which can be a modem. Pure.</summary>
+    /// <param name="underlay">Has the present cards, and the former exposure.</param>
+    /// <param name="trusted">The names of the devices that the operator trusts.</param>
+    public static Exposure Of(
+        Underlay underlay, IReadOnlyList<LinkInfo> links, ImmutableArray<HostInterface> interfaces, IReadOnlyList<AddressInfo> addresses,
+        IReadOnlyCollection<string> trusted)
+    {
+        IEnumerable<string> publicNics =
+            from device in interfaces
+            join link in links on device.Name equals link.Name
+            where underlay.Cards.Names.Contains(device.Name) || device.Name == underlay.DefaultRouteDevice
+            where HostCards.IsPlain(device.Name) && !IsTrusted(device.Name)
+            let wasPublic = underlay.Exposure.PublicNics.Contains(device.Name)
+            where IsPublic(device.Addresses, HostInterfaceReader.Ipv6Of(link.Index, addresses), wasPublic)
+            select device.Name;
+        bool trustsAdvertised = AddressScope.IsPublic(underlay.Advertised.Address) && IsTrusted(underlay.Advertised.Interface);
+        return new Exposure([.. publicNics.Order(StringComparer.Ordinal)], trustsAdvertised);
+
+        // The address of a trusted NIC can move to a bridge.
+        bool IsTrusted(string name) => trusted.Contains(name) || interfaces.Any(port => port.Master == name && trusted.Contains(port.Name));
+    }
+
+    /// <summary>
+    /// IPv6 decides only for a NIC without IPv4, because an ordinary LAN behind a router has global IPv6 addresses too.
+    /// A NIC that has lost its addresses still receives packets, so it stays as it was.
+    /// </summary>
+    internal static bool IsPublic(ImmutableArray<IPAddress> ipv4, ImmutableArray<IPAddress> ipv6, bool wasPublic)
+    {
+        if (!ipv4.IsEmpty)
+        {
+            return ipv4.Any(AddressScope.IsPublic);
+        }
+
+        return wasPublic || ipv6.Any(AddressScope.IsPublic);
+    }
+}

@@ -1,0 +1,148 @@
+using System.Net;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Gossip;
+using Kcore.TestKit;
+
+namespace Kcore.Daemon.Tests.Catalog.Networks;
+
+/// <summary>The defaults, warnings and findings of networks on nodes with public addresses.</summary>
+public sealed class PublicNetworkTests : IAsyncLifetime
+{
+    private const string Rented = "198.51.100.10";
+
+    private static readonly CreateNetworkRequest _prod = new() { Name = "prod", Type = "vxlan", GatewayIp = "10.88.0.1" };
+    private static readonly Exposure _exposed = new(["eth0"], TrustsAdvertised: false);
+
+    private readonly LoneNode _node = new();
+    private NetworkService _service = null!;
+
+    private CatalogSnapshot Now => _node.Catalog.Current.Current;
+
+    private NetworkSpec Spec => Now.View.Networks["prod"].Spec;
+
+    public async Task InitializeAsync()
+    {
+        await _node.StartAsync();
+        _service = _node.Networks(vxlanDisabled: false);
+    }
+
+    [Fact]
+    public async Task A_new_network_on_a_public_address_is_encrypted_and_closed_and_the_answer_says_why()
+    {
+        await PutAsync(NodeAt(Rented, _exposed));
+        ChangeReceipt receipt = await _service.CreateAsync(_prod, updates: false, default);
+
+        Assert.Equal((Encryption.Wireguard, PublicAccess.Closed), (Spec.Encryption, Spec.PublicAccess));
+        Assert.Contains(
+            $"is encrypted with WireGuard, because node node-a has the public address {Rented}",
+            Assert.Single(receipt.Warnings!.Value),
+            StringComparison.Ordinal);
+        Assert.Empty(PublicNetworks.FindingsOf(Now));
+    }
+
+    [Theory]
+    [InlineData("10.0.1.2", false)]
+    [InlineData(Rented, true)]
+    public async Task A_private_or_trusted_address_needs_no_encryption(string address, bool isTrusted)
+    {
+        await PutAsync(NodeAt(address, _exposed with { TrustsAdvertised = isTrusted }));
+
+        Assert.Null((await _service.CreateAsync(_prod, updates: false, default)).Warnings);
+        Assert.Equal((Encryption.None, PublicAccess.Closed), (Spec.Encryption, Spec.PublicAccess));
+    }
+
+    [Theory]
+    [InlineData("none")]
+    [InlineData("wireguard")]
+    public async Task The_setting_of_the_cluster_is_stored_and_wins_over_the_addresses(string chosen)
+    {
+        await PutAsync(NodeAt(Rented, _exposed));
+        Assert.Equal("set", (await _service.SetAsync(new ClusterSettingsRequest { Encryption = chosen }, default)).Verb);
+        await _service.CreateAsync(_prod, updates: false, default);
+
+        Assert.Equal((chosen, chosen), (Now.View.ChosenEncryption, Spec.EncryptionName));
+    }
+
+    [Fact]
+    public async Task A_network_of_an_earlier_version_stays_open_until_the_user_closes_it()
+    {
+        await PutAsync(NodeAt(Rented, _exposed));
+        await PutAsync(TestFacts.Created(_node.Self.Id, "prod", 1, 1));
+
+        Assert.Equal("unchanged", (await _service.CreateAsync(_prod, updates: true, default)).Verb);
+        await _service.ChangeAsync("prod", null, new ChangeNetworkRequest { Dhcp = true }, default);
+        Assert.Null(NetworkService.RequestOf("prod", Spec, null, Now).PublicAccess);
+        Assert.True(PublicNetworks.AccessOf(Spec, Now));
+        Assert.Equal("kctl set network prod --public-access=false", Assert.Single(PublicNetworks.FindingsOf(Now)).Next?.Command);
+
+        await _service.ChangeAsync("prod", null, new ChangeNetworkRequest { PublicAccess = false }, default);
+        await _service.ChangeAsync("prod", null, new ChangeNetworkRequest { Dhcp = false }, default);
+        Assert.False(PublicNetworks.AccessOf(Spec, Now));
+        Assert.Empty(PublicNetworks.FindingsOf(Now));
+    }
+
+    [Fact]
+    public async Task A_network_that_the_user_has_opened_has_no_finding_and_stays_open_in_its_manifest()
+    {
+        await PutAsync(NodeAt(Rented, _exposed));
+        await _service.CreateAsync(_prod with { PublicAccess = true }, updates: false, default);
+        await _service.ChangeAsync("prod", null, new ChangeNetworkRequest { Dhcp = true }, default);
+
+        Assert.Empty(PublicNetworks.FindingsOf(Now));
+        Assert.True(NetworkService.RequestOf("prod", Spec, null, Now).PublicAccess);
+
+        await _service.CreateAsync(_prod, updates: true, default);
+        Assert.Equal(PublicAccess.Closed, Spec.PublicAccess);
+    }
+
+    [Theory]
+    [InlineData("nat", false)]
+    [InlineData("vxlan", true)]
+    public async Task A_network_that_no_route_reaches_refuses_public_access(string type, bool isIsolated)
+    {
+        CreateNetworkRequest request = _prod with { Type = type, Isolated = isIsolated, PublicAccess = true };
+
+        RefusedException refusal = await Assert.ThrowsAsync<RefusedException>(() => _service.CreateAsync(request, updates: false, default));
+        Assert.Contains("takes public-access", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void An_unencrypted_network_between_public_addresses_has_a_finding_with_the_command_that_encrypts_it()
+    {
+        NetworkSpec closed = TestFacts.Overlay() with { PublicAccess = PublicAccess.Closed };
+
+        Assert.Equal(["kctl set network prod --encryption wireguard"], Commands(closed, "203.0.113.20"));
+        Assert.Empty(Commands(closed with { Encryption = Encryption.Wireguard }, "203.0.113.20"));
+        Assert.Empty(Commands(closed with { Nodes = NodeSelection.OnlyOn(TestFacts.B) }, "203.0.113.20"));
+        Assert.Empty(Commands(closed, "10.0.1.3"));
+
+        static IEnumerable<string?> Commands(NetworkSpec spec, string second)
+        {
+            CatalogEntry claim = TestFacts.Claim(TestFacts.Created(TestFacts.A, "prod", 1, 1, spec));
+            CatalogSnapshot now = TestFacts.Snapshot([TestFacts.Node(TestFacts.A, vtep: "10.0.1.2"), TestFacts.Node(TestFacts.B, vtep: second), claim]);
+            return PublicNetworks.FindingsOf(now).Select(finding => finding.Next?.Command);
+        }
+    }
+
+    public async Task DisposeAsync()
+    {
+        _service.Dispose();
+        await _node.DisposeAsync();
+    }
+
+    private static NodeFact NodeAt(string address, Exposure exposure) =>
+        new("node-a", IPAddress.Parse(address), false, "0.4.0", 1500, "eth0", false) { Level = FeatureLevel.Current, Exposure = exposure };
+
+    private async Task PutAsync(object fact)
+    {
+        LocalWrite write = FactCodec.Publish(fact);
+        await _node.Cluster.PutAsync([write], default);
+        await _node.Catalog.Current.WhenAsync(s => fact is NodeFact ? s.View.Nodes.Count == 1 : s.View.Networks.Count == 1, default)
+            .WaitAsync(Until.Patience);
+    }
+}
