@@ -11,7 +11,11 @@ namespace Kcore.Daemon.Dataplane;
 internal sealed partial class DataplanePass
 {
     /// <summary>Returns what has changed since the kernel matched the wanted state. Null if a complete pass is needed.</summary>
-    public PartialChange? ChangeUntil(DesiredState desired) => _reached is { } reached ? PartialChange.Between(reached, desired) : null;
+    public PartialChange? ChangeUntil(DesiredState desired)
+    {
+        PartialChange? change = _reached is null ? null : PartialChange.Between(_reached, desired);
+        return _hasVpn && change is { NewOverlays.IsEmpty: false } ? null : change;
+    }
 
     /// <summary>Returns the repair of some devices. Null if a complete pass is needed.</summary>
     public PartialChange? RepairOf(IEnumerable<string> devices) => _reached is { } reached ? PartialChange.Repair(reached, devices) : null;

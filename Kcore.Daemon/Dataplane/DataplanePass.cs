@@ -31,6 +31,9 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
     // The wanted state that the kernel matched after the last pass. Null if something was left to do.
     private DesiredState? _reached;
 
+    // True if the host needs the rules of VpnRules. Only a complete pass adds them for a new network.
+    private bool _hasVpn;
+
     /// <inheritdoc cref="KernelReader.HasReceived"/>
     public bool HasReceived(int port) => reader.HasReceived(port);
 
@@ -85,6 +88,7 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
             }
 
             observed = Shared(observed);
+            _hasVpn = !observed.EarlierRules.IsEmpty;
             DataplanePlan plan = Planner.Plan(desired, observed);
             _settled.Note(desired, observed, plan);
             ILookup<bool, DataplaneStep> steps = plan.Steps.ToLookup(s => allowedAt(s) <= now);

@@ -166,9 +166,13 @@ internal static class Fra
     internal const int BodyBytes = 12;
 
     internal const byte ToTable = 1;
+    internal const byte Goto = 2;
+    internal const byte Nop = 3;
 
+    internal const ushort Destination = 1;
     internal const ushort Source = 2;
     internal const ushort Incoming = 3;
+    internal const ushort Target = 4;
     internal const ushort Priority = 6;
     internal const ushort Table = 15;
     internal const ushort Protocol = 21;

@@ -55,6 +55,9 @@ internal static class ChangeDecoder
                 return RouteDecoder.Decode(message) is { } route
                     ? new KernelChange.Route(route, message.Type == Nlm.DelRoute)
                     : null;
+            case Nlm.NewRule or Nlm.DelRule:
+                RuleInfo? rule = RuleInfo.Decode(message);
+                return rule is null ? null : new KernelChange.Rule(rule);
             case Nlm.NewNeighbour or Nlm.DelNeighbour:
                 return NeighbourDecoder.Decode(message) is { } neighbour
                     ? new KernelChange.Neighbour(neighbour, message.Type == Nlm.DelNeighbour)

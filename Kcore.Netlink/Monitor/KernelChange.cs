@@ -26,6 +26,9 @@ public abstract record KernelChange
     /// </summary>
     public sealed record Route(RouteInfo Info, bool Removed) : KernelChange;
 
+    /// <summary>A routing rule was added or removed.</summary>
+    public sealed record Rule(RuleInfo Info) : KernelChange;
+
     /// <summary>A neighbour or forwarding entry was added, learned, aged out or removed.</summary>
     public sealed record Neighbour(NeighbourInfo Info, bool Removed) : KernelChange;
 

@@ -11,8 +11,8 @@ namespace Kcore.Netlink.Monitor;
 /// </summary>
 public sealed class KernelMonitor : IDisposable
 {
-    /// <summary>RTNLGRP_LINK, RTNLGRP_NEIGH, RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV4_ROUTE, RTNLGRP_IPV4_NETCONF (linux/rtnetlink.h).</summary>
-    private static readonly int[] RouteGroups = [1, 3, 5, 7, 24];
+    /// <summary>RTNLGRP_LINK, _NEIGH, _IPV4_IFADDR, _IPV4_ROUTE, _IPV4_RULE, _IPV6_RULE and _IPV4_NETCONF (linux/rtnetlink.h).</summary>
+    private static readonly int[] RouteGroups = [1, 3, 5, 7, 8, 19, 24];
 
     /// <summary>NFNLGRP_NFTABLES (linux/netfilter/nfnetlink.h).</summary>
     private static readonly int[] NetfilterGroups = [7];

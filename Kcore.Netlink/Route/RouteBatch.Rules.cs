@@ -16,11 +16,26 @@ public sealed partial class RouteBatch
             // struct fib_rule_hdr: family, dst_len, src_len, tos, table, two reserved, action, flags.
             Span<byte> body = writer.Take(Fra.BodyBytes);
             body[0] = rule.AddressFamily;
-            body[7] = Fra.ToTable;
+            body[7] = rule.Action;
+            if (rule.Destination is not null)
+            {
+                body[1] = (byte)rule.Destination.Value.PrefixLength;
+            }
+
             if (rule.Source is { } source)
             {
                 body[2] = rule.AddressBits;
                 writer.PutAddress(Fra.Source, source);
+            }
+
+            if (rule.Destination is not null)
+            {
+                writer.PutAddress(Fra.Destination, rule.Destination.Value.BaseAddress);
+            }
+
+            if (rule.Goto is not null)
+            {
+                writer.PutUInt32(Fra.Target, rule.Goto.Value);
             }
 
             if (rule.Incoming is { } device)

@@ -51,6 +51,13 @@ internal sealed class SysctlFiles(HomeNamespace home, SysctlJournal journal)
             journal.Remember(sysctl.Path, new SysctlMemory(journal.Before.GetValueOrDefault(sysctl.Path)?.Before ?? before, sysctl.Value));
         }
 
+        // Linux removes IPv6 and its settings from a device whose MTU is below 1280. A kernel without IPv6 has none at all.
+        bool disablesIpv6 = sysctl.Value == "1" && sysctl.Path.EndsWith("/disable_ipv6", StringComparison.Ordinal);
+        if (disablesIpv6 && !File.Exists(Root + sysctl.Path))
+        {
+            return true;
+        }
+
         WriteFile(sysctl.Path, sysctl.Value);
         return true;
     });

@@ -9,7 +9,7 @@ internal sealed record RoutingRule(string Device, uint Table, bool IsIpv6 = fals
 {
     /// <summary>
     /// The priority of the routing rules of Kcore. They are evaluated before the main table (32766), and after the kernel's local table (0) and the rules of
-    /// VPNs, which concern other destinations.
+    /// VPNs. Packets to guests skip those, see <see cref="SkipRule"/>.
     /// </summary>
     public const uint Priority = 27_491;
 

@@ -89,7 +89,7 @@ internal sealed partial class KernelReader
                 Entries =
                 [
                     .. bridges.SelectMany(b => links[b.Key].AltNames, (b, name) => new AltName(b.Value.Name, name)),
-                    .. ReadRules(hasIpv6).Where(r => desired.NetworkOf(r.Device) is not null),
+                    .. OwnRules(ReadRules(hasIpv6)).Where(r => desired.NetworkOf(r.Device) is not null),
                 ],
             },
             LostRoutes =

@@ -82,7 +82,8 @@ internal sealed partial class KernelReader(
         bool hasIpv6 = addresses.Select(a => a.Address).Concat(desired.Addresses.Select(a => a.Value)).Any(a => a.Local.AddressFamily == AddressFamily.InterNetworkV6);
         IReadOnlyList<RouteInfo> routes = addresses.IsEmpty && desired.Uplinks.IsEmpty && desired.Addresses.IsEmpty ? [] : ReadRoutes(byIndex, owned, hasIpv6);
         ImmutableHashSet<IPNetwork> checkedSubnets = subnets?.Update(desired, addresses.Select(a => a.Address)) ?? [];
-        RoutingRule[] rules = [.. ReadRules(hasIpv6)];
+        RuleInfo[] allRules = ReadRules(hasIpv6);
+        RoutingRule[] rules = [.. OwnRules(allRules)];
         HashSet<int> used =
         [
             .. allAddresses.Where(a => !a.Address.IsIPv6LinkLocal).Select(a => a.LinkIndex),
@@ -104,6 +105,7 @@ internal sealed partial class KernelReader(
                 [
                     .. ownedInfos.SelectMany(l => l.AltNames.Select(a => new AltName(l.Name, a))),
                     .. rules,
+                    .. allRules.Where(SkipRule.IsOne).Select(rule => new SkipRule(rule)),
                     .. VlanReader.Routes(desired, rules, socket, byIndex),
                     .. VlanReader.Memberships(desired, socket, byName),
                 ],
@@ -124,6 +126,7 @@ internal sealed partial class KernelReader(
             // Skip devices that are down, because they have no routes, and devices in a VRF, because their routes are in another table.
             LostRoutes = [.. AddressRoutes.Missing(addresses.Where(a => byIndex[a.LinkIndex] is { IsUp: true, Master: null }), routes)],
             Guests = ReadGuests(desired, byName),
+            EarlierRules = [.. allRules.Where(SkipRule.Skips)],
             AbsentSysctls = Absent(desired, values),
             RememberedSysctls = sysctls.Remembered,
             OwnForwarding =
@@ -265,7 +268,9 @@ internal sealed partial class KernelReader(
         };
     }
 
-    private IEnumerable<RoutingRule> ReadRules(bool hasIpv6) => socket.DumpRules().Concat(hasIpv6 ? socket.DumpRules(AddressFamily.InterNetworkV6) : [])
+    private RuleInfo[] ReadRules(bool hasIpv6) => [.. socket.DumpRules(), .. hasIpv6 ? socket.DumpRules(AddressFamily.InterNetworkV6) : []];
+
+    private static IEnumerable<RoutingRule> OwnRules(RuleInfo[] all) => all
         .Where(r => r is { Priority: RoutingRule.Priority, Incoming: not null } && (r.Table == TransitIntent.SecretTable || VlanRoute.IsTable(r.Table)))
         .Select(r => new RoutingRule(r.Incoming!, r.Table, r.IsIpv6));
 

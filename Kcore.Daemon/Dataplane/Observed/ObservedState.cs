@@ -5,6 +5,7 @@ using System.Net.NetworkInformation;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
+using Kcore.Netlink.Route;
 
 namespace Kcore.Daemon.Dataplane.Observed;
 
@@ -34,6 +35,9 @@ internal sealed record ObservedState
 
     /// <summary>The state of the guest interfaces by the name of the host's end of the pair. Contains only the requested NICs.</summary>
     public FrozenDictionary<string, GuestView> Guests { get; init; } = FrozenDictionary<string, GuestView>.Empty;
+
+    /// <summary>Routing rules of other programs, such as VPNs, that packets to guests must skip.</summary>
+    public ImmutableArray<RuleInfo> EarlierRules { get; init; } = [];
 
     /// <summary>Requested settings that this kernel does not have.</summary>
     public FrozenSet<string> AbsentSysctls { get; init; } = FrozenSet<string>.Empty;

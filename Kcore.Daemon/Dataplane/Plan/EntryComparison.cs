@@ -38,7 +38,12 @@ internal sealed class EntryComparison
             forwarding.SelectMany(f => f.Bridge)
                 .Where(b => b.IsStatic || (b.Kind == BridgeEntryKind.Dynamic && !learning.Contains(b.Device))),
             Open(n => n.BridgeEntries));
-        Settings = [.. Compare(seen.Entries, desired.Entries), .. Compare(seen.Ports, desired.Ports), .. Compare(seen.Addresses, desired.Addresses), .. LostRoutes()];
+        IEnumerable<Wanted<KernelEntry>> entries = desired.Entries.Concat(VpnRules.Wanted(desired, observed));
+        Settings =
+        [
+            .. Compare(seen.Entries, entries), .. Compare(seen.Ports, desired.Ports),
+            .. Compare(seen.Addresses, desired.Addresses), .. LostRoutes(),
+        ];
     }
 
     /// <summary>Changes of names, port flags, addresses and rules.</summary>

@@ -92,6 +92,9 @@ internal sealed class LabNode(string ns, int number, string journal) : IDataplan
 
     public ConcurrentQueue<DriftRepair> Repairs { get; } = new();
 
+    /// <summary>What any pass has reported as failed, also if a later one has succeeded.</summary>
+    public ConcurrentQueue<string> Failures { get; } = new();
+
     public int Passes => Volatile.Read(ref _passes);
 
     public NodeIntent Self => new()
@@ -146,7 +149,16 @@ internal sealed class LabNode(string ns, int number, string journal) : IDataplan
 
     public void DriftRepaired(DriftRepair repair) => Repairs.Enqueue(repair);
 
-    public void Reconciled(ReconcileStatus status) => Interlocked.Increment(ref _passes);
+    public void Reconciled(ReconcileStatus status)
+    {
+        IEnumerable<string?> failures = status.Networks.Values.SelectMany(n => n.Nics.Values.Select(nic => nic.Failure).Append(n.Failure));
+        foreach (string failure in failures.Append(status.Error).OfType<string>())
+        {
+            Failures.Enqueue(failure);
+        }
+
+        Interlocked.Increment(ref _passes);
+    }
 
     public static OverlayIntent Overlay(params LocalNicIntent[] nics) => Intents.Prod with { Peers = [], RemoteNics = [], LocalNics = [.. nics] };
 
