@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Gossip.Wire;
 
 namespace Kcore.Gossip;
@@ -62,7 +63,7 @@ public sealed class GossipCore : IMemberListener
         _replica = new Replica(_turn, restored, _rumors, new PendingRows(_turn, restored));
         _tombstones = new TombstoneDisposal(_turn, _members, restored, _replica);
         _own = new OwnOrigin(_turn, _members, restored, _replica, _rumors, _tombstones);
-        _cluster = new ClusterOrigin(self.Id, restored, _replica);
+        _cluster = new ClusterOrigin(self.Id, restored, _replica, _tombstones);
         _facts = new PeerFacts(_turn, _members, _roster, restored, _replica, _own);
         var summaries = new Summaries(_members, restored);
         _repair = new AntiEntropy(_turn, _members, restored, _outbox, _streams, summaries, _own, _strain, wave);
@@ -111,6 +112,9 @@ public sealed class GossipCore : IMemberListener
 
     /// <summary>Returns the version of this node's own origin that a member has acknowledged, in the current epoch.</summary>
     public ulong AcknowledgedBy(NodeId member) => _members.AcknowledgedBy(member);
+
+    /// <summary>Describes the limit that these writes would exceed, or returns null. The core throws if it gets such writes.</summary>
+    public string? RefusalOf(ImmutableArray<LocalWrite> writes) => _own.RefusalOf(writes);
 
     /// <summary>Handles one input and appends the resulting effects. The caller must execute them in the given order.</summary>
     public void Handle(GossipInput input, TimeSpan now, List<GossipEffect> effects)

@@ -73,4 +73,7 @@ public sealed record GossipOptions
 
     /// <summary>A tombstone is removed after this time in any case. A member that has not received it gets a snapshot.</summary>
     public TimeSpan TombstoneMax { get; init; } = TimeSpan.FromHours(24);
+
+    /// <summary>Above this number, the owner removes the older half at once. A member that lacks them gets a snapshot.</summary>
+    public int TombstonesPerOrigin { get; init; } = 4096;
 }

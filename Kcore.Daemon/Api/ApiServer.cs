@@ -5,6 +5,7 @@ using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Microsoft.AspNetCore.Builder;
@@ -74,6 +75,10 @@ internal static partial class ApiServer
         catch (NoClusterException e)
         {
             await WriteAsync(context, new Problem(ErrorCode.Unavailable, e.Message, [], Remedy.ShowStatus));
+        }
+        catch (CatalogLimitException e)
+        {
+            await WriteAsync(context, new Problem(ErrorCode.ResourceExhausted, e.Message, [], Remedy.ShowStatus));
         }
         catch (LateAnswerException e)
         {

@@ -48,6 +48,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         .. Finding.ClusterWide(OfNodes(now)), .. Conflicts(now, self, name),
         .. Undrained(now.View, self, name), .. Unplugged(now.View, self),
         .. Finding.ClusterWide(PoolFindings.Of(now.View)), .. CatalogSpace.FindingsOf(now),
+        .. Finding.ClusterWide(CatalogSpace.FindingsOfLog(now)),
     ];
 
     /// <summary>A bridge with the address of the node has a carrier while a guest runs, so only its network notices the cable.</summary>

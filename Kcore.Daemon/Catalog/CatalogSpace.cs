@@ -1,12 +1,19 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
+using Kcore.Gossip.Wire;
 
 namespace Kcore.Daemon.Catalog;
 
-/// <summary>Refuses new names before gossip would drop entries of this node. Changes and deletions stay possible.</summary>
+/// <summary>Refuses new names before this node has no room for the entries of VMs and NICs. Changes and deletions stay possible.</summary>
 internal static class CatalogSpace
 {
+    /// <summary>The leader adds no network, address, protected VM or node if the Raft log has this many facts.</summary>
+    public const int CommittedMax = WireLimits.EntriesPerOrigin / 8 * 7;
+
+    public const string CommittedAdvice = "release reserved and orphaned addresses, detach NICs, or delete networks";
+
     private const string Advice = "delete tokens, users, firewall groups and networks; their entries expire while all nodes are up";
 
     private static readonly string Cause = $"this node has reached its limit of {GossipView.OwnEntriesMax} entries in the catalog";
@@ -22,4 +29,14 @@ internal static class CatalogSpace
 
     public static IEnumerable<Finding> FindingsOf(CatalogSnapshot now) =>
         now.Gossip.IsFull ? [new Finding(new("catalog", "full"), Severity.Failure, $"{Cause}: {Advice}", Remedy.ListNodes)] : [];
+
+    public static IEnumerable<Finding> FindingsOfLog(CatalogSnapshot now)
+    {
+        int facts = now.Gossip.Origins.Where(origin => origin.Origin == NodeId.Raft).Sum(origin => origin.Entries.Length);
+        if (facts >= CommittedMax)
+        {
+            string text = $"the Raft log has {facts} facts, and refuses new ones from {CommittedMax}: {CommittedAdvice}";
+            yield return new Finding(new("catalog", "log-full"), Severity.Failure, text, Remedy.ListNetworks);
+        }
+    }
 }

@@ -67,6 +67,12 @@ public sealed class OriginState
     /// <summary>The number of entries, tombstones included.</summary>
     public int Count => _settled.Count + _floating.Count;
 
+    /// <summary>The number of settled entries that are no tombstones.</summary>
+    public int LiveCount => _settled.Count - Tombstones;
+
+    /// <summary>The number of settled tombstones.</summary>
+    internal int Tombstones { get; private set; }
+
     /// <summary>True if this node holds any entry. An origin that has written nothing is treated like an unknown one.</summary>
     internal bool IsKnown => Version > 0 || _floating.Count > 0;
 
@@ -241,6 +247,10 @@ public sealed class OriginState
     internal bool HasTombstoneUpTo(ulong version) =>
         version > GcFloor && _versions.GetViewBetween((0, ""), (version + 1, "")).Any(v => _settled[v.Key].IsTombstone);
 
+    /// <summary>Returns the lowest GC floor that leaves at most this many tombstones. The origin must have more.</summary>
+    internal ulong FloorLeaving(int tombstones) =>
+        _versions.Reverse().Where(v => _settled[v.Key].IsTombstone).ElementAt(tombstones).Version;
+
     internal void MarkComplete() => Complete = true;
 
     /// <summary>Switches to another epoch. Only allowed while no entry is stored.</summary>
@@ -301,6 +311,7 @@ public sealed class OriginState
         _versions.Clear();
         _floating.Clear();
         Content = 0;
+        Tombstones = 0;
     }
 
     private bool Settle(CatalogEntry entry)
@@ -318,6 +329,7 @@ public sealed class OriginState
         _settled[entry.Key] = entry;
         _versions.Add((entry.Version, entry.Key));
         Content = unchecked(Content + (entry.IsTombstone ? 0 : entry.Hash));
+        Tombstones += entry.IsTombstone ? 1 : 0;
         return true;
     }
 
@@ -326,6 +338,7 @@ public sealed class OriginState
         _settled.Remove(entry.Key);
         _versions.Remove((entry.Version, entry.Key));
         Content = unchecked(Content - (entry.IsTombstone ? 0 : entry.Hash));
+        Tombstones -= entry.IsTombstone ? 1 : 0;
     }
 
     private sealed class VersionOrder : IComparer<(ulong Version, string Key)>

@@ -41,12 +41,18 @@ internal sealed class OwnOrigin
 
     public void Put(ImmutableArray<LocalWrite> writes)
     {
+        string? refusal = RefusalOf(writes);
+        if (refusal is not null)
+        {
+            throw new ArgumentOutOfRangeException(nameof(writes), refusal);
+        }
+
         foreach (LocalWrite write in writes)
         {
             ThrowIfOutOfBounds(write);
             CatalogEntry? held = State.Held(write.Key);
             bool isStale = write.Expected is { } expected && held?.Value.Span.SequenceEqual(expected.Span) != true;
-            if (isStale || IsSame(held, write) || (held is null && State.Count >= WireLimits.EntriesPerOrigin))
+            if (isStale || IsSame(held, write))
             {
                 continue;
             }
@@ -61,7 +67,40 @@ internal sealed class OwnOrigin
             _rumors.TellEntry(State, write.Key, source: null);
         }
 
+        _tombstones.Trim(State);
         _replica.Flush(durable: true);
+    }
+
+    /// <inheritdoc cref="GossipCore.RefusalOf"/>
+    public string? RefusalOf(ImmutableArray<LocalWrite> writes)
+    {
+        int added = 0;
+        foreach (LocalWrite write in writes)
+        {
+            int keyBytes = Encoding.UTF8.GetByteCount(write.Key);
+            if (keyBytes > WireLimits.KeyBytes)
+            {
+                return $"the key of the catalog entry '{write.Key}' has {keyBytes} bytes, and the limit is {WireLimits.KeyBytes}";
+            }
+
+            if (write.Value.Length > WireLimits.ValueBytes)
+            {
+                return $"the catalog entry '{write.Key}' has {write.Value.Length} bytes, and the limit is {WireLimits.ValueBytes}";
+            }
+
+            bool isLive = State.Held(write.Key) is { IsTombstone: false };
+            if (!isLive && !write.Tombstone)
+            {
+                added++;
+            }
+            else if (isLive && write.Tombstone && write.Expected is null)
+            {
+                added--;
+            }
+        }
+
+        bool isTooMany = added > 0 && State.LiveCount + added > WireLimits.EntriesPerOrigin;
+        return isTooMany ? $"this node has reached its limit of {WireLimits.EntriesPerOrigin} entries in the catalog" : null;
     }
 
     /// <summary>A peer reports how much of this node's origin it holds.</summary>

@@ -95,7 +95,7 @@ internal sealed class PeerFacts(Turn turn, MemberTable members, Roster roster, C
             throw new WireFormatException("the version of the delta is too far ahead");
         }
 
-        replica.Apply(origin, from, to, entries, exchange.From);
+        replica.Apply(origin, from, to, entries, exchange.From, WireLimits.EntriesPerOrigin);
         if (from > origin.Version)
         {
             WantMore(id, epoch, exchange);

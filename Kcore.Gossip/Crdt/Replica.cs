@@ -77,8 +77,15 @@ internal sealed class Replica(Turn turn, CatalogState catalog, Disseminator rumo
     /// Applies the entries of a range of versions. If the range continues the stored sequence, the watermark advances.
     /// Otherwise the entries float above the watermark until the gap is filled. They are visible at once in both cases.
     /// </summary>
-    public void Apply(OriginState origin, ulong from, ulong to, List<CatalogEntry> entries, NodeId source)
+    /// <param name="limit">The origin takes no further key if it has this many live entries.</param>
+    public void Apply(OriginState origin, ulong from, ulong to, List<CatalogEntry> entries, NodeId source, int limit)
     {
+        if (origin.Count + entries.Count > limit)
+        {
+            // Tombstones must not keep a new entry out. Do this before the watermark advances, so that the floor stays below it.
+            RaiseFloor(origin, origin.Version);
+        }
+
         if (from <= origin.Version && to > origin.Version)
         {
             foreach (CatalogEntry settled in origin.Advance(to))
@@ -94,7 +101,7 @@ internal sealed class Replica(Turn turn, CatalogState catalog, Disseminator rumo
         {
             CatalogEntry? held = origin.Held(entry.Key);
             // Ignore entries up to the GC floor: their key may have been deleted by a tombstone that is already removed.
-            if (held is null && (origin.Count >= WireLimits.EntriesPerOrigin || entry.Version <= origin.GcFloor))
+            if (held is null && (origin.LiveCount >= limit || entry.Version <= origin.GcFloor))
             {
                 continue;
             }

@@ -1,9 +1,12 @@
+using Kcore.Gossip.Wire;
+
 namespace Kcore.Gossip;
 
 /// <summary>
 /// Removes old tombstones. Only the owner of an origin may do so. It waits until every active member has acknowledged a tombstone that has reached
 /// <see cref="GossipOptions.TombstoneMin"/>, but at most until <see cref="GossipOptions.TombstoneMax"/>. A member that is further behind receives a snapshot.
 /// For the Raft origin, the nodes that apply the log act as owner and always wait for the maximum age.
+/// Above <see cref="GossipOptions.TombstonesPerOrigin"/>, nobody waits.
 /// </summary>
 internal sealed class TombstoneDisposal(Turn turn, MemberTable members, CatalogState catalog, Replica replica)
 {
@@ -46,8 +49,21 @@ internal sealed class TombstoneDisposal(Turn turn, MemberTable members, CatalogS
         }
     }
 
+    /// <summary>Removes the oldest tombstones if the origin has too many, or if its live entries need their place.</summary>
+    public void Trim(OriginState origin)
+    {
+        int room = Math.Max(0, WireLimits.EntriesPerOrigin - origin.LiveCount);
+        int allowed = Math.Min(turn.Options.TombstonesPerOrigin, room);
+        if (origin.Tombstones > allowed)
+        {
+            // Remove half of them, because each removal goes through all entries.
+            replica.RaiseFloor(origin, origin.FloorLeaving(allowed / 2));
+        }
+    }
+
     private void Dispose(OriginState origin, TombstoneClock clock, ulong stable)
     {
+        Trim(origin);
         clock.Mark(turn.Now, origin.Version);
         ulong floor = clock.Floor(turn.Now, turn.Options.TombstoneMin, turn.Options.TombstoneMax, stable);
         if (origin.HasTombstoneUpTo(floor))

@@ -23,6 +23,7 @@ public static class WireLimits
     /// <summary>The largest total size of unknown fields in one record, in bytes. Newer versions may add such fields.</summary>
     public const int UnknownBytes = 1024;
 
+    /// <summary>Tombstones count too, but are removed when a live entry needs their place.</summary>
     public const int EntriesPerOrigin = 65_536;
 
     public const int Origins = 16_384;

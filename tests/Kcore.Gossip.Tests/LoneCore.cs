@@ -4,10 +4,10 @@ using Kcore.Gossip.Wire;
 namespace Kcore.Gossip.Tests;
 
 /// <summary>The core of member 1. The test creates the frames of all other members.</summary>
-internal sealed class LoneCore(GossipOptions? options = null)
+internal sealed class LoneCore(GossipOptions? options = null, CatalogState? stored = null)
 {
     public GossipCore Core { get; } =
-        new(options ?? new GossipOptions(), new LocalMember(Id(1), 1, 1, At(1), 7947, "node-1"), new CatalogState(), new Random(5), TimeSpan.Zero);
+        new(options ?? new GossipOptions(), new LocalMember(Id(1), 1, 1, At(1), 7947, "node-1"), stored ?? new(), new Random(5), TimeSpan.Zero);
 
     public TimeSpan Now { get; private set; }
 

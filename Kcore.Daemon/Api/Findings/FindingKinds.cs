@@ -109,6 +109,7 @@ internal static class FindingKinds
         new("keys", "not-stored", "the cluster keys cannot be stored", FullDisk | Drive),
         new("catalog", "differs", "the catalog of {nodes} differs from that of {peers}", Link | Cut | Drive),
         new("catalog", "full", "the catalog is full"),
+        new("catalog", "log-full", "the Raft log is full"),
         new("clock", "wrong", "the clock of {nodes} is wrong"),
         new("clock", "differs", "the clock of {nodes} differs from that of other nodes"),
         new("disk", "nearly-full", "the storage of VMs is nearly full", Drive),

@@ -50,7 +50,10 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
         PhysicalAddress mac = request.Mac ?? DerivedNames.Mac(DerivedNames.NicSeed(request.Name, 0));
         await ProposeAsync(
             new LedgerCommand.Allocate(id, network.Uid, request.Name, mac, default, request.Address, ledger.KnownIndex + LedgerState.RequestLifetime), network, token);
-        LeaseFact lease = (await SeenAsync(s => s.View.Leases.ContainsKey(id), token)).View.Leases[id];
+        CatalogSnapshot seen = await SeenAsync(s => s.View.Leases.ContainsKey(id), token);
+        LeaseFact lease = seen.View.Leases.GetValueOrDefault(id) ?? throw Errors.Unavailable(
+            $"an address of network '{network.Name}' was reserved for NIC '{request.Name}', but this node's catalog does not show it",
+            Remedy.ListAddresses(network.Name));
         events.Add("AddressReserved", $"{lease.Address} of network {network.Name} is reserved for NIC {lease.NicName}", self.Id.ToString(), network.Name, ("mac", DerivedNames.MacText(mac)));
         return Describe(lease, network);
     }

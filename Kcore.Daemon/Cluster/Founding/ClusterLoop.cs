@@ -111,6 +111,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
 
     /// <summary>Writes facts of this node to the catalog. When the task completes, they are on disk and are being sent.</summary>
     /// <exception cref="NoClusterException">The node has no cluster yet.</exception>
+    /// <exception cref="CatalogLimitException">The facts are too large or too many.</exception>
     public Task PutAsync(ImmutableArray<LocalWrite> writes, CancellationToken token) => SubmitAsync(new GossipInput.Put(writes), token);
 
     /// <summary>Copies changes that the log committed into the catalog.</summary>

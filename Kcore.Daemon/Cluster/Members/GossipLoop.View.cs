@@ -58,7 +58,7 @@ internal sealed partial class GossipLoop
         }
 
         bool isAwaited = _completed.Count > 0 || _callers.Exists(c => c.Until <= _ended) || _core.HasAgreed != last.HasAgreed;
-        bool isFull = _core.Catalog.Find(last.Members.Self)?.Count >= GossipView.OwnEntriesMax;
+        bool isFull = _core.Catalog.Find(last.Members.Self)?.LiveCount >= GossipView.OwnEntriesMax;
         if (!isAwaited && isFull == last.IsFull && Now < NextPublication)
         {
             return;

@@ -252,6 +252,13 @@ internal sealed partial class GossipLoop : IDisposable
                 _answers.Remove(aborted.Stream);
             }
 
+            string? refusal = work.Input is GossipInput.Put put ? _core.RefusalOf(put.Writes) : null;
+            if (refusal is not null)
+            {
+                work.Done?.TrySetException(new CatalogLimitException(refusal));
+                continue;
+            }
+
             long before = _given;
             Step(work.Input, token, BeforeDeadline());
             if (work.Done is { } waiting)

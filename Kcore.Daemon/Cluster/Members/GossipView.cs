@@ -11,10 +11,10 @@ namespace Kcore.Daemon.Cluster.Members;
 /// <param name="HealthScore">The health score of this node's failure detector.</param>
 internal sealed record GossipView(MembershipView Members, ImmutableArray<OriginEntries> Origins, ulong Digest, int HealthScore)
 {
-    /// <summary>The remaining eighth of an origin is left for VMs, NICs and deletions.</summary>
+    /// <summary>The remaining eighth of an origin is left for VMs and NICs.</summary>
     public const int OwnEntriesMax = WireLimits.EntriesPerOrigin / 8 * 7;
 
-    /// <summary>Whether this node has <see cref="OwnEntriesMax"/> entries, tombstones included.</summary>
+    /// <summary>Whether this node has <see cref="OwnEntriesMax"/> live entries.</summary>
     public bool IsFull { get; init; }
 
     /// <summary>The entries contain everything that the log committed up to this position.</summary>

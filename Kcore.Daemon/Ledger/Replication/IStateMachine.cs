@@ -23,9 +23,12 @@ public interface IStateMachine<TResult, TChange>
 
     /// <summary>
     /// Called on the leader before a command is written to the log. Refuses commands that this version cannot execute. Once committed, such a command
-    /// would stop every member with this version.
+    /// would stop every member with this version. Also refuses commands that would make the state too large.
     /// </summary>
-    bool TryRefuse(ReadOnlyMemory<byte> command, [MaybeNullWhen(false)] out TResult refusal);
+    /// <param name="command">The encoded command.</param>
+    /// <param name="pending">The number of entries that are in the log, but not applied yet.</param>
+    /// <param name="refusal">The answer to the proposer.</param>
+    bool TryRefuse(ReadOnlyMemory<byte> command, int pending, [MaybeNullWhen(false)] out TResult refusal);
 
     /// <summary>Serializes the whole state. Equal states must give equal bytes.</summary>
     byte[] TakeSnapshot();

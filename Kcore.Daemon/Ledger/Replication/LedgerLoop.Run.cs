@@ -236,7 +236,8 @@ public sealed partial class LedgerLoop<TResult, TChange>
             return;
         }
 
-        if (_machine.TryRefuse(proposal.Command, out TResult? refusal))
+        int pending = (int)(_node.LastIndex - _applied);
+        if (_machine.TryRefuse(proposal.Command, pending, out TResult? refusal))
         {
             Grant(proposal, refusal);
             return;
@@ -353,7 +354,16 @@ public sealed partial class LedgerLoop<TResult, TChange>
             return;
         }
 
-        RaftSnapshot snapshot = _node.DescribeSnapshot(_applied, _machine.TakeSnapshot());
+        byte[] state = _machine.TakeSnapshot();
+        if (state.Length > RaftSnapshot.DataBytesMax)
+        {
+            // No node could read this snapshot, so keep the entries that it would replace.
+            _snapshotDueAt = _applied + (ulong)_options.SnapshotEveryEntries;
+            LedgerLoopLog.NoSnapshot(_logger, $"the state has {state.Length} bytes, and the limit is {RaftSnapshot.DataBytesMax}");
+            return;
+        }
+
+        RaftSnapshot snapshot = _node.DescribeSnapshot(_applied, state);
         ulong kept = Math.Min((ulong)_options.EntriesKeptBehindSnapshot, snapshot.Index);
         _isSnapshotUnderWay = true;
         _writer!.SaveSnapshot(snapshot, snapshot.Index - kept + 1);

@@ -34,7 +34,7 @@ public sealed partial class LedgerState
     /// </summary>
     internal int RequiredLevel => Math.Max(_tables.Level, _offeredLevel);
 
-    public bool TryRefuse(ReadOnlyMemory<byte> command, [MaybeNullWhen(false)] out LedgerResult refusal)
+    public bool TryRefuse(ReadOnlyMemory<byte> command, int pending, [MaybeNullWhen(false)] out LedgerResult refusal)
     {
         refusal = null;
         if (!_levels.TryFind(command.Span, out CommandLevel? row))
@@ -44,6 +44,12 @@ public sealed partial class LedgerState
                 ? LedgerResult.Refused.UpgradeNeeded($"the leader runs an older version of Kcore that does not know this command ({Describe(command.Span)}); upgrade every node")
                 : null;
             return isNewer;
+        }
+
+        refusal = RejectGrowth(command.Span, pending);
+        if (refusal is not null)
+        {
+            return true;
         }
 
         // Once the log contains a command of this level, older nodes are neither admitted nor sent the log. No further check is needed.

@@ -91,6 +91,7 @@ public sealed partial class LedgerState : IStateMachine<LedgerResult, LedgerChan
 
         // Set this for refused commands as well, so that the value is the same on every member.
         _tables.AppliedIndex = index;
+        NoteGrowth(decoded, command.Length);
         if (index > RequestLifetime)
         {
             _tables.Retired.ForgetBefore(index - RequestLifetime);
@@ -168,6 +169,7 @@ public sealed partial class LedgerState : IStateMachine<LedgerResult, LedgerChan
     {
         _tables = LedgerTables.Decode(snapshot.Span);
         _hashes.Clear();
+        (_measuredBytes, _unmeasuredBytes) = (snapshot.Length, 0);
     }
 
     public ImmutableArray<LedgerChange> EnumerateAll()
@@ -203,6 +205,7 @@ public sealed partial class LedgerState : IStateMachine<LedgerResult, LedgerChan
     {
         _bytes.Clear();
         _tables.Write(_bytes);
+        (_measuredBytes, _unmeasuredBytes) = (_bytes.Written.Length, 0);
         return _bytes.Written;
     }
 

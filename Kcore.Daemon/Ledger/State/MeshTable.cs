@@ -21,7 +21,7 @@ internal sealed class MeshTable
     private readonly SortedSet<uint> _taken = [];
     private uint _last;
 
-    public IEnumerable<MeshFact> Rows => _rows.Values;
+    public IReadOnlyCollection<MeshFact> Rows => _rows.Values;
 
     public MeshFact? Find(NodeId node) => _rows.GetValueOrDefault(node);
 

@@ -26,7 +26,7 @@ internal sealed class MoveTable
     private readonly SortedDictionary<MoveId, (ulong Index, bool IsDone)> _ended = [];
     private readonly SortedSet<(ulong Index, MoveId Move)> _endedByAge = [];
 
-    public IEnumerable<MoveFact> Rows => _rows.Values;
+    public IReadOnlyCollection<MoveFact> Rows => _rows.Values;
 
     public bool TryGet(MoveId move, [NotNullWhen(true)] out MoveFact? row) => _rows.TryGetValue(move, out row);
 

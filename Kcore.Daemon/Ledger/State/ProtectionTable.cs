@@ -12,7 +12,7 @@ internal sealed class ProtectionTable
     // By VM id: the log index at which the protection ended. A delayed duplicate of an earlier command must not restore the row.
     private readonly SortedDictionary<UInt128, ulong> _ended = [];
 
-    public IEnumerable<ProtectionFact> Rows => _rows.Values;
+    public IReadOnlyCollection<ProtectionFact> Rows => _rows.Values;
 
     public ProtectionFact? Find(UInt128 vm) => _rows.GetValueOrDefault(vm);
 

@@ -1,6 +1,7 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
@@ -37,6 +38,10 @@ internal sealed class AutomaticSteps(LocalNode self, ICatalog catalog, IOwnFacts
         catch (StorageException)
         {
             // Gossip sends the fact even if the disk is full, and retries the write.
+        }
+        catch (CatalogLimitException)
+        {
+            // A full catalog has its own finding, and must not prevent the step.
         }
     }
 }

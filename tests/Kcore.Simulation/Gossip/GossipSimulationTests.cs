@@ -174,6 +174,24 @@ public sealed class GossipSimulationTests
     }
 
     [Fact]
+    public void Tombstones_beyond_the_limit_go_on_all_nodes_and_a_member_that_missed_them_catches_up()
+    {
+        GossipCluster cluster = Started(12, 3);
+        SimulatedNode owner = cluster.Nodes[0], absent = cluster.Nodes[2];
+        int limit = GossipOptions.Lan.TombstonesPerOrigin;
+        string[] keys = [.. Enumerable.Range(0, limit + 1).Select(i => $"gone-{i}")];
+        cluster.Put(owner, [.. keys.Select(key => Write(key, "1"))]);
+        cluster.RunUntil(cluster.InSync, TimeSpan.FromSeconds(10), "written");
+        cluster.RunFor(TimeSpan.FromSeconds(1));
+        cluster.Crash(absent, loseWriteBehind: false);
+        cluster.Put(owner, [.. keys.Select(key => LocalWrite.Remove(key, 1)), Write("kept", "2")]);
+        cluster.Start(absent, []);
+        cluster.RunUntil(cluster.InSync, TimeSpan.FromSeconds(10), "caught up");
+        Assert.All(cluster.Running, n => Assert.InRange(n.Core!.Catalog.Find(owner.Id)!.Count, 1, limit));
+        Assert.All(cluster.Running, n => Assert.Equal("kept", Assert.Single(n.Core!.Catalog.Entries, e => !e.IsTombstone).Key));
+    }
+
+    [Fact]
     public void A_lost_store_starts_a_new_epoch_and_all_agree_on_its_content()
     {
         for (int seed = 1; seed <= 10; seed++)

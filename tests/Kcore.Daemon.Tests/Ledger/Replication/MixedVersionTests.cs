@@ -98,7 +98,7 @@ public sealed class MixedVersionTests
         public ApplyOutcome<LedgerResult, LedgerChange> Apply(ulong index, ReadOnlyMemory<byte> command) =>
             command.Span.SequenceEqual(Added) ? throw new NewerVersionException($"Entry {index} of the Raft log") : inner.Apply(index, command);
 
-        public bool TryRefuse(ReadOnlyMemory<byte> command, [MaybeNullWhen(false)] out LedgerResult refusal)
+        public bool TryRefuse(ReadOnlyMemory<byte> command, int pending, [MaybeNullWhen(false)] out LedgerResult refusal)
         {
             refusal = command.Span.SequenceEqual(Added) ? new LedgerResult.Refused(ErrorCode.FailedPrecondition, Unknown) : null;
             return refusal is not null;

@@ -17,10 +17,10 @@ internal sealed class NewerState(LedgerState inner) : IStateMachine<LedgerResult
     public ApplyOutcome<LedgerResult, LedgerChange> Apply(ulong index, ReadOnlyMemory<byte> command) =>
         inner.Apply(index, command.Span.SequenceEqual(Command) ? CommandCodec.Encode(Commands.Allocate(77)) : command);
 
-    public bool TryRefuse(ReadOnlyMemory<byte> command, [MaybeNullWhen(false)] out LedgerResult refusal)
+    public bool TryRefuse(ReadOnlyMemory<byte> command, int pending, [MaybeNullWhen(false)] out LedgerResult refusal)
     {
         refusal = null;
-        return !command.Span.SequenceEqual(Command) && inner.TryRefuse(command, out refusal);
+        return !command.Span.SequenceEqual(Command) && inner.TryRefuse(command, pending, out refusal);
     }
 
     public byte[] TakeSnapshot() => [Format, .. inner.TakeSnapshot()];

@@ -62,7 +62,7 @@ public sealed class FeatureLevelTests
 
     [Fact]
     public void Commands_that_all_versions_know_need_no_announcement() =>
-        Assert.False(Group(1, 2).TryRefuse(CommandCodec.Encode(Commands.Allocate(1)), out _));
+        Assert.False(Group(1, 2).TryRefuse(CommandCodec.Encode(Commands.Allocate(1)), pending: 0, out _));
 
     [Fact]
     public void A_newer_command_waits_for_the_last_node_and_its_refusal_names_it()
@@ -77,7 +77,7 @@ public sealed class FeatureLevelTests
         Assert.Equal("node node-2 runs version 0.2.0, which does not know reclaiming (feature level 2, needed: 3); upgrade it", refused.Text);
 
         Announce(2, 3);
-        Assert.False(state.TryRefuse(Newer, out _));
+        Assert.False(state.TryRefuse(Newer, pending: 0, out _));
     }
 
     [Fact]
@@ -96,7 +96,7 @@ public sealed class FeatureLevelTests
         Announce(1, 3);
         state.Do(new LedgerCommand.NodeRemove(new NodeId(Commands.Id(2)), ReleaseLeases: false), 10);
 
-        Assert.False(state.TryRefuse(Newer, out _));
+        Assert.False(state.TryRefuse(Newer, pending: 0, out _));
     }
 
     [Fact]
@@ -115,7 +115,7 @@ public sealed class FeatureLevelTests
         Announce(1, 3);
         Announce(2, 3);
         byte format = state.TakeSnapshot()[0];
-        Assert.False(state.TryRefuse(Newer, out _));
+        Assert.False(state.TryRefuse(Newer, pending: 0, out _));
 
         // The command may be committed at any time, so older nodes may no longer receive the log.
         Assert.Equal(3, state.RequiredLevel);
@@ -124,7 +124,7 @@ public sealed class FeatureLevelTests
 
         // A node that returns to an older version stops itself, but not the other nodes.
         Announce(2, 0);
-        Assert.False(state.TryRefuse(Newer, out _));
+        Assert.False(state.TryRefuse(Newer, pending: 0, out _));
 
         byte[] snapshot = state.TakeSnapshot();
         Assert.True(snapshot[0] > format, "versions before this one must not take the snapshot for one of theirs");
@@ -140,7 +140,7 @@ public sealed class FeatureLevelTests
 
     private static LedgerResult.Refused Refused(LedgerState state)
     {
-        Assert.True(state.TryRefuse(Newer, out LedgerResult? refusal));
+        Assert.True(state.TryRefuse(Newer, pending: 0, out LedgerResult? refusal));
         return Assert.IsType<LedgerResult.Refused>(refusal);
     }
 

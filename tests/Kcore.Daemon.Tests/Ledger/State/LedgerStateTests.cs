@@ -327,7 +327,7 @@ public sealed class LedgerStateTests
             }
 
             // The log contains no entry that a leader refuses to write.
-            Assert.NotNull(state.TryRefuse(bytes, out LedgerResult? refusal) ? refusal : state.Apply((ulong)i, bytes).Result);
+            Assert.NotNull(state.TryRefuse(bytes, pending: 0, out LedgerResult? refusal) ? refusal : state.Apply((ulong)i, bytes).Result);
             ResultCodec.TryDecode(bytes, out _);
         }
     }
@@ -347,7 +347,7 @@ public sealed class LedgerStateTests
         Assert.Contains("upgrade kcored on this node", refused.Message, StringComparison.Ordinal);
         Assert.Equal(before, state.TakeSnapshot());
 
-        Assert.True(state.TryRefuse(command, out LedgerResult? answer));
+        Assert.True(state.TryRefuse(command, pending: 0, out LedgerResult? answer));
         Assert.True(Assert.IsType<LedgerResult.Refused>(answer).IsUpgradeNeeded);
         Assert.Equal(before, state.TakeSnapshot());
     }
@@ -363,7 +363,7 @@ public sealed class LedgerStateTests
     public void What_no_version_can_read_is_refused_alike_by_all(byte[] command)
     {
         LedgerState state = Commands.Founded();
-        Assert.False(state.TryRefuse(command, out _));
+        Assert.False(state.TryRefuse(command, pending: 0, out _));
         Assert.Equal(ErrorCode.InvalidArgument, state.Apply(3, command).Refusal().Code);
         Assert.Equal(3UL, state.AppliedIndex);
     }
