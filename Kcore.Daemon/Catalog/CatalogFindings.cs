@@ -50,6 +50,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         .. Undrained(now.View, self, name), .. Unplugged(now.View, self),
         .. Finding.ClusterWide(PoolFindings.Of(now.View)), .. CatalogSpace.FindingsOf(now),
         .. Finding.ClusterWide(PublicNetworks.FindingsOf(now)),
+        .. Finding.ClusterWide(CatalogSpace.FindingsOfLog(now)),
     ];
 
     /// <summary>A bridge with the address of the node has a carrier while a guest runs, so only its network notices the cable.</summary>
