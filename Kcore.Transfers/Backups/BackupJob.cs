@@ -31,6 +31,7 @@ public sealed record BackupJob(string Directory, ImmutableArray<string>? Vms)
         ImmutableArray<string> wanted = Vms ?? [.. BackupDescription.ClusterVms(context.Client).Select(vm => vm.Name)];
         string? cluster = context.Client.GetStatus().Value.ClusterId;
         string directory = BackupDirectory.Open(ShareMount.PathOf(context, Directory), IsNew, context.Report.Warn);
+        NfsLockProbe.Check(context, directory);
         List<MadeBackup> made = [];
         List<VmFailure> failed = [];
         foreach (string vm in wanted)

@@ -90,21 +90,15 @@ internal sealed class DiskBackup(TransferContext context, string file, string? b
     }
 
     /// <summary>Gives the files their names. The disk is last, so it never lacks its checksums.</summary>
-    public void Complete()
+    public void Complete(BackupFiles files)
     {
-        File.Move(Sums, BackupFolder.SumsOf(file), overwrite: true);
-        File.Move(_disk, file);
+        // A command that was killed may have left checksums without a disk.
+        files.Delete(BackupFolder.SumsOf(file));
+        files.Rename(Sums, BackupFolder.SumsOf(file));
+        files.Rename(_disk, file);
     }
 
-    /// <summary>Deletes the files that are not complete.</summary>
-    public void Dispose()
-    {
-        _earlier?.Dispose();
-        foreach (string unfinished in ((string[])[_disk, Sums, SumsOfBase]).Where(File.Exists))
-        {
-            File.Delete(unfinished);
-        }
-    }
+    public void Dispose() => _earlier?.Dispose();
 
     private static SummedBlock[] SumsOf(BlockSum sum, long at, ReadOnlyMemory<byte> piece) =>
     [

@@ -18,8 +18,6 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
     /// <summary>A backup with this many bases begins a new chain. Each base is a file that a restore has to open, and that can be damaged.</summary>
     public const int ChainMax = LocalDisk.DepthMax;
 
-    private const int QuotaExceeded = 122; // EDQUOT
-
     /// <summary>The clocks of two hosts may differ by this much without a warning.</summary>
     private static readonly TimeSpan ClockError = TimeSpan.FromHours(1);
 
@@ -36,8 +34,8 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
         BackupChain? chain = null;
         try
         {
-            chain = new BackupChain(context, directory, BackupDirectory.Claim(directory, vm, series, context.Report));
-            BackupLocks.AdmitReaders(chain.Folder);
+            chain = new BackupChain(context, directory, BackupDirectory.Claim(context, directory, vm, series));
+            chain.Files.AdmitReaders();
             MadeBackup made = WriteAndMerge(chain, series, description);
             if (made.NotMerged is not null && chain.Damage.OfBackup(made.File) is not null)
             {
@@ -58,12 +56,12 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
         }
         catch (Exception e) when (IsOfFiles(e))
         {
-            string[] advice = IsFull(e) ? ["to free space, use lower --keep numbers, or kctl backup delete"] : [];
+            string[] advice = BackupFiles.IsFull(e) ? ["to free space, use lower --keep numbers, or kctl backup delete"] : [];
             throw new ProblemException(new Problem(
                 ErrorCode.Unavailable,
                 $"VM '{vm}' was not backed up: {e.Message}",
                 [Earlier(chain), .. advice],
-                IsFull(e)
+                BackupFiles.IsFull(e)
                     ? Remedy.Run($"df -h {directory}").UnlessOnShare(directory)
                     : Remedy.Run($"kctl backup vm {vm} --to {ShareMount.WordsOf(directory)}")));
         }
@@ -74,8 +72,6 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
     }
 
     private static bool IsOfFiles(Exception e) => e is IOException or InvalidDataException or UnauthorizedAccessException;
-
-    private static bool IsFull(Exception? e) => e is not null && (e.HResult is NbdClient.NoSpace or QuotaExceeded || IsFull(e.InnerException));
 
     private static string Meaning(string consistency) => consistency switch
     {
@@ -104,7 +100,7 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
         {
             made = Write(chain, description);
         }
-        catch (Exception e) when (job.Keep is not null && IsFull(e))
+        catch (Exception e) when (job.Keep is not null && BackupFiles.IsFull(e))
         {
             if (!MakeRoom(chain, own, job.Keep))
             {
@@ -173,24 +169,25 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
                 }
             });
             (own[BackupRecord.Keys.Point], own[BackupRecord.Keys.SummedDisks]) = (point, string.Join(',', disks));
-            BackupManifestFile.Write(path, manifests, consistency);
+            BackupManifestFile.Write(chain.Files, path, manifests, consistency);
 
             // The disk from which the VM boots is last, because it makes the backup complete.
-            Array.ForEach([.. copies.AsEnumerable().Reverse()], copy => copy.Complete());
+            Array.ForEach([.. copies.AsEnumerable().Reverse()], copy => copy.Complete(chain.Files));
 
             // The new names must survive a power cut. .NET cannot open a directory to flush it.
             ChildProgram.Run(context, "sync", [.. files.Select(f => Path.GetDirectoryName(f)!), directory]);
             ShareMount.Verify(directory);
         }
-        catch (Exception e) when (IsOfFiles(e) && !IsFull(e) && new DriveInfo(directory).AvailableFreeSpace < NbdClient.PieceMax)
+        catch (Exception e) when (IsOfFiles(e) && !BackupFiles.IsFull(e)
+            && new DriveInfo(directory).AvailableFreeSpace < NbdClient.PieceMax)
         {
             // The programs of QEMU report no cause in their exit code.
             throw new IOException($"no space is left on the disk ({e.Message})", NbdClient.NoSpace);
         }
         finally
         {
-            BackupChain.DeleteIncomplete(path);
             Array.ForEach(copies, copy => copy.Dispose());
+            chain.DeleteTemporaryFiles();
         }
 
         long size = files.Sum(f => new FileInfo(f).Length);

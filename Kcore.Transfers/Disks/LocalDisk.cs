@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Programs;
+using Kcore.Transfers.Store;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Transfers.Disks;
@@ -112,7 +113,7 @@ internal sealed class LocalDisk : IDisposable
     }
 
     /// <summary>Returns the argument of qemu-img for a qcow2 file that it changes.</summary>
-    public static string NameOf(string path) => FileLock.IsOnSmb(path) ? "json:" + NodeOf(path, hasBases: true).ToJsonString() : path;
+    public static string NameOf(string path) => TakesLocks(path) ? path : "json:" + NodeOf(path, hasBases: true).ToJsonString();
 
     /// <summary>Makes a file durable that a program has written.</summary>
     /// <exception cref="IOException">The file has not reached its disk.</exception>
@@ -190,12 +191,17 @@ internal sealed class LocalDisk : IDisposable
         }
     }
 
+    /// <summary>
+    /// On SMB, QEMU would conflict with its own locks. On NFS 3, they would outlast a dead host. The locks of the folder keep other
+    /// commands away.
+    /// </summary>
+    private static bool TakesLocks(string path) => !FileLock.IsOnSmb(path) && !BackupMount.IsOnNfs3(path);
+
     private static JsonObject NodeOf(string path, bool hasBases)
     {
         var node = new JsonObject { ["driver"] = "qcow2", ["file"] = new JsonObject { ["driver"] = "file", ["filename"] = path } };
-        if (FileLock.IsOnSmb(path))
+        if (!TakesLocks(path))
         {
-            // QEMU would conflict with its own locks. The locks of the folder keep other commands away.
             node["file"]!["locking"] = "off";
         }
 

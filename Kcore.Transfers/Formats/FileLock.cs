@@ -12,7 +12,7 @@ internal static class FileLock
 
     private const int Denied = 13; // EACCES
     private const int ForReading = 1, ForWriting = 2, AtOnce = 4, Unlock = 8;
-    private const long CifsMagic = 0xFF534D42, Smb2Magic = 0xFE534D42;
+    private const long CifsMagic = 0xFF534D42, Smb2Magic = 0xFE534D42, NfsMagic = 0x6969;
     private static readonly TimeSpan Poll = TimeSpan.FromSeconds(1);
 
     /// <summary>Creates the file if it is missing.</summary>
@@ -24,12 +24,9 @@ internal static class FileLock
     public static FileStream Shared(string path) => Confirmed(File.OpenRead(path), ForReading);
 
     /// <summary>On SMB, locks are mandatory: a shared one makes all writes fail, also those of its owner.</summary>
-    public static bool IsOnSmb(string path)
-    {
-        // DriveInfo misses a mount point that has a space. The type is the first of the 15 words that statfs(2) returns.
-        long[] words = new long[15];
-        return StatFs(Encoding.UTF8.GetBytes(path + '\0'), words) == 0 && words[0] is CifsMagic or Smb2Magic;
-    }
+    public static bool IsOnSmb(string path) => FileSystemOf(path) is CifsMagic or Smb2Magic;
+
+    public static bool IsOnNfs(string path) => FileSystemOf(path) == NfsMagic;
 
     /// <summary>Tries to take a lock until it is free.</summary>
     /// <exception cref="OperationCanceledException">The job was cancelled.</exception>
@@ -46,6 +43,13 @@ internal static class FileLock
                 context.WaitFor($"{reason}: waiting until it ends", Poll);
             }
         }
+    }
+
+    private static long? FileSystemOf(string path)
+    {
+        // DriveInfo misses a mount point that has a space. The type is the first of the 15 words that statfs(2) returns.
+        long[] words = new long[15];
+        return StatFs(Encoding.UTF8.GetBytes(path + '\0'), words) == 0 ? words[0] : null;
     }
 
     /// <summary>Takes the lock again, to see the result. Like .NET, it accepts a file system that has no locks.</summary>

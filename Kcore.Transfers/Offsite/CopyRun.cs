@@ -99,7 +99,7 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
     {
         string directory = job.Directory, name = BackupDirectory.FolderOf(directory, vm) ?? vm.Name;
         string folder = Path.Combine(directory, name);
-        using FileStream? held = BackupLocks.ForReading(context, folder);
+        using BackupFiles? held = BackupFiles.ForReading(context, folder);
         string[] backups = [.. BackupFolder.All(directory, name).Values];
         if (backups is not [.., var latest]
             || BackupRecord.Of(latest) is var record && !vm.IsSameAs(vm with { Instance = record.Instance }))

@@ -68,13 +68,14 @@ internal sealed partial class Restic(TransferContext context, ResticRepository r
     /// <summary>Deletes an incomplete snapshot, unless the server forbids it.</summary>
     public void Forget(string snapshot) => Try(["forget", snapshot]);
 
-    /// <summary>Saves a folder without its unfinished files.</summary>
+    /// <summary>Saves a folder without its temporary files and the entries of its locks.</summary>
     /// <param name="readsAll">Whether the previous snapshot is ignored.</param>
     /// <returns>The snapshot, whose id may be short, and the number of bytes that the repository did not have yet.</returns>
     public (ResticSnapshot Snapshot, long Added) Save(string folder, VmIdentity vm, CopyTags tags, long bytes, bool readsAll = false)
     {
-        // restic applies the pattern to the directories above the folder too.
-        string[] options = ["--tag", $"{tags}", "--exclude", $"????????T??????Z{BackupFolder.Unfinished}*", $"--force={readsAll}"];
+        // restic applies the patterns to the directories above the folder too.
+        string[] excluded = [.. BackupFolder.TemporaryEndings.Select(ending => $"????????T??????Z{ending}*"), $"*{LockEntry.Ending}"];
+        string[] options = ["--tag", $"{tags}", .. excluded.Select(pattern => $"--exclude={pattern}"), $"--force={readsAll}"];
         ResticLine? last = null;
         using ChildProgram restic =
             Start(["backup", "--json", "--host", Host, .. options, "--", Path.GetFileName(folder)], Path.GetDirectoryName(folder));

@@ -34,6 +34,7 @@ internal sealed class BackupPlace : IDisposable
 
         Path = System.IO.Path.TrimEndingDirectorySeparator(Mounted(context.WithPassword(origin.From, origin.SharePassword), origin.From));
         (Name, From) = (ShareAddress.UrlOf(Path), ShareMount.WordsOf(Path, origin.PasswordFile));
+        NfsLockProbe.Check(context, Path);
         if (Directory.Exists(Path))
         {
             _folder = Readable(() => BackupFolder.All(Path, "")).IsEmpty ? null : Path;
@@ -139,7 +140,7 @@ internal sealed class BackupPlace : IDisposable
     /// Makes the disks of a folder readable: downloads them, or keeps merges away. Choose the backup afterwards, because this call may wait for a merge.
     /// </summary>
     public IDisposable? Hold(string folder) =>
-        _mirror is null ? BackupLocks.ForReading(_context, DirectoryOf(folder)) : Readable(() => _mirror[folder].Fetch());
+        _mirror is null ? BackupFiles.ForReading(_context, DirectoryOf(folder)) : Readable(() => _mirror[folder].Fetch());
 
     /// <summary>Returns the present name of the machine that a backup belongs to, as far as its folder knows it.</summary>
     public string? NameOf(string backup) => Readable(() =>

@@ -64,12 +64,13 @@ public static class ShareMount
         }
     }
 
-    private static bool IsOnShare(string path) => path.StartsWith(ShareAddress.Root, StringComparison.Ordinal);
+    internal static bool IsOnShare(string path) => path.StartsWith(ShareAddress.Root, StringComparison.Ordinal);
 
     /// <summary>Writes the units of a share, and starts one. systemd-run would refuse while the share is being unmounted.</summary>
     private static void Start(TransferContext context, ShareUnit unit, string verb, string name)
     {
         byte[]? credentials = CredentialsOf(context, unit.Share);
+        unit = unit with { HasAsciiPassword = credentials is null || Ascii.IsValid(credentials) };
         CheckHost(unit);
         context.Report.Activity($"mounting {unit.Share}");
         try
@@ -91,7 +92,7 @@ public static class ShareMount
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             string cause = File.Exists(unit.ErrorFile) ? ShareUnit.CauseIn(File.ReadLines(unit.ErrorFile)) : e.Message;
-            throw Failure(ErrorCode.Unavailable, $"{unit.Share} cannot be mounted: {cause}", null, HintFor(unit.Share), Journal);
+            throw Failure(ErrorCode.Unavailable, $"{unit.Share} cannot be mounted: {cause}", null, unit.HintFor(cause), Journal);
         }
     }
 
@@ -144,11 +145,6 @@ public static class ShareMount
                 Remedy.Run($"apt-get install {unit.Package}"));
         }
     }
-
-    private static string HintFor(ShareAddress share) =>
-        !share.IsSmb ? "the server must be up, and export this directory to the address of each node; give its whole path on the server"
-        : share.User is null ? $"the server must be up, have this share, and admit guests; or use smb://USER@{share.Login}{share.Path}"
-        : "the server must be up, have this directory, and accept the user and the password";
 
     private static ProblemException Failure(ErrorCode code, string message, Remedy? next, params string[] details) =>
         new(new Problem(code, message, [.. details], next));

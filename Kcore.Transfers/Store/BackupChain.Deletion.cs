@@ -28,12 +28,12 @@ internal sealed partial class BackupChain
         // A folder without a backup is not listed, so nothing may remain of the last one.
         if (All.Values.SequenceEqual([backup], StringComparer.Ordinal) && BackupFolder.LostAfter(backup) is null)
         {
-            DeleteFiles();
+            Files.WithoutReaders(DeleteFiles);
             PrunedBackups.Add(backup);
             return null;
         }
 
-        GiveUp(File.Exists(backup) ? [backup] : []);
+        GiveUp(File.Exists(backup) || BackupFolder.HasManifest(backup) ? [backup] : []);
         try
         {
             MergeGivenUp([], appends, deleted: BackupFolder.TimeOf(backup));
@@ -49,35 +49,24 @@ internal sealed partial class BackupChain
     /// <exception cref="IOException">A restore reads the backups, or a file cannot be deleted.</exception>
     public void DeleteAll()
     {
-        DeleteFiles();
-        try
-        {
-            PrunedBackups.Delete(_own);
-            BackupLocks.Delete(_own);
-
-            // A share cannot remove a folder while a file of it is open.
-            _lock.Dispose();
-            Array.ForEach([.. BackupFolder.FurtherIn(_own), _own], Directory.Delete);
-        }
-        catch (IOException)
-        {
-            // The folder has other files, or a new backup has begun.
-        }
+        Files.WithoutReaders(DeleteFiles);
+        _ = BackupFiles.Try(() => PrunedBackups.Delete(Files));
+        Files.DeleteFolder();
     }
 
     /// <summary>The latest files go first, so that the others keep their bases. The oldest backup is listed until the end.</summary>
     private void DeleteFiles()
     {
-        using FileStream alone = BackupLocks.ForMerging(_own);
         string[] last = [.. All.Values.Take(1).SelectMany(oldest => (string[])[oldest, BackupFolder.ManifestOf(oldest)])];
+        IEnumerable<string> replaced = Files.DisksSetAside.Select(BackupFolder.AsideOf);
         IEnumerable<string> files = Folders.SelectMany(Directory.GetFiles)
             .Where(f => BackupFolder.TimeOf(f) is not null && Path.GetExtension(f) is ".qcow2" or ".yaml" or ".sums" or ".damaged")
             .OrderByDescending(BackupFolder.TimeOf);
-        foreach (string file in files.Except(last, StringComparer.Ordinal).Concat(last))
+        foreach (string file in replaced.Concat(files.Except(last, StringComparer.Ordinal)).Concat(last))
         {
             _context.Token.ThrowIfCancellationRequested();
             _context.Report.Activity($"deleting the backups of VM '{_vm}'");
-            File.Delete(file);
+            Files.Delete(file);
         }
     }
 }

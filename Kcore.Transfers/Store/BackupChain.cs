@@ -4,14 +4,13 @@ using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Store;
 
-/// <summary>The backups of one VM while a command changes them. Other writers wait meanwhile (<see cref="BackupLocks"/>).</summary>
+/// <summary>The backups of one VM while a command changes them. Other writers wait meanwhile (<see cref="BackupFiles"/>).</summary>
 internal sealed partial class BackupChain : IDisposable
 {
     private readonly TransferContext _context;
     private readonly string _directory;
     private readonly string _vm;
     private readonly string _own;
-    private readonly FileStream _lock;
 
     /// <param name="directory">The directory of all VMs. It gets one for this VM.</param>
     /// <param name="vm">As from <see cref="BackupDirectory.Claim"/>.</param>
@@ -28,13 +27,20 @@ internal sealed partial class BackupChain : IDisposable
             context.Report.Warn($"other users may be able to read {_own}, because its mode cannot be changed");
         }
 
-        _lock = BackupLocks.ForWriting(context, _own);
-        foreach (string left in Folders.SelectMany(f => Directory.GetFiles(f, $"*{BackupFolder.Unfinished}*")).Where(f => BackupFolder.TimeOf(f) is not null))
+        Files = BackupFiles.ForWriting(context, _own);
+        try
         {
-            DeleteIncomplete(Path.ChangeExtension(left, ".qcow2"));
-            File.Delete(left);
+            DeleteTemporaryFiles();
+            _ = BackupFiles.Try(DeleteReplacedDisks);
+        }
+        catch
+        {
+            Files.Dispose();
+            throw;
         }
     }
+
+    public BackupFiles Files { get; }
 
     public ImmutableSortedDictionary<DateTimeOffset, string> All => BackupFolder.All(_directory, _vm);
 
@@ -48,8 +54,7 @@ internal sealed partial class BackupChain : IDisposable
 
     public int FileCount => Folders.Sum(folder => Disks(folder).Length);
 
-    /// <summary>The directory of the VM, and those of its data disks.</summary>
-    private string[] Folders => [_own, .. BackupFolder.FurtherIn(_own)];
+    private string[] Folders => Files.Folders;
 
     /// <summary>Creates the directory of a data disk.</summary>
     /// <param name="path">The file of the disk in a new backup.</param>
@@ -57,15 +62,14 @@ internal sealed partial class BackupChain : IDisposable
     public static string? Begin(string path) =>
         Disks(PrivateFiles.CreateDirectory(Path.GetDirectoryName(path)!)).Where(d => BackupFolder.TimeOf(d) is not null).Max(StringComparer.Ordinal);
 
-    /// <summary>Deletes the manifest and the checksums of a disk that has not got its name.</summary>
-    public static void DeleteIncomplete(string disk)
+    /// <summary>Deletes what a failed or killed command has left. A file that cannot be deleted now stays for the next command.</summary>
+    public void DeleteTemporaryFiles() => _ = BackupFiles.Try(() =>
     {
-        if (!File.Exists(disk))
+        foreach (string file in Folders.SelectMany(Directory.GetFiles).Where(BackupFolder.IsTemporary))
         {
-            File.Delete(BackupFolder.ManifestOf(disk));
-            File.Delete(BackupFolder.SumsOf(disk));
+            _ = BackupFiles.Try(() => DeleteTemporary(file));
         }
-    }
+    });
 
     /// <summary>Checks the bases of a new backup. Reads their data only if a file was written since Kcore has written or read it.</summary>
     /// <param name="last">The latest backup.</param>
@@ -101,7 +105,10 @@ internal sealed partial class BackupChain : IDisposable
     /// <summary>Says which backups have no known damage, for an error.</summary>
     public string Summary()
     {
-        string[] all = [.. All.Values], whole = [.. all.Where(backup => Damage.OfBackup(backup) is null).Select(backup => Path.GetFileName(backup))];
+        // Read the files again, because the failure may have changed them.
+        var damage = new BackupDamage(heedsNotes: true);
+        bool IsGood(string backup) => (damage.OfBackup(backup) ?? Damage.OfBackup(backup)) is null;
+        string[] all = [.. All.Values], whole = [.. all.Where(IsGood).Select(backup => Path.GetFileName(backup))];
         string good = whole switch
         {
             [] => $"{_own} has no good backup",
@@ -135,19 +142,39 @@ internal sealed partial class BackupChain : IDisposable
         MergeGivenUp(found, appends, deleted: null);
     }
 
-    public void Dispose() => _lock.Dispose();
+    public void Dispose() => Files.Dispose();
+
+    private void DeleteTemporary(string file)
+    {
+        // A disk that has not got its name may have a manifest and checksums already.
+        string disk = Path.ChangeExtension(file, ".qcow2");
+        if (Path.GetExtension(file).StartsWith(BackupFolder.Unfinished, StringComparison.Ordinal) && !BackupFolder.Exists(disk))
+        {
+            Files.Delete(BackupFolder.ManifestOf(disk));
+            Files.Delete(BackupFolder.SumsOf(disk));
+        }
+
+        Files.Delete(file);
+    }
+
+    /// <summary>Completes each interrupted <see cref="BackupFiles.Replace"/> whose new file has its name and is intact.</summary>
+    private void DeleteReplacedDisks()
+    {
+        foreach (string disk in Files.DisksSetAside)
+        {
+            if ((Damage.OfDisks([disk]) ?? BackupContent.CheckDisk(_context, disk, Damage)) is null)
+            {
+                Files.Delete(BackupFolder.AsideOf(disk));
+            }
+        }
+    }
 
     private void GiveUp(string[] backups)
     {
         if (backups.Length > 0)
         {
-            using FileStream alone = BackupLocks.ForMerging(_own);
-            foreach (string disk in backups)
-            {
-                // The disk is about to change, so it must not count as a backup again after a power failure.
-                using FileStream manifest = File.Create(BackupFolder.ManifestOf(disk));
-                FileSync.Flush(manifest);
-            }
+            // The disks are about to change, so they must not count as backups again after a power failure.
+            Files.WithoutReaders(() => Array.ForEach(backups, disk => Files.Truncate(BackupFolder.ManifestOf(disk))));
         }
     }
 
@@ -167,7 +194,7 @@ internal sealed partial class BackupChain : IDisposable
                     // The user or an earlier command may have given this backup up.
                     if (HeirOf(layer.Path) is not { } heir || IsIntact(heir, found))
                     {
-                        Merge(layer, successor, appends);
+                        Files.WithoutReaders(() => Merge(layer, successor, appends));
                     }
                 }
                 catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
@@ -175,6 +202,11 @@ internal sealed partial class BackupChain : IDisposable
                     failed.Add(layer.Path, e);
                 }
             }
+        }
+
+        if (File.Exists(Files.ExpiredMergeFile) && !Folders.SelectMany(Disks).Any(IsGivenUp))
+        {
+            Files.Delete(Files.ExpiredMergeFile);
         }
 
         if (found is [var damage, ..])
@@ -224,11 +256,15 @@ internal sealed partial class BackupChain : IDisposable
 
     private void Merge(DiskLayer layer, DiskLayer? successor, bool appends)
     {
-        using FileStream alone = BackupLocks.ForMerging(_own);
+        // A base has no checksums once a merge into it has begun.
+        if (successor is not null && File.Exists(Files.ExpiredMergeFile) && !File.Exists(BackupFolder.SumsOf(layer.Path)))
+        {
+            LayerMerge.ReplaceWithCopy(_context, Files, layer.Path);
+        }
 
         // The checksums no longer describe the file once it changes. Their space may be needed.
-        File.Delete(BackupFolder.SumsOf(layer.Path));
-        File.Delete(BackupFolder.NoteOf(layer.Path));
+        Files.Delete(BackupFolder.SumsOf(layer.Path));
+        Files.Delete(BackupFolder.NoteOf(layer.Path));
         if (Path.GetDirectoryName(layer.Path) == _own)
         {
             PrunedBackups.Add(layer.Path);
@@ -236,20 +272,20 @@ internal sealed partial class BackupChain : IDisposable
 
         if (successor is null)
         {
-            File.Delete(layer.Path);
-            File.Delete(BackupFolder.ManifestOf(layer.Path));
+            Files.Delete(layer.Path);
+            Files.Delete(BackupFolder.ManifestOf(layer.Path));
             return;
         }
 
         // The file gets the data of its successor, and an older version may have created it for all users.
         _ = PrivateFiles.Restrict(layer.Path);
-        LayerMerge.Run(_context, layer, successor, appends);
-        File.Delete(BackupFolder.ManifestOf(layer.Path));
-        File.Move(layer.Path, successor.Path, overwrite: true);
+        LayerMerge.Run(_context, Files, layer, successor, appends);
+        Files.Delete(BackupFolder.ManifestOf(layer.Path));
+        Files.Replace(successor.Path, layer.Path);
         BackupDamage.NoteWhole(successor.Path, BackupFolder.SumsOf(successor.Path));
         if (BackupFolder.IsBackup(BackupFolder.BackupOf(successor.Path)))
         {
-            LayerMerge.Compact(_context, successor.Path);
+            LayerMerge.Compact(_context, Files, successor.Path);
         }
     }
 
@@ -260,7 +296,6 @@ internal sealed partial class BackupChain : IDisposable
     private (DiskLayer Layer, DiskLayer? Successor)? Mergeable(string folder, Func<string, bool> isSkipped, DateTimeOffset? deleted)
     {
         DiskLayer[] disks = [.. Disks(folder).Order(StringComparer.Ordinal).Select(LayerOf)];
-        bool IsGivenUp(string disk) => BackupFolder.TimeOf(disk) is not null && !BackupFolder.IsBackup(Path.Combine(_own, Path.GetFileName(disk)));
         foreach (DiskLayer layer in disks.Where(d => IsGivenUp(d.Path) && !isSkipped(d.Path)))
         {
             switch (disks.Where(d => d.Base is { } name && Path.GetFileName(name) == Path.GetFileName(layer.Path)).ToArray())
@@ -269,14 +304,38 @@ internal sealed partial class BackupChain : IDisposable
                 case [var only] when BackupFolder.TimeOf(only.Path) is not null && Damage.OfLayers(only.Path) is null && HeirOf(layer.Path) is not null:
                     return (layer, only);
 
+                case [] when BackupFolder.TimeOf(layer.Path) <= deleted:
+                    return (layer, null);
+
+                // The file may be the only one that has the data of its successor.
+                case [] when HasLostSuccessor(layer.Path):
+                    break;
+
                 // A command that was killed may have left data disks that are later than all backups.
                 case [] when HeirOf(layer.Path) is not null || (folder != _own && !After(layer.Path).Any()):
-                case [] when BackupFolder.TimeOf(layer.Path) <= deleted:
                     return (layer, null);
             }
         }
 
         return null;
+    }
+
+    private bool IsGivenUp(string disk)
+    {
+        // A backup that has lost only its boot disk keeps its data disks, because a user can repair it.
+        string backup = Path.Combine(_own, Path.GetFileName(disk));
+        bool wasCompleted = BackupFolder.Exists(backup) || File.Exists(BackupFolder.SumsOf(backup));
+        return BackupFolder.TimeOf(disk) is not null && !(wasCompleted && BackupFolder.HasManifest(backup));
+    }
+
+    /// <summary>Returns whether a merge into a disk has begun, and the next backup has its checksums but lacks its file.</summary>
+    private bool HasLostSuccessor(string disk)
+    {
+        string? next = Directory.GetFiles(Path.GetDirectoryName(disk)!)
+            .Where(file => BackupFolder.TimeOf(file) > BackupFolder.TimeOf(disk) && Path.GetExtension(file) is ".qcow2" or ".sums")
+            .Select(file => Path.ChangeExtension(file, ".qcow2"))
+            .Min(StringComparer.Ordinal);
+        return next is not null && !File.Exists(next) && !File.Exists(BackupFolder.SumsOf(disk));
     }
 
     /// <summary>Reads the header of a disk. If a backup has lost its header, assumes the usual base, so that this base stays as it is.</summary>

@@ -61,7 +61,7 @@ internal static class BackupContent
             damage = e.Message;
         }
 
-        known.Note(file, damage);
+        known.Note(context, file, damage);
         return damage;
     }
 
@@ -117,7 +117,7 @@ internal static class BackupContent
             }
             catch (InvalidDataException e) when (disk.DamagedBlock is { } block)
             {
-                new BackupDamage().Note(file, e.Message);
+                new BackupDamage().Note(context, file, e.Message);
                 string? other = Unaffected(context, block);
                 string advice = other is not null
                     ? $"the latest backup without this damage is {Path.GetFileName(other)}"

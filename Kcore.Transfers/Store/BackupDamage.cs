@@ -41,19 +41,19 @@ internal sealed class BackupDamage(bool heedsNotes = false)
         .Any(file => File.Exists(BackupFolder.SumsOf(file)) && File.GetLastWriteTimeUtc(file) > File.GetLastWriteTimeUtc(BackupFolder.SumsOf(file)));
 
     /// <summary>Gives the checksums the time of their disk, for <see cref="WasTouched"/>.</summary>
-    public static void NoteWhole(string disk, string sums) => Try(() => File.SetLastWriteTimeUtc(sums, File.GetLastWriteTimeUtc(disk)));
+    public static void NoteWhole(string disk, string sums) =>
+        _ = BackupFiles.Try(() => File.SetLastWriteTimeUtc(sums, File.GetLastWriteTimeUtc(disk)));
 
     /// <summary>Stores the result of reading a disk, if the directory can be written.</summary>
     /// <param name="damage">Null if all data is right.</param>
-    public void Note(string disk, string? damage)
+    public void Note(TransferContext context, string disk, string? damage)
     {
-        string note = BackupFolder.NoteOf(disk);
-        Try(() => File.Delete(note));
+        _ = BackupFiles.Try(() => BackupFiles.DeleteNote(context, disk));
         if (damage is not null)
         {
-            Try(() =>
+            _ = BackupFiles.Try(() =>
             {
-                using var file = new StreamWriter(PrivateFiles.Create(note));
+                using var file = new StreamWriter(PrivateFiles.Create(BackupFolder.NoteOf(disk)));
                 file.WriteLine(damage);
             });
         }
@@ -94,7 +94,7 @@ internal sealed class BackupDamage(bool heedsNotes = false)
             {
                 if (!chain.Add(file) || !File.Exists(file))
                 {
-                    throw new InvalidDataException(File.Exists(file) ? $"{file} is based on itself" : $"{file} is missing");
+                    throw new InvalidDataException(File.Exists(file) ? $"{file} is based on itself" : Absence(file));
                 }
 
                 if (heedsNotes && File.Exists(BackupFolder.NoteOf(file)))
@@ -119,17 +119,10 @@ internal sealed class BackupDamage(bool heedsNotes = false)
         return damage;
     }
 
-    private static void Try(Action change)
-    {
-        try
-        {
-            change();
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            // The share is read-only, or the files belong to another user.
-        }
-    }
+    private static string Absence(string disk) => File.Exists(BackupFolder.AsideOf(disk))
+        ? $"{disk} is missing, because an interrupted merge has renamed it to {Path.GetFileName(BackupFolder.AsideOf(disk))}; "
+            + "the next backup, check or restore that can write there renames it back"
+        : $"{disk} is missing";
 
     private string? OfSums(string disk)
     {

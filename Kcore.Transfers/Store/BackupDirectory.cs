@@ -1,6 +1,5 @@
 using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Transfers.Formats;
 using Kcore.Transfers.Shares;
 
 namespace Kcore.Transfers.Store;
@@ -96,7 +95,7 @@ public static class BackupDirectory
     /// and that of this machine is renamed. A folder that is in use keeps its name until a later backup.
     /// </summary>
     /// <exception cref="ProblemException">A VM of another cluster has the folder.</exception>
-    internal static string Claim(string directory, string vm, BackupSeries series, IReport report)
+    internal static string Claim(TransferContext context, string directory, string vm, BackupSeries series)
     {
         var identity = new VmIdentity(vm, series.Instance);
         BackupRecord? other = OwnerOf(directory, vm);
@@ -110,22 +109,45 @@ public static class BackupDirectory
         {
             RefuseUnrelated(directory, vm, series, other);
             string aside = Aside(new VmIdentity(vm, other.Instance));
-            if (!TryRename(directory, vm, aside))
+            if (!TryRename(context, directory, vm, aside))
             {
                 return own ?? Aside(identity);
             }
 
-            report.Note($"the backups of the earlier VM '{vm}' are now in {Path.Combine(directory, aside)}");
+            context.Report.Note($"the backups of the earlier VM '{vm}' are now in {Path.Combine(directory, aside)}");
         }
 
-        return own is null || TryRename(directory, own, vm) ? vm : own;
+        return own is null || TryRename(context, directory, own, vm) ? vm : own;
     }
 
     /// <summary>Leaves out such directories of file systems and servers as lost+found, #recycle and .snapshot, which only root can read.</summary>
     internal static IEnumerable<string> Names(string directory) => (Directory.Exists(directory) ? Directory.GetDirectories(directory) : [])
         .Select(d => Path.GetFileName(d))
         .Where(name => char.IsAsciiLetterOrDigit(name[0]) && !name.Any(c => c is '+' or ' '))
+        .Select(name => name.Contains('~', StringComparison.Ordinal) ? Unmangled(directory, name) : name)
+        .Distinct(StringComparer.Ordinal)
         .Order(StringComparer.Ordinal);
+
+    /// <summary>Returns the mark of the directory of backups that has a path. Null if there is none.</summary>
+    internal static string? MarkAbove(string? path) =>
+        path is null ? null : File.Exists(Path.Combine(path, Mark)) ? Path.Combine(path, Mark) : MarkAbove(Path.GetDirectoryName(path));
+
+    /// <summary>Samba lists a name that Windows reserves under another one, such as PITWVK~3 for prn. The real name works.</summary>
+    private static string Unmangled(string directory, string listed)
+    {
+        BackupRecord? owner = null;
+        _ = BackupFiles.Try(() => owner = OwnerOf(directory, listed));
+        if (owner is not { Name: not null, Instance: not null })
+        {
+            return listed;
+        }
+
+        // If the server lists the real name too, this folder is a copy that a user has made.
+        string[] all = [.. Directory.GetDirectories(directory).Select(d => Path.GetFileName(d))];
+        string[] names = [owner.Name, Aside(new VmIdentity(owner.Name, owner.Instance))];
+        bool IsReal(string name) => !name.Contains('/', StringComparison.Ordinal) && IsOf(directory, name, owner.Instance);
+        return names.Except(all, StringComparer.Ordinal).FirstOrDefault(IsReal) ?? listed;
+    }
 
     private static bool MayHaveBackups(string directory, string folder)
     {
@@ -166,25 +188,6 @@ public static class BackupDirectory
         }
     }
 
-    private static bool TryRename(string directory, string folder, string name)
-    {
-        string path = Path.Combine(directory, folder);
-        try
-        {
-            using FileStream writer = BackupLocks.ForWritingAtOnce(path), readers = BackupLocks.ForMerging(path);
-            if (FileLock.IsOnSmb(path))
-            {
-                // SMB renames no folder in which a file is open, so the server itself keeps other commands safe.
-                writer.Close();
-                readers.Close();
-            }
-
-            Directory.Move(path, Path.Combine(directory, name));
-            return true;
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return false;
-        }
-    }
+    private static bool TryRename(TransferContext context, string directory, string folder, string name) =>
+        BackupFiles.TryRenameFolder(context, Path.Combine(directory, folder), Path.Combine(directory, name));
 }

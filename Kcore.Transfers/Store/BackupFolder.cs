@@ -15,10 +15,27 @@ internal static class BackupFolder
     /// <summary>The ending of a disk that is not complete. The endings of other unfinished files begin with it.</summary>
     public const string Unfinished = ".part";
 
+    /// <summary>
+    /// The ending of a file that is to replace a disk. It is not <see cref="Unfinished"/>, because version 0.3.0 deletes the manifest
+    /// of an unfinished file whose disk is missing.
+    /// </summary>
+    public const string Draft = ".draft";
+
+    /// <summary>
+    /// The ending of a disk while it is replaced. Version 0.3.0 takes such a file for a disk of the user, and leaves it and its base alone.
+    /// </summary>
+    public const string Aside = ".replaced.qcow2";
+
+    /// <summary>Begins the ending of a disk that is being deleted.</summary>
+    public const string Discarded = ".deleted-";
+
     /// <summary>Precedes the name of a data disk in the name of its directory.</summary>
     private const string Further = "disk-";
 
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
+
+    /// <summary>The beginnings of the endings of files that only a running command needs.</summary>
+    public static ImmutableArray<string> TemporaryEndings { get; } = [Unfinished, Draft, Discarded];
 
     /// <summary>Returns the path of a new backup without its ending. Its time is later than that of all others, also if the clock was set back.</summary>
     public static string New(string directory, string vm, DateTimeOffset now)
@@ -26,7 +43,7 @@ internal static class BackupFolder
         string own = PrivateFiles.CreateDirectory(Path.Combine(directory, vm));
 
         // A command that was killed may have left only the files of data disks.
-        IEnumerable<string> disks = FurtherIn(own).Append(own).SelectMany(folder => Directory.GetFiles(folder, "*.qcow2"));
+        IEnumerable<string> disks = FurtherIn(own).Append(own).SelectMany(DisksIn);
         DateTimeOffset earliest = disks.Select(disk => TimeOf(disk) + TimeSpan.FromSeconds(1)).Max() ?? now;
         return Path.Combine(own, NameOf(now > earliest ? now : earliest));
     }
@@ -39,12 +56,25 @@ internal static class BackupFolder
 
     /// <summary>Returns the disks of the complete backups of a VM by their time, the last one at the end.</summary>
     public static ImmutableSortedDictionary<DateTimeOffset, string> All(string directory, string vm) =>
-        (Directory.Exists(Path.Combine(directory, vm)) ? Directory.GetFiles(Path.Combine(directory, vm), "*.qcow2") : [])
+        (Directory.Exists(Path.Combine(directory, vm)) ? DisksIn(Path.Combine(directory, vm)) : [])
         .Where(disk => TimeOf(disk) is not null && IsBackup(disk))
         .ToImmutableSortedDictionary(disk => TimeOf(disk)!.Value, disk => disk);
 
     /// <summary>Returns whether a disk exists and has a manifest. An empty one does not count.</summary>
-    public static bool IsBackup(string disk) => File.Exists(disk) && new FileInfo(ManifestOf(disk)) is { Exists: true, Length: > 0 };
+    public static bool IsBackup(string disk) => Exists(disk) && HasManifest(disk);
+
+    public static bool HasManifest(string disk) => new FileInfo(ManifestOf(disk)) is { Exists: true, Length: > 0 };
+
+    /// <summary>Returns whether a disk exists, under its name or set aside.</summary>
+    public static bool Exists(string disk) => File.Exists(disk) || File.Exists(AsideOf(disk));
+
+    /// <summary>Returns the place of a disk during <see cref="BackupFiles.Replace"/>.</summary>
+    public static string AsideOf(string disk) => Path.ChangeExtension(disk, Aside);
+
+    public static string DiskOfAside(string aside) => aside[..^Aside.Length] + ".qcow2";
+
+    public static bool IsTemporary(string file) =>
+        TimeOf(file) is not null && TemporaryEndings.Any(ending => Path.GetExtension(file).StartsWith(ending, StringComparison.Ordinal));
 
     /// <summary>Returns the file of a disk in a backup.</summary>
     /// <param name="backup">The file of the disk from which the VM boots.</param>
@@ -99,4 +129,9 @@ internal static class BackupFolder
             Path.GetFileNameWithoutExtension(path), TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time)
             ? time
             : null;
+
+    /// <summary>Includes the disks that are set aside, under their own names.</summary>
+    private static IEnumerable<string> DisksIn(string folder) => Directory.GetFiles(folder, "*.qcow2")
+        .Select(file => file.EndsWith(Aside, StringComparison.Ordinal) ? DiskOfAside(file) : file)
+        .Distinct(StringComparer.Ordinal);
 }

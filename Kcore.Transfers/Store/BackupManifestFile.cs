@@ -13,7 +13,7 @@ internal static class BackupManifestFile
 
     /// <param name="manifests">That of the VM is the last one.</param>
     /// <param name="consistency">Becomes the last member.</param>
-    public static void Write(string backup, JsonArray manifests, string consistency)
+    public static void Write(BackupFiles files, string backup, JsonArray manifests, string consistency)
     {
         JsonNode own = manifests[^1]!;
         (own[Sum], own[BackupRecord.Keys.Consistency]) = ("", consistency);
@@ -21,7 +21,8 @@ internal static class BackupManifestFile
 
         // A command that was killed may have left a manifest without a disk.
         string path = BackupFolder.ManifestOf(backup);
-        File.Delete(path);
+        files.Delete(path);
+        files.Confirm();
         using FileStream file = PrivateFiles.Create(path);
         file.Write(Encoding.UTF8.GetBytes(TextOf(manifests)));
         FileSync.Flush(file);

@@ -1,6 +1,8 @@
+using Kcore.Transfers.Formats;
+
 namespace Kcore.Transfers.Store;
 
-/// <summary>Tells a share from the empty directory on which it should be mounted.</summary>
+/// <summary>Tells a share from the empty directory on which it should be mounted, and NFS 3 from other shares.</summary>
 internal static class BackupMount
 {
     private static readonly string[] _system = ["/", "/home", "/opt", "/srv", "/tmp", "/usr", "/usr/local", "/var", "/var/lib"];
@@ -13,12 +15,7 @@ internal static class BackupMount
     /// <returns>Null if the directory is on a share, or is a mount point itself. The doubt is strong if a backup should be refused.</returns>
     public static (string Reason, bool IsStrong, string? Unmounted)? Doubt(string directory, IEnumerable<string> mounts, IEnumerable<string> planned)
     {
-        // The fifth field is the mount point. The type follows a dash. A later mount hides an earlier one.
-        (string point, string type) = mounts.Select(line => line.Split(' '))
-            .Select(fields => (Point: Unescaped(fields[4]), Type: fields[Array.IndexOf(fields, "-") + 1]))
-            .Where(mount => Contains(mount.Point, directory))
-            .OrderBy(mount => mount.Point.Length)
-            .LastOrDefault(("/", ""));
+        (string point, string type) = MountOf(directory, mounts);
         string? missing = planned.Select(line => line.Split((char[])[' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
             .Select(fields => fields is [[not '#', ..], ['/', ..] place, ..] ? Path.TrimEndingDirectorySeparator(Unescaped(place)) : "")
             .FirstOrDefault(place => place.Length > point.Length && Contains(place, directory));
@@ -28,6 +25,10 @@ internal static class BackupMount
             : _system.Contains(point, StringComparer.Ordinal) ? ($"is on the system's file system {point}", true, null)
             : ($"is on the local file system that is mounted at {point}", false, null);
     }
+
+    /// <summary>Returns whether a path is on NFS 3, whose server never notices that a client has died. NFS 4 has the type nfs4.</summary>
+    public static bool IsOnNfs3(string path) =>
+        FileLock.IsOnNfs(path) && MountOf(RealPath(Path.GetFullPath(path)), File.ReadLines("/proc/self/mountinfo")).Type == "nfs";
 
     /// <summary>Resolves all links in the full path of a directory that exists.</summary>
     public static string RealPath(string path)
@@ -40,6 +41,13 @@ internal static class BackupMount
         string parent = RealPath(above), own = Path.Combine(parent, Path.GetFileName(path));
         return new DirectoryInfo(own).LinkTarget is { } target ? RealPath(Path.GetFullPath(target, parent)) : own;
     }
+
+    /// <summary>The fifth field is the mount point. The type follows a dash. A later mount hides an earlier one.</summary>
+    private static (string Point, string Type) MountOf(string path, IEnumerable<string> mounts) => mounts.Select(line => line.Split(' '))
+        .Select(fields => (Point: Unescaped(fields[4]), Type: fields[Array.IndexOf(fields, "-") + 1]))
+        .Where(mount => Contains(mount.Point, path))
+        .OrderBy(mount => mount.Point.Length)
+        .LastOrDefault(("/", ""));
 
     private static bool Contains(string point, string path) => point == "/" || path == point || path.StartsWith(point + "/", StringComparison.Ordinal);
 

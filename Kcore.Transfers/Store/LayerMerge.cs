@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Programs;
@@ -19,16 +20,17 @@ internal static class LayerMerge
     private const long Overhead = 1 << 20;
     private const string Snapshot = "kcore-copied";
 
-    /// <summary>Idempotent. The base is flushed afterwards.</summary>
+    /// <summary>Idempotent. Afterwards, the base is flushed, and its new data was read back.</summary>
     /// <param name="appends">
     /// Whether overwritten data stays in its place. A copy at another site then needs only the end of the file. Otherwise, each changed block of 64 KiB
     /// would change a chunk of about 1 MiB there.
     /// </param>
     /// <exception cref="IOException">A program has failed.</exception>
     /// <exception cref="InvalidDataException">A file is damaged, or its disk is full.</exception>
-    public static void Run(TransferContext context, DiskLayer basis, DiskLayer successor, bool appends)
+    public static void Run(TransferContext context, BackupFiles files, DiskLayer basis, DiskLayer successor, bool appends)
     {
         // With a damaged reference count, a write could replace data that is in use. A merge that was killed leaves unused clusters.
+        files.Confirm();
         ChildProgram.Run(context, "qemu-img", "check", "-q", "-f", "qcow2", "-r", "leaks", LocalDisk.NameOf(basis.Path));
 
         // An internal snapshot keeps the clusters of the base in use. Not every version of QEMU can resize a file that has one.
@@ -36,12 +38,16 @@ internal static class LayerMerge
         appends &= isUsual && basis.Bytes == LocalDisk.WholeBlocks(successor.Bytes) && basis.Bytes == successor.Bytes;
         if (appends != basis.HasSnapshot)
         {
+            files.Confirm();
             ChildProgram.Run(context, "qemu-img", "snapshot", "-q", appends ? "-c" : "-d", Snapshot, LocalDisk.NameOf(basis.Path));
         }
 
+        BlockSet own = ReadOwn(successor.Path).Own;
+        files.Confirm();
         if (isUsual)
         {
-            CopyBlocks(context, successor, basis.Path);
+            CopyBlocks(context, files, successor, own, basis.Path);
+            Check(context, successor, own, basis.Path);
             return;
         }
 
@@ -53,7 +59,7 @@ internal static class LayerMerge
 
     /// <summary>Writes a file again if merges have made it much larger than its data, and if its file system has the space.</summary>
     /// <inheritdoc cref="Run" path="/exception"/>
-    public static void Compact(TransferContext context, string disk)
+    public static void Compact(TransferContext context, BackupFiles files, string disk)
     {
         (DiskLayer layer, BlockSet own) = ReadOwn(disk);
         if (!layer.IsUsual || new FileInfo(disk).Length <= (layer.LiveBytes * GrowthMax) + Overhead
@@ -62,22 +68,63 @@ internal static class LayerMerge
             return;
         }
 
-        string compact = Path.ChangeExtension(disk, BackupFolder.Unfinished + "-compact");
-        try
+        ReplaceWithDraft(files, disk, draft =>
         {
-            Rewrite(context, layer, own, compact);
-            using (var written = new StoredDisk(context, disk, compact))
+            Rewrite(context, layer, own, draft);
+            Check(context, layer, own, draft);
+        });
+        BackupDamage.NoteWhole(disk, BackupFolder.SumsOf(disk));
+    }
+
+    /// <summary>
+    /// Replaces a base that a stalled host may still have open. The late writes of that host would otherwise damage the merged file.
+    /// They change only blocks that the successor hides, so the copy is good for another merge.
+    /// </summary>
+    /// <exception cref="IOException">The file system has no space for the copy, or a file cannot be read or written.</exception>
+    public static void ReplaceWithCopy(TransferContext context, BackupFiles files, string disk)
+    {
+        long bytes = new FileInfo(disk).Length;
+        if (new DriveInfo(disk).AvailableFreeSpace < bytes)
+        {
+            throw new IOException(
+                $"a host has stopped answering while it merged into {disk}, and a safe merge needs {ByteSize.Text(bytes)} for a copy; "
+                + $"if that host is off or has restarted, delete {files.ExpiredMergeFile}");
+        }
+
+        ReplaceWithDraft(files, disk, draft =>
+        {
+            using FileStream source = File.OpenRead(disk), copy = PrivateFiles.Create(draft);
+            byte[] buffer = new byte[NbdClient.PieceMax];
+            for (int count = source.Read(buffer); count > 0; count = source.Read(buffer))
             {
-                _ = written.Read(own).Watched(context, $"check of {Path.GetFileName(disk)}", layer.Bytes, pace: null).Count();
+                context.Token.ThrowIfCancellationRequested();
+                copy.Write(buffer, 0, count);
+                context.Report.Progress(new TransferProgress($"copy of {Path.GetFileName(disk)}", Math.Min(source.Position, bytes), bytes));
             }
 
-            File.Move(compact, disk, overwrite: true);
-            BackupDamage.NoteWhole(disk, BackupFolder.SumsOf(disk));
+            FileSync.Flush(copy);
+        });
+    }
+
+    private static void ReplaceWithDraft(BackupFiles files, string disk, Action<string> write)
+    {
+        string draft = Path.ChangeExtension(disk, BackupFolder.Draft);
+        try
+        {
+            write(draft);
+            files.Replace(disk, draft);
         }
         finally
         {
-            File.Delete(compact);
+            _ = BackupFiles.Try(() => files.Delete(draft));
         }
+    }
+
+    /// <summary>Checks that a file has the own blocks of a disk.</summary>
+    private static void Check(TransferContext context, DiskLayer disk, BlockSet own, string file)
+    {
+        using var written = new StoredDisk(context, disk.Path, file);
+        _ = written.Read(own).Watched(context, $"check of {Path.GetFileName(disk.Path)}", disk.Bytes, pace: null).Count();
     }
 
     private static (DiskLayer Layer, BlockSet Own) ReadOwn(string disk)
@@ -121,9 +168,8 @@ internal static class LayerMerge
     }
 
     /// <summary>Writes the blocks that a file does not take from its base to another file. Checks the sum of each.</summary>
-    private static void CopyBlocks(TransferContext context, DiskLayer from, string to)
+    private static void CopyBlocks(TransferContext context, BackupFiles files, DiskLayer from, BlockSet own, string to)
     {
-        BlockSet own = ReadOwn(from.Path).Own;
         using var source = new StoredDisk(context, from.Path, layer: from.Path);
         LocalDisk.Write(context, to, from.Bytes, target =>
         {
@@ -136,6 +182,7 @@ internal static class LayerMerge
             target.Nbd.Flush();
             foreach ((long at, ReadOnlyMemory<byte> data) in source.Read(own).Watched(context, $"merge of {Path.GetFileName(from.Path)}", from.Bytes, null))
             {
+                files.ThrowIfLocksAreLost();
                 foreach ((int first, int count) in DiskPieces.Runs(data, i => DiskPieces.Blocks(data, i).ContainsAnyExcept((byte)0)))
                 {
                     target.WriteAhead(at + (first * BlockSum.BlockBytes), DiskPieces.Blocks(data, first, count));

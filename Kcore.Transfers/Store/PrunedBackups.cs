@@ -13,7 +13,7 @@ internal static class PrunedBackups
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static string[] Of(string folder) => Path.Combine(folder, Name) is var path && File.Exists(path) ? File.ReadAllLines(path) : [];
 
-    public static void Delete(string folder) => File.Delete(Path.Combine(folder, Name));
+    public static void Delete(BackupFiles files) => files.Delete(Path.Combine(files.Folder, Name));
 
     /// <param name="backup">The file of the disk from which the VM boots.</param>
     public static void Add(string backup)

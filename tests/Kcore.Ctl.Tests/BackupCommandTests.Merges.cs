@@ -1,5 +1,6 @@
 using System.Text;
 using Kcore.TestKit.Processes;
+using Kcore.Transfers;
 using Kcore.Transfers.Backups;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Store;
@@ -59,7 +60,9 @@ public sealed partial class BackupCommandTests
             File.Delete(Path.Combine(folder, "readers"));
         }
 
-        using FileStream merge = isOfOlderVersion ? File.Open(Path.Combine(folder, "lock"), FileMode.Open) : BackupLocks.ForMerging(folder);
+        using IDisposable merge = isOfOlderVersion
+            ? File.Open(Path.Combine(folder, "lock"), FileMode.Open)
+            : BackupLock.Take(new JobRecorder().Context(), folder, LockKind.Merge, waits: false);
         int pauses = 0;
         using var restore = new Kctl
         {
@@ -89,9 +92,11 @@ public sealed partial class BackupCommandTests
     {
         string first = BackUp(0).File, second = BackUp(1).File;
         FlipData(second, keepsTime: true);
+        TransferContext context = new JobRecorder().Context();
+        using var files = BackupFiles.ForWriting(context, Path.GetDirectoryName(first)!);
 
         Exception error = Assert.Throws<InvalidDataException>(
-            () => LayerMerge.Run(new JobRecorder().Context(), DiskLayer.Read(first), DiskLayer.Read(second), appends: false));
+            () => LayerMerge.Run(context, files, DiskLayer.Read(first), DiskLayer.Read(second), appends: false));
 
         Assert.Contains("does not match its checksum", error.Message, StringComparison.Ordinal);
     }

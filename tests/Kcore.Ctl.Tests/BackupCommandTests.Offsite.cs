@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Kcore.TestKit.Processes;
 using Kcore.Transfers.Programs;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Tests;
 
@@ -90,6 +91,20 @@ public sealed partial class BackupCommandTests
         async Task<int> CountAsync() => JsonNode.Parse(await SnapshotsAsync())!.AsArray().Count;
         Task<string> SnapshotsAsync() =>
             Command.OutputAsync("env", $"RESTIC_PASSWORD={Password}", "restic", "--no-cache", "-r", Repository, "snapshots", "--json");
+    }
+
+    [Trait("Category", "long")]
+    [SkippableFact]
+    public async Task An_offsite_copy_has_no_entry_of_a_lock()
+    {
+        EmptyRepository.Create(Repository);
+        BackUp(0, CopyOptions());
+
+        string files =
+            await Command.OutputAsync("env", $"RESTIC_PASSWORD={Password}", "restic", "--no-cache", "-r", Repository, "ls", "latest");
+
+        Assert.Contains(".qcow2", files, StringComparison.Ordinal);
+        Assert.DoesNotContain(LockEntry.Ending, files, StringComparison.Ordinal);
     }
 
     private string[] CopyOptions(string password = Password)

@@ -51,7 +51,10 @@ public sealed class ShareAddressTests
     public void Any_accepted_address_returns_from_its_mount_point_and_adds_no_line_or_option_to_its_unit()
     {
         string[] pieces = [.. "aB1ü -./@;:+$,=%\\\"'\n".Select(c => c.ToString()), "%0A", "%2F", "%25", new string('-', 40)];
-        string plain = UnitOf(ShareAddress.Parse("smb://me@nas/a")!).Text;
+
+        // With this password, each unit has the option for UTF-8, whatever its address is.
+        static string TextOf(ShareAddress share) => (UnitOf(share) with { HasAsciiPassword = false }).Text;
+        string plain = TextOf(ShareAddress.Parse("smb://me@nas/a")!);
         int accepted = 0;
         for (int seed = 0; seed < 3000; seed++)
         {
@@ -66,7 +69,7 @@ public sealed class ShareAddressTests
             accepted++;
             Assert.Equal(share, ShareAddress.Parse(share!.MountPoint));
             Assert.Equal(share, ShareAddress.Parse(share.ToString()));
-            Assert.Equal(Syntax(plain), Syntax(UnitOf(share).Text));
+            Assert.Equal(Syntax(plain), Syntax(TextOf(share)));
             Assert.InRange(UnitOf(share).Name.Length, 1, 255);
         }
 
@@ -91,6 +94,21 @@ public sealed class ShareAddressTests
     [InlineData("Created symlink", "the server has not answered within 20 s")]
     public void The_cause_of_a_failed_mount_is_the_complaint_of_its_helper(string output, string cause) =>
         Assert.Equal(cause, ShareUnit.CauseIn(output.Split('\n')));
+
+    [Theory]
+    [InlineData("smb://office@nas/backup", true, false)]
+    [InlineData("smb://office@nas/backup", false, true)]
+    [InlineData("smb://office@nas/büro", true, true)]
+    [InlineData("smb://jörg@nas/backup", true, true)]
+    [InlineData("nfs://nas/büro", true, false)]
+    public void Only_a_text_that_is_not_ASCII_needs_the_module_for_UTF8(string url, bool hasAsciiPassword, bool needsModule)
+    {
+        ShareUnit unit = UnitOf(ShareAddress.Parse(url)!) with { HasAsciiPassword = hasAsciiPassword };
+        string hint = unit.HintFor("mount error(79): Can not access a needed shared library");
+
+        Assert.Equal(needsModule, unit.Text.Contains("iocharset=utf8", StringComparison.Ordinal));
+        Assert.Equal(needsModule, hint.Contains("nls_utf8", StringComparison.Ordinal));
+    }
 
     private static ShareUnit UnitOf(ShareAddress share) => new(share, share.MountPoint);
 }

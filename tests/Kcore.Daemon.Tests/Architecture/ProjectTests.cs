@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 using System.Xml.Linq;
 using Kcore.TestKit;
 using Kcore.Transfers.Programs;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Daemon.Tests.Architecture;
 
@@ -60,6 +61,20 @@ public sealed partial class ProjectTests
         [typeof(ProgramPath)],
         Repository.Projects.SelectMany(project => Assembly.Load(Elements(project, "AssemblyName").SingleOrDefault()?.Value ?? project).GetTypes())
             .Where(type => TypeReferences.MembersOf(type).Any(member => member.DeclaringType == typeof(Process) && member.Name == nameof(Process.Start))));
+
+    /// <summary><see cref="DirectoryId"/> changes only a draft of its own, outside the folders of VMs.</summary>
+    [Fact]
+    public void Only_one_type_renames_and_deletes_in_a_directory_of_backups()
+    {
+        static bool RenamesOrDeletes(MemberInfo member) =>
+            member.DeclaringType?.Namespace == "System.IO" && member.Name is "Move" or "MoveTo" or "Replace" or "Delete";
+
+        IEnumerable<string> types = typeof(BackupFiles).Assembly.GetTypes()
+            .Where(type => type.Namespace is "Kcore.Transfers.Store" or "Kcore.Transfers.Backups" or "Kcore.Transfers.Restores")
+            .Where(type => TypeReferences.MembersOf(type).Any(RenamesOrDeletes))
+            .Select(type => type.Name);
+        Assert.Equal([nameof(DirectoryId), nameof(LinuxFileOperations)], types.Order(StringComparer.Ordinal));
+    }
 
     [Fact]
     public void A_type_is_named_after_the_one_thing_it_is() => Assert.Empty(

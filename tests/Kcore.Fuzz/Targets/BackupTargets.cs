@@ -12,7 +12,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>The checksums and the manifest of a backup, the checksums that a node sends, and the settings of an off-site repository.</summary>
 internal static class BackupTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Stored, Sent, Records, Secrets, Repositories, Shares];
+    public static readonly Func<FuzzTarget>[] All = [Stored, Sent, Records, Secrets, Repositories, Shares, Locks];
 
     /// <summary>The input lacks the SHA-256 at its end, because no changed file would get past it.</summary>
     private static FuzzTarget Stored()
@@ -31,6 +31,18 @@ internal static class BackupTargets
             IsRefusal = exception => exception is InvalidDataException,
         };
     }
+
+    /// <summary>A name that is no lock has null as its result, so no exception is a refusal.</summary>
+    private static FuzzTarget Locks() => new(
+        "backup-lock",
+        new ByteMutator(isBigEndian: true),
+        [Encoding.UTF8.GetBytes(new LockEntry(LockKind.Merge, "node-b", 4711, "0123456789abcdef", "89abcdef", 12).Name)],
+        bytes =>
+        {
+            string name = Encoding.UTF8.GetString(bytes);
+            LockEntry? entry = LockEntry.Parse(name);
+            return entry is null || entry.Name == name ? name : throw new FuzzFailureException("The entry has another name.", bytes);
+        });
 
     private static FuzzTarget Sent() => new(
         "backup-sum-stream",

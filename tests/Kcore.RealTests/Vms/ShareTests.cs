@@ -109,8 +109,6 @@ public sealed class ShareTests(ITestOutputHelper output)
             {BackUp}
             """);
 
-        // mount.nfs falls back to NFS 3. It would start this service and reload systemd, which outlasts a mount on an emulated host.
-        await host.RunAsync("systemctl start rpc-statd");
         await RefusedAsync(host, $"kctl set schedule nfs --to {Nfs}/missing", "No such file or directory");
         await RefusedAsync(host, $"kctl set schedule nfs --to {Nfs}/.closed", "root_squash");
     }
