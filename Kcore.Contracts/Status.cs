@@ -51,6 +51,9 @@ public sealed record StatusReport
 
     /// <summary>The backup schedules. Null if there are none, and from older nodes.</summary>
     public ImmutableArray<ScheduleStatus>? Schedules { get; init; }
+
+    /// <summary>Why the latest attempt to join has failed. Null for a member, and from 0.3.0 and older.</summary>
+    public JoinRefusalInfo? JoinRefusal { get; init; }
 }
 
 public sealed record VmCount(string State, int Count);

@@ -140,7 +140,7 @@ static async Task<StartAgainException?> RunOnceAsync(DaemonOptions options, Daem
     await using WebApplication daemon = Build(options, data, log);
     LoopFailure failure = daemon.Services.GetRequiredService<LoopFailure>();
     daemon.Services.ConnectLedger();
-    daemon.Services.StartFirstLoop();
+    daemon.Services.StartFirstLoops();
     urgency.Set(false);
 
     // A new node joins before it starts the rest, which needs several times as much processor time and has no work without a cluster.

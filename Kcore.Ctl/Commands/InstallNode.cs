@@ -44,12 +44,7 @@ internal static class InstallNode
             "kctl node install --ssh root@node-c --witness") { token, join, disableVxlan, witness, ssh, package };
         return command.Does(open, (parsed, session) =>
         {
-            string? hosts = parsed.GetValue(join)?.Trim();
-            if (hosts is not null && !(hosts.Length > 0 && hosts.All(c => char.IsAsciiLetterOrDigit(c) || ".:,[]-".Contains(c, StringComparison.Ordinal))))
-            {
-                throw CommandFailure.Invalid($"--join {hosts} is not a list of hosts", Remedy.Run("kctl node install --help"));
-            }
-
+            string? hosts = ReadHosts(parsed.GetValue(join));
             bool? isWitness = parsed.GetResult(witness) is { Implicit: false } ? parsed.GetValue(witness) : null;
             var settings = new Settings(hosts, parsed.GetValue(disableVxlan), isWitness);
             if (parsed.GetValue(ssh)?.Trim() is not { } target)
@@ -70,6 +65,26 @@ internal static class InstallNode
         });
     }
 
+    /// <summary>Checks the value of <c>--join</c> as the daemon does.</summary>
+    private static string? ReadHosts(string? text)
+    {
+        if (text is null)
+        {
+            return null;
+        }
+
+        Remedy help = Remedy.Run("kctl node install --help");
+        try
+        {
+            string hosts = Seeds.Normalize(text);
+            return hosts.Length > 0 ? hosts : throw CommandFailure.Invalid("--join needs a host", help);
+        }
+        catch (FormatException e)
+        {
+            throw CommandFailure.Invalid($"--join: {e.Message}", help);
+        }
+    }
+
     private static ExitCode Here(Session session, string? token, Settings settings)
     {
         string? given = token is null ? null : JoinTokenText.Read(session.Surroundings, [token]);
@@ -82,13 +97,13 @@ internal static class InstallNode
         ChangeReceipt? joined = null;
         if (given is not null)
         {
-            // A new node needs a cluster of its own before it can change to another one. A node that has left its cluster only waits for the token.
-            Await(session, status => status.Phase is "founding" or "joining" ? $"this node is {status.Phase}" : null);
+            // A node that is about to found a cluster needs that before it can change to another one.
+            Await(session, status => status is { Phase: "founding", JoinRefusal: null } ? "this node is founding" : null);
             Reply<ChangeReceipt> reply = session.Client.JoinCluster(new JoinClusterRequest { Token = given });
             joined = reply.Value;
         }
 
-        Reply<StatusReport> body = Await(session, status => Missing(status, joined));
+        Reply<StatusReport> body = AwaitMembership(session, joined);
         session.Print(
             body,
             (output, status) => output.WriteLine(
@@ -97,18 +112,25 @@ internal static class InstallNode
         return ExitCode.Done;
     }
 
-    /// <summary>Writes the settings, and restarts the daemon if they have changed.</summary>
     private static void Configure(Surroundings around, Settings settings)
     {
-        bool isChanged = settings.DisableVxlan && Write(Path.Combine(around.Etc, "kcore/disable-vxlan"), "");
-        isChanged |= settings.Hosts is { } hosts && Write(Path.Combine(around.Etc, JoinFile), $"[Service]\nEnvironment=KCORE_CLUSTER__JOIN={hosts}\n");
-        isChanged |= settings.IsWitness is { } isWitness
-            && Write(Path.Combine(around.Etc, WitnessFile), isWitness ? "[Service]\nEnvironment=KCORE_NODE__WITNESS=true\n" : null);
-        if (isChanged)
+        var files = new Dictionary<string, string?>(StringComparer.Ordinal);
+        if (settings.DisableVxlan)
         {
-            Run(around, "systemctl", ["daemon-reload"]);
-            Run(around, "systemctl", ["restart", "kcored.service"]);
+            files["kcore/disable-vxlan"] = "";
         }
+
+        if (settings.Hosts is not null)
+        {
+            files[JoinFile] = $"[Service]\nEnvironment=KCORE_CLUSTER__JOIN={settings.Hosts}\n";
+        }
+
+        if (settings.IsWitness is not null)
+        {
+            files[WitnessFile] = settings.IsWitness.Value ? "[Service]\nEnvironment=KCORE_NODE__WITNESS=true\n" : null;
+        }
+
+        DaemonFiles.Apply(around, files);
     }
 
     /// <exception cref="ProblemException">The daemon has not taken the role.</exception>
@@ -140,6 +162,29 @@ internal static class InstallNode
 
     private static bool IsWitness(StatusReport status) => status.Members.OrEmpty().Any(m => m.Id == status.NodeId && m.Witness == true);
 
+    /// <exception cref="CommandFailure">The node was refused for a reason that does not end by itself.</exception>
+    private static Reply<StatusReport> AwaitMembership(Session session, ChangeReceipt? joined)
+    {
+        StatusReport? first = null;
+        return Await(session, status =>
+        {
+            // A refusal in the first status may be older than the user's repair, so only a later attempt counts.
+            first ??= status;
+            JoinRefusalInfo? refusal = status.JoinRefusal;
+            if (refusal is null || refusal.Reason == JoinReasons.Other || refusal.At == first.JoinRefusal?.At)
+            {
+                return Missing(status, joined);
+            }
+
+            var problem = new Problem(
+                ErrorCode.FailedPrecondition,
+                $"this host cannot join through node {refusal.Member}: {refusal.Text}",
+                ["kcored keeps asking, and joins by itself when the cause is gone"],
+                Remedy.ShowStatus);
+            throw new CommandFailure(problem with { Reason = refusal.Reason });
+        });
+    }
+
     /// <summary>Returns why the node is not a member yet, or null.</summary>
     /// <param name="joined">The answer to the token, if there was one.</param>
     private static string? Missing(StatusReport status, ChangeReceipt? joined)
@@ -149,6 +194,11 @@ internal static class InstallNode
             throw new CommandFailure(new Problem(
                 ErrorCode.FailedPrecondition, $"node {status.Node} is out of its cluster", ["with --token, it joins without a reset"],
                 Remedy.Run("kctl node reset")));
+        }
+
+        if (status.JoinRefusal is not null)
+        {
+            return $"node {status.JoinRefusal.Member} answers: {status.JoinRefusal.Text}";
         }
 
         if (status.Phase != "member" || (joined is not null && status.ClusterId != joined.Name))
@@ -172,9 +222,10 @@ internal static class InstallNode
         // A witness does not get the recommended programs for VMs and tunnels.
         string[] aptOptions = settings.IsWitness == true ? ["--no-install-recommends"] : [];
         var shell = new HostShell(around, target, target);
-        if (package is not null)
+        using Stream? file = package is null ? null : DebianPackage.Open(package);
+        CheckName(shell, status);
+        if (file is not null)
         {
-            using Stream file = DebianPackage.Open(package);
             shell.Do("the installation", ["install", .. aptOptions], file);
         }
         else
@@ -188,6 +239,25 @@ internal static class InstallNode
             + (session.IsText ? "" : $" -o {session.Format.ToString().ToLowerInvariant()}");
         Run(around, "ssh", ["--", target, $"kctl node install --token -{options}"], new MemoryStream(Encoding.ASCII.GetBytes(token + "\n")));
         return ExitCode.Done;
+    }
+
+    /// <summary>Refuses a host whose name is taken, before apt runs. If the name is not known yet, the join checks it.</summary>
+    private static void CheckName(HostShell shell, StatusReport cluster)
+    {
+        HostAnswer? host = shell.Ask(["identity"], isQuiet: true);
+        MemberLine? holder = cluster.Members.OrEmpty().FirstOrDefault(m => m.Name == host?["name"] && m.Status != "left");
+        if (holder is null || holder.Id == host?["node"])
+        {
+            return;
+        }
+
+        string[] replacing = holder.Status == "dead" ? [$"if the host replaces that node for good: kctl node remove {holder.Name}"] : [];
+        var problem = new Problem(
+            ErrorCode.FailedPrecondition,
+            $"{shell.Subject} cannot join: the name '{holder.Name}' belongs to a node at {holder.Address}, which is {holder.Status}",
+            ["nothing was installed", "a further node needs another host name", .. replacing],
+            Remedy.ShowNode(holder.Name));
+        throw new CommandFailure(problem with { Reason = JoinReasons.NameTaken });
     }
 
     /// <summary>Gives a host the apt repository of this one, and the highest version of the cluster, because a lower one may not be admitted.</summary>
@@ -249,33 +319,6 @@ internal static class InstallNode
 
     private static string Others(StatusReport status) =>
         string.Join(", ", status.Members.OrEmpty().Where(m => m.Id != status.NodeId && m.Status == "alive").Select(m => m.Name)) is { Length: > 0 } names ? names : "no other node yet";
-
-    /// <param name="text">Null removes the file.</param>
-    /// <returns>True if the file has changed.</returns>
-    private static bool Write(string path, string? text)
-    {
-        try
-        {
-            if ((File.Exists(path) ? File.ReadAllText(path) : null) == text)
-            {
-                return false;
-            }
-
-            if (text is null)
-            {
-                File.Delete(path);
-                return true;
-            }
-
-            Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-            File.WriteAllText(path, text);
-            return true;
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            throw new CommandFailure(new Problem(ErrorCode.PermissionDenied, $"{path} cannot be written: {e.Message}. Run the command as root", [], null));
-        }
-    }
 
     private static void Run(Surroundings around, string program, string[] arguments, Stream? input = null)
     {

@@ -63,6 +63,16 @@ do_health() {
   systemctl show kcored.service --property=ActiveState,NRestarts
 }
 
+# Tells the name under which the host would join, and its id if it has one. Tells nothing if a stopped daemon or a setting leaves that open.
+do_identity() {
+  if [ -e /var/lib/kcore ]; then
+    timeout 20 kctl status --socket /run/kcore/kcored.sock -o json 2> /dev/null |
+      sed -n -e 's/^  "node": "\(.*\)".*/name=\1/p' -e 's/^  "nodeId": "\(.*\)".*/node=\1/p'
+  elif ! grep -qsi '^[^#]*name' /etc/kcore/kcored.yaml /etc/systemd/system/kcored.service.d/*.conf; then
+    echo "name=$(uname -n)"
+  fi
+}
+
 # Names a kctl that transfers disks. Its other arguments stay secret.
 do_jobs() {
   grep -lsx kctl /proc/[0-9]*/comm | while IFS=/ read -r _ _ process _; do

@@ -11,8 +11,10 @@ internal sealed class SearchFindings(ClusterLoop cluster, NodeIdentity identity,
 {
     private const int Shown = 5;
 
+    /// <summary>A node that was refused has found its cluster, and another finding gives the reason.</summary>
     public IEnumerable<Finding> Findings =>
-        Sought(cluster.State.Current.Phase, cluster.IsMoving, identity.TokenCluster, catalog.Current.Current) is { } sought
+        cluster.State.Current is not { Phase: ClusterPhase.Joining, Refused: not null }
+        && Sought(cluster.State.Current.Phase, cluster.IsMoving, identity.TokenCluster, catalog.Current.Current) is { } sought
             ? [Of(sought, cluster.Tried)]
             : [];
 

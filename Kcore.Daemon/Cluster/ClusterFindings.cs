@@ -51,7 +51,9 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
                 state.Obstacle is { } obstacle ? $"not in a cluster: {obstacle}" : "not in a cluster yet",
                 state.Phase == ClusterPhase.Removed ? Remedy.Run("kctl node reset") : null)
             {
-                TextInCheck = $"this node is {state.Phase.ToString().ToLowerInvariant()}",
+                TextInCheck = state.Refused is { } refused
+                    ? $"this node cannot join through node {refused.Member}: {refused.Refusal.Text}"
+                    : $"this node is {state.Phase.ToString().ToLowerInvariant()}",
             };
         }
 

@@ -33,6 +33,9 @@ internal sealed record ClusterState(ClusterPhase Phase, ClusterRef? Cluster, Imm
     /// <summary>Whether the cluster may have gone on without this member, which has not greeted the others since its return.</summary>
     public bool MayBeOutdated { get; init; }
 
+    /// <summary>The refusal that <see cref="Obstacle"/> describes, if it is one.</summary>
+    public Founding.RefusedJoin? Refused { get; init; }
+
     /// <summary>Null unless a later epoch of the cluster has told this daemon that it has given up some of its VMs.</summary>
     public LaterEpoch? Later { get; init; }
 }

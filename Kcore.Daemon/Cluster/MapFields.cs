@@ -21,6 +21,7 @@ internal delegate T FieldList<T>(ref MapFields fields, T? value)
 internal ref struct MapFields
 {
     private const int TextBytes = 512;
+    private const int EndpointBytes = 64;
     private const int FieldLimit = 32;
 
     private readonly bool _isWriting;
@@ -206,6 +207,13 @@ internal ref struct MapFields
         value,
         static (ref writer, address) => writer.WriteBinary(address.GetAddressBytes()),
         static (ref reader) => reader.ReadBinary(16) is { Length: 4 or 16 } bytes ? new IPAddress(bytes) : throw new WireFormatException("not an IP address"));
+
+    /// <summary>An address and a port as text. Null is omitted, and any other text is read as null.</summary>
+    public IPEndPoint? OptionalEndpoint(ulong key, IPEndPoint? value)
+    {
+        string? text = OptionalText(key, value?.ToString(), EndpointBytes);
+        return text is not null && IPEndPoint.TryParse(text, out IPEndPoint? endpoint) && endpoint.Port > 0 ? endpoint : null;
+    }
 
     public PhysicalAddress Mac(ulong key, PhysicalAddress? value) => Value(
         key,

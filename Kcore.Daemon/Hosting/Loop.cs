@@ -84,15 +84,24 @@ internal static class LoopRegistration
         return services.AddSingleton<IHostedService>(provider => Create(provider, run));
     }
 
-    /// <summary>Registers the one loop that <see cref="StartFirstLoop"/> starts. The host stops it with all others.</summary>
+    /// <summary>Registers a loop that <see cref="StartFirstLoops"/> starts. The host stops it with all others.</summary>
     public static IServiceCollection AddFirstLoop(this IServiceCollection services, Func<IServiceProvider, CancellationToken, Task> run)
     {
         services.TryAddSingleton<LoopFailure>();
-        return services.AddSingleton(provider => Create(provider, run)).AddSingleton<IHostedService>(provider => provider.GetRequiredService<Loop>());
+        int index = services.Count(service => service.ServiceType == typeof(Loop));
+        return services
+            .AddSingleton(provider => Create(provider, run))
+            .AddSingleton<IHostedService>(provider => provider.GetServices<Loop>().ElementAt(index));
     }
 
-    /// <summary>Starts a loop before the host, which first creates its web server.</summary>
-    public static void StartFirstLoop(this IServiceProvider provider) => provider.GetRequiredService<Loop>().Start();
+    /// <summary>Starts the first loops in their order before the host, which first creates its web server.</summary>
+    public static void StartFirstLoops(this IServiceProvider provider)
+    {
+        foreach (Loop loop in provider.GetServices<Loop>())
+        {
+            loop.Start();
+        }
+    }
 
     private static Loop Create(IServiceProvider provider, Func<IServiceProvider, CancellationToken, Task> run) =>
         new(token => run(provider, token), provider.GetRequiredService<LoopFailure>(), provider.GetRequiredService<IHostApplicationLifetime>());

@@ -238,28 +238,32 @@ internal sealed partial class ClusterLedger(
         }
     }
 
-    public async Task<string?> AdmitAsync(NodeId node, JoinRequest request, CancellationToken token)
+    public async Task<JoinRefusal?> AdmitAsync(NodeId node, JoinRequest request, CancellationToken token)
     {
         int needed = _catalog?.Current.Current.View.LogLevel ?? 0;
         if (request.Software.Level < needed)
         {
-            return $"node {request.Name} runs a version of Kcore that cannot read this Raft log (feature level {request.Software.Level}, needed: {needed}); "
-                + $"upgrade kcored on {request.Name}, it then joins by itself";
+            return new JoinRefusal(
+                RefusalReason.VersionTooOld,
+                $"node {request.Name} runs a version of Kcore that cannot read this Raft log "
+                    + $"(feature level {request.Software.Level}, needed: {needed}); "
+                    + $"upgrade kcored on {request.Name}, it then joins by itself");
         }
 
         if (NameHolder(node, request.Name) is { } taken)
         {
-            return taken;
+            return new JoinRefusal(RefusalReason.NameTaken, taken);
         }
 
         var command = new LedgerCommand.NodeAdd(new MemberId(node.Value, request.Store), request.Name);
         try
         {
-            return await _proposals!.ProposeAsync(command, _patience, token) is LedgerResult.Refused refused ? refused.Text : null;
+            LedgerResult result = await _proposals!.ProposeAsync(command, _patience, token);
+            return result is LedgerResult.Refused refused ? JoinRefusal.Other(refused.Text) : null;
         }
         catch (RefusedException e)
         {
-            return e.Problem.Message;
+            return JoinRefusal.Other(e.Problem.Message);
         }
     }
 

@@ -41,6 +41,9 @@ internal sealed class EagerSocket : Stream, IAbortable
         }
     }
 
+    /// <inheritdoc cref="Socket.LocalEndPoint"/>
+    public EndPoint? LocalEndPoint => _socket.LocalEndPoint;
+
     public override bool CanRead => true;
 
     public override bool CanSeek => false;

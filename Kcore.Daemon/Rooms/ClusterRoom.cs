@@ -56,8 +56,10 @@ internal static class ClusterRoom
             .AddUpkeep<AddressProber>()
             .AddSingleton<IOwnFacts>(p => p.GetRequiredService<ClusterLoop>())
             .AddFirstLoop((p, token) => p.GetRequiredService<ClusterLoop>().RunAsync(token))
+
+            // A new node joins before the other loops start, and the member connects back to this listener.
+            .AddFirstLoop((p, token) => Members(p).RunAsync(token))
             .AddUpkeep<KeyLoop>()
-            .AddLoop((p, token) => Members(p).RunAsync(token))
             .AddLoop((p, token) => Ledger(p).RunAsync(token));
         return options.Cluster.Discovery == "mdns"
             ? services.AddSingleton<IMdnsNetwork, LinuxMdnsNetwork>().AddLoop<MdnsDiscovery>((discovery, token) => discovery.RunAsync(token))

@@ -1,5 +1,5 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Storage;
@@ -54,7 +54,7 @@ internal sealed record NodeData(StateDatabase Database, MetaStore Meta, NodeIden
         }
         catch (FormatException e)
         {
-            throw new ConfigurationException(e.Message);
+            throw new ConfigurationException($"cluster.join: {e.Message}");
         }
     }
 

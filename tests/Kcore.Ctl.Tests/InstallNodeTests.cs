@@ -1,3 +1,4 @@
+using System.Text;
 using Kcore.Ctl.Tests.Upgrades;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
@@ -24,9 +25,9 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@node-b", "--package", package, "--disable-vxlan"));
 
         Assert.Equal(["GET /v1/status", "POST /v1/cluster/token"], daemon.Requests);
-        Assert.Equal(2, _calls.Count);
-        Assert.Equal("root@node-b: install<the package", _calls[0]);
-        Assert.Equal($"ssh -- root@node-b kctl node install --token - --join 10.0.0.1 --disable-vxlan<{Token}\n", _calls[1]);
+        Assert.Equal(3, _calls.Count);
+        Assert.Equal(["root@node-b: identity<", "root@node-b: install<the package"], _calls[..2]);
+        Assert.Equal($"ssh -- root@node-b kctl node install --token - --join 10.0.0.1 --disable-vxlan<{Token}\n", _calls[2]);
     }
 
     [Fact]
@@ -57,8 +58,8 @@ public sealed class InstallNodeTests : IDisposable
 
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@pi", "--witness"));
 
-        Assert.EndsWith(" --no-install-recommends<the source and the key", _calls[1], StringComparison.Ordinal);
-        Assert.Equal($"ssh -- root@pi kctl node install --token - --join 10.0.0.1 --witness<{Token}\n", _calls[2]);
+        Assert.EndsWith(" --no-install-recommends<the source and the key", _calls[2], StringComparison.Ordinal);
+        Assert.Equal($"ssh -- root@pi kctl node install --token - --join 10.0.0.1 --witness<{Token}\n", _calls[3]);
     }
 
     [Fact]
@@ -69,7 +70,7 @@ public sealed class InstallNodeTests : IDisposable
 
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@node-c"));
 
-        Assert.Equal([": repository<", "root@node-c: subscribe 0.10.0<the source and the key"], _calls[..2]);
+        Assert.Equal([": repository<", "root@node-c: subscribe 0.10.0<the source and the key"], _calls[1..3]);
     }
 
     [Fact]
@@ -103,6 +104,10 @@ public sealed class InstallNodeTests : IDisposable
     [Theory]
     [InlineData("--join", "a;reboot")]
     [InlineData("--join", "")]
+    [InlineData("--join", ",")]
+    [InlineData("--join", "[2001:db8:1::1]")]
+    [InlineData("--join", "node-a:65536")]
+    [InlineData("--join", "0.0.0.0")]
     [InlineData("--ssh", "-oProxyCommand=reboot")]
     [InlineData("--package", "kcore.deb")]
     public void What_is_no_host_reaches_no_shell(params string[] words)
@@ -152,6 +157,76 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Equal("node node-a is in cluster c1, with node-bb\n", kctl.Out);
     }
 
+    [Fact]
+    public void The_former_files_return_if_the_daemon_does_not_start()
+    {
+        string joinFile = Path.Combine(Directory.CreateDirectory(Path.GetDirectoryName(WitnessFile)!).FullName, "join.conf");
+        File.WriteAllText(joinFile, "as it was");
+        List<string> startedWith = [];
+        using Kctl kctl = new() { Etc = _etc, OnRun = call => call.Arguments[0] == "restart" ? Restart() : 0 };
+
+        Assert.Equal(ExitCode.Refused, kctl.Invoke("/nowhere", "node", "install", "--join", "a, b", "--witness"));
+
+        Assert.Equal(["[Service]\nEnvironment=KCORE_CLUSTER__JOIN=a,b\n", "as it was"], startedWith);
+        Assert.Equal([joinFile], Directory.GetFiles(_etc, "*", SearchOption.AllDirectories));
+        Assert.Contains("kcored runs with its former settings again", kctl.Error, StringComparison.Ordinal);
+
+        int Restart()
+        {
+            startedWith.Add(File.ReadAllText(joinFile));
+            return File.Exists(WitnessFile) ? 1 : 0;
+        }
+    }
+
+    [Fact]
+    public void No_file_stays_changed_if_another_cannot_be_written()
+    {
+        File.WriteAllText(Path.Combine(_etc, "systemd"), "not a directory");
+        using Kctl kctl = Start();
+
+        Assert.NotEqual(ExitCode.Done, kctl.Invoke("/nowhere", "node", "install", "--disable-vxlan", "--join", "a"));
+
+        Assert.False(File.Exists(Path.Combine(_etc, "kcore/disable-vxlan")));
+        Assert.Empty(_calls);
+    }
+
+    [Theory]
+    [InlineData("name-taken", true, ExitCode.Refused)]
+    [InlineData("behind-nat", true, ExitCode.Refused)]
+    [InlineData("behind-nat", false, ExitCode.Done)]
+    [InlineData("other", true, ExitCode.Done)]
+    internal void Only_a_new_refusal_with_a_lasting_reason_ends_the_wait(string reason, bool isRepeated, ExitCode expected)
+    {
+        int asked = 0;
+        using var daemon = new FakeDaemon(line => line == "GET /v1/status" && ++asked < 6 ? Reply(Refused()) : Answer(line));
+        using Kctl kctl = Start();
+
+        Assert.Equal(expected, kctl.Invoke(daemon.Path, "node", "install", "--token", Token));
+
+        Assert.Equal(expected == ExitCode.Refused, kctl.Error.Contains("through node node-c: the cause", StringComparison.Ordinal));
+
+        string Refused() =>
+            $$"""{"joinRefusal":{"reason":"{{reason}}","text":"the cause","member":"node-c","""
+            + $$""" "at":"2026-01-01T00:00:0{{(isRepeated ? asked : 0)}}Z"},"""
+            + Samples.Status().TrimStart('{').Replace("\"member\"", "\"joining\"", StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("name=node-bb\n", true)]
+    [InlineData("name=node-bb\nnode=cccccccc33333333\n", true)]
+    [InlineData("name=node-bb\nnode=bbbbbbbb22222222\n", false)]
+    [InlineData("name=node-c\n", false)]
+    public void A_name_of_another_node_is_refused_before_apt_runs(string identity, bool isRefused)
+    {
+        using var daemon = new FakeDaemon(Answer);
+        using Kctl kctl = Start(identity);
+
+        Assert.Equal(isRefused ? ExitCode.Refused : ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@new"));
+
+        Assert.Equal(isRefused, _calls is ["root@new: identity<"]);
+        Assert.Equal(isRefused, kctl.Error.Contains("for good: kctl node remove node-bb", StringComparison.Ordinal));
+    }
+
     public void Dispose() => Directory.Delete(_etc, recursive: true);
 
     private static byte[] Answer(string line) => line switch
@@ -162,7 +237,7 @@ public sealed class InstallNodeTests : IDisposable
         _ => Reply(Samples.Status()),
     };
 
-    private Kctl Start() => new()
+    private Kctl Start(string output = "the source and the key") => new()
     {
         Etc = _etc,
         OnRun = call =>
@@ -172,7 +247,7 @@ public sealed class InstallNodeTests : IDisposable
                 ? $"{host.Destination}: {string.Join(' ', host.Words)}"
                 : $"{call.Program} {string.Join(' ', call.Arguments)}";
             _calls.Add($"{line}<{input.ReadToEnd()}");
-            call.Output?.Write("the source and the key"u8);
+            call.Output?.Write(Encoding.UTF8.GetBytes(output));
             return 0;
         },
     };

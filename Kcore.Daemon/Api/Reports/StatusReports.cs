@@ -68,6 +68,7 @@ internal sealed class StatusReports(
             Next = FindingOrder.MostUrgent(all, self.Name)?.Next,
             Vms = [.. CountVms(now)],
             Schedules = backups.Status(),
+            JoinRefusal = JoinReports.RefusalOf(state),
         };
     }
 

@@ -68,14 +68,18 @@ internal abstract record AdvertisedAddress
         route.Device == holder.Name || route.Source.Equals(current) || holder.Subnets.Any(s => s.Contains(route.Peer.Address));
 
     /// <summary>
-    /// Returns a route whose source address serves the most peers. Peers that answer count first. Hosts that find each other in several
-    /// networks all take the one with the default route, because the others can be cables between two of them.
+    /// Returns a route whose source address serves the most peers. Peers that answer count first, then the addresses that a new node
+    /// was told to join. Hosts that find each other in several networks all take the one with the default route, because the others can be
+    /// cables between two of them. If they share no such network, they prefer a private one.
     /// </summary>
     private static PeerRoute? Best(PeerRoute[] peers, ImmutableArray<HostInterface> devices, IPAddress? current) => peers
         .GroupBy(p => p.Source)
         .OrderByDescending(g => g.Count(p => p.Peer.Answers))
+        .ThenByDescending(g => g.Any(p => p.Peer.IsSeed && !AddressScope.IsPublic(p.Peer.Address)))
+        .ThenByDescending(g => g.Any(p => p.Peer.IsSeed))
         .ThenByDescending(g => g.Any(p => p.Peer.IsCandidate
             && devices.Any(i => i.DefaultRouteMetric is not null && i.Subnets.Any(subnet => subnet.Contains(p.Peer.Address)))))
+        .ThenByDescending(g => g.Any(p => p.Peer.IsCandidate) && !AddressScope.IsPublic(g.Key))
         .ThenByDescending(g => g.Count())
         .ThenByDescending(g => g.Key.Equals(current))
         .ThenBy(g => g.Key.ToString(), StringComparer.Ordinal)

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Gossip;
-using Kcore.Gossip.Wire;
 
 namespace Kcore.Daemon.Cluster.Founding;
 
@@ -44,6 +44,7 @@ internal sealed partial class ClusterLoop
         TimeSpan began = Now();
         TimeSpan foundAt = isKeyNew ? began : began + listen;
         State.Replace(new ClusterState(mayFound ? ClusterPhase.Founding : ClusterPhase.Joining, null, [], null));
+        _partner = null;
         Announce(null);
         parts.Discovery?.SetMembers(1);
         ImmutableArray<(string, int)> seeds = Seeds.Parse(parts.Options.Join, parts.Options.GossipPort);
@@ -134,7 +135,7 @@ internal sealed partial class ClusterLoop
             if (met.Hello.Cluster is { } other && !_ended.Contains(other.Id) && MayJoin(met.Hello))
             {
                 hasMetCluster = true;
-                if (await TryJoinAsync(calls, met.Endpoint, other, token) is { } joined)
+                if (await TryJoinAsync(calls, met, other, token) is { } joined)
                 {
                     return (joined, true);
                 }
@@ -191,6 +192,7 @@ internal sealed partial class ClusterLoop
 
     private async Task<ClusterRef> FoundAsync(CancellationToken token)
     {
+        _partner = null;
         var cluster = new ClusterRef(MeetingRule.NewClusterId(parts.Time.GetUtcNow()), 1);
         await parts.Ledger.FoundAsync(cluster, parts.NodeName, token);
         await parts.Ledger.CloseAsync(discard: false);
@@ -202,51 +204,5 @@ internal sealed partial class ClusterLoop
         }
 
         return cluster;
-    }
-
-    /// <summary>Asks a member of a cluster to admit this node.</summary>
-    /// <returns>The cluster. Null if it refused, or if its last refusal is too recent to ask again.</returns>
-    private async Task<ClusterRef?> TryJoinAsync(PeerCalls calls, IPEndPoint contact, ClusterRef wanted, CancellationToken token)
-    {
-        if (!_refused.IsDue(wanted.Id, Now()) || !_unreached.IsDue(contact, Now()))
-        {
-            return null;
-        }
-
-        TimeSpan begun = Now();
-        try
-        {
-            (_, ReadOnlyMemory<byte> body) = await calls.CallAsync(
-                contact, StreamKind.Join, new JoinRequest(parts.NodeName, parts.Ledger.NextStore, parts.Software).Encode(), token);
-            JoinReply reply = JoinReply.Decode(body);
-            if (reply.Cluster is not { } cluster)
-            {
-                if (_refused.Add(wanted.Id, reply.Refusal ?? "", Now()))
-                {
-                    Log.JoinRefused(_logger, contact, reply.Refusal);
-                }
-
-                State.Replace(State.Current with { Obstacle = $"{contact}: {reply.Refusal}" });
-                return null;
-            }
-
-            _refused.Remove(wanted.Id);
-            parts.Identity.RememberContacts([contact.ToString(), .. reply.Contacts]);
-            parts.Identity.JoinCluster(cluster);
-            parts.Identity.TokenCluster = null;
-            Log.Joined(_logger, cluster.Id, contact);
-            Event("ClusterJoined", $"this node joined cluster {cluster.Id:x32}, epoch {cluster.Epoch}, through {contact}");
-            return cluster;
-        }
-        catch (Exception e) when (e is IOException or WireFormatException)
-        {
-            _rendezvous.Rest(begun, Now());
-            if (_unreached.Add(contact, e.Message, Now()))
-            {
-                Log.JoinFailed(_logger, contact, e.Message);
-            }
-
-            return null;
-        }
     }
 }

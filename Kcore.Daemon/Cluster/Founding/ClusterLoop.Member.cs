@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Security.Cryptography;
+using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
@@ -26,7 +27,12 @@ internal sealed partial class ClusterLoop
     /// <summary>The conflicts, by the address of the node that has reported each one.</summary>
     private readonly Dictionary<IPEndPoint, string> _conflicts = [];
 
+    private readonly Lock _readvertising = new();
+
     private (int Count, TimeSpan At, bool IsBack) _recalled;
+
+    /// <summary>The address of this node that gossip was last given.</summary>
+    private IPEndPoint? _gossiped;
 
     /// <summary>Takes part in the cluster until it dissolves or this node leaves it.</summary>
     /// <param name="cluster">The cluster.</param>
@@ -38,9 +44,9 @@ internal sealed partial class ClusterLoop
         parts.Identity.RememberName(parts.NodeName);
         using CancellationTokenSource membership = CancellationTokenSource.CreateLinkedTokenSource(token);
 
-        // Read the address once. If it changes while the log is being opened, WatchAsync notices the difference and announces the new address.
-        IPAddress advertised = parts.Underlay.Current.Advertised.Address;
-        using GossipLoop gossip = MakeGossip(cluster, advertised);
+        // If the address changes while the log is being opened, WatchAsync notices the difference and announces the new address.
+        _gossiped = OwnEndpoint;
+        using GossipLoop gossip = MakeGossip(cluster, _gossiped);
         _gossip = gossip;
         Task running = gossip.RunAsync(membership.Token);
         bool dissolved = false;
@@ -51,7 +57,7 @@ internal sealed partial class ClusterLoop
             _conflicts.Clear();
             State.Replace(
                 new ClusterState(ClusterPhase.Member, cluster, [], null) { MayBeOutdated = isBack, Later = State.Current.Later });
-            dissolved = await WatchAsync(cluster, gossip, running, advertised, sightings, token);
+            dissolved = await WatchAsync(cluster, gossip, running, sightings, token);
         }
         finally
         {
@@ -79,6 +85,18 @@ internal sealed partial class ClusterLoop
             }
 
             gossip.TryPost(new GossipInput.Contact(contact, IsSpare: LargeCluster.Is(contacts.Length) && place >= FirstContacts));
+        }
+    }
+
+    /// <summary>Tells gossip if the advertised address has changed. Thread-safe.</summary>
+    private void Readvertise()
+    {
+        using Lock.Scope one = _readvertising.EnterScope();
+        IPEndPoint endpoint = OwnEndpoint;
+        if (_gossip is { } gossip && !endpoint.Equals(_gossiped))
+        {
+            _gossiped = endpoint;
+            gossip.TryPost(new GossipInput.Readvertise(endpoint));
         }
     }
 
@@ -121,7 +139,7 @@ internal sealed partial class ClusterLoop
         await Task.Delay(Linger, parts.Time, token);
     }
 
-    private GossipLoop MakeGossip(ClusterRef cluster, IPAddress advertised)
+    private GossipLoop MakeGossip(ClusterRef cluster, IPEndPoint endpoint)
     {
         long started = parts.Time.GetTimestamp();
         (List<OriginHead> heads, List<CatalogEntry> entries) = parts.Catalog.Load();
@@ -129,7 +147,7 @@ internal sealed partial class ClusterLoop
             parts.Identity.Id,
             parts.Identity.BootEpoch,
             parts.Identity.BootNonce,
-            new IPEndPoint(advertised, parts.Options.GossipPort),
+            endpoint,
             (ushort)parts.Options.RaftPort,
             parts.NodeName);
         var scope = cluster;
@@ -168,10 +186,10 @@ internal sealed partial class ClusterLoop
     /// <param name="cluster">The cluster.</param>
     /// <param name="gossip">Its gossip loop.</param>
     /// <param name="running">The task of that loop.</param>
-    /// <param name="advertised">The address with which the loop was started.</param>
     /// <param name="sightings">The nodes seen on the LAN.</param>
     /// <param name="token">Ends the method.</param>
-    private async Task<bool> WatchAsync(ClusterRef cluster, GossipLoop gossip, Task running, IPAddress advertised, SightingFeed sightings, CancellationToken token)
+    private async Task<bool> WatchAsync(
+        ClusterRef cluster, GossipLoop gossip, Task running, SightingFeed sightings, CancellationToken token)
     {
         ImmutableArray<(string, int)> seeds = Seeds.Parse(parts.Options.Join, parts.Options.GossipPort);
         (ClusterRef, bool, int)? announced = null;
@@ -211,12 +229,12 @@ internal sealed partial class ClusterLoop
                 LookAround();
             }
 
-            if (!parts.Underlay.Current.Advertised.Address.Equals(advertised))
+            if (Met().Count > 0)
             {
-                advertised = parts.Underlay.Current.Advertised.Address;
-                gossip.TryPost(new GossipInput.Readvertise(new IPEndPoint(advertised, parts.Options.GossipPort)));
+                _partner = null;
             }
 
+            Readvertise();
             if (resolveAt <= Now())
             {
                 await _rendezvous.ResolveAsync(seeds, token);
@@ -384,7 +402,7 @@ internal sealed partial class ClusterLoop
         }
 
         return outcome == MeetingOutcome.Follow && (isReplaced || Now() - _undecidedSince >= UndecidedBeforeFollowing)
-            && await TryJoinAsync(calls, encounter.Endpoint, other, token) is not null;
+            && await TryJoinAsync(calls, encounter, other, token) is not null;
     }
 
     /// <summary>Publishes the result of a round of greetings. A conflict ends when its node has become a member.</summary>

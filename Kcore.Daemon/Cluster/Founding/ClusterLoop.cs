@@ -5,6 +5,7 @@ using System.Threading.Channels;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Discovery;
 using Kcore.Daemon.Cluster.Members;
+using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -24,12 +25,6 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     private static readonly TimeSpan SeedPace = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan VirginPause = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan MemberPause = TimeSpan.FromSeconds(30);
-
-    /// <summary>
-    /// The longest pause before this node asks again to be admitted. It is short, because an operator who has removed the obstacle waits for the
-    /// result.
-    /// </summary>
-    private static readonly TimeSpan RefusedPause = TimeSpan.FromSeconds(15);
 
     /// <summary>
     /// How long this node's epoch must have been without a quorum before the node changes to a later epoch. After a start, the voters need a moment
@@ -55,9 +50,6 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// <summary>Clusters of this node that have dissolved. Members that have not noticed it yet would admit this node again.</summary>
     private ImmutableArray<UInt128> _ended = [];
 
-    /// <summary>Clusters that refused this node. All members of a cluster give the same answer, so the pause applies to the whole cluster.</summary>
-    private readonly FailedAttempts<UInt128> _refused = new(Pace, RefusedPause);
-    private readonly FailedAttempts<IPEndPoint> _unreached = new(Pace, RefusedPause);
     private volatile GossipLoop? _gossip;
     private TimeSpan? _silencedAt;
     private TimeSpan? _undecidedSince;
@@ -89,12 +81,30 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// <returns>Those that answer come first. The others are only read if the caller asks for them.</returns>
     public IEnumerable<PeerAddress> Peers()
     {
+        // This is an iterator, so that the caller reads the state under its lock, and never replaces a choice with an older one.
+        if (_partner is { } partner)
+        {
+            yield return new PeerAddress(partner, Answers: true);
+            yield break;
+        }
+
+        IEnumerable<Member> others = View.Current.Members.Members.Where(m => m.Id != parts.Identity.Id);
+        foreach (Member member in others.Where(m => m.Status == MemberStatus.Alive))
+        {
+            yield return new PeerAddress(member.Endpoint.Address, Answers: true);
+        }
+
+        foreach (Member member in others.Where(m => m.Status is MemberStatus.Suspect or MemberStatus.Dead))
+        {
+            yield return new PeerAddress(member.Endpoint.Address, Answers: false);
+        }
+
         CandidatePlaces places = _rendezvous.Places;
         bool follows = State.Current.Phase != ClusterPhase.Member || !parts.Underlay.Current.HasAddress;
-        IEnumerable<Member> others = View.Current.Members.Members.Where(m => m.Id != parts.Identity.Id);
-        return others.Where(m => m.Status == MemberStatus.Alive).Select(m => new PeerAddress(m.Endpoint.Address, Answers: true))
-            .Concat(others.Where(m => m.Status is MemberStatus.Suspect or MemberStatus.Dead).Select(m => new PeerAddress(m.Endpoint.Address, Answers: false)))
-            .Concat(places.Known.Concat(follows ? places.Guessed : []).Select(a => new PeerAddress(a, Answers: false, follows)));
+        foreach (IPAddress address in places.Known.Concat(follows ? places.Guessed : []))
+        {
+            yield return new PeerAddress(address, Answers: false, follows) { IsSeed = follows && places.Seeds.Contains(address) };
+        }
     }
 
     /// <summary>Nodes of this and other clusters that were seen on the LAN.</summary>
@@ -154,8 +164,10 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         }
     }
 
-    public async Task HandleHelloAsync(NodeId peer, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token)
+    public async Task HandleHelloAsync(
+        StreamOrigin origin, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token)
     {
+        NodeId peer = origin.Node;
         HelloMessage hello = HelloMessage.Decode(body);
         if (hello.Twin is { } twin)
         {
@@ -167,10 +179,10 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         {
             parts.Twins.Met(hello.Endpoint, hello.Name, hello.BootNonce);
         }
-        else if (hello.Cluster is not null || !LargeCluster.Is(View.Current.Members.Members.Length))
+        else if (!origin.IsTranslated(hello.LocalAddress))
         {
-            // This node may not know the sender's address yet. When two clusters meet, the one that must dissolve may be the one that was contacted.
-            _callers.Writer.TryWrite(new(hello.Endpoint, IsJoining: hello.Cluster is null && State.Current.Phase == ClusterPhase.Member));
+            // The address of a sender behind NAT is useless here, and this node would greet it forever.
+            NoteCaller(hello);
         }
 
         // If another copy of the sender runs, the sender cannot detect it by gossip. Return the address at which this node knows the copy.
@@ -182,36 +194,16 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
             Known = known is null ? null : new KnownStart(known.Epoch, known.BootNonce),
             Removed = State.Current.Phase == ClusterPhase.Member && parts.Ledger.IsRemoved(peer),
             GivenUp = hello.Cluster?.Epoch < State.Current.Cluster?.Epoch ? parts.Ledger.GivenUpOn(peer) : default,
+            LocalAddress = origin.Destination,
         };
         await reply(answer.Encode(), true);
     }
 
-    public async Task HandleJoinAsync(NodeId peer, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token)
-    {
-        JoinRequest request = JoinRequest.Decode(body);
-        JoinReply answer;
-        if (State.Current is { Phase: ClusterPhase.Member, Cluster: { } cluster })
-        {
-            string? refusal = IsMoving
-                ? "this node is about to move to another cluster"
-                : await parts.Ledger.AdmitAsync(peer, request, token);
-
-            // Admission can take a while. If this node has left the cluster meanwhile, the new node would be alone in it.
-            refusal ??= State.Current.Cluster == cluster ? null : "this node has just changed to another cluster";
-            answer = refusal is null
-                ? new JoinReply(cluster, [.. View.Current.Members.Members.Where(m => m.IsActive).Select(m => m.Endpoint.ToString())], null)
-                : new JoinReply(null, [], refusal);
-        }
-        else
-        {
-            answer = new JoinReply(null, [], "this node is in no cluster itself yet");
-        }
-
-        await reply(answer.Encode(), true);
-    }
-
-    public Task HandleGossipAsync(NodeId peer, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token) =>
-        _gossip is { } gossip ? gossip.ServeStreamAsync(peer, body, reply, token) : throw new IOException("this node is in no cluster");
+    public Task HandleGossipAsync(
+        StreamOrigin origin, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token) =>
+        _gossip is { } gossip
+            ? gossip.ServeStreamAsync(origin.Node, body, reply, token)
+            : throw new IOException("this node is in no cluster");
 
     private void Event(string type, string message) => parts.Events.Add(type, message, parts.Identity.Id.ToString());
 
@@ -234,11 +226,13 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         }
     }
 
+    private IPEndPoint OwnEndpoint => new(parts.Underlay.Current.Advertised.Address, parts.Options.GossipPort);
+
     private HelloMessage OwnHello() => new(
         parts.NodeName,
         State.Current.Cluster,
         State.Current.Cluster is null || IsMoving || !parts.Ledger.IsInUse,
-        new IPEndPoint(parts.Underlay.Current.Advertised.Address, parts.Options.GossipPort),
+        OwnEndpoint,
         _ended)
     {
         BootNonce = parts.Identity.BootNonce,
@@ -303,6 +297,21 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         }
     }
 
+    private void NoteCaller(HelloMessage hello)
+    {
+        bool isJoining = hello.Cluster is null && State.Current.Phase == ClusterPhase.Member;
+        if (isJoining && IsAlone())
+        {
+            ChooseAddressFor(hello.Endpoint.Address);
+        }
+
+        if (hello.Cluster is not null || !LargeCluster.Is(View.Current.Members.Members.Length))
+        {
+            // This node may not know the sender's address yet. When two clusters meet, the one that was contacted may have to dissolve.
+            _callers.Writer.TryWrite(new(hello.Endpoint, isJoining));
+        }
+    }
+
     private void TakeCallers()
     {
         while (_callers.Reader.TryRead(out Caller? caller))
@@ -341,7 +350,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         public static partial void Joined(ILogger logger, UInt128 cluster, IPEndPoint contact);
 
         [LoggerMessage(1142, LogLevel.Warning, "{Contact} does not admit this node, which keeps asking: {Reason}")]
-        public static partial void JoinRefused(ILogger logger, IPEndPoint contact, string? reason);
+        public static partial void JoinRefused(ILogger logger, IPEndPoint contact, string reason);
 
         [LoggerMessage(1143, LogLevel.Information, "Joining through {Contact} failed and is retried: {Cause}")]
         public static partial void JoinFailed(ILogger logger, IPEndPoint contact, string cause);

@@ -31,8 +31,6 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
     /// <summary>Maximum length of <see cref="GivenUp"/>. The receiver finds further VMs in the log of the later epoch.</summary>
     public const int GivenUpMax = 128;
 
-    private const int EndpointBytes = 64;
-
     /// <summary>Identifies the sender's current start; 0 if it is not given.</summary>
     public ulong BootNonce { get; init; }
 
@@ -60,6 +58,9 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
     /// <summary>The cluster that the token of the sender names. Null from older versions.</summary>
     public UInt128? Target { get; init; }
 
+    /// <summary>The sender's end of the connection. If the receiver sees another address, NAT is between them. Null up to 0.3.0.</summary>
+    public IPAddress? LocalAddress { get; init; }
+
     public Standing Standing => new(Cluster?.Id ?? 0, IsInUse: !Virgin, Voters, Moves && Virgin, Target);
 
     /// <summary>Whether the sender is in this cluster, or was in it until it dissolved.</summary>
@@ -74,10 +75,10 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
         Name: f.OptionalText(1, v?.Name, WireLimits.NameBytes) ?? "",
         Virgin: f.Flag(2, v?.Virgin),
         Cluster: f.Cluster(3, v?.Cluster),
-        Endpoint: EndpointOf(f.OptionalText(5, v?.Endpoint.ToString(), EndpointBytes)) ?? v?.Endpoint ?? throw new WireFormatException("a hello without an endpoint"))
+        Endpoint: f.OptionalEndpoint(5, v?.Endpoint) ?? v?.Endpoint ?? throw new WireFormatException("a hello without an endpoint"))
     {
         BootNonce = f.Number(6, v?.BootNonce),
-        Twin = EndpointOf(f.OptionalText(7, v?.Twin?.ToString(), EndpointBytes)),
+        Twin = f.OptionalEndpoint(7, v?.Twin),
         Ended = Ids(ref f, 8, v?.Ended, EndedMax),
         Known = f.NumberOrNull(9, v?.Known?.Epoch, uint.MaxValue) is { } epoch && f.NumberOrNull(10, v?.Known?.BootNonce) is { } nonce ? new KnownStart((uint)epoch, nonce) : null,
         Removed = f.OptionalFlag(11, v?.Removed),
@@ -86,11 +87,10 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
         GivenUp = Ids(ref f, 14, v?.GivenUp, GivenUpMax),
         Voters = (int)f.OptionalNumber(15, (ulong?)v?.Voters, int.MaxValue),
         Target = f.OptionalId(16, v?.Target),
+        LocalAddress = f.OptionalAddress(17, v?.LocalAddress),
     };
 
     private static ImmutableArray<UInt128> Ids(ref MapFields f, ulong key, ImmutableArray<UInt128>? ids, int max) =>
         f.List<UInt128>(key, ids is { IsDefaultOrEmpty: false } all ? [.. all.Take(max)] : null, max, MapFields.WriteId, MapFields.ReadId)
             is { } read ? [.. read] : default;
-
-    private static IPEndPoint? EndpointOf(string? text) => text is not null && IPEndPoint.TryParse(text, out IPEndPoint? endpoint) && endpoint.Port > 0 ? endpoint : null;
 }

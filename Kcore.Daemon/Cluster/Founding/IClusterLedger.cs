@@ -54,7 +54,7 @@ internal interface IClusterLedger
     Task CloseAsync(bool discard);
 
     /// <summary>Asks the leader to admit a node. Returns null if it was admitted, otherwise the reason.</summary>
-    Task<string?> AdmitAsync(NodeId node, JoinRequest request, CancellationToken token);
+    Task<JoinRefusal?> AdmitAsync(NodeId node, JoinRequest request, CancellationToken token);
 
     /// <summary>Asks the leader to dissolve this cluster for the target. The log refuses if the cluster has allocated anything.</summary>
     Task DissolveAsync(UInt128 target, CancellationToken token);

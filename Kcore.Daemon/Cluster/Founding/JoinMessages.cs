@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 
@@ -10,6 +11,14 @@ namespace Kcore.Daemon.Cluster.Founding;
 /// <param name="Software">Level 0 and an empty version if the sender's version does not report them.</param>
 internal sealed record JoinRequest(string Name, UInt128 Store, NodeSoftware Software)
 {
+    /// <summary>
+    /// The advertised address, to which the member connects back. Null up to 0.3.0, and from a member that follows a recovery.
+    /// </summary>
+    public IPEndPoint? Endpoint { get; init; }
+
+    /// <inheritdoc cref="HelloMessage.LocalAddress"/>
+    public IPAddress? LocalAddress { get; init; }
+
     public ReadOnlyMemory<byte> Encode() => MapFields.Write(this, Fields);
 
     /// <exception cref="WireFormatException">The bytes are not a valid join request.</exception>
@@ -18,14 +27,20 @@ internal sealed record JoinRequest(string Name, UInt128 Store, NodeSoftware Soft
     private static JoinRequest Fields(ref MapFields f, JoinRequest? v) => new(
         f.OptionalText(1, v?.Name, WireLimits.NameBytes) ?? "",
         f.OptionalId(2, v?.Store) ?? default,
-        new NodeSoftware((int)f.Number(3, (ulong?)v?.Software.Level, int.MaxValue), f.OptionalText(4, v?.Software.Version, 64) ?? ""));
+        new NodeSoftware((int)f.Number(3, (ulong?)v?.Software.Level, int.MaxValue), f.OptionalText(4, v?.Software.Version, 64) ?? ""))
+    {
+        Endpoint = f.OptionalEndpoint(5, v?.Endpoint),
+        LocalAddress = f.OptionalAddress(6, v?.LocalAddress),
+    };
 }
 
 /// <summary>The answer to a <see cref="JoinRequest"/>: the cluster with addresses of its members, or the reason of a refusal.</summary>
-internal sealed record JoinReply(ClusterRef? Cluster, ImmutableArray<string> Contacts, string? Refusal)
+internal sealed record JoinReply(ClusterRef? Cluster, ImmutableArray<string> Contacts, JoinRefusal? Refusal)
 {
     /// <summary>Maximum number of addresses, because the new node does not need more.</summary>
     private const int MaxContacts = 32;
+
+    public static JoinReply Refused(JoinRefusal refusal) => new(null, [], refusal);
 
     public ReadOnlyMemory<byte> Encode() => MapFields.Write(this, Fields);
 
@@ -35,5 +50,16 @@ internal sealed record JoinReply(ClusterRef? Cluster, ImmutableArray<string> Con
     private static JoinReply Fields(ref MapFields f, JoinReply? v) => new(
         f.Cluster(1, v?.Cluster),
         [.. f.List<string>(3, v?.Contacts.Take(MaxContacts).ToArray(), MaxContacts, static (ref writer, contact) => writer.WriteString(contact), static (ref reader) => reader.ReadString(64)) ?? []],
-        f.OptionalText(4, v is { Cluster: null } ? v.Refusal ?? "refused" : null));
+        RefusalFields(ref f, v?.Refusal));
+
+    /// <summary>Versions up to 0.3.0 write and read only the text.</summary>
+    private static JoinRefusal? RefusalFields(ref MapFields f, JoinRefusal? v)
+    {
+        string? text = f.OptionalText(4, v?.Text);
+        var reason = (RefusalReason)f.OptionalNumber(5, (ulong?)v?.Reason, int.MaxValue);
+        IPAddress? advertised = f.OptionalAddress(6, v?.Advertised);
+        IPAddress? translated = f.OptionalAddress(7, v?.Translated);
+        RefusalReason known = Enum.IsDefined(reason) ? reason : RefusalReason.Other;
+        return text is null ? null : new JoinRefusal(known, text) { Advertised = advertised, Translated = translated };
+    }
 }

@@ -35,15 +35,20 @@ internal sealed class Candidate(IPEndPoint endpoint, Backoff backoff)
     public bool HasAnswered { get; set; }
 
     /// <summary>The address is known only from a multicast announcement, which any host on the LAN can send.</summary>
-    public bool IsGuess => IsAnnounced && !HasAnswered;
+    public bool IsGuess => IsAnnounced && !HasAnswered && !IsSeed;
 
     public bool IsAnnounced { get; init; }
+
+    /// <summary>The setting <c>join</c> names the address.</summary>
+    public bool IsSeed { get; set; }
 }
 
 /// <summary>The addresses of all candidates.</summary>
 /// <param name="Known">Addresses that were configured or stored, that a node with the same key sent, or at which one answered.</param>
 /// <param name="Guessed">Addresses that were only announced on the LAN.</param>
-internal sealed record CandidatePlaces(ImmutableArray<IPAddress> Known, ImmutableArray<IPAddress> Guessed);
+/// <param name="Seeds">The known addresses that were configured.</param>
+internal sealed record CandidatePlaces(
+    ImmutableArray<IPAddress> Known, ImmutableArray<IPAddress> Guessed, ImmutableArray<IPAddress> Seeds);
 
 /// <summary>The answer to a greeting.</summary>
 internal sealed record Encounter(IPEndPoint Endpoint, NodeId Peer, HelloMessage Hello);
@@ -69,7 +74,7 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     private readonly Dictionary<IPEndPoint, Candidate> _candidates = [];
     private readonly HashSet<IPEndPoint> _callers = [];
     private readonly HashSet<string> _unknownSeeds = new(StringComparer.Ordinal);
-    private volatile CandidatePlaces _places = new([], []);
+    private volatile CandidatePlaces _places = new([], [], []);
     private TimeSpan _restUntil;
 
     public IReadOnlyCollection<Candidate> Candidates => _candidates.Values;
@@ -93,6 +98,17 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     {
         Add(endpoint);
         _candidates.GetValueOrDefault(endpoint)?.NextTry = now + Arrival;
+    }
+
+    private void AddSeed(IPEndPoint endpoint)
+    {
+        Add(endpoint);
+        Candidate? candidate = _candidates.GetValueOrDefault(endpoint);
+        if (candidate is { IsSeed: false })
+        {
+            candidate.IsSeed = true;
+            PublishPlaces();
+        }
     }
 
     private void Add(IPEndPoint endpoint, bool isAnnounced)
@@ -150,7 +166,7 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
             {
                 foreach (IPAddress address in await Dns.GetHostAddressesAsync(host, AddressFamily.InterNetwork, token))
                 {
-                    Add(new IPEndPoint(address, port));
+                    AddSeed(new IPEndPoint(address, port));
                 }
 
                 _unknownSeeds.Remove(host);
@@ -238,7 +254,8 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
 
     private void PublishPlaces() => _places = new(
         [.. _candidates.Values.Where(c => !c.IsGuess).Select(c => c.Endpoint.Address).Distinct()],
-        [.. _candidates.Values.Where(c => c.IsGuess).Select(c => c.Endpoint.Address).Distinct()]);
+        [.. _candidates.Values.Where(c => c.IsGuess).Select(c => c.Endpoint.Address).Distinct()],
+        [.. _candidates.Values.Where(c => c.IsSeed).Select(c => c.Endpoint.Address).Distinct()]);
 
     /// <summary>Sends a greeting and ignores the answer.</summary>
     public async Task TellAsync(IPEndPoint endpoint, HelloMessage hello, CancellationToken token)
@@ -258,7 +275,8 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     {
         try
         {
-            (NodeId peer, ReadOnlyMemory<byte> body) = await calls.CallAsync(candidate.Endpoint, StreamKind.Hello, hello.Encode(), token);
+            (NodeId peer, ReadOnlyMemory<byte> body) = await calls.CallAsync(
+                candidate.Endpoint, StreamKind.Hello, local => (hello with { LocalAddress = local }).Encode(), token);
             HelloMessage answer = HelloMessage.Decode(body);
             candidate.Seeker = answer.Cluster is null ? peer : null;
             candidate.SeekerHeard = now;

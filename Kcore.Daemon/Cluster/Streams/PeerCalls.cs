@@ -14,8 +14,14 @@ internal sealed class PeerCalls(PeerConnector connector) : IDisposable
     private readonly ConcurrentDictionary<IPEndPoint, PeerStream> _idle = [];
 
     /// <inheritdoc cref="PeerConnector.CallAsync"/>
+    public Task<(NodeId Peer, ReadOnlyMemory<byte> Body)> CallAsync(
+        IPEndPoint endpoint, StreamKind kind, ReadOnlyMemory<byte> body, CancellationToken token) =>
+        CallAsync(endpoint, kind, _ => body, token);
+
+    /// <inheritdoc cref="PeerConnector.CallAsync"/>
+    /// <param name="bodyFor">Returns the request, given the local address of the connection.</param>
     public async Task<(NodeId Peer, ReadOnlyMemory<byte> Body)> CallAsync(
-        IPEndPoint endpoint, StreamKind kind, ReadOnlyMemory<byte> body, CancellationToken token)
+        IPEndPoint endpoint, StreamKind kind, Func<IPAddress, ReadOnlyMemory<byte>> bodyFor, CancellationToken token)
     {
         if (_idle.TryRemove(endpoint, out PeerStream? used))
         {
@@ -35,10 +41,19 @@ internal sealed class PeerCalls(PeerConnector connector) : IDisposable
 
         async Task<(NodeId, ReadOnlyMemory<byte>)> CallOnAsync(PeerStream stream)
         {
-            (NodeId, ReadOnlyMemory<byte>) answer = await connector.CallOnAsync(stream, kind, body, token);
+            (NodeId, ReadOnlyMemory<byte>) answer = await connector.CallOnAsync(stream, kind, bodyFor(stream.LocalAddress), token);
             _idle[endpoint] = stream;
             return answer;
         }
+    }
+
+    /// <summary>Opens the stream for the next call to this address, and checks that the expected node answers there.</summary>
+    /// <exception cref="IOException">The node could not be reached, or another node answered.</exception>
+    public async Task OpenAsync(IPEndPoint endpoint, NodeId expected, CancellationToken token)
+    {
+        PeerStream opened = await connector.OpenDirectAsync(endpoint, expected, silenceLimit: null, token);
+        _opened.Add(opened);
+        _idle[endpoint] = opened;
     }
 
     public void Dispose()

@@ -12,7 +12,8 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.Daemon.Cluster.Streams;
 
 /// <summary>Answers one request. It can send any number of frames and must mark the last one.</summary>
-internal delegate Task StreamHandler(NodeId peer, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token);
+internal delegate Task StreamHandler(
+    StreamOrigin origin, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token);
 
 /// <summary>Serves a stream that stays open after its first frame, until the peer or the token ends it.</summary>
 internal delegate Task SessionHandler(NodeId peer, ReadOnlyMemory<byte> first, PeerStream stream, CancellationToken token);
@@ -137,7 +138,7 @@ internal sealed partial class PeerListener(
             }
             else
             {
-                await AnswerAsync(peer, frame, tls, limit.Token);
+                await AnswerAsync(new StreamOrigin(peer, address, tls.LocalAddress), frame, tls, limit.Token);
             }
         }
         catch (Exception e) when (e is IOException or OperationCanceledException or InvalidDataException or WireFormatException or SocketException
@@ -156,12 +157,12 @@ internal sealed partial class PeerListener(
     }
 
     /// <summary>Answers requests until the peer closes the stream. See <see cref="PeerCalls"/>.</summary>
-    private async Task AnswerAsync(NodeId peer, StreamFrame? next, PeerStream tls, CancellationToken token)
+    private async Task AnswerAsync(StreamOrigin origin, StreamFrame? next, PeerStream tls, CancellationToken token)
     {
         while (next is { } request && handlers.TryGetValue(request.Kind, out StreamHandler? handler))
         {
             bool isComplete = false;
-            await handler(peer, request.Body, ReplyAsync, token);
+            await handler(origin, request.Body, ReplyAsync, token);
             next = isComplete ? await StreamFrame.ReadAsync(tls, token) : null;
 
             ValueTask ReplyAsync(ReadOnlyMemory<byte> body, bool last)

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Security;
 using Kcore.Daemon.Platform;
 using Kcore.Gossip;
@@ -15,6 +16,9 @@ internal sealed class PeerStream : SslStream, IAbortable
 
     /// <summary>The node through which this node has opened the stream. Null if it is direct.</summary>
     public NodeId? Relay { get; init; }
+
+    /// <summary>The address of this end of the connection.</summary>
+    public IPAddress LocalAddress => ((IPEndPoint)_socket.LocalEndPoint!).Address;
 
     /// <summary>The bytes below TLS.</summary>
     public Stream Connection => _socket;

@@ -92,9 +92,10 @@ internal sealed partial class KeyRequests(
     /// Answers requests of the kind <see cref="StreamKind.Keys"/>. Only members of this cluster receive a key, over a stream on which they proved
     /// that they have one.
     /// </summary>
-    public async Task HandleAsync(NodeId peer, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token)
+    public async Task HandleAsync(
+        StreamOrigin origin, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token)
     {
-        byte[] answer = Answer(peer, KeyRequest.Decode(body));
+        byte[] answer = Answer(origin.Node, KeyRequest.Decode(body));
         try
         {
             await reply(answer, true);

@@ -104,11 +104,13 @@ internal sealed class LedgerStreams(ClusterLedger ledger, TimeProvider time)
     }
 
     /// <summary>Serves <see cref="StreamKind.LogReport"/>.</summary>
-    public Task HandleReportAsync(NodeId peer, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token) =>
+    public Task HandleReportAsync(
+        StreamOrigin origin, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token) =>
         AnswerAsync(body, reply, async (open, _) => LogReportCodec.Encode(await open.Loop.ReportAsync(token)));
 
     /// <summary>Serves <see cref="StreamKind.Transfer"/>.</summary>
-    public Task HandleTransferAsync(NodeId peer, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token) =>
+    public Task HandleTransferAsync(
+        StreamOrigin origin, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token) =>
         AnswerAsync(body, reply, async (open, request) => NodeBytes(await HandOverAsync(open, request.Command.Span is { Length: NodeId.ByteCount } id ? NodeId.FromBytes(id) : null, token)));
 
     /// <summary>Transfers the leadership from this node to <paramref name="to"/>, or to any voter if it is null.</summary>

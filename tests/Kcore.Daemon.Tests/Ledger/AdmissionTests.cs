@@ -25,9 +25,11 @@ public sealed class AdmissionTests
             new GossipInput.PutCluster(index, index + 1, 1, [new LocalWrite(FactKeys.LogLevel, (ushort)FactKind.LogLevel, FactCodec.Encode(new LogLevelFact(5)), Version: index + 1)]), default);
         await node.Catalog.Current.WhenAsync(s => s.View.LogLevel == 5, default).WaitAsync(TimeSpan.FromSeconds(30));
 
-        string? refusal = await node.Ledger.AdmitAsync(TestFacts.B, new JoinRequest("node-b", Store, new NodeSoftware(4, "0.4.0")), default);
-        Assert.Contains("upgrade kcored on node-b", refusal, StringComparison.Ordinal);
-        Assert.Contains("(feature level 4, needed: 5)", refusal, StringComparison.Ordinal);
+        JoinRefusal? refusal = await node.Ledger.AdmitAsync(
+            TestFacts.B, new JoinRequest("node-b", Store, new NodeSoftware(4, "0.4.0")), default);
+        Assert.Contains("upgrade kcored on node-b", refusal?.Text, StringComparison.Ordinal);
+        Assert.Contains("(feature level 4, needed: 5)", refusal?.Text, StringComparison.Ordinal);
+        Assert.Equal(RefusalReason.VersionTooOld, refusal?.Reason);
         Assert.Single(node.Catalog.Current.Current.View.Admissions);
 
         Assert.Null(await node.Ledger.AdmitAsync(TestFacts.B, new JoinRequest("node-b", Store, new NodeSoftware(5, "0.5.0")), default));
@@ -42,9 +44,11 @@ public sealed class AdmissionTests
         await node.Catalog.Current.WhenAsync(s => s.View.Admissions.Length == 2, default).WaitAsync(TimeSpan.FromSeconds(30));
         ulong before = node.Ledger.Status!.AppliedIndex;
 
-        string? refusal = await node.Ledger.AdmitAsync(TestFacts.C, new JoinRequest("h5", Commands.Id(71), new NodeSoftware(5, "0.5.0")), default);
+        JoinRefusal? refusal = await node.Ledger.AdmitAsync(
+            TestFacts.C, new JoinRequest("h5", Commands.Id(71), new NodeSoftware(5, "0.5.0")), default);
 
-        Assert.Contains("kctl node remove h5", refusal, StringComparison.Ordinal);
+        Assert.Contains("kctl node remove h5", refusal?.Text, StringComparison.Ordinal);
+        Assert.Equal(RefusalReason.NameTaken, refusal?.Reason);
         Assert.Equal(before, node.Ledger.Status!.AppliedIndex);
         Assert.Null(await node.Ledger.AdmitAsync(TestFacts.B, new JoinRequest("h5", Store, new NodeSoftware(5, "0.5.0")), default));
     }

@@ -19,7 +19,7 @@ namespace Kcore.Fuzz.Targets;
 internal static class PeerTargets
 {
     public static readonly Func<FuzzTarget>[] All =
-        [Frame, Hello, Join, Joined, AskKey, GiveKey, Propose, Proposed, Forward, Forwarded, Relay, Dns, Icmp];
+        [Frame, Hello, Join, Joined, SeedList, AskKey, GiveKey, Propose, Proposed, Forward, Forwarded, Relay, Dns, Icmp];
 
     private static readonly ClusterRef Home = new(UInt128.Parse("00112233445566778899aabbccddeeff", System.Globalization.NumberStyles.AllowHexSpecifier, System.Globalization.CultureInfo.InvariantCulture), 3);
 
@@ -70,15 +70,34 @@ internal static class PeerTargets
 
     private static FuzzTarget Join() => Message(
         "join-request",
-        [new JoinRequest("node-a", Home.Id, new NodeSoftware(1, "0.1.0")).Encode()],
+        [
+            new JoinRequest("node-a", Home.Id, new NodeSoftware(1, "0.1.0"))
+            {
+                Endpoint = Endpoint,
+                LocalAddress = Endpoint.Address,
+            }.Encode(),
+        ],
         bytes => JoinRequest.Decode(bytes),
         value => ((JoinRequest)value).Encode());
 
     private static FuzzTarget Joined() => Message(
         "join-reply",
-        [new JoinReply(Home, ["192.0.2.1:7946", "192.0.2.2:7946"], null).Encode(), new JoinReply(null, [], "no").Encode()],
+        [
+            new JoinReply(Home, ["192.0.2.1:7946", "192.0.2.2:7946"], null).Encode(),
+            JoinReply.Refused(JoinRefusal.Other("no")).Encode(),
+            JoinReply.Refused(JoinRefusal.BehindNat("node-b", IPAddress.Loopback, Endpoint.Address)).Encode(),
+        ],
         bytes => JoinReply.Decode(bytes),
         value => ((JoinReply)value).Encode());
+
+    private static FuzzTarget SeedList() => new(
+        "seeds",
+        new ByteMutator(isBigEndian: true),
+        ["192.0.2.1, node-b.example:7946"u8.ToArray()],
+        bytes => Contracts.Seeds.Normalize(System.Text.Encoding.UTF8.GetString(bytes)))
+    {
+        IsRefusal = exception => exception is FormatException,
+    };
 
     private static FuzzTarget AskKey() => Message(
         "key-request",

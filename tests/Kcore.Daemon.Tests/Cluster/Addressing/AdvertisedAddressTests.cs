@@ -159,6 +159,39 @@ public sealed class AdvertisedAddressTests
             current)));
     }
 
+    [Theory]
+    [InlineData("10.0.1.2", "203.0.113.20", "10.0.1.3")]
+    [InlineData("10.0.1.2", "10.0.1.3", "10.0.1.3")]
+    [InlineData("198.51.100.10", "10.0.1.3", "203.0.113.20")]
+    [InlineData("198.51.100.10,10.0.1.2", "203.0.113.20", "10.0.1.3")]
+    [InlineData("", "203.0.113.20", "10.0.1.3")]
+    public void A_new_node_takes_the_network_of_its_seed_and_otherwise_the_private_one(string seeds, string current, string expected)
+    {
+        PeerRoute[] found = [Route("198.51.100.10", "eth0", "203.0.113.20"), Route("10.0.1.2", "eth1", "10.0.1.3")];
+
+        Assert.Equal(expected, Address(Choose(
+            [Device("eth0", "203.0.113.20", metric: 0), Device("eth1", "10.0.1.3")],
+            [.. found.Select(route => route with { Peer = Candidate(route.Peer.Address) })],
+            current)));
+
+        PeerAddress Candidate(IPAddress address) => new(address, Answers: false, IsCandidate: true)
+        {
+            IsSeed = seeds.Split(',').Contains(address.ToString(), StringComparer.Ordinal),
+        };
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_member_keeps_its_public_address_although_it_knows_a_private_one_of_its_peer(bool answers)
+    {
+        PeerRoute member = Route("198.51.100.10", "eth0", "203.0.113.20", answers);
+        PeerRoute seed = Route("10.0.1.2", "eth1", "10.0.1.3", answers: false);
+
+        Assert.Equal("203.0.113.20", Address(Choose(
+            [Device("eth0", "203.0.113.20", metric: 0), Device("eth1", "10.0.1.3")], [member, seed], current: "203.0.113.20")));
+    }
+
     [Fact]
     public void An_address_on_loopback_counts_when_the_kernel_reaches_peers_from_it()
     {

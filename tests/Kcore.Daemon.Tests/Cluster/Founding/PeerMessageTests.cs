@@ -125,7 +125,11 @@ public sealed class PeerMessageTests
     [Fact]
     public void A_request_to_join_is_read_as_it_was_sent()
     {
-        var request = new JoinRequest("node-a", Uid.NewRandom(), new NodeSoftware(7, "1.2.3"));
+        var request = new JoinRequest("node-a", Uid.NewRandom(), new NodeSoftware(7, "1.2.3"))
+        {
+            Endpoint = Endpoint,
+            LocalAddress = IPAddress.Loopback,
+        };
 
         Assert.Equal(request, JoinRequest.Decode(request.Encode()));
     }
@@ -144,11 +148,19 @@ public sealed class PeerMessageTests
     [Fact]
     public void A_refusal_to_join_gives_its_reason()
     {
-        JoinReply read = JoinReply.Decode(new JoinReply(null, [], "the name is taken").Encode());
+        var refusal = JoinRefusal.BehindNat("node-b", IPAddress.Parse("192.168.1.10"), Endpoint.Address);
+
+        JoinReply read = JoinReply.Decode(JoinReply.Refused(refusal).Encode());
 
         Assert.Null(read.Cluster);
-        Assert.Equal("the name is taken", read.Refusal);
+        Assert.Equal(refusal, read.Refusal);
     }
+
+    [Theory]
+    [InlineData("82039004a26e6f")]
+    [InlineData("83039004a26e6f0563")]
+    public void A_refusal_without_a_known_reason_keeps_its_text(string bytes) =>
+        Assert.Equal(JoinRefusal.Other("no"), JoinReply.Decode(Convert.FromHexString(bytes)).Refusal);
 
     [Fact]
     public void A_proposal_and_its_answers_are_read_as_they_were_sent()

@@ -36,6 +36,7 @@ public sealed class RendezvousTests : IDisposable
         _rendezvous.Add(Announced("192.0.2.77", "another key"), TimeSpan.Zero);
 
         Assert.Equal("192.0.2.5", Assert.Single(_rendezvous.Places.Known).ToString());
+        Assert.Equal("192.0.2.5", Assert.Single(_rendezvous.Places.Seeds).ToString());
         Assert.Equal("192.0.2.66", Assert.Single(_rendezvous.Places.Guessed).ToString());
     }
 

@@ -1,6 +1,6 @@
 using FsCheck;
 using FsCheck.Fluent;
-using Kcore.Daemon.Cluster.Founding;
+using Kcore.Contracts;
 using Kcore.Daemon.Tests.Catalog.Validation;
 
 namespace Kcore.Daemon.Tests.Cluster.Founding;
@@ -27,6 +27,12 @@ public sealed class SeedsTests
     [InlineData("a:+1")]
     [InlineData("a:1:2")]
     [InlineData("fe80::1")]
+    [InlineData("[2001:db8:1::1]")]
+    [InlineData("[2001:db8:1::1]:7946")]
+    [InlineData("0.0.0.0")]
+    [InlineData("0:7946")]
+    [InlineData("a%n")]
+    [InlineData("a\nb")]
     [InlineData("a b")]
     [InlineData("a/b")]
     public void What_is_no_host_and_port_is_refused_with_its_text(string text) =>
@@ -41,11 +47,17 @@ public sealed class SeedsTests
     }
 
     [Fact]
+    public void The_normal_form_has_no_blanks_and_no_default_port() => Assert.Equal("a,b:80", Seeds.Normalize(" a ,,\nb:080,"));
+
+    [Fact]
     public void Any_text_is_parsed_or_refused() => Prop.ForAll(NetworkRequestTests.Texts(), text =>
     {
         try
         {
-            return Seeds.Parse(text, 7946).All(s => s.Port is > 0 and <= 65535 && s.Host.Length > 0);
+            string normal = Seeds.Normalize(text);
+            return Seeds.Parse(text, 7946).All(s => s.Port is > 0 and <= 65535 && s.Host.Length > 0)
+                && Seeds.Parse(normal, 7946).SequenceEqual(Seeds.Parse(text, 7946))
+                && normal.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or ':' or ',');
         }
         catch (FormatException)
         {

@@ -30,7 +30,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
             Tls(1, Server),
             new Dictionary<StreamKind, StreamHandler>
             {
-                [StreamKind.Hello] = async (peer, body, reply, _) => await reply((byte[])[(byte)peer.Value, .. body.Span], true),
+                [StreamKind.Hello] = async (from, body, reply, _) => await reply((byte[])[(byte)from.Node.Value, .. body.Span], true),
                 [StreamKind.Gossip] = async (_, _, reply, _) =>
                 {
                     await reply(new byte[] { 1 }, false);
@@ -67,7 +67,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
     {
         ClusterTls tls = Tls(1, Client);
         using var calls = new PeerCalls(Connector(tls));
-        await calls.CallAsync(_endpoint, StreamKind.Hello, default, default);
+        await calls.CallAsync(_endpoint, StreamKind.Hello, ReadOnlyMemory<byte>.Empty, default);
 
         _owned.OfType<KeyRing>().Last().Replace([Secret(2)], Secret(2).KeyId);
 
@@ -79,7 +79,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
     public async Task A_second_call_gets_a_new_stream_if_the_peer_answers_only_once_on_each()
     {
         using var calls = new PeerCalls(Connector(Tls(1, Client)));
-        await calls.CallAsync(_endpoint, StreamKind.Replica, default, default);
+        await calls.CallAsync(_endpoint, StreamKind.Replica, ReadOnlyMemory<byte>.Empty, default);
 
         Assert.Equal([0xB, 7], (await calls.CallAsync(_endpoint, StreamKind.Hello, new byte[] { 7 }, default)).Body.ToArray());
     }

@@ -1,0 +1,86 @@
+using System.Net;
+
+namespace Kcore.Daemon.Cluster.Founding;
+
+/// <summary>The numbers are part of the wire format.</summary>
+internal enum RefusalReason
+{
+    /// <summary>A cause that may end by itself, or one that an older or newer member gives only as text.</summary>
+    Other = 0,
+
+    NameTaken = 1,
+
+    /// <summary>The new node cannot read the Raft log of the cluster.</summary>
+    VersionTooOld = 2,
+
+    /// <summary>The connections of the new node arrive from the address of a NAT router.</summary>
+    BehindNat = 3,
+
+    /// <summary>The member cannot connect to the advertised address of the new node, and there is no NAT.</summary>
+    Unreachable = 4,
+
+    /// <summary>The member answers at the address of a NAT router, but not at its advertised address.</summary>
+    MemberBehindNat = 5,
+
+    /// <summary>The member answers at one of its addresses, but not at the advertised one.</summary>
+    MemberUnreachable = 6,
+}
+
+/// <summary>Why a node cannot join through a member.</summary>
+/// <param name="Text">The cause and its solution, for people. At most 512 bytes.</param>
+internal sealed record JoinRefusal(RefusalReason Reason, string Text)
+{
+    /// <summary>The advertised address that cannot be used. Null if the reason is not an address.</summary>
+    public IPAddress? Advertised { get; init; }
+
+    /// <summary>The address under which NAT shows that node to the other one. Null without NAT.</summary>
+    public IPAddress? Translated { get; init; }
+
+    /// <summary>Whether the cause lies between the two hosts, so that another member may admit the node.</summary>
+    public bool ConcernsPath => Advertised is not null;
+
+    /// <summary>Whether the only evidence is a failed connection, which lost packets or a busy host can cause too.</summary>
+    public bool NeedsConfirmation => Reason is RefusalReason.Unreachable or RefusalReason.MemberUnreachable;
+
+    public static JoinRefusal Other(string text) => new(RefusalReason.Other, text);
+
+    public static JoinRefusal BehindNat(string node, IPAddress advertised, IPAddress translated) => new(
+        RefusalReason.BehindNat,
+        $"node {node} is behind NAT: it advertises {advertised}, but its connection arrives from {translated}. "
+            + "Connect the hosts by a VPN, and join by the member's address in it")
+    {
+        Advertised = advertised,
+        Translated = translated,
+    };
+
+    /// <param name="source">The address from which the node has connected.</param>
+    public static JoinRefusal Unreachable(string node, IPEndPoint advertised, IPAddress source) => new(
+        RefusalReason.Unreachable,
+        $"the member cannot connect back to node {node} at {advertised}. Allow TCP port {advertised.Port} in the firewalls on the way"
+            + (source.Equals(advertised.Address) ? "" : $", or set advertise to {source} on {node}"))
+    {
+        Advertised = advertised.Address,
+    };
+
+    public static JoinRefusal MemberBehindNat(string member, IPAddress advertised, IPAddress translated) => new(
+        RefusalReason.MemberBehindNat,
+        $"member {member} is behind NAT: it answers at {translated}, but advertises {advertised}, which this host cannot reach. "
+            + "Connect the hosts by a VPN, and join by the member's address in it")
+    {
+        Advertised = advertised,
+        Translated = translated,
+    };
+
+    /// <param name="contact">The address at which the member has answered.</param>
+    public static JoinRefusal MemberUnreachable(string member, IPEndPoint advertised, IPAddress contact) => new(
+        RefusalReason.MemberUnreachable,
+        $"member {member} answers at {contact}, but advertises {advertised}, which this host cannot reach. "
+            + $"Connect this host to that network, and allow TCP port {advertised.Port} in the firewalls on the way")
+    {
+        Advertised = advertised.Address,
+    };
+}
+
+/// <summary>The result of this node's latest attempt to join.</summary>
+/// <param name="Member">The name of the member that was asked.</param>
+internal sealed record RefusedJoin(JoinRefusal Refusal, string Member, DateTimeOffset At);
