@@ -54,8 +54,11 @@ public sealed class SocketEndpoint(string path, string? credential = null) : Api
         (SocketError.AccessDenied, _) or (_, EACCES) => new ProblemException(new Problem(
             ErrorCode.PermissionDenied,
             $"you may not use kcored's socket {path}",
-            ["the socket is open to root and to members of the group kcore", "a new member of the group has to log in again", "sudo kctl works without it"],
-            Remedy.Run("sudo usermod -aG kcore $USER"))),
+            ["use sudo, or a token: the socket is open only to root and to the group kcore, whose members can become root on all hosts"],
+            Remedy: null)
+        {
+            Reason = Reasons.NeedsRoot,
+        }),
         (_, ENOENT or ENOTDIR) or (SocketError.AddressNotAvailable, _) => Down(path, "there is no such socket: kcored is not running here"),
         (SocketError.ConnectionRefused, _) or (_, ECONNREFUSED) => Down(path, "nobody listens on the socket: kcored is not running"),
         _ => Down(path, e.Message),

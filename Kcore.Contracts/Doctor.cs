@@ -14,4 +14,7 @@ public sealed record DoctorCheck(string Name, string Result, ImmutableArray<stri
 {
     /// <summary>Advice that is no problem. Null if there is none.</summary>
     public string? Note { get; init; }
+
+    /// <summary>The <see cref="Remedy.Condition"/> of <see cref="Next"/>.</summary>
+    public string? Condition => Next is null ? null : Remedy.Run(Next).Condition;
 }

@@ -27,7 +27,7 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
     public string? Next => Remedy?.Command;
 
     /// <summary>Null if <see cref="Next"/> says everything.</summary>
-    public Remedy? Action => Remedy is { Arguments: not null } or { Declares: true } ? Remedy : null;
+    public Remedy? Action => Remedy is { Arguments: not null } or { Declares: true } or { Condition: not null } ? Remedy : null;
 
     /// <summary>One of <see cref="Reasons"/>. Null if programs need to know only the code.</summary>
     public string? Reason { get; init; }
@@ -81,6 +81,9 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
 public static class Reasons
 {
     public const string Undelivered = "undelivered", Busy = "busy", NoSuchRoute = "no-such-route", OlderNode = "older-node";
+
+    /// <summary>The user may not open the Unix socket. Only clients create this reason.</summary>
+    public const string NeedsRoot = "needs-root";
 
     /// <summary>Refusals of a login with a second factor.</summary>
     public const string TotpRequired = "totp-required", TooManyCodes = "too-many-codes";

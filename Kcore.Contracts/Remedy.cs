@@ -24,9 +24,14 @@ public sealed partial record Remedy(string Command)
     /// <summary>True if the command creates an object, or is a line of a manifest. A declarative client omits it.</summary>
     public bool? Declares { get; init; }
 
+    /// <summary>What must be true before the user runs a command that cannot be undone. Null for all other commands.</summary>
+    public string? Condition { get => field ?? IrreversibleStep.Of(Command)?.Condition; init; }
+
     /// <summary>The command does the same on every node. Any other must run on the node that has the problem.</summary>
     [JsonIgnore]
     public bool RunsAnywhere { get; init; }
+
+    private string Conditional => $"{Condition} (cannot be undone): {Command}";
 
     /// <summary>A command without a button.</summary>
     public static Remedy Run(string command) => new(command);
@@ -40,7 +45,11 @@ public sealed partial record Remedy(string Command)
 
     public override int GetHashCode() => StringComparer.Ordinal.GetHashCode(Command);
 
-    public override string ToString() => Command;
+    /// <summary>Returns the last line of a report. A command that cannot be undone gets its condition instead of the label.</summary>
+    public string Line(string label = "Next") => Condition is null ? $"{label}: {Command}" : $"If {Conditional}";
+
+    /// <summary>Returns the command for use within a line, after its condition if it has one.</summary>
+    public override string ToString() => Condition is null ? Command : $"if {Conditional}";
 
     /// <summary>Quotes each value.</summary>
     private static Remedy Kctl(FormattableString words) => new("kctl " + string.Format(

@@ -27,7 +27,7 @@ internal sealed class RemoteHost : IDisposable
         {
             _directory.Delete();
             throw CommandFailure.Invalid(
-                $"KCORE_HOST must be like ssh://root@node-a, not '{address}'", Remedy.Run("ssh root@node-a kctl status"),
+                $"KCORE_HOST must be like ssh://root@node-a, not '{address}'", next: null,
                 "with a token, https://node-a:8443 works too");
         }
 

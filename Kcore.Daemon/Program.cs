@@ -179,7 +179,7 @@ static int Recover(string? file, Dictionary<string, string?> flags, RecoverFlags
         Console.Error.WriteLine($"kcored recover: {e.Message}");
         if (e is RecoveryRefusedException { Next: { } remedy })
         {
-            Console.Error.WriteLine($"Next: {remedy}");
+            Console.Error.WriteLine(remedy.Line());
         }
 
         return e is ConfigurationException ? CommandLine.UsageError : Failure;

@@ -29,5 +29,5 @@ internal sealed class CniError(int code, string message, string details = "") : 
             _ => Own + (int)failure.ExitCode,
         },
         failure.Problem.Message,
-        string.Join("; ", failure.Problem.Details.Append(failure.Problem.Next).OfType<string>()));
+        string.Join("; ", failure.Problem.Details.Append(failure.Problem.Remedy?.ToString()).OfType<string>()));
 }

@@ -188,7 +188,7 @@ internal sealed class CniPlugin(CniRequest request, KcoreClient client, Func<Pro
         }
         catch (ProblemException failure)
         {
-            throw new CniError(CniError.NotAvailable, failure.Problem.Message, failure.Problem.Next ?? "");
+            throw new CniError(CniError.NotAvailable, failure.Problem.Message, $"{failure.Problem.Remedy}");
         }
     }
 }

@@ -90,7 +90,7 @@ internal sealed class CniRequest
             }
             catch (ProblemException failure)
             {
-                throw new CniError(CniError.InvalidConfiguration, $"reuseAfter: {failure.Problem.Message}", failure.Problem.Next ?? "");
+                throw new CniError(CniError.InvalidConfiguration, $"reuseAfter: {failure.Problem.Message}", $"{failure.Problem.Remedy}");
             }
         }
     }

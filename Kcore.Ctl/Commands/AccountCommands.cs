@@ -94,13 +94,13 @@ internal sealed class AccountCommands(
         return command.Does(open, (parsed, session) =>
         {
             string token = parsed.Required(name);
-            Remedy next = Remedy.RenewToken(token);
-            string text = GivenText.Of(parsed.GetValue(expires)) ?? throw CommandFailure.Invalid("--expires is required", next);
+            string text = parsed.Required(expires);
 
             // Other durations without a unit are seconds, which would lock the users of the token out.
             long seconds = char.IsAsciiLetter(text[^1]) && SecondsOf(text) is > 0 and var given
                 ? given
-                : throw CommandFailure.Invalid($"--expires needs a time above 0 with a unit, such as 90d, and not '{text}'", next);
+                : throw CommandFailure.Invalid(
+                    $"--expires needs a time above 0 with a unit, such as 90d, and not '{text}'", Remedy.RenewToken(token));
             session.PrintReceipt(session.Client.RenewToken(token, new RenewTokenRequest { ExpiresAfterSeconds = seconds }));
         });
     }

@@ -179,6 +179,7 @@ internal static class CommandLine
         {
             ProblemException failure = e.Replacement is not null ? NameCorrection.Replaced(e, parsed, words)
                 : e.Problem.Code == ErrorCode.NotFound ? NameCorrection.Of(e, parsed, words, Client(globals, parsed, surroundings))
+                : e.Problem.Reason == Reasons.NeedsRoot ? WithSudo(e, parsed, words)
                 : e;
             ErrorText.Write(surroundings.Error, ManifestCommands.HasFile(parsed) ? failure : InFlags(failure, parsed), format, surroundings.ColourErrors);
             return failure.ExitCode;
@@ -195,6 +196,13 @@ internal static class CommandLine
             ErrorText.Write(surroundings.Error, new CommandFailure(problem), format, surroundings.ColourErrors);
             return ExitCode.Internal;
         }
+    }
+
+    private static ProblemException WithSudo(ProblemException failure, ParseResult parsed, ImmutableArray<string> words)
+    {
+        Correction.Line line = Correction.Line.Of(parsed, words);
+        string typed = CommandText.Of([.. line.Path.Select(command => command.Name), .. line.Rest]);
+        return failure.With(failure.Problem with { Remedy = Remedy.Run($"sudo {typed}") });
     }
 
     private static ProblemException InFlags(ProblemException failure, ParseResult parsed) =>

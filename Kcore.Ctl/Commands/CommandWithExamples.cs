@@ -7,7 +7,7 @@ using System.Globalization;
 
 namespace Kcore.Ctl.Commands;
 
-/// <param name="examples">Complete command lines that <c>--help</c> shows. An error about a missing name shows the first one.</param>
+/// <param name="examples">Complete command lines that <c>--help</c> shows.</param>
 internal sealed class CommandWithExamples(string name, string description, params ImmutableArray<string> examples) : Command(name, description)
 {
     private const int GroupMax = 3;

@@ -35,7 +35,9 @@ internal sealed class Correction
         Line line = Line.Of(parsed, args);
         if (IsValid(parsed))
         {
-            return [.. line.Path.Select(c => c.Name), .. line.Rest, .. Missing(parsed)];
+            // Only the user knows a missing value. That of an example can name an object that exists.
+            ImmutableArray<string> rest = IsIncomplete(parsed) ? ["--help"] : line.Rest;
+            return [.. line.Path.Select(c => c.Name), .. rest];
         }
 
         foreach (ImmutableArray<string> candidate in steps > 0 ? CorrectionSteps.From(parsed, line) : [])
@@ -56,20 +58,17 @@ internal sealed class Correction
 
     private static bool IsFile(SymbolResult child) => child is OptionResult { Implicit: false, Option.Name: ManifestCommands.FileFlag };
 
-    /// <summary>Returns what all examples of a command contain and the command line lacks, with the values of the first example.</summary>
-    private IEnumerable<string> Missing(ParseResult parsed)
+    /// <summary>Whether the command line lacks something that all examples of its command contain.</summary>
+    private bool IsIncomplete(ParseResult parsed)
     {
         if (parsed.Action is HelpWithExamples || parsed.CommandResult.Children.Any(IsFile))
         {
-            return [];
+            return false;
         }
 
         ImmutableArray<CommandResult> examples = CommandWithExamples.Parsed(_root, parsed.CommandResult.Command);
-        return examples is not [var first, ..] ? [] :
-            from part in first.Children
-            where examples.All(e => Has(e, part)) && !Has(parsed.CommandResult, part)
-            from word in part is OptionResult option ? part.Tokens.Select(t => t.Value).Prepend(option.Option.Name) : part.Tokens.Select(t => t.Value)
-            select word;
+        return examples.Take(1).SelectMany(first => first.Children)
+            .Any(part => examples.All(example => Has(example, part)) && !Has(parsed.CommandResult, part));
     }
 
     private static bool Has(CommandResult command, SymbolResult part) => command.Children.Any(child => (child, part) switch

@@ -101,6 +101,12 @@ internal static class CorrectionSteps
             yield break;
         }
 
+        // Its own subcommand comes before a verb of other tools: kctl reboot node restarts no VM.
+        if (command.Subcommands.Any(c => c.Name == word))
+        {
+            yield return [command.Name, word, .. others];
+        }
+
         string[] verbs = [.. command.Parents.OfType<Command>().SelectMany(root => root.Subcommands).SelectMany(Names), .. ForeignWords.Verbs.Keys];
         string? verb = verbs.FirstOrDefault(v => v.Equals(word, StringComparison.OrdinalIgnoreCase));
         if (verb is null && WordDistance.Nearest([.. command.Subcommands.Select(c => c.Name)], word) is { } own)
@@ -149,7 +155,7 @@ internal static class CorrectionSteps
             yield return [.. path, "vm", word, .. others];
         }
 
-        if (command.Subcommands is [var only])
+        if (command.Subcommands is [var only] && ForeignWords.Kind(word) is null)
         {
             yield return [.. path, only.Name, word, .. others];
         }

@@ -177,7 +177,7 @@ internal sealed class CreateVm
             Disks = parsed.GetValue(_from) is not null ? null
                 : string.IsNullOrWhiteSpace(image) ? isos is not null || plain.Os is not null ? null
                     : throw CommandFailure.Invalid(
-                        "--image is required; kctl get images lists the names", Remedy.Declare($"kctl create vm {name} --image debian-13"),
+                        "--image is required", Remedy.ListImages,
                         "--iso installs a system from an ISO file")
                 : [new VmDiskRequest { Image = image, Sha256 = parsed.GetValue(_sha256) }],
             Isos = isos,

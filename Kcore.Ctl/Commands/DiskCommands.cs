@@ -33,7 +33,7 @@ internal static class DiskCommands
             };
             if (request is { SizeBytes: null, From: null })
             {
-                throw CommandFailure.Invalid("--size is required for a new disk", Remedy.Run($"kctl attach disk {wanted} --size 100G"));
+                throw CommandFailure.Invalid("--size is required for a new disk", Remedy.Run("kctl attach disk --help"));
             }
 
             Print(session, session.Client.AttachDisk(wanted, request), DiskText.WriteAttached);

@@ -58,7 +58,7 @@ internal static class ImportVm
         };
         return command.Does(open, (parsed, session) =>
         {
-            string path = parsed.GetValue(file) is { Length: > 0 } given ? given : throw ProblemException.Invalid("a file is required", parsed.Example());
+            string path = parsed.GetValue(file) is { Length: > 0 } given ? given : throw ProblemException.Invalid("a file is required", parsed.HelpCommand());
             var choices = new ImportChoices
             {
                 Name = parsed.GetValue(name),

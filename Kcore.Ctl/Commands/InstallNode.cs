@@ -63,7 +63,7 @@ internal static class InstallNode
 
             if (target.Length == 0 || target[0] == '-')
             {
-                throw CommandFailure.Invalid("--ssh needs a host", parsed.Example());
+                throw CommandFailure.Invalid("--ssh needs a host", parsed.HelpCommand());
             }
 
             return There(session, target, parsed.GetValue(package), settings);

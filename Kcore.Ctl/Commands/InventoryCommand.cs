@@ -89,6 +89,6 @@ internal static class InventoryCommand
         string host = (text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) ? text[Scheme.Length..] : text).TrimEnd('/');
         return host is [not '-', ..] && host.All(c => char.IsAsciiLetterOrDigit(c) || "@.:,[]-_".Contains(c, StringComparison.Ordinal))
             ? host
-            : throw CommandFailure.Invalid($"'{text}' is not a jump host", Remedy.Run("kctl inventory --jump root@node-a"));
+            : throw CommandFailure.Invalid($"'{text}' is not a jump host", Remedy.Run("kctl inventory --help"));
     }
 }

@@ -20,7 +20,7 @@ internal static class IsoOptions
     {
         string[] isos = parsed.GetValue(files) ?? [], sha256 = parsed.GetValue(digests) ?? [];
         return sha256.Length > isos.Length
-            ? throw CommandFailure.Invalid($"--iso-sha256 is given {sha256.Length} times for {isos.Length} ISO files", parsed.Example(), "the first --iso-sha256 is for the first --iso")
+            ? throw CommandFailure.Invalid($"--iso-sha256 is given {sha256.Length} times for {isos.Length} ISO files", parsed.HelpCommand(), "the first --iso-sha256 is for the first --iso")
             : isos.Length == 0 ? null
             : [.. isos.Select((iso, i) => new VmDiskRequest { Image = UserFiles.Image(session, iso)!, Sha256 = sha256.ElementAtOrDefault(i) })];
     }

@@ -30,7 +30,7 @@ internal static class ManifestCommands
         {
             bool isDry = parsed.GetValue(dryRun);
             TimeSpan? limit = parsed.GetValue(timeout) is { } text ? Durations.Parse(text) : null;
-            ImmutableArray<Manifest> manifests = Read(session, parsed.GetValue(files) is { Length: > 0 } given ? given : throw CommandFailure.Invalid("-f FILE is required", parsed.Example()));
+            ImmutableArray<Manifest> manifests = Read(session, parsed.GetValue(files) is { Length: > 0 } given ? given : throw CommandFailure.Invalid("-f FILE is required", parsed.HelpCommand()));
             var run = new ManifestRun(session) { Updates = true, IsDry = isDry };
             ImmutableArray<ManifestRun.Outcome> outcomes = run.Create(manifests);
             return parsed.GetValue(wait) && !isDry ? run.Wait(outcomes, limit) : ExitCode.Done;

@@ -19,6 +19,6 @@ internal static class NoteOptions
         parsed.GetValue(option) is not { Length: > 0 } given ? null
         : Array.Exists(given, text => LabelText.Parse(text).IsEmpty)
             ? throw CommandFailure.Invalid(
-                $"{option.Name} needs a value", Remedy.Run($"{UsageError.Spelling(parsed.CommandResult)} --help"))
+                $"{option.Name} needs a value", parsed.HelpCommand())
         : LabelText.Parse(string.Join(',', given));
 }

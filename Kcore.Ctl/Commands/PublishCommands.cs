@@ -35,7 +35,7 @@ internal static class PublishCommands
         {
             string[] given = parsed.GetValue(rules) is { Length: > 0 } some
                 ? some
-                : throw CommandFailure.Invalid("a port rule is required", Remedy.Run("kctl publish 443:web-01:443"));
+                : throw CommandFailure.Invalid("a port rule is required", Remedy.Run("kctl publish --help"));
             foreach (IGrouping<string, string> guest in given.GroupBy(GuestOf))
             {
                 string? named = parsed.GetValue(network);
@@ -106,7 +106,7 @@ internal static class PublishCommands
         rule.Split(':') is [.., _, var nic, _] && nic.Trim().Length > 0
             ? nic.Trim()
             : throw CommandFailure.Invalid(
-                $"'{rule}' is not a port rule", Remedy.Run("kctl publish 443:web-01:443"),
+                $"'{rule}' is not a port rule", Remedy.Run("kctl publish --help"),
                 "it has the form HOSTPORT:NIC:GUESTPORT or HOSTPORT:NIC:GUESTPORT/udp");
 
     private static string On(string? host, string rule) => host is null ? rule : $"{host}:{rule}";

@@ -17,7 +17,7 @@ internal static class ScheduleRestore
     /// <returns>Null if no schedule is given.</returns>
     public static string? NameIn(ParseResult parsed, Option<string?> schedule, params Option[] excluded) => parsed.GetValue(schedule) is null ? null
         : excluded.FirstOrDefault(option => parsed.GetResult(option) is { Implicit: false }) is { } other
-            ? throw CommandFailure.Invalid($"--schedule and {other.Name} exclude each other", parsed.Example())
+            ? throw CommandFailure.Invalid($"--schedule and {other.Name} exclude each other", parsed.HelpCommand())
         : parsed.Required(schedule);
 
     public static string? TextOf(long? bytesPerSecond) =>

@@ -132,7 +132,10 @@ internal static class NameArgument
 
     public static string Required(this ParseResult parsed, Argument<string?> argument) =>
         parsed.GetValue(argument)?.Trim() is { Length: > 0 } name ? name : throw CommandFailure.Invalid(
-            "name is required", next: parsed.CommandResult.Parent is CommandResult { Command.Name: "create" or "attach" or "reserve" or "pull" } ? parsed.Example() : parsed.ListCommand());
+            "name is required",
+            next: parsed.CommandResult.Parent is CommandResult { Command.Name: "create" or "attach" or "reserve" or "pull" }
+                ? parsed.HelpCommand()
+                : parsed.ListCommand());
 
     public static string Required(this ParseResult parsed, Option<string?> option) =>
         parsed.GetValue(option)?.Trim() is { Length: > 0 } value ? value : throw CommandFailure.Invalid(
@@ -141,7 +144,7 @@ internal static class NameArgument
             {
                 "--network" => Remedy.ListNetworks,
                 "--to" when option.HelpName == "NODE" => Remedy.ListNodes,
-                _ => parsed.Example(),
+                _ => parsed.HelpCommand(),
             });
 
     /// <summary>Returns the command that lists the objects which the command can name.</summary>
@@ -162,7 +165,6 @@ internal static class NameArgument
             _ => Remedy.ListVms,
         };
 
-    /// <summary>Returns a complete example of the command. Returns null if it has none.</summary>
-    public static Remedy? Example(this ParseResult parsed) =>
-        parsed.CommandResult.Command is CommandWithExamples { Examples: [var first, ..] } ? Remedy.Run(first) : null;
+    /// <summary>Returns the command that shows the help. An example is no advice, because it can name an object that exists.</summary>
+    public static Remedy HelpCommand(this ParseResult parsed) => Remedy.Run($"{UsageError.Spelling(parsed.CommandResult)} --help");
 }

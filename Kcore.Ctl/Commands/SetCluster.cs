@@ -60,7 +60,7 @@ internal static class SetCluster
 
             if (changes.Count == 0)
             {
-                throw CommandFailure.Invalid("--https, --address, --link or --url is required", next: Remedy.ServeHttps);
+                throw CommandFailure.Invalid("--https, --address, --link or --url is required", parsed.HelpCommand());
             }
 
             ClusterReport report = session.Client.GetCluster().Value;

@@ -9,9 +9,6 @@ namespace Kcore.Ctl.Commands;
 /// <summary>Explains why the parser rejected a command line, and suggests a valid command.</summary>
 internal static class UsageError
 {
-    /// <summary>Commands that delete or interrupt something.</summary>
-    private static readonly string[] Interrupting = ["delete", "detach", "failover", "move", "rename", "restart", "rollback", "set", "stop", "unreserve"];
-
     /// <param name="args">The words that <paramref name="parsed"/> is the result of.</param>
     public static ProblemException Explain(ParseResult parsed, IReadOnlyList<string> args)
     {
@@ -24,8 +21,8 @@ internal static class UsageError
                 : isGroup ? $"there is no command '{Before(parsed.CommandResult, args, word)} {word}'"
                 : $"'{word}' is one word too many for {spelling}";
             return Correction.Find(parsed.RootCommandResult.Command, args) is { } next ? CommandFailure.Suggest(message, Remedy.Run(next))
-                : isGroup ? Choice(message, command)
-                : CommandFailure.Invalid(message, Remedy.Run($"{spelling} --help"));
+                : isGroup ? Choice(message, parsed)
+                : CommandFailure.Invalid(message, parsed.HelpCommand());
         }
 
         ParseError error = parsed.Errors[0];
@@ -36,11 +33,11 @@ internal static class UsageError
                 option.Tokens.Count == 0 ? $"{option.Option.Name} needs a value"
                 : option.Option.ValueType == typeof(int) || option.Option.ValueType == typeof(int?) || option.Option.ValueType == typeof(long?) ? $"{option.Option.Name} must be a whole number, not '{value}'"
                 : error.Message,
-                Remedy.Run($"{spelling} --help"));
+                parsed.HelpCommand());
         }
 
         return !isGroup
-            ? CommandFailure.Invalid(error.Message, Remedy.Run($"{spelling} --help"))
+            ? CommandFailure.Invalid(error.Message, parsed.HelpCommand())
             : WithKind(parsed, args) ?? MissingWord(parsed);
     }
 
@@ -57,19 +54,15 @@ internal static class UsageError
 
     /// <summary>Creates the error for a command line that lacks a subcommand.</summary>
     public static ProblemException MissingWord(ParseResult parsed) =>
-        Choice($"{Spelling(parsed.CommandResult)} needs one more word", parsed.CommandResult.Command);
+        Choice($"{Spelling(parsed.CommandResult)} needs one more word", parsed);
 
-    /// <summary>Lists the subcommands, with one example.</summary>
-    private static ProblemException Choice(string message, Command command)
+    /// <summary>Lists the subcommands.</summary>
+    private static ProblemException Choice(string message, ParseResult parsed)
     {
-        Command[] choices = [.. command.Subcommands.Where(c => !c.Hidden)];
+        Command[] choices = [.. parsed.CommandResult.Command.Subcommands.Where(c => !c.Hidden)];
         int width = choices.Max(c => c.Name.Length);
-
-        // An example can name an object that exists.
-        Remedy next = command.Parents.Any(p => p is RootCommand) && Interrupting.Contains(command.Name)
-            ? Remedy.Run($"kctl help {command.Name}")
-            : Remedy.Run(CommandWithExamples.Of(command)[0]);
-        return CommandFailure.Invalid(message, next, [.. choices.Select(c => $"{c.Name.PadRight(width)}  {Overview.FirstSentence(c.Description ?? "")}")]);
+        IEnumerable<string> lines = choices.Select(c => $"{c.Name.PadRight(width)}  {Overview.FirstSentence(c.Description ?? "")}");
+        return CommandFailure.Invalid(message, parsed.HelpCommand(), [.. lines]);
     }
 
     /// <summary>Returns the commands in front of an unknown word. The parser also finds commands after it, for example in <c>kctl vm start</c>.</summary>

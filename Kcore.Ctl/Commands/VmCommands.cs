@@ -125,7 +125,7 @@ internal static class VmCommands
             {
                 throw CommandFailure.Invalid(
                     $"nothing to change was given: {string.Join(", ", command.Groups.SelectMany(g => g.Options).Select(o => o.Name))}",
-                    Remedy.Run($"kctl set vm {vm} --memory 4G"));
+                    Remedy.Run("kctl set vm --help"));
             }
 
             VmReceipts.Print(session, session.Client.SetVm(vm, request));

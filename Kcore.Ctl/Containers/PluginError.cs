@@ -6,5 +6,5 @@ namespace Kcore.Ctl.Containers;
 internal static class PluginError
 {
     public static string TextOf(Problem problem) =>
-        string.Join("; ", [problem.Message, .. problem.Details, .. problem.Next is { } next ? [$"next: {next}"] : (string[])[]]);
+        string.Join("; ", [problem.Message, .. problem.Details, .. problem.Remedy is { } next ? [next.Line("next")] : (string[])[]]);
 }

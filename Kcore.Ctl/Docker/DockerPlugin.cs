@@ -36,7 +36,7 @@ internal sealed class DockerPlugin(
         if (surroundings.Variable("LISTEN_FDS") != "1" || surroundings.Variable("RUNTIME_DIRECTORY") is not { } directory)
         {
             surroundings.Error.WriteLine("Error: systemd starts this program when Docker needs it");
-            surroundings.Error.WriteLine("Next: systemctl start kcore-docker.socket");
+            surroundings.Error.WriteLine(Remedy.Run("systemctl start kcore-docker.socket").Line());
             return (int)ExitCode.Usage;
         }
 
@@ -248,7 +248,7 @@ internal sealed class DockerPlugin(
     /// <summary>Returns the command that creates a network of Docker for a network of Kcore.</summary>
     private Remedy CreateCommand() => Networks().FirstOrDefault() is { } network
         ? Remedy.Run($"docker network create -d kcore --ipam-driver kcore --subnet {network.NetworkCidr} {network.Name}")
-        : Remedy.Declare("kctl create network private --type vxlan --gateway-ip 10.250.0.1");
+        : Remedy.Declare("kctl create network --help");
 
     /// <summary>Returns the networks that containers can use.</summary>
     private IEnumerable<NetworkDetail> Networks() => client.ListNetworks().Value

@@ -92,7 +92,7 @@ internal static class BackupText
             output.WriteLine(Printable.Of($"{failure.Node}: {failure.Reason}"));
             if (failure.Next is { } next)
             {
-                output.WriteLine(Printable.Of($"Next, on {failure.Node}: {next}"));
+                output.WriteLine(Printable.Of(Remedy.Run(next).Line($"Next, on {failure.Node}")));
             }
         }
     }

@@ -20,7 +20,7 @@ internal static class DoctorText
 
             if (check.Next is { } next)
             {
-                output.WriteLine(Printable.Of($"  -> {next}"));
+                output.WriteLine(Printable.Of($"  -> {Remedy.Run(next)}"));
             }
         }
     }

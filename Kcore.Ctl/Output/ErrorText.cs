@@ -25,7 +25,8 @@ internal static class ErrorText
 
         if (!string.IsNullOrEmpty(problem.Next))
         {
-            error.WriteLine($"{(failure is CommandFailure { IsSuggestion: true } ? "Did you mean" : "Next")}: {Printable.Of(problem.Next)}");
+            bool isSuggestion = failure is CommandFailure { IsSuggestion: true };
+            error.WriteLine(Printable.Of(isSuggestion ? problem.Remedy!.Line("Did you mean") : problem.Remedy!.Line()));
         }
     }
 
@@ -44,6 +45,11 @@ internal static class ErrorText
         if (problem.Next is not null)
         {
             writer.WriteString("next", problem.Next);
+        }
+
+        if (problem.Remedy?.Condition is not null)
+        {
+            writer.WriteString("condition", problem.Remedy.Condition);
         }
 
         writer.WriteEndObject();

@@ -45,7 +45,7 @@ internal static class FindingLines
 
     private static IEnumerable<string> Below(FindingSummary finding, bool isWide)
     {
-        string[] vms = [.. FatesOf(finding).Select(vm => vm.Action is { } action ? $"{vm.Text}: {action.Command}" : vm.Text!)];
+        string[] vms = [.. FatesOf(finding).Select(vm => vm.Action is { } action ? $"{vm.Text}: {action}" : vm.Text!)];
         string[] consequences =
         [
             .. from following in finding.Consequences ?? []
@@ -68,7 +68,7 @@ internal static class FindingLines
         ];
     }
 
-    private static string[] Command(Remedy? action) => action is null ? [] : [$"-> {action.Command}"];
+    private static string[] Command(Remedy? action) => action is null ? [] : [$"-> {action}"];
 
     private static string[] Limited(string[] items, int most) =>
         items.Length <= most + 1 ? items : [.. items[..most], $"and {items.Length - most} more"];

@@ -1,3 +1,5 @@
+using Kcore.Contracts;
+
 namespace Kcore.Ctl.Output;
 
 /// <summary>Ends a report with the command that helps, in the form that errors use.</summary>
@@ -7,7 +9,7 @@ internal static class NextLine
     {
         if (!string.IsNullOrEmpty(command))
         {
-            output.WriteLine($"Next: {Printable.Of(command)}");
+            output.WriteLine(Printable.Of(Remedy.Run(command).Line()));
         }
     }
 }

@@ -87,7 +87,7 @@ internal static class VmText
 
         foreach (string kept in receipt.KeptDisks ?? [])
         {
-            output.WriteLine(Printable.Of($"  Detached disk: {kept} (kctl delete disk {kept})"));
+            output.WriteLine(Printable.Of($"  Detached disk: {kept}; {Remedy.Run($"kctl delete disk {kept}")}"));
         }
 
         if (receipt.Snapshots is { } count)

@@ -124,7 +124,8 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
             yield return new Finding(
                 FindingKey.OfNetwork("conflict", network.Name),
                 Severity.Failure,
-                $"network {network.Name}: {network.Conflict}; kctl delete network {network.Name}{(network.Home is null ? "" : $" --target-node {name}")}")
+                $"network {network.Name}: {network.Conflict}; "
+                    + Remedy.Run($"kctl delete network {network.Name}" + (network.Home is null ? "" : $" --target-node {name}")))
             {
                 IsClusterWide = network.Home is null,
             };

@@ -35,12 +35,12 @@ internal sealed class DiskService(
         VmRecord vm = locals.FindReady(name);
         DiskFile? kept = string.IsNullOrWhiteSpace(request.From) ? null : _files.Kept.Find(request.From);
         long length = kept is null ? 0 : Host.Files.LengthOf(kept.Path);
-        long? asked = VmRequest.CheckDisk(request.SizeBytes, next: Remedy.Run($"kctl attach disk {name} --size 100G"));
+        long? asked = VmRequest.CheckDisk(request.SizeBytes, next: Remedy.Run("kctl attach disk --help"));
         long bytes = VmDisk.SizeFor(asked, length) ?? length;
         string? storage = string.IsNullOrWhiteSpace(request.StorageName) ? kept?.Storage : request.StorageName.Trim().ToLowerInvariant();
         if (bytes == 0)
         {
-            throw Errors.Invalid("a new disk needs a size", Remedy.Run($"kctl attach disk {name} --size 100G"));
+            throw Errors.Invalid("a new disk needs a size", Remedy.Run("kctl attach disk --help"));
         }
 
         if (kept is not null && storage != kept.Storage)
@@ -111,7 +111,7 @@ internal sealed class DiskService(
         VmRecord vm = locals.FindReady(name);
         VmDisk found = Find(vm, disk);
         long bytes = VmDisk.SizeFor(VmRequest.CheckDisk(request.SizeBytes, next: Remedy.ListDisksOf(name)), found.Bytes)
-            ?? throw Errors.Invalid("the new size is missing", Remedy.Run($"kctl set disk {name} {disk} --size 200G"));
+            ?? throw Errors.Invalid("the new size is missing", Remedy.Run("kctl set disk --help"));
         if (found.IsReadOnly)
         {
             throw Errors.Precondition($"disk '{disk}' of VM '{name}' is read-only", Remedy.ListDisksOf(name));

@@ -83,7 +83,7 @@ internal sealed class VmChanges(
             request = request with { Network = new NicChoice(vm, nics.Of(vm)).Find(selected)?.Key ?? selected };
         }
 
-        VmRequest.CheckMemory(request.MemoryBytes, next: Remedy.Run($"kctl set vm {name} --memory 2G"));
+        VmRequest.CheckMemory(request.MemoryBytes, next: Remedy.Run("kctl set vm --help"));
         VmRequest.CheckDisk(request.StorageSizeBytes, next: Remedy.ShowVm(name));
         string? machine = request.Machine is null ? null
             : HardwareChoice.CheckMachine(name, request.Machine, (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware));

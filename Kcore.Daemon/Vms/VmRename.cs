@@ -76,22 +76,36 @@ internal sealed class VmRename(
         return TimeSpan.Zero;
     }
 
+    /// <summary>Refuses a VM that runs or has a replica. The error names both obstacles, and suggests the outage last.</summary>
+    internal static void CheckState(string name, string newName, bool isRunning, bool isProtected)
+    {
+        string afterwards = $"kctl set vm {newName} --protect makes a new replica afterwards";
+        if (isRunning && isProtected)
+        {
+            throw Errors.Precondition(
+                $"VM '{name}' must be stopped and without high availability to be renamed",
+                Remedy.Unprotect(name), $"the rename also needs {Remedy.Stop(name)}", afterwards);
+        }
+
+        if (isProtected)
+        {
+            throw Errors.Precondition(
+                $"VM '{name}' cannot be renamed while another node keeps a replica under this name", Remedy.Unprotect(name), afterwards);
+        }
+
+        if (isRunning)
+        {
+            throw Errors.Precondition($"VM '{name}' must be stopped to be renamed", Remedy.Stop(name));
+        }
+    }
+
     private VmRecord Begin(VmRecord vm, VmStatus status, string newName)
     {
         admission.CheckRename(vm, newName);
-        if (vm.IsWanted || status.State != VmState.Stopped)
-        {
-            throw Errors.Precondition($"VM '{vm.Name}' must be stopped to be renamed", Remedy.Stop(vm.Name));
-        }
-
-        if (vm.Protection is not null)
-        {
-            throw Errors.Precondition(
-                $"VM '{vm.Name}' cannot be renamed while another node keeps a replica under this name",
-                Remedy.Unprotect(vm.Name), $"kctl set vm {newName} --protect makes a new replica afterwards");
-        }
-
         _folders.CheckRename(vm, newName);
+
+        // This check is last, so that no user stops a VM for a rename that is then refused for another reason.
+        CheckState(vm.Name, newName, isRunning: vm.IsWanted || status.State != VmState.Stopped, isProtected: vm.Protection is not null);
         return vm with { Phase = VmPhase.Renaming, NewName = newName };
     }
 

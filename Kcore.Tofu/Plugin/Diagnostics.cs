@@ -44,5 +44,5 @@ internal static class Diagnostics
 
     /// <summary>Leaves out the advice to create the object with kctl, and the corrected line of a manifest. Neither would change the configuration.</summary>
     private static string DetailOf(Problem problem) =>
-        string.Join('\n', problem.Remedy is { Declares: not true } next ? problem.Details.Add($"Next: {next}") : problem.Details);
+        string.Join('\n', problem.Remedy is { Declares: not true } next ? problem.Details.Add(next.Line()) : problem.Details);
 }

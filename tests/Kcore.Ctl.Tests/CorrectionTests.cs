@@ -23,12 +23,9 @@ public sealed class CorrectionTests
     [InlineData("GET VMS", "get vms")]
     [InlineData("inspect vm web-01", "describe vm web-01")]
     [InlineData("describe db", "describe vm db")]
-    [InlineData("delete db-02 --force", "delete vm db-02 --force")]
     [InlineData("set db --cpus 2", "set vm db --cpus 2")]
     [InlineData("wait db --for stopped", "wait vm db --for stopped")]
     [InlineData("descibe vm web-01", "describe vm web-01")]
-    [InlineData("destroy vm web-01 --force", "delete vm web-01 --force")]
-    [InlineData("remove node node-b", "node remove node-b")]
     [InlineData("reboot vm web-01", "restart vm web-01")]
     [InlineData("statsu", "status")]
     [InlineData("clustr status", "cluster status")]
@@ -49,22 +46,20 @@ public sealed class CorrectionTests
     [InlineData("images", "get images")]
     [InlineData("network ls", "get networks")]
     [InlineData("network list", "get networks")]
-    [InlineData("network rm private", "delete network private")]
     [InlineData("network inspect private", "describe network private")]
     [InlineData("network private", "describe network private")]
     [InlineData("network reclam private", "network reclaim private")]
     [InlineData("node ls", "get nodes")]
-    [InlineData("node delete node-b", "node remove node-b")]
     [InlineData("cluster nodes", "get nodes")]
     [InlineData("cluster ls", "cluster status")]
     // Commands of one word.
     [InlineData("ps", "get vms")]
     [InlineData("ps -a", "get vms")]
-    [InlineData("run", "create vm web-01 --image debian-13")]
-    [InlineData("run -it debian", "create vm web-01 --image debian-13")]
-    [InlineData("run ubuntu-24.04", "create vm --image ubuntu-24.04 web-01")]
+    [InlineData("run", "create vm --help")]
+    [InlineData("run -it debian", "create vm --help")]
+    [InlineData("run ubuntu-24.04", "create vm --help")]
     [InlineData("launch debian-13 db", "create vm --image debian-13 db")]
-    [InlineData("exec -it web-01 bash", "ssh web-01")]
+    [InlineData("exec -it web-01 bash", "ssh web-01 bash")]
     [InlineData("info web-01", "describe vm web-01")]
     [InlineData("--socket /run/other.sock stp vm web-01", "stop vm web-01")]
     [InlineData("shell db", "ssh db")]
@@ -83,11 +78,10 @@ public sealed class CorrectionTests
     [InlineData("get members", "get nodes")]
     [InlineData("copy db/before db-2", "clone vm db/before db-2")]
     [InlineData("get interfaces", "get nics")]
-    [InlineData("get addresses", "get ips --network private")]
+    [InlineData("get addresses", "get ips --help")]
     [InlineData("get ips private", "get ips --network private")]
     [InlineData("create nic web --network private", "attach nic web --network private")]
     [InlineData("delete nic web --network private", "detach nic web --network private")]
-    [InlineData("delete node node-b", "node remove node-b")]
     [InlineData("move vm web-01 node-b", "move vm web-01 --to node-b")]
     // Flags.
     [InlineData("get networks --al", "get networks --all")]
@@ -114,20 +108,36 @@ public sealed class CorrectionTests
     }
 
     [Theory]
-    [InlineData("", "  get          List VMs, ", "Next: kctl create vm")]
-    [InlineData("get", "  networks   List networks.\n", "Next: kctl get vms\n")]
-    [InlineData("cluster", "  token", "Next: kctl cluster status\n")]
-    [InlineData("delete", "  vm        Delete VMs", "Next: kctl help delete\n")]
-    [InlineData("create", "  network   Create a network for guests, on all nodes (vxlan, or bridge with --all-nodes) or", "Next: kctl create vm")]
-    [InlineData("cluster set", "  encryption", "Next: kctl cluster set encryption wireguard\n")]
-    [InlineData("frobnicate", "  get          List VMs, ", "Next: kctl create vm")]
-    [InlineData("get frobnications", "  networks   List networks.\n", "Next: kctl get vms\n")]
-    public void Without_a_similar_command_the_possible_ones_are_listed_with_an_example(string typed, string choice, string example)
+    [InlineData("delete db-02 --force", "delete vm db-02 --force")]
+    [InlineData("destroy vm web-01 --force", "delete vm web-01 --force")]
+    [InlineData("network rm private", "delete network private")]
+    [InlineData("remove node node-b", "node remove node-b")]
+    [InlineData("node delete node-b", "node remove node-b")]
+    [InlineData("delete node node-b", "node remove node-b")]
+    public void A_guess_that_cannot_be_undone_has_its_condition(string typed, string meant) =>
+        Assert.Matches($@"\nIf .* \(cannot be undone\): kctl {meant}\n$", Kctl.Run("/nowhere", typed.Split(' ')).Error);
+
+    [Fact]
+    public void A_similar_name_is_not_deleted_without_a_condition() => Assert.EndsWith(
+        "\nIf nobody needs it any more (cannot be undone): kctl delete network private --target-node node-a\n",
+        Kctl.Against(Answer, "delete", "network", "private", "--target-node", "nde-a").Error,
+        StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("", "  get          List VMs, ", "Next: kctl --help\n")]
+    [InlineData("get", "  networks   List networks.\n", "Next: kctl get --help\n")]
+    [InlineData("cluster", "  token", "Next: kctl cluster --help\n")]
+    [InlineData("delete", "  vm        Delete VMs", "Next: kctl delete --help\n")]
+    [InlineData("create", "  network   Create a network for guests, on all nodes (vxlan, or bridge with --all-nodes) or", "Next: kctl create --help\n")]
+    [InlineData("cluster set", "  encryption", "Next: kctl cluster set --help\n")]
+    [InlineData("frobnicate", "  get          List VMs, ", "Next: kctl --help\n")]
+    [InlineData("get frobnications", "  networks   List networks.\n", "Next: kctl get --help\n")]
+    public void Without_a_similar_command_the_possible_ones_are_listed(string typed, string choice, string next)
     {
         (ExitCode code, _, string error) = Kctl.Run("/nowhere", typed.Split(' ', StringSplitOptions.RemoveEmptyEntries));
         Assert.Equal(ExitCode.Usage, code);
         Assert.Contains(choice, error, StringComparison.Ordinal);
-        Assert.Contains(example, error, StringComparison.Ordinal);
+        Assert.Contains(next, error, StringComparison.Ordinal);
         Assert.DoesNotContain("Required command", error, StringComparison.Ordinal);
     }
 
@@ -160,7 +170,6 @@ public sealed class CorrectionTests
     [InlineData("detach nic wbe --network private", "kctl detach nic web --network private")]
     [InlineData("describe node nod-a", "kctl describe node node-a")]
     [InlineData("move vm web-01 --to noed-b", "kctl move vm web-01 --to node-b")]
-    [InlineData("delete network private --target-node nde-a", "kctl delete network private --target-node node-a")]
     // Other numbers are other objects.
     [InlineData("delete vm web-02", null)]
     [InlineData("describe vm something", null)]

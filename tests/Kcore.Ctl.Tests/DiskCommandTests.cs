@@ -56,7 +56,7 @@ public sealed class DiskCommandTests
     }
 
     [Theory]
-    [InlineData("attach disk db-01", "Next: kctl attach disk db-01 --size 100G\n")]
+    [InlineData("attach disk db-01", "Next: kctl attach disk --help\n")]
     [InlineData("attach disk --size 1", "Next: kctl get vms\n")]
     [InlineData("detach disk db-01", "Next: kctl get disks\n")]
     [InlineData("delete disk", "Next: kctl get disks\n")]

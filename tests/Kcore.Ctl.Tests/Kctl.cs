@@ -56,7 +56,13 @@ internal sealed class Kctl : IDisposable
 
     public RootCommand Commands() => CommandLine.Build(new GlobalOptions(), Around("/nowhere"));
 
+    /// <summary>Returns the commands without subcommands, each with its line, such as <c>kctl get vms</c>.</summary>
+    public IEnumerable<(string Line, Command Command)> Leaves() => LeavesOf("kctl", Commands());
+
     public void Dispose() => Interrupt.Dispose();
+
+    private static IEnumerable<(string Line, Command Command)> LeavesOf(string line, Command command) =>
+        command.Subcommands.Count == 0 ? [(line, command)] : command.Subcommands.SelectMany(c => LeavesOf($"{line} {c.Name}", c));
 
     private Surroundings Around(string socket) => new(
         Output ?? _out,

@@ -172,7 +172,8 @@ public sealed class VmCommandTests : IDisposable
     {
         (ExitCode code, string output, string error) = Kctl.Against(
             _ => Chunked("""{"state":"Creating"}""" + "\n", """{"problem":{"code":"ResourceExhausted","message":"no room","next":"kctl delete image x"}}"""), "create", "vm", "a", "--image", "i");
-        Assert.Equal((ExitCode.Refused, "", "Error: ResourceExhausted: no room\nNext: kctl delete image x\n"), (code, output, error));
+        const string Advice = "If nobody needs it any more (cannot be undone): kctl delete image x\n";
+        Assert.Equal((ExitCode.Refused, "", "Error: ResourceExhausted: no room\n" + Advice), (code, output, error));
         Assert.Equal(ExitCode.NotReachable, Kctl.Against(_ => Chunked("""{"state":"Creating"}"""), "create", "vm", "a", "--image", "i").Code);
     }
 

@@ -35,7 +35,7 @@ internal sealed record AlertMessage(string Id, string Type, string Alert, string
         [
             incident.Details,
             incident.IsRecurring ? $"This problem has returned. Its end is reported when it has been gone for {AlertRules.Calm.TotalMinutes:0} min." : null,
-            OneLine($"Next: {finding.Next ?? "kctl status"}"),
+            OneLine((finding.Next is null ? Remedy.ShowStatus : Remedy.Run(finding.Next)).Line()),
         ];
         string text = string.Join('\n', lines.OfType<string>().Prepend(headline).Append(Footer(alert, sender, time)));
         string type = isEnd ? FindingEvents.Solved : incident.HasUpdate ? "ProblemChanged" : FindingEvents.Found;
@@ -49,7 +49,7 @@ internal sealed record AlertMessage(string Id, string Type, string Alert, string
     public AlertMessage Substitute()
     {
         const string Headline = "Kcore: the receiver has refused a message";
-        string text = $"{Headline}\nNext: kctl status\n{Footer(Alert, Sender, Time)}";
+        string text = $"{Headline}\n{Remedy.ShowStatus.Line()}\n{Footer(Alert, Sender, Time)}";
         return this with { Title = Headline, Text = text, Finding = null, Objects = null };
     }
 

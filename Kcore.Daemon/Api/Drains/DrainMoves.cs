@@ -111,6 +111,6 @@ internal sealed class DrainMoves(string node, DrainRequest drain, ImmutableArray
     {
         string subject = $"VM '{vm}'";
         string text = problem.Message.Contains(subject, StringComparison.Ordinal) ? problem.Message : $"{subject}: {problem.Message}";
-        return problem.Next is { } next ? $"{text} ({next})" : text;
+        return problem.Remedy is { } next ? $"{text} ({next})" : text;
     }
 }

@@ -44,8 +44,8 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
     public static IEnumerable<string> Lines(IEnumerable<AffectedVm> vms) =>
         from vm in vms
         orderby UrgencyOf(vm)
-        group vm.Name by (vm.State, vm.Node, vm.Action?.Command) into same
-        select Sentence([.. same], same.Key.State, same.Key.Node) + (same.Key.Command is { } command ? $": {command}" : "");
+        group vm.Name by (vm.State, vm.Node, Advice: vm.Action?.ToString()) into same
+        select Sentence([.. same], same.Key.State, same.Key.Node) + (same.Key.Advice is { } advice ? $": {advice}" : "");
 
     /// <param name="hostAnswers">Whether only the daemon of the node is gone. Its guests then keep running.</param>
     public IEnumerable<AffectedVm> Of(NodeId node, bool hostAnswers) =>

@@ -30,6 +30,6 @@ internal static class PublicUrl
                 ? $"https://{(url.HostNameType == UriHostNameType.Dns ? url.IdnHost : url.Host)}{(url.IsDefaultPort ? "" : $":{url.Port}")}"
                 : throw Errors.Invalid(
                     "the URL must have https://, a host and optionally a port, but no path",
-                    Remedy.Run("kctl set cluster --url https://kcore.example.org"), "off removes it");
+                    Remedy.Run("kctl set cluster --help"), "off removes it");
     }
 }

@@ -110,7 +110,7 @@ internal sealed partial class NetworkService(
             .Where(n => place is null || n.Node == place)
             .Select(n => $"NIC {n.Fact.Name} on node {now.NameOf(n.Node)}")
             .Concat(now.View.LeasesOf(network.Uid).Where(l => place is null || l.Node == place).Select(l => l.Orphaned
-                ? $"orphaned {l.Address} of NIC {l.NicName}: kctl network release-orphans {network.Name}"
+                ? $"orphaned {l.Address} of NIC {l.NicName}: {Remedy.Run($"kctl network release-orphans {network.Name}")}"
                 : l.IsReserved
                 ? $"reserved {l.Address} for NIC {l.NicName}: kctl unreserve nic {l.NicName} --network {network.Name}"
                 : $"NIC {l.NicName} on node {now.NameOf(l.Node)}"))

@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Runtime.InteropServices;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Cluster.Members;
@@ -195,7 +196,8 @@ internal sealed class CatalogViewBuilder
         {
             var losers = clashes.ToDictionary<(Network Loser, Network Winner), Network, Network>(c => c.Loser, c => c.Loser with
             {
-                Overlap = $"subnet {c.Loser.Spec.Subnet} overlaps {c.Winner.Spec.Subnet} of network '{c.Winner.Name}', which keeps it; kctl delete network {c.Loser.Name}",
+                Overlap = $"subnet {c.Loser.Spec.Subnet} overlaps {c.Winner.Spec.Subnet} of network '{c.Winner.Name}', which keeps it; "
+                    + Remedy.Run($"kctl delete network {c.Loser.Name}"),
             }, ReferenceEqualityComparer.Instance);
             return names with
             {

@@ -72,7 +72,7 @@ internal static class OfflineRecovery
             {
                 output.WriteLine("Continue only if the lost nodes are off and cannot start with their disks. If they still run, the cluster splits in two.");
                 output.WriteLine("Nothing was changed. The same command with --yes does it. To wait for the nodes instead: systemctl start kcored");
-                output.WriteLine($"Next: {request.Typed} --yes");
+                output.WriteLine(Remedy.Run(request.Typed + " --yes").Line());
                 return;
             }
 
@@ -102,7 +102,7 @@ internal static class OfflineRecovery
     {
         NodeIdentity.RaiseClusterEpoch(meta, store.Epoch);
         output.WriteLine($"Done. Start kcored on {store.Name}, then the others; kctl cluster status on {store.Name} shows how far they are.");
-        output.WriteLine("Next: systemctl start kcored");
+        output.WriteLine(Remedy.Run("systemctl start kcored").Line());
     }
 
     private static StoreView Read(PosixFileLayer files, MetaStore meta)

@@ -35,7 +35,10 @@ internal sealed record RecoveryAdvice(string Text, Remedy? Next)
 
         Remedy next =
             isHere ? Remedy.Run($"kcored recover {flags}") : Remedy.Run($"ssh root@{other!.Endpoint.Address} kcored recover {flags}");
-        return new RecoveryAdvice($"{condition}: {next}", next) { HasSuspects = lost.Any(n => now.MemberOf(n) is { Status: MemberStatus.Suspect }) };
+        return new RecoveryAdvice($"{condition}: {next.Command}", next)
+        {
+            HasSuspects = lost.Any(n => now.MemberOf(n) is { Status: MemberStatus.Suspect }),
+        };
 
         bool IsAlive(NodeId node) => now.MemberOf(node) is { Status: MemberStatus.Alive };
     }

@@ -116,7 +116,7 @@ internal sealed record VmRequest
             DiskBytes = CheckDisk(request.StorageSizeBytes, KctlCommand.Of(request with { StorageSizeBytes = null })),
             Nics = CheckNics(request.Nics, isImported: request.Hardware is not null),
             Hardware = request.Hardware is null ? null : HardwareRequest.Check(request.Hardware),
-            Image = isEmpty ? VmImage.None : CheckImage(name, request.Disks, caller),
+            Image = isEmpty ? VmImage.None : CheckImage(request.Disks, caller),
             Disks = (request.Disks ?? []).Skip(isEmpty ? 0 : 1).ToImmutableArray() is { IsEmpty: false } dataDisks ? CheckDataDisks(name, dataDisks) : [],
             Isos = isos,
             Devices = request.Devices,
@@ -318,12 +318,12 @@ internal sealed record VmRequest
         return HardwareRequest.CheckCard(plain.WithLink(isDown: CheckLink(asked.Link) == true), asked, isImported);
     }
 
-    private static VmImage CheckImage(string vm, ImmutableArray<VmDiskRequest>? asked, PathCaller? caller)
+    private static VmImage CheckImage(ImmutableArray<VmDiskRequest>? asked, PathCaller? caller)
     {
         if (asked is not { IsDefaultOrEmpty: false } disks || string.IsNullOrWhiteSpace(disks[0].Image))
         {
             throw Invalid(
-                "an image is required", Remedy.Declare($"kctl create vm {vm} --image debian-13"), "kctl get images lists all images",
+                "an image is required", Remedy.Declare("kctl create vm --help"), "kctl get images lists all images",
                 "--iso installs a system from an ISO file");
         }
 

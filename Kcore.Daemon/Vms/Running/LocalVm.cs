@@ -216,7 +216,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
             Log.Unexpected(logger, first.Name, e);
         }
 
-        string reason = e is RefusedException { Problem.Next: { } next } ? $"{e.Message} ({next})" : e.Message;
+        string reason = e is RefusedException { Problem.Remedy: { } next } ? $"{e.Message} ({next})" : e.Message;
         if (Status.Current.Reason != reason)
         {
             Log.Failed(logger, first.Name, reason);

@@ -32,7 +32,7 @@ internal static class ScheduleRequest
             throw Errors.Invalid(
                 request.To is null ? "a directory for the backups is required"
                     : $"the directory for the backups must begin with '/', nfs:// or smb://, but is {request.To}",
-                Remedy.Declare($"kctl create schedule {name} --to /mnt/backup"));
+                Remedy.Declare("kctl create schedule --help"));
         }
 
         if (request is { KeepDaily: < 0 } or { KeepWeekly: < 0 } or { KeepMonthly: < 0 } or { KeepLast: < 0 } or { CopyKeepDays: < 0 })

@@ -11,11 +11,15 @@ import { remedyOf, type Remedy } from "./remedy";
 /** A text for a shell, with a button that copies it. */
 export const Command = ({ text }: { text: string }) => <span class="command"><code>{text}</code><CopyButton text={text} what="the command" /></span>;
 
+/** It stands before the button or the command of an action that cannot be undone. */
+const Condition = ({ of }: { of: Action | undefined }) => of?.condition ? <p>If {of.condition} (cannot be undone):</p> : null;
+
 /** The button for an action. Without one, it shows the command. */
 export function RemedyButton({ action, isPrimary }: { action: Action | undefined; isPrimary?: boolean }) {
-  const remedy = remedyOf(action);
-  if (remedy) return <Button kind={isPrimary ? "primary" : undefined} onClick={remedy.run}>{remedy.label}</Button>;
-  return action ? <Command text={action.command} /> : null;
+  if (!action) return null;
+  const remedy = remedyOf(action), kind = isPrimary && !action.condition ? "primary" : undefined;
+  const step = remedy ? <Button kind={kind} onClick={remedy.run}>{remedy.label}</Button> : <Command text={action.command} />;
+  return action.condition ? <div><Condition of={action} />{step}</div> : step;
 }
 
 function textOf(error: Error) {
@@ -34,6 +38,7 @@ export function Failure({ error, remedy: own, onRemedied, isQuiet }: FailureProp
       <div>
         <strong class="sentence">{inOwnZone(textOf(error))}</strong>
         {details.map(line => <p key={line} class="sentence">{inOwnZone(line)}</p>)}
+        {own === undefined && <Condition of={action} />}
         {remedy === undefined && next && <Command text={next} />}
       </div>
       {remedy && <Button onClick={async () => { await remedy.run(); onRemedied?.(); }}>{remedy.label}</Button>}

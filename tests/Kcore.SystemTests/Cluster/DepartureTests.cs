@@ -67,7 +67,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         await network.AttachAsync(others[0], "po");
         await RefusedAsync(leaver, 4, "NIC pl on network parting", "node", "leave");
         await network.DetachAsync(guest);
-        await RefusedAsync(leaver, 4, "Next: kctl node leave\n", "node", "reset");
+        await RefusedAsync(leaver, 4, "(cannot be undone): kctl node leave\n", "node", "reset");
 
         (await leaver.KctlAsync("node", "drain")).OrThrow();
         await RefusedAsync(leaver, 4, "is in maintenance mode", "attach", "nic", "px", "--network", network.Name);

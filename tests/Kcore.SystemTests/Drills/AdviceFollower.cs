@@ -1,13 +1,15 @@
+using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Drills;
 
-/// <summary>An operator who knows only <c>kctl status</c>, and otherwise runs the commands that Kcore prints after <c>Next:</c>.</summary>
+/// <summary>An operator who knows only <c>kctl status</c>, and otherwise runs the commands that Kcore prints as the next step.</summary>
+/// <remarks>This operator accepts the condition of every step that cannot be undone.</remarks>
 /// <param name="shell">Runs a command line (second argument) on a node (first argument).</param>
 internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> shell)
 {
-    private const string Label = "Next: ";
+    private const string Label = "Next: ", Irreversible = " (cannot be undone): ";
     private const string TooEarly = "the command can be repeated in some seconds";
     private const int Partial = 8;
     private const int Degraded = 9;
@@ -86,6 +88,11 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
         return NextIn(result) is { } next ? await FollowAsync(node, next, [.. path, command]) : $"the advice ends with '{command}'";
     }
 
+    /// <summary>Returns the command that an output suggests last, or null.</summary>
+    /// <exception cref="BadAdviceException">A step that cannot be undone follows <c>Next:</c>.</exception>
+    public static string? NextIn(CommandResult result) =>
+        $"{result.Stdout}\n{result.Stderr}".Split('\n').Select(CommandIn).LastOrDefault(command => command is not null);
+
     /// <summary>Repeats a command while its refusal says so. After its start, a daemon does not yet know who is dead.</summary>
     private async Task<CommandResult> RunAsync(string node, string command)
     {
@@ -113,8 +120,16 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
     private static bool IsRefused(string command, CommandResult result) =>
         result.ExitCode != 0 && !(IsView(command) && result.ExitCode is Partial or Degraded);
 
-    private static string? NextIn(CommandResult result) =>
-        $"{result.Stdout}\n{result.Stderr}".Split('\n').LastOrDefault(line => line.StartsWith(Label, StringComparison.Ordinal))?[Label.Length..].Trim();
+    private static string? CommandIn(string line)
+    {
+        if (line.StartsWith(Label, StringComparison.Ordinal))
+        {
+            string command = line[Label.Length..].Trim();
+            return IrreversibleStep.Of(command) is null ? command : throw new BadAdviceException($"'{command}' lacks its condition");
+        }
+
+        return line.StartsWith("If ", StringComparison.Ordinal) ? line.Split(Irreversible).ElementAtOrDefault(1)?.Trim() : null;
+    }
 }
 
 /// <summary>An operator cannot go on with what Kcore has printed.</summary>

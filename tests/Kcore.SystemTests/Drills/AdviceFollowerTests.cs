@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Drills;
@@ -49,10 +50,14 @@ public sealed class AdviceFollowerTests
         Assert.Contains(reason, (await Assert.ThrowsAsync<BadAdviceException>(() => follower.StepAsync("a"))).Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void A_step_that_cannot_be_undone_needs_its_condition() => Assert.Throws<BadAdviceException>(
+        () => AdviceFollower.NextIn(new CommandResult("kctl status", 9, "Next: kctl node remove b\n", "", TimeSpan.Zero)));
+
     private AdviceFollower Follower(params (string Command, int ExitCode, string? Next)[] answers) => new((_, command) =>
     {
         _run.Add(command);
         (_, int code, string? next) = answers.Single(a => a.Command == command);
-        return Task.FromResult(new CommandResult(command, code, "", next is null ? "" : $"Next: {next}\n", TimeSpan.Zero));
+        return Task.FromResult(new CommandResult(command, code, "", next is null ? "" : Remedy.Run(next).Line() + "\n", TimeSpan.Zero));
     });
 }

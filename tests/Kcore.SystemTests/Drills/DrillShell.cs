@@ -22,7 +22,7 @@ internal sealed class DrillShell(NodeLan lan, ITestOutputHelper output)
 
         // Views are repeated while the drill waits. Show each of them only when its advice changes.
         string text = result.Stdout + result.Stderr;
-        if (_shown.Add($"{node} {command} {result.ExitCode} {text.Split('\n').LastOrDefault(l => l.StartsWith("Next: ", StringComparison.Ordinal))}"))
+        if (_shown.Add($"{node} {command} {result.ExitCode} {AdviceFollower.NextIn(result)}"))
         {
             output.WriteLine($"{node}# {command}\n{text}");
         }

@@ -73,6 +73,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         const int PermissionDenied = 5;
         CommandResult refused = await host.TryAsync("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "kctl", "get", "networks");
         Assert.True(refused.ExitCode == PermissionDenied, refused.ToString());
+        Assert.EndsWith("\nNext: sudo kctl get networks\n", refused.Stderr, StringComparison.Ordinal);
         await host.RunAsync("setpriv", "--reuid=65534", "--regid=65534", "--groups=kcore", "kctl", "get", "networks");
     }
 

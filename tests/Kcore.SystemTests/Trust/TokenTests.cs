@@ -47,7 +47,7 @@ public sealed class TokenTests(ITestOutputHelper output)
         foreach (string step in (string[])["delete network used", "node reset --forget-key"])
         {
             refused = await busy.KctlAsync("cluster", "join", token);
-            Assert.True(refused.Stderr.EndsWith($"\nNext: kctl {step}\n", StringComparison.Ordinal), refused.ToString());
+            Assert.True(refused.Stderr.EndsWith($" (cannot be undone): kctl {step}\n", StringComparison.Ordinal), refused.ToString());
             (await busy.KctlAsync(step.Split(' '))).OrThrow();
         }
 
@@ -105,7 +105,7 @@ public sealed class TokenTests(ITestOutputHelper output)
         await late.AnswersAsync(TimeSpan.FromSeconds(30));
         await NodeLan.OneClusterAsync([first], TimeSpan.FromSeconds(60));
         await NodeLan.OneClusterAsync([late], TimeSpan.FromSeconds(60));
-        Assert.EndsWith("Next: kctl node reset\n", (await late.KctlAsync("node", "leave")).Stderr, StringComparison.Ordinal);
+        Assert.EndsWith("(cannot be undone): kctl node reset\n", (await late.KctlAsync("node", "leave")).Stderr, StringComparison.Ordinal);
 
         (await late.KctlAsync("cluster", "join", (await first.KctlAsync("cluster", "token")).OrThrow().Stdout.Trim())).OrThrow();
 

@@ -8,6 +8,16 @@ namespace Kcore.SystemTests.Ui;
 public sealed class HostPageTests : PageTest
 {
     [SkippableFact]
+    public async Task A_step_that_cannot_be_undone_follows_its_condition()
+    {
+        await OpenAsync("nodes/node-b");
+        Cluster.Refusal = new Problem(ErrorCode.FailedPrecondition, "node node-c is dead", [], Remedy.Run("kctl node remove node-c"));
+        await Page.PressAsync("Reboot…");
+        await Page.SeesAsync("If the node is gone for good (cannot be undone):", "dialog");
+        await Page.SeesAsync("kctl node remove node-c", "dialog");
+    }
+
+    [SkippableFact]
     public async Task A_reboot_shows_its_check_first_and_restarts_VMs_only_with_consent()
     {
         await OpenAsync("nodes/node-b");

@@ -123,7 +123,10 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
 
         Assert.Contains("Next: kctl failover vm db\n", (await c.A.KctlAsync("move", "vm", "db", "--to", c.B.Name)).Stderr, StringComparison.Ordinal);
         await StatusSaysAsync(c.A, "kctl failover vm db");
-        Assert.Contains("Next: kctl failover vm late --force", (await c.C.KctlAsync("failover", "vm", "late")).Stderr, StringComparison.Ordinal);
+        Assert.Contains(
+            "(cannot be undone): kctl failover vm late --force",
+            (await c.C.KctlAsync("failover", "vm", "late")).Stderr,
+            StringComparison.Ordinal);
         (await c.A.KctlAsync("delete", "vm", "gone", "--keep-disk")).OrThrow();
         VmDetail current = await c.A.VmAsync("db"), outdated = await c.A.VmAsync("late");
         KctlResult[] results = await Task.WhenAll(

@@ -6,7 +6,7 @@ import type { Answer } from "../../api/query";
 import type { Schema } from "../../api/types";
 import { Mark, State } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
-import { Command, RemedyButton } from "../../kit/Failure";
+import { RemedyButton } from "../../kit/Failure";
 import { count, inOwnZone } from "../../kit/format";
 import { Card, Loaded } from "../../kit/Layout";
 import { SectionTitle } from "../sections";
@@ -18,14 +18,14 @@ function Problem({ check }: { check: Check }) {
   const known = status.value?.findings?.filter(finding => finding.check === check.name && finding.action) ?? [];
   const actions = check.findings.map(text => known.find(finding => finding.text === text)?.action);
   const { next } = check, lacksRemedy = next && !actions.some(action => action?.command === next);
-  const general = known.find(finding => finding.action?.command === next)?.action;
+  const general = known.find(finding => finding.action?.command === next)?.action ?? { command: next ?? "", condition: check.condition };
   return (
     <li>
       <h3>{check.name}</h3><span><State of={check.result} /></span>
       <div class="stack">
         {check.findings.map((text, i) =>
           <div key={text} class="doctor-finding"><p class="sentence">{inOwnZone(text)}</p><RemedyButton action={actions[i]} /></div>)}
-        {lacksRemedy && <div>{general ? <RemedyButton action={general} /> : <Command text={next} />}</div>}
+        {lacksRemedy && <div><RemedyButton action={general} /></div>}
       </div>
     </li>
   );

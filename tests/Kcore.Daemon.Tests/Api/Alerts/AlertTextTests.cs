@@ -28,6 +28,12 @@ public sealed class AlertTextTests
     public void Other_receivers_are_refused(string typed) => Assert.DoesNotContain(
         "secret", Assert.Throws<RefusedException>(() => AlertRequest.Check(new CreateAlertRequest("ops", typed))).Message, StringComparison.Ordinal);
 
+    [Fact]
+    public void A_step_that_cannot_be_undone_follows_its_condition() => Assert.Contains(
+        "\nIf the node should forget its cluster and its networks (cannot be undone): ssh root@10.0.0.2 'kctl node reset'\n",
+        AlertMessage.Of(Open with { Finding = Open.Finding with { Next = "ssh root@10.0.0.2 'kctl node reset'" } }, "ops", "n1").Text,
+        StringComparison.Ordinal);
+
     [Theory]
     [InlineData("größer 😀\r\nBcc: b@example.org\n.\n")]
     [InlineData("=?utf-8?B?eA==?=")]

@@ -48,7 +48,7 @@ public sealed class ActionTests
         line =>
         {
             Remedy read = ReleasedTexts.RemedyOf(line.Split('|')[0]);
-            Assert.Equal(line, $"{read}|{read.Label}|{read.Operation}|{string.Concat(read.Arguments!)}|{read.Body}");
+            Assert.Equal(line, $"{read.Command}|{read.Label}|{read.Operation}|{string.Concat(read.Arguments!)}|{read.Body}");
         });
 
     [Fact]

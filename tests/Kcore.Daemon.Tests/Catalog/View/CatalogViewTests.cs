@@ -144,7 +144,7 @@ public sealed class CatalogViewTests
         ];
 
         CatalogView view = View(both);
-        Assert.Equal([null, null, "subnet 10.88.7.0/24 overlaps 10.88.0.0/16 of network 'big', which keeps it; kctl delete network small"], view.Networks.Values.Select(n => n.Overlap));
+        Assert.Equal([null, null, "subnet 10.88.7.0/24 overlaps 10.88.0.0/16 of network 'big', which keeps it; if nobody needs it any more (cannot be undone): kctl delete network small"], view.Networks.Values.Select(n => n.Overlap));
         Assert.Equal(view.Networks["small"], view.NetworksByUid[new NetworkUid(2)]);
 
         CatalogView pooled = View([.. both, Pool(2, "small")]);

@@ -1,7 +1,9 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Storage;
+using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
@@ -12,6 +14,17 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 
 public sealed class RenameCommandTests
 {
+    [Fact]
+    public void One_refusal_names_both_obstacles_and_suggests_the_outage_last()
+    {
+        Problem refusal = Assert.Throws<RefusedException>(
+            () => VmRename.CheckState("db", "shop", isRunning: true, isProtected: true)).Problem;
+
+        Assert.Equal("VM 'db' must be stopped and without high availability to be renamed", refusal.Message);
+        Assert.Equal(Remedy.Unprotect("db"), refusal.Remedy);
+        Assert.Contains("the rename also needs kctl stop vm db", refusal.Details);
+    }
+
     [SkippableFact]
     public async Task A_renamed_VM_keeps_its_disks_snapshots_and_identity_and_its_old_name_is_free()
     {
@@ -55,10 +68,10 @@ public sealed class RenameCommandTests
         await File.WriteAllTextAsync(bench.Directories.Of("lost").Disk, "data");
 
         await RefusedAsync("shop", "Next: kctl stop vm db");
-        await bench.RunAsync("stop vm db --force");
         await RefusedAsync("web", "VM 'web' exists");
         await RefusedAsync("lost", "has files of an earlier VM 'lost'");
         await RefusedAsync("../x", "InvalidArgument");
+        await bench.RunAsync("stop vm db --force");
         KctlResult renamed = await bench.RunAsync("rename vm db shop");
 
         Assert.Contains("group 'shops' apply to the VM from now on", Assert.Single(renamed.Stderr.Trim().Split('\n')), StringComparison.Ordinal);
