@@ -102,6 +102,8 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature WindowsTuning = new(Version030, "has older hardware for Windows");
     public static readonly Feature DirectoryIds = new(Version030, "does not know the ids of backup directories");
 
+    public static readonly Feature RootMarks = new(Unreleased, "does not recognise a directory that two nodes share");
+
     /// <summary>The lowest feature level of a node that has the feature.</summary>
     public int Level => (int)Since;
 

@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+
 namespace Kcore.Daemon.Platform;
 
 /// <summary>A block device at one moment.</summary>
@@ -14,4 +16,11 @@ internal interface IDrives
 
     /// <returns>The device that the last probe has used. Null without a single one, as with ZFS, btrfs and NFS.</returns>
     DriveReading? Read(string directory);
+
+    /// <summary>Runs work on the files of a directory. The task does not end while the drive hangs.</summary>
+    Task RunAsync(string directory, Action work);
+
+    /// <summary>Returns the name and the address of the server of a network file system. Empty for other file systems.</summary>
+    /// <param name="fileSystem">As from <see cref="IFileSystem.FileSystemOf"/>.</param>
+    ImmutableArray<string> ServerOf(ulong fileSystem);
 }

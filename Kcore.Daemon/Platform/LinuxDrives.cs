@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using Kcore.Netlink.Files;
@@ -25,6 +26,11 @@ internal sealed class LinuxDrives : IDrives
 
     public Task<string?> ProbeAsync(string directory) =>
         Task.Factory.StartNew(() => Probe(directory), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    public Task RunAsync(string directory, Action work) =>
+        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    public ImmutableArray<string> ServerOf(ulong fileSystem) => NetworkMounts.ServerOf(fileSystem, File.ReadLines("/proc/self/mountinfo"));
 
     public DriveReading? Read(string directory)
     {

@@ -27,7 +27,11 @@ internal static class VmRoom
     {
         var directories = VmDirectories.For(options);
         return services
-            .AddSingleton(directories)
+            .AddSingleton<KeptDiskQueries>()
+            .AddSingleton<KeptDiskQuery>(p => (node, token) => p.GetRequiredService<KeptDiskQueries>().AskAsync(node, token))
+            .AddSingleton(p => ActivatorUtilities.CreateInstance<SharedRoots>(p, directories))
+            .AddSingleton<IFindingSource>(p => p.GetRequiredService<SharedRoots>())
+            .AddSingleton(p => directories with { Sharing = p.GetRequiredService<SharedRoots>() })
             .AddSingleton(CopyLimit.Of(options.Vms))
             .AddSingleton(ImageCatalogue.OfHost())
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<ImageCatalogue>())
@@ -135,6 +139,7 @@ internal static class VmRoom
             .AddHostedService(p => new ProtectionStop(p.GetRequiredService<ProtectionEnd>))
             .AddUpkeep<ProcessorFacts>()
             .AddUpkeep<DriveWatch>()
+            .AddUpkeep<RootWatch>()
             .AddUpkeep<DriveFacts>()
             .AddUpkeep<VmFacts>();
     }

@@ -170,6 +170,9 @@ internal sealed class DiskService(
     public ChangeReceipt Delete(string name)
     {
         DiskFile kept = _files.Kept.Find(name);
+
+        // In a shared directory, the file can be the disk of a guest that runs on another node.
+        directories.Sharing.CheckOwn(kept.Storage);
         Checked(() =>
         {
             OwnFiles.Delete(kept, DiskWarrant.Named);

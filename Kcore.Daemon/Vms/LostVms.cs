@@ -28,6 +28,7 @@ internal sealed class LostVms(VmTable table, VmDirectories directories) : IFindi
                        // A disk that is alone in its directory was kept by a user of an older version.
                        where known.Find(files.Name.Split('.')[0]) is null && Host.Files.Exists(files.Disk)
                            && (Host.Files.Exists(files.Label) || Host.Files.Exists(files.Start))
+                           && !directories.Sharing.IsForeign(files.Name, storage: null)
                        orderby files.Name
                        select Describe(files.Name, files),
                 ];

@@ -156,5 +156,6 @@ vms:
 storage:
 
   # The group kcore-vm must be able to enter the directory. Default: none.
+  # On a NAS, each host needs its own subdirectory.
   # KCORE_STORAGE__FAST
   #fast: /srv/ssd                                        # e.g.

@@ -123,6 +123,7 @@ internal static class FindingKinds
         new("networks", "name-servers-silent", "no name server answers", Link | Gateway),
         new("networks", "addresses-low", "network {name} is running out of addresses"),
         new("memory", "overcommitted", "the VMs may run out of memory"),
+        new("drives", "shared", "a directory of disks is shared with another node"),
         new("vms", "not-apart", "VM {name} is not kept apart"),
         new("vms", "replica-not-apart", "a failover would not keep VM {name} apart"),
         new("vms", "kept-disk", "VM {name} has a detached disk"),

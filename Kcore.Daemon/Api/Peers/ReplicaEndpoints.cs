@@ -65,7 +65,7 @@ internal sealed class ReplicaEndpoints(
         });
         NodeRoutes.Map(
             routes.MapGet, Root, "", 0,
-            (context, id) => ApiMessage.Reply(context, ownership.HoldingOf(id), ReplicaJson.Default.VmHolding));
+            (context, id) => ApiMessage.Reply(context, ownership.Answer(id), ReplicaJson.Default.VmHolding));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Announcement, MaxRecord, AnnounceAsync);
         NodeRoutes.Map(routes.MapPost, Root, Copy + Firmware, MaxRecord, StoreFirmwareAsync);
         NodeRoutes.Map(routes.MapGet, Root, Copy, 0, (context, id) => ServeAsync(context, id, VmDisk.Boot));

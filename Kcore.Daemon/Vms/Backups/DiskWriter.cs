@@ -157,6 +157,11 @@ internal sealed class DiskWriter(
             return;
         }
 
+        if (disks.IsForeign(vm))
+        {
+            return;
+        }
+
         string[] dataDisks = [.. DataDisksIn(label).Select(d => UnfinishedOf(vm, d))];
         if (time.GetUtcNow().UtcDateTime - dataDisks.Concat(Host.Files.FilesIn(files.Directory)).Select(Host.Files.LastWriteOf).Max() < AbandonedAfter)
         {

@@ -28,10 +28,12 @@ internal sealed class DiskLabels(VmDirectories directories)
     /// <summary>Returns the label that all directories of the VM have. Null if one of them has another label or none.</summary>
     public DiskLabel? Common(VmRecord vm) => Of(vm) is { } label && _store.LabelsOf(vm).All(p => label.IsSame(DiskLabel.Read(p))) ? label : null;
 
-    /// <summary>Writes a label to all directories of the VM, and creates these if necessary.</summary>
+    /// <summary>Writes a label to all directories of the VM, and creates these if necessary. Skips those of another node.</summary>
     public void Write(VmRecord vm, DiskLabel label)
     {
-        foreach (string path in _store.LabelsOf(vm).Append(directories.Of(vm.Name).Label))
+        // The label of the boot disk is written last.
+        IEnumerable<string?> storages = _store.StoragesOf(vm).OrderBy(s => s is null);
+        foreach (string path in storages.Where(s => !directories.Sharing.IsForeign(vm.Name, s)).Select(s => _store.LabelOf(vm.Name, s)))
         {
             if (!Host.Files.DirectoryExists(Path.GetDirectoryName(path)!))
             {

@@ -20,6 +20,13 @@ internal sealed partial class DiskStore(VmDirectories directories)
 
     public IEnumerable<string?> Storages => directories.Storages.Keys.Prepend<string?>(null);
 
+    /// <summary>Returns the storages of this node in which a VM has disks, beginning with the usual directory.</summary>
+    public IEnumerable<string?> StoragesOf(VmRecord vm) => Storages.Where(s => s is null || vm.Disks.Any(d => d.Storage == s));
+
+    /// <summary>Returns the storages that have a directory under the name of a VM, except where it belongs to another node.</summary>
+    public IEnumerable<string?> OwnStorages(string vm) =>
+        Storages.Where(s => Host.Files.DirectoryExists(FolderOf(vm, s)) && !directories.Sharing.IsForeign(vm, s));
+
     public KeptDisks Kept => new(this, directories);
 
     /// <exception cref="RefusedException">NotFound: the node does not have the storage.</exception>
@@ -37,13 +44,13 @@ internal sealed partial class DiskStore(VmDirectories directories)
 
     public bool HasStorageOf(VmDisk disk) => disk.Storage is null || directories.Storages.ContainsKey(disk.Storage);
 
-    /// <summary>Returns the data disks that are in the directories of a VM.</summary>
+    /// <summary>Returns the data disks that are in the directories of a VM, except those of another node.</summary>
     public ImmutableArray<DiskFile> Of(string vm) =>
     [
         .. from storage in Storages
            from file in Host.Files.FilesIn(FolderOf(vm, storage))
            let name = DiskName().Match(Path.GetFileName(file))
-           where name.Success
+           where name.Success && !directories.Sharing.IsForeign(vm, storage)
            select new DiskFile(name.Groups["name"].Value, storage, file),
     ];
 
@@ -71,7 +78,10 @@ internal sealed partial class DiskStore(VmDirectories directories)
         }
     }
 
-    /// <summary>Refuses a storage that is not there, because a new disk would be hidden as soon as its file system is mounted.</summary>
+    /// <summary>
+    /// Refuses a storage that is not there, because a new disk would be hidden as soon as its file system is mounted. Also refuses one
+    /// that another node uses.
+    /// </summary>
     /// <param name="storage">Null for the usual directory, which <see cref="VmDisks.CheckMounted"/> checks.</param>
     /// <exception cref="RefusedException">NotFound, or FailedPrecondition.</exception>
     public void CheckStorage(string? storage, VmSet known)
@@ -83,6 +93,8 @@ internal sealed partial class DiskStore(VmDirectories directories)
                 $"{root} {(Host.Files.DirectoryExists(root) ? "has none of the disks" : "does not exist, which is the directory")} of storage '{storage}', so its file system is probably not mounted",
                 Remedy.Run($"df {root}"));
         }
+
+        directories.Sharing.CheckOwn(storage);
     }
 
     /// <summary>Whether a storage shows no trace of the VMs that have disks in it. An empty mounted file system is a new drive.</summary>
@@ -183,6 +195,11 @@ internal sealed partial class DiskStore(VmDirectories directories)
         // A storage whose file system has failed must not prevent that other VMs leave this node.
         foreach (string? storage in Storages.Where(s => vm.Disks.Any(d => d.Storage == s) && DiskLabel.Read(LabelOf(vm.Name, s))?.IsOf(vm.Id) == true))
         {
+            if (directories.Sharing.IsForeign(vm.Name, storage))
+            {
+                continue;
+            }
+
             foreach (VmDisk disk in vm.Disks.Where(d => d.Storage == storage))
             {
                 OwnFiles.Delete(Of(vm.Name, disk).Pending);

@@ -13,7 +13,7 @@ namespace Kcore.Daemon.Vms.Disks;
 /// </summary>
 internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
 {
-    private const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+    public const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
 
     /// <summary>Returns the disks that belong to no VM.</summary>
     public ImmutableArray<DiskFile> All() =>
@@ -21,6 +21,7 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
         .. from storage in store.Storages
            from file in Host.Files.FilesIn(KeptIn(storage))
            where file.EndsWith(DiskStore.Extension, StringComparison.Ordinal)
+               && !Path.GetFileName(file).StartsWith(RootProbe.Prefix, StringComparison.Ordinal)
            select new DiskFile(Path.GetFileNameWithoutExtension(file), storage, file),
     ];
 
@@ -94,7 +95,7 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
             Keep(disk, vm, NameFor(vm, disk.Name));
         }
 
-        foreach (string? storage in store.Storages.Where(s => s is not null))
+        foreach (string? storage in store.OwnStorages(vm).Where(s => s is not null))
         {
             try
             {

@@ -70,6 +70,11 @@ internal sealed class SnapshotDisks(VmDirectories directories)
     /// <summary>Deletes what is left of deleted snapshots, and of snapshots and roll backs that were interrupted. Call this only while none is in progress.</summary>
     public void DeleteUnfinished(VmFiles files)
     {
+        if (directories.Sharing.IsForeign(files.Name, storage: null))
+        {
+            return;
+        }
+
         foreach (SnapshotFiles left in SnapshotFiles.Listed(files).Where(s => !Host.Files.Exists(s.Disk)))
         {
             // Without the unfinished copy of the boot disk, no snapshot was interrupted here: a user has moved its file, or a roll back has not begun.
@@ -82,9 +87,9 @@ internal sealed class SnapshotDisks(VmDirectories directories)
         }
 
         OwnFiles.DeleteUnfinished(files);
-        foreach (string storage in directories.Storages.Values)
+        foreach (string? storage in _files.OwnStorages(files.Name).Where(s => s is not null))
         {
-            OwnFiles.DeleteUnfinished(VmDirectories.InStorage(storage, files.Name));
+            OwnFiles.DeleteUnfinished(_files.FolderOf(files.Name, storage));
         }
     }
 

@@ -26,6 +26,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
 
     /// <summary>
     /// Refuses to create files while the disks of all known VMs are missing. Their file system is then probably not mounted, and it would hide the new files later.
+    /// Also refuses a directory of VMs that another node uses.
     /// </summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public void CheckMounted(VmSet known)
@@ -40,6 +41,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
         }
 
         CheckReplicasMounted(known);
+        directories.Sharing.CheckOwn(storage: null);
     }
 
     /// <summary>
@@ -69,8 +71,11 @@ internal sealed partial class VmDisks(VmDirectories directories)
             "if it is lost for good, mount a new one there, or allow a restore into the present directory: "
                 + $"mkdir -p {ShellWord.Of(disk.Folder)} && touch {ShellWord.Of(disk.Path)}")).FirstOrDefault();
 
-    /// <summary>Whether the disk in the directory of the VM is its own. True if there is none.</summary>
-    public bool Owns(VmRecord vm) => OwnFiles.Owns(directories.Of(vm.Name), vm.Id);
+    /// <summary>Whether the disk in the directory of the VM is its own, and not that of another node. True if there is none.</summary>
+    public bool Owns(VmRecord vm) => OwnFiles.Owns(directories.Of(vm.Name), vm.Id) && !IsForeign(vm.Name);
+
+    /// <inheritdoc cref="ISharedRoots.IsForeign"/>
+    public bool IsForeign(string vm) => directories.Sharing.IsForeign(vm, storage: null);
 
     /// <summary>Returns the path to which <see cref="Remove"/> moves a disk that the user wants to keep.</summary>
     public string KeptPathOf(VmRecord vm) => KeptPath(vm.Name, DiskLabel.Of(vm));
@@ -166,6 +171,11 @@ internal sealed partial class VmDisks(VmDirectories directories)
     {
         VmFiles files = directories.Of(name);
         _store.Kept.KeepAll(name);
+        if (IsForeign(name))
+        {
+            return true;
+        }
+
         if (OwnFiles.HasData(files))
         {
             Keep(name, files, DiskLabel.Read(files.Label) ?? Unlabelled(files.Disk));
@@ -263,6 +273,14 @@ internal sealed partial class VmDisks(VmDirectories directories)
     private void RemoveFiles(VmRecord vm, DiskWarrant warrant)
     {
         VmFiles files = directories.Of(vm.Name);
+        if (IsForeign(vm.Name))
+        {
+            // The data disks in unshared storages are those of this node.
+            _store.Kept.KeepAll(vm.Name);
+            OwnFiles.DeleteSockets(files);
+            return;
+        }
+
         if (Owns(vm))
         {
             if (vm.RollbackSnapshot is { } before && Host.Files.Exists(new SnapshotFiles(files, before).Disk))

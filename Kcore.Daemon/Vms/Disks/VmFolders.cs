@@ -27,9 +27,10 @@ internal sealed class VmFolders(VmDirectories directories)
     /// <exception cref="RefusedException">FailedPrecondition: a file system is not mounted, so the call must be repeated.</exception>
     public void Rename(VmRecord vm, string name)
     {
-        foreach ((string from, string to) in _store.FoldersOf(vm.Name).Zip(_store.FoldersOf(name)))
+        foreach (string? storage in _store.Storages)
         {
-            if (Host.Files.DirectoryExists(from))
+            (string from, string to) = (_store.FolderOf(vm.Name, storage), _store.FolderOf(name, storage));
+            if (Host.Files.DirectoryExists(from) && !directories.Sharing.IsForeign(vm.Name, storage))
             {
                 OwnFiles.DeleteEmpty(to);
                 Host.Files.MoveDirectory(from, to);

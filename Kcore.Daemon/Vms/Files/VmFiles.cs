@@ -99,6 +99,9 @@ internal sealed record VmDirectories(string Data, string Runtime)
     /// <summary>Further directories for disks, by the names that users write.</summary>
     public ImmutableSortedDictionary<string, string> Storages { get; init; } = ImmutableSortedDictionary<string, string>.Empty;
 
+    /// <summary>Tells which of these directories other nodes use too.</summary>
+    public ISharedRoots Sharing { get; init; } = NoSharedRoots.Instance;
+
     /// <summary>Directory of the image cache.</summary>
     public string Images => Path.Combine(Data, "images");
 

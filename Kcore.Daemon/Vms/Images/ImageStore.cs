@@ -226,6 +226,20 @@ internal sealed partial class ImageStore(
             : $"there is no image '{name}' on node {node}",
         Remedy.ListImages, [.. details]);
 
+    /// <summary>False if the cache cannot be opened, for example because another node has it in a shared directory.</summary>
+    public bool HoldsCache()
+    {
+        try
+        {
+            _ = Folder();
+            return true;
+        }
+        catch (RefusedException)
+        {
+            return false;
+        }
+    }
+
     private bool IsAlias(string name) => Aliases().ContainsKey(name);
 
     private ImmutableSortedDictionary<string, CatalogueImage> Aliases() => catalogue.ReadValid();

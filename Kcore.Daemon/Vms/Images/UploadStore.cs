@@ -256,7 +256,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
     /// <summary>Reads the directory as soon as it exists, because its file system may be mounted late. Deletes what a crash has left.</summary>
     private Dictionary<string, Entry> Uploads()
     {
-        if (!_isLoaded && Directory.Exists(_directory))
+        if (!_isLoaded && Directory.Exists(_directory) && images.HoldsCache())
         {
             string[] files = [.. Directory.EnumerateFiles(_directory).Where(OwnFiles.IsOfCache)];
             foreach (string file in files.Where(f => f.EndsWith(PartFile.RecordExtension, StringComparison.Ordinal)))

@@ -76,8 +76,10 @@ internal sealed class HeldCopy(VmDirectories directories, VmDisks disks, DiskDis
 
     private void Move(string from, string to)
     {
-        foreach ((string source, string target) in _store.FoldersOf(from).Zip(_store.FoldersOf(to)).Where(f => Host.Files.DirectoryExists(f.First)))
+        foreach (string? storage in _store.OwnStorages(from))
         {
+            (string source, string target) = (_store.FolderOf(from, storage), _store.FolderOf(to, storage));
+
             // The labels are last, so that the disks never wait under a label that is not theirs.
             string[] files = [.. Host.Files.FilesIn(source).Where(IsOfCopy).OrderBy(f => f.EndsWith(".json", StringComparison.Ordinal))];
             if (files.Length > 0)

@@ -34,6 +34,9 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
             VmPlacement.CheckTakesTpm(vm, move.Peer, catalog.Current.Current);
         }
 
+        IEnumerable<string?> ofSnapshots = SnapshotFiles.Of(files).SelectMany(_snapshots.DisksOf).Select(disk => disk.Spec.Storage);
+        await directories.Sharing.CheckApartAsync(move.Peer, _store.StoragesOf(vm).Concat(ofSnapshots), token);
+
         LiveGuest? guest = null;
         if (move.IsLive)
         {

@@ -104,6 +104,7 @@ internal sealed class VmArrivals(
     /// <exception cref="RefusedException">This node cannot take the VM.</exception>
     public async Task<ImmutableArray<string>> AnnounceAsync(NodeId from, VmRecord vm, ImmutableArray<long> dataBytes, Architecture architecture, CancellationToken token)
     {
+        await directories.Sharing.ProbeAsync(from, token);
         HypervisorKind kind = await CheckAsync(vm, vm.Move is { HasTpm: true }, architecture, token);
         if (Host.Current.AvailableMemory is var memory && memory < vm.Spec.MemoryBytes)
         {

@@ -107,7 +107,11 @@ internal sealed record ReplicaRequest(UInt128 Vm, UInt128 Copy, string Disk, boo
 /// <param name="Obstacle">Why the node could not start the VM now, although its copy is good. Null if it could.</param>
 /// <param name="ComparedAt">As <see cref="DiskLabel.ComparedAt"/>. Null from older versions, which cannot compare.</param>
 /// <param name="FitsAlone">Whether the obstacle exists only if all VMs of the owner fail over. False from older versions.</param>
-internal sealed record ReplicaAnswer(string? Obstacle, DateTimeOffset? ComparedAt = null, bool FitsAlone = false);
+internal sealed record ReplicaAnswer(string? Obstacle, DateTimeOffset? ComparedAt = null, bool FitsAlone = false)
+{
+    /// <summary>The NAS of the replica, as from <see cref="DiskServers.Of"/>. Null from older versions.</summary>
+    public string[]? Servers { get; init; }
+}
 
 /// <summary>What a node has of a VM.</summary>
 /// <param name="Phase">Null if it has no record of the VM.</param>

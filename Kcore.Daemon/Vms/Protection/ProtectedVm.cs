@@ -15,7 +15,11 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <param name="At">When the request was sent (<see cref="Host.Uptime"/>).</param>
 /// <param name="PeerEpoch">The <see cref="Member.Epoch"/> of that node at this time. After its next start, the answer says nothing any more.</param>
 /// <param name="Obstacle">As <see cref="ReplicaAnswer.Obstacle"/>.</param>
-internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstacle);
+internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstacle)
+{
+    /// <summary>As from <see cref="DiskServers.Doubt"/>. Unlike an obstacle, it prevents no failover.</summary>
+    public string? CommonServer { get; init; }
+}
 
 /// <summary>
 /// What this node has learned about one of its protected VMs since the start of the daemon. Never stored. Times are as

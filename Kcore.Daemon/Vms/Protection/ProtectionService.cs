@@ -8,6 +8,8 @@ using Kcore.Daemon.Nics;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
@@ -16,7 +18,8 @@ namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>Protects VMs of this node at the request of users. <see cref="ProtectionLoop"/> makes the copies.</summary>
 internal sealed class ProtectionService(
-    LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ICatalog catalog, IQuorum quorum, TimeProvider time) : IFindingSource
+    LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ICatalog catalog, IQuorum quorum,
+    VmDirectories directories, TimeProvider time) : IFindingSource
 {
     /// <summary>How long the log may take to confirm that a copy does not count any more.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
@@ -79,6 +82,14 @@ internal sealed class ProtectionService(
 
         // The target of a move has the record from the beginning of the move, so a later change would be lost.
         locals.CheckStays(vm);
+        if (wanted is not null)
+        {
+            foreach (string? storage in new DiskStore(directories).StoragesOf(vm.Replicated()))
+            {
+                directories.Sharing.CheckOwn(storage);
+            }
+        }
+
         if (!dryRun)
         {
             ProtectedVm known = vms.Of(vm);

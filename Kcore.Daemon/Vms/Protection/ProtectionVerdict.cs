@@ -40,6 +40,7 @@ internal static class ProtectionVerdict
         _ when e.Confirmation.PeerEpoch != e.Peer.Epoch => $"node {e.Peer.Name} has not confirmed its replica since the last start of a daemon",
         _ when e.Now - e.Confirmation.At >= Recent => $"node {e.Peer.Name} has not confirmed its replica in the last {Recent.TotalSeconds:0} s",
         { Confirmation.Obstacle: { } obstacle } => obstacle,
+        { Confirmation.CommonServer: { } server } => server,
         { IsMirrored: false } => $"the writes of its guest do not reach node {e.Peer.Name}",
         { IsGuarded: false } => Unguarded,
         _ when e.Voters.Count(v => v.IsSeen && v.Node != e.Self) <= e.Voters.Length / 2 =>

@@ -20,6 +20,8 @@ internal sealed class ReplicaConfirmations(
     /// <summary>Reading the hypervisors starts programs, so their list is used for this long unless it lacks something.</summary>
     private static readonly TimeSpan Freshness = TimeSpan.FromMinutes(10);
 
+    private readonly DiskServers _servers = new(directories);
+
     private Probe? _probe;
 
     /// <summary>Serves <see cref="IReplicaHost.ConfirmAsync"/>.</summary>
@@ -81,7 +83,10 @@ internal sealed class ReplicaConfirmations(
         }
 
         string? lack = obstacle is null && vm.IsWanted ? LackOfMemory(Together(vm, now, free), self.Name, free) : null;
-        return new ReplicaAnswer(obstacle ?? lack, comparedAt, FitsAlone: lack is not null && vm.Spec.MemoryBytes <= free);
+        return new ReplicaAnswer(obstacle ?? lack, comparedAt, FitsAlone: lack is not null && vm.Spec.MemoryBytes <= free)
+        {
+            Servers = _servers.Of(vm),
+        };
     }
 
     /// <summary>Another VM that is too large by itself would not start, so it takes no memory from this one.</summary>

@@ -51,6 +51,7 @@ internal sealed class ReplicaIntake(
             return new CopyBases([]);
         }
 
+        await directories.Sharing.ProbeAsync(from, token);
         HypervisorKind kind = await arrivals.CheckAsync(vm, announcement.HasTpm, announcement.Architecture, token);
         Array.ForEach([.. copy.Disks.Select(d => d.Storage).Where(s => s is not null).Distinct()], s => _store.CheckStorage(s, table.Current.Current));
         await (store.IsOpen(vm.Id) ? store.DisconnectAsync(vm.Id) : Task.CompletedTask);

@@ -37,6 +37,8 @@ internal sealed class ReplicaSource(
 
     private readonly DiskStore _store = new(directories);
 
+    private readonly DiskServers _servers = new(directories);
+
     private readonly SemaphoreSlim _replicating = new(ReplicasAtOnce);
 
     /// <summary>If the directory of a VM cannot be read, its status keeps a process that has ended.</summary>
@@ -218,10 +220,12 @@ internal sealed class ReplicaSource(
     /// <param name="asked">Says when the request was sent.</param>
     public async Task ConfirmAsync(VmRecord vm, Confirmation asked, ReplicaAnswer answer, CancellationToken token)
     {
+        string? commonServer = DiskServers.Doubt(_servers.Of(vm), answer.Servers, catalog.Current.Current.NameOf(PeerOf(vm)));
+
         // This sends the last state of a guest that has stopped, and a TPM that no write to a disk has followed. The answer has shown that the files of this
         // node are not older than the copy.
         await SendFirmwareAsync(vm, token);
-        vms.Of(vm).Confirm(asked, answer);
+        vms.Of(vm).Confirm(asked with { CommonServer = commonServer }, answer);
     }
 
     /// <summary>As <see cref="FirmwareMirror.UpdateAsync"/>. If a disk of this node is lost, the files beside it are not trusted either.</summary>
@@ -395,6 +399,11 @@ internal sealed class ReplicaSource(
             if (firmware.HasTpm)
             {
                 VmPlacement.CheckTakesTpm(vm, peer, catalog.Current.Current);
+            }
+
+            if (history is not null)
+            {
+                await directories.Sharing.CheckApartAsync(peer, _store.StoragesOf(vm.Replicated()), token);
             }
 
             var announcement = new ReplicaAnnouncement(

@@ -42,7 +42,20 @@ internal sealed class VmOwnership(
         }
     }
 
-    /// <summary>Serves <see cref="IReplicaHost.AskAsync"/>.</summary>
+    /// <summary>Serves <see cref="IReplicaHost.AskAsync"/>. Without an answer, the other node leaves its files as they are.</summary>
+    /// <inheritdoc cref="ISharedRoots.ClaimDisks" path="/exception"/>
+    public VmHolding Answer(UInt128 id)
+    {
+        VmRecord? vm = table.Current.Current.Find(id);
+        if (vm is { IsHere: true })
+        {
+            directories.Sharing.ClaimDisks(vm);
+        }
+
+        return HoldingOf(id);
+    }
+
+    /// <summary>Returns what this node has of a VM.</summary>
     public VmHolding HoldingOf(UInt128 id)
     {
         if (table.Current.Current.Find(id) is not { } vm)

@@ -145,7 +145,11 @@ internal sealed class VmStandby(
         table.Change(vm, v => v.Phase == VmPhase.Standby ? disks.KeepReadOnly(v) : v);
         WhileStandby(vm, () =>
         {
-            OwnFiles.DeleteUnfinished(files);
+            if (!disks.IsForeign(vm.Name))
+            {
+                OwnFiles.DeleteUnfinished(files);
+            }
+
             held.Restore(vm);
 
             // The other node does not have them, and this one deletes its files when the copy is of no use any more.
@@ -323,6 +327,13 @@ internal sealed class VmStandby(
     {
         // The record is all that tells of the files that a later mount shows.
         disks.CheckReplicasMounted(table.Current.Current);
+        NodeId? owner = vm.Protection?.Peer;
+        if (owner is not null && catalog.Current.Current.MemberOf(owner.Value) is { IsActive: true })
+        {
+            // An older version may have put the replica in place of the disk itself. The probe has its own timeout.
+            await directories.Sharing.ProbeAsync(owner.Value, CancellationToken.None);
+        }
+
         await store.CloseAsync(vm.Id);
         WhileStandby(vm, () => disposal.Discard(vm, warrant, reason));
         table.Remove(vm, VmPhase.Standby);

@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Fuzz.Mutators;
@@ -7,10 +9,10 @@ using Kcore.Transfers.Imports;
 
 namespace Kcore.Fuzz.Targets;
 
-/// <summary>What the daemon reads from the programs that emulate the hardware of a guest.</summary>
+/// <summary>What the daemon reads from the programs that emulate the hardware of a guest, and about the drives of its host.</summary>
 internal static class HardwareTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Tpm, Processors, SmallVariables];
+    public static readonly Func<FuzzTarget>[] All = [Tpm, Processors, SmallVariables, Mounts, Marks];
 
     private static FuzzTarget Tpm() => new(
         "tpm-state",
@@ -35,6 +37,21 @@ internal static class HardwareTargets
             AllocationBase = 2 * VariableStores.LargeBytes,
         };
     }
+
+    private static FuzzTarget Mounts() => new(
+        "network-mounts",
+        new ByteMutator(isBigEndian: false, lengthMax: 512),
+        [
+            [.. "40 25 0:52 / /mnt/nas rw shared:9 - nfs4 [fd00::9]:/vms rw,addr=fd00::9"u8],
+            [.. "41 25 0:52 / /mnt/nas rw - cifs //nas/vms rw,addr=192.168.1.9"u8],
+        ],
+        bytes => string.Join(' ', NetworkMounts.ServerOf(52, Encoding.UTF8.GetString(bytes).Split('\n'))));
+
+    private static FuzzTarget Marks() => new(
+        "root-mark",
+        new ByteMutator(isBigEndian: false, lengthMax: 128),
+        [[.. ".kcore-node-0123456789abcdef0123456789abcdef-17"u8]],
+        bytes => RootMark.Parse(Encoding.UTF8.GetString(bytes)));
 
     private static FuzzTarget Processors() => new(
         "processor-models",

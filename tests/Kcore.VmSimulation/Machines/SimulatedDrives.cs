@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Daemon.Platform;
 
 namespace Kcore.VmSimulation.Machines;
@@ -13,4 +14,12 @@ internal sealed class SimulatedDrives(SimulatedProcess process) : IDrives
     }
 
     public DriveReading? Read(string directory) => null;
+
+    public async Task RunAsync(string directory, Action work)
+    {
+        await process.Machine.VolumeOf(directory).AnswerAsync(process);
+        work();
+    }
+
+    public ImmutableArray<string> ServerOf(ulong fileSystem) => [];
 }

@@ -83,7 +83,7 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
         token);
 
     public Task<VmHolding> AskAsync(NodeId node, UInt128 vm, CancellationToken token) =>
-        CallAsync(node, call => Task.FromResult(call.Get<VmOwnership>().HoldingOf(vm)), token);
+        CallAsync(node, call => Task.FromResult(call.Get<VmOwnership>().Answer(vm)), token);
 
     private static RefusedException Silent(SimulatedNode node) =>
         new(ErrorCode.Unavailable, $"node {node.Name} does not answer", next: Remedy.ListNodes);

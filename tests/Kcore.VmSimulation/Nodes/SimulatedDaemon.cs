@@ -50,7 +50,9 @@ internal sealed class SimulatedDaemon : ILogger
             .AddSingleton(new LocalNode(node.Id, node.Name, node.IsWitness, "0.1.0") { IsWitness = node.IsWitness })
             .AddSingleton(NodeIdentity.Load(new MetaStore(database), node.Name, this))
             .AddSingleton(new EventLog(database, Process, node.Name, this))
-            .AddSingleton(Machine.Directories).AddSingleton(new VmUnits("/usr/sbin/kcored", Machine.Directories)).AddSingleton(HomeNamespace.OfProcess)
+            .AddSingleton(services => ActivatorUtilities.CreateInstance<SharedRoots>(services, Machine.Directories))
+            .AddSingleton(services => Machine.Directories with { Sharing = services.GetRequiredService<SharedRoots>() })
+            .AddSingleton(new VmUnits("/usr/sbin/kcored", Machine.Directories)).AddSingleton(HomeNamespace.OfProcess)
             .AddSingleton<ICatalog>(View).AddSingleton<IConfirmedCatalog>(View).AddSingleton<IProposals>(View).AddSingleton<IQuorum>(View)
             .AddSingleton<IOwnFacts>(View).AddSingleton<IVmDestination>(peers).AddSingleton<IReplicaHost>(peers)
             .AddSingleton<IVmReferences, NoReferences>().AddSingleton(View.Detours)
@@ -94,7 +96,7 @@ internal sealed class SimulatedDaemon : ILogger
         IUpkeep[] upkeeps =
         [
             Get<StartGate>(), Get<SimulatedNics>(), Get<NicLoop>(), Get<VmLoop>(), Get<ProtectionLoop>(), Get<ComparisonLoop>(),
-            Get<VmFacts>(), Get<DriveWatch>(), Get<DriveFacts>(),
+            Get<VmFacts>(), Get<DriveWatch>(), Get<DriveFacts>(), Get<RootWatch>(),
         ];
         Task[] loops = [NoteRecordsAsync(), .. upkeeps.Select(upkeep => upkeep.RunAsync(_stopping.Token))];
         _loops = Task.WhenAll(loops);

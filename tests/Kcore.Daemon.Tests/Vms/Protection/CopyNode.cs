@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Kcore.Daemon.Attachments;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
@@ -35,14 +36,22 @@ internal sealed class CopyNode : IAsyncDisposable
     private readonly HypervisorHost _hypervisors;
     private readonly ReplicaIntake _intake;
 
-    public CopyNode()
+    /// <param name="keptDisks">Plays the lists of disks of other nodes. If it is given, the node looks for shared roots.</param>
+    public CopyNode(KeptDiskQuery? keptDisks = null)
     {
         TimeProvider time = TimeProvider.System;
         Directories = new VmDirectories(Path.Combine(_directory, "data"), Path.Combine(_directory, "run"))
         {
             Storages = ImmutableSortedDictionary<string, string>.Empty.Add("fast", Directory.CreateDirectory(Path.Combine(_directory, "fast")).FullName),
         };
-        (Files, Disks, Table) = (new DiskStore(Directories), new VmDisks(Directories), new VmTable(_database.Database));
+        Table = new VmTable(_database.Database);
+        if (keptDisks is not null)
+        {
+            Roots = new SharedRoots(_node.Self, _node.Catalog, Table, Directories, keptDisks);
+            Directories = Directories with { Sharing = Roots };
+        }
+
+        (Files, Disks) = (new DiskStore(Directories), new VmDisks(Directories));
         _hypervisors = new HypervisorHost(new FixedCapabilities(), time);
         var runner = new VmRunner(
             new ChildSupervisor(new HomeNamespace(null), time), new VmUnits("/usr/sbin/kcored", Directories), time);
@@ -65,6 +74,10 @@ internal sealed class CopyNode : IAsyncDisposable
     public ReplicaConfirmations Confirmations { get; }
 
     public VmDirectories Directories { get; }
+
+    public SharedRoots? Roots { get; }
+
+    public ICatalog Catalog => _node.Catalog;
 
     public DiskStore Files { get; }
 
@@ -204,6 +217,7 @@ internal sealed class CopyNode : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        Roots?.Dispose();
         Arrivals.Dispose();
         _hypervisors.Dispose();
         await _node.DisposeAsync();

@@ -80,6 +80,7 @@ public sealed class OwnerRulesTests
             (good with { Peer = peer with { Status = MemberStatus.Suspect } }, "node node-b with its replica does not answer"),
             (good with { Now = ProtectionVerdict.Recent }, "has not confirmed"),
             (good with { Confirmation = confirmation with { Obstacle = "no memory" } }, "no memory"),
+            (good with { Confirmation = confirmation with { CommonServer = "on one NAS" } }, "on one NAS"),
             (good with { IsGuarded = false }, "fencing"),
             (good with { Voters = [a, b, c with { Status = "dead" }] }, "node-c (dead)"),
             (good with { Voters = [a] }, "no quorum"),

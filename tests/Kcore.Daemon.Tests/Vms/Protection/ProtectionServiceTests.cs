@@ -21,7 +21,7 @@ public sealed class ProtectionServiceTests : IDisposable
         var table = new VmTable(_database.Database);
         table.Change(_ => Vm);
         _vms = new ProtectedVms(table);
-        _service = new ProtectionService(null!, table, VmSample.OwnerOf(table), _jobs, _vms, null!, null!, TimeProvider.System);
+        _service = new ProtectionService(null!, table, VmSample.OwnerOf(table), _jobs, _vms, null!, null!, null!, TimeProvider.System);
     }
 
     public void Dispose() => _database.Dispose();

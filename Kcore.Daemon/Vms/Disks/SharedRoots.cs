@@ -1,0 +1,209 @@
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Vms.Disks;
+
+/// <summary>
+/// Recognises a shared root by the <see cref="RootMark"/> of another node. Each node writes its mark before it reads those of others. So
+/// of two nodes that begin at the same time, at least one finds the other.
+/// </summary>
+internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, KeptDiskQuery keptDisks)
+    : ISharedRoots, IFindingSource, IDisposable
+{
+    private readonly DiskStore _store = new(directories);
+
+    /// <summary>The marks that each root had when it was last read. Findings use them, so that a report never waits for a share.</summary>
+    private readonly ConcurrentDictionary<string, ImmutableArray<RootMark>> _lastMarks = new(StringComparer.Ordinal);
+
+    /// <summary>An older node fails to list its disks if the file of another probe disappears meanwhile.</summary>
+    private readonly SemaphoreSlim _probing = new(1, 1);
+
+    public IEnumerable<Finding> Findings =>
+        from storage in _store.Storages
+        let root = _store.RootOf(storage)
+        let others = OthersAmong(_lastMarks.GetValueOrDefault(root, []))
+        where others.Length > 0
+        select new Finding(
+            new FindingKey("drives", "shared", storage is null ? "" : $"storage/{storage}"),
+            Severity.Warning,
+            $"{Cause(storage, others)}, so it gets no new disks or replicas; {Advice(storage)}",
+            Remedy.Run($"df {ShellWord.Of(root)}"));
+
+    /// <summary>Marks a root, and returns the other nodes that use it.</summary>
+    public NodeId[] Inspect(string? storage)
+    {
+        string root = _store.RootOf(storage);
+        CatalogSnapshot now = catalog.Current.Current;
+        Member? own = now.Gossip.Members.Find(self.Id);
+        try
+        {
+            if (own is not null && Host.Files.DirectoryExists(root))
+            {
+                new RootMark(self.Id, own.Epoch).Write(root);
+
+                // A stale mark would count again if its node died and all daemons restarted, because gossip then forgets its epoch.
+                RootMark.Delete(root, mark => mark.IsStale(now));
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // VMs must be able to leave a drive that is read-only. The marks of other nodes can still be read.
+        }
+
+        return OthersIn(root);
+    }
+
+    public bool IsForeign(string vm, string? storage)
+    {
+        if (OthersIn(_store.RootOf(storage)).Length == 0)
+        {
+            return false;
+        }
+
+        VmRecord? record = table.Current.Current.Find(vm);
+        if (record is null || !IsOwner(record))
+        {
+            return true;
+        }
+
+        // Two nodes can have different VMs of one name.
+        DiskLabel? label = DiskLabel.Read(_store.LabelOf(vm, storage));
+        return label is not null && !label.IsOf(record.Id);
+    }
+
+    public void CheckOwn(string? storage)
+    {
+        NodeId[] others = InspectOrRefuse(storage);
+        if (others.Length > 0)
+        {
+            throw Refusal(storage, others);
+        }
+    }
+
+    public async Task CheckApartAsync(NodeId peer, IEnumerable<string?> storages, CancellationToken token)
+    {
+        string?[] used = [.. storages.Intersect(_store.Storages, StringComparer.Ordinal)];
+        await ProbeAsync(peer, used, token);
+        foreach (string? storage in used)
+        {
+            if (InspectOrRefuse(storage).Contains(peer))
+            {
+                throw Refusal(storage, [peer]);
+            }
+        }
+    }
+
+    public void ClaimDisks(VmRecord vm)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        foreach (string? storage in _store.StoragesOf(vm))
+        {
+            NodeId[] older;
+            try
+            {
+                older = [.. Inspect(storage).Where(node => now.Lacks(node, Feature.RootMarks))];
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                // The answer says that the disks cannot be read, and a failover needs it.
+                continue;
+            }
+
+            if (older.Length > 0)
+            {
+                throw Refusal(storage, older);
+            }
+        }
+    }
+
+    public Task ProbeAsync(NodeId peer, CancellationToken token) => ProbeAsync(peer, _store.Storages, token);
+
+    public void Dispose() => _probing.Dispose();
+
+    /// <summary>Stores the result as the mark of that node, so it outlasts this daemon and the failure of that node.</summary>
+    private async Task ProbeAsync(NodeId peer, IEnumerable<string?> storages, CancellationToken token)
+    {
+        // The earliest builds have no list of disks.
+        CatalogSnapshot now = catalog.Current.Current;
+        if (!now.Lacks(peer, Feature.RootMarks) || now.Lacks(peer, Feature.DataDisks))
+        {
+            return;
+        }
+
+        using Turn turn = await Turn.TakeAsync(_probing, token);
+        try
+        {
+            foreach ((string root, bool isShared) in await RootProbe.RunAsync(storages.Select(_store.RootOf), peer, keptDisks, token))
+            {
+                if (isShared)
+                {
+                    new RootMark(peer, now.MemberOf(peer)?.Epoch ?? 0).Write(root);
+                }
+                else
+                {
+                    RootMark.Delete(root, mark => mark.Node == peer);
+                }
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw Errors.Unavailable(
+                $"node {self.Name} cannot find out whether node {now.NameOf(peer)} uses its directories", Remedy.ShowStatus, e.Message);
+        }
+    }
+
+    private NodeId[] InspectOrRefuse(string? storage)
+    {
+        try
+        {
+            return Inspect(storage);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            string root = _store.RootOf(storage);
+            throw Errors.Precondition($"node {self.Name} cannot read {root}: {e.Message}", Remedy.Run($"df {ShellWord.Of(root)}"));
+        }
+    }
+
+    private NodeId[] OthersIn(string root)
+    {
+        ImmutableArray<RootMark> marks = RootMark.In(root);
+        _lastMarks[root] = marks;
+        return OthersAmong(marks);
+    }
+
+    private NodeId[] OthersAmong(ImmutableArray<RootMark> marks) =>
+        [.. marks.Where(mark => mark.Node != self.Id && mark.Counts(catalog.Current.Current)).Select(mark => mark.Node).Distinct()];
+
+    /// <summary>In a failover, the log names this node before the record does.</summary>
+    private bool IsOwner(VmRecord vm) =>
+        vm.IsHere || catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id)?.Owner == self.Id;
+
+    private RefusedException Refusal(string? storage, NodeId[] others) => Errors.Precondition(
+        Cause(storage, others),
+        Remedy.Run($"df {ShellWord.Of(_store.RootOf(storage))}"),
+        "the nodes would take each other's disks for their own",
+        Advice(storage));
+
+    private string Cause(string? storage, NodeId[] others)
+    {
+        string[] names = [.. others.Select(catalog.Current.Current.NameOf).Order(StringComparer.Ordinal)];
+        string nodes = names.Length == 1 ? $"node {names[0]}" : $"nodes {string.Join(", ", names)}";
+        string purpose = storage is null ? "its directory of VMs" : $"its storage '{storage}'";
+        return $"node {self.Name} shares {purpose}, {_store.RootOf(storage)}, with {nodes}";
+    }
+
+    private string Advice(string? storage)
+    {
+        string setting = storage is null ? "vms.dataDir" : $"storage.{storage}";
+        string example = Path.Combine(_store.RootOf(storage), self.Name);
+        return $"give each host its own subdirectory, such as {example}, with the setting {setting} in /etc/kcore/kcored.yaml";
+    }
+}

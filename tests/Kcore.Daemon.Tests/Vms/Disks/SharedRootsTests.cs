@@ -1,0 +1,272 @@
+using System.Net;
+using System.Runtime.InteropServices;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Tests.Catalog;
+using Kcore.Daemon.Tests.Vms.Protection;
+using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Tests.Vms.Disks;
+
+/// <summary>The tests play node B, which has a VM, and which uses a root of node A too. The storage null is the directory of VMs.</summary>
+public sealed class SharedRootsTests : IAsyncLifetime
+{
+    private const uint Epoch = 7;
+
+    private static readonly VmRecord Vm = CopyNode.Vm;
+
+    private readonly CopyNode _node;
+
+    /// <summary>The root in which node B finds its detached disks. Null if node B does not answer.</summary>
+    private string? _rootOfB = "/nonexistent";
+
+    public SharedRootsTests()
+    {
+        _node = new CopyNode(ListKeptDisksAsync);
+        Directory.CreateDirectory(_node.Directories.Data);
+        Know();
+    }
+
+    public static TheoryData<string?, KcoreRelease> Cases => new()
+    {
+        { "fast", KcoreRelease.Unreleased },
+        { null, KcoreRelease.Unreleased },
+        { "fast", KcoreRelease.Version030 },
+        { null, KcoreRelease.Version030 },
+    };
+
+    private SharedRoots Roots => _node.Roots!;
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public async Task DisposeAsync() => await _node.DisposeAsync();
+
+    [Theory]
+    [MemberData(nameof(Cases))]
+    public async Task A_move_into_a_shared_root_is_refused_and_changes_nothing(string? storage, KcoreRelease release)
+    {
+        string[] before = Share(storage, release);
+        VmRecord moving = Vm with { Protection = null, Move = new VmMove(1, _node.Id, MoveStage.Copying) };
+
+        await AssertRefusedAsync(
+            storage, () => _node.Arrivals.AnnounceAsync(TestFacts.B, moving, [1, 1, 1], RuntimeInformation.OSArchitecture, default));
+        Assert.Equal(before, FilesIn(storage));
+    }
+
+    [Theory]
+    [MemberData(nameof(Cases))]
+    public async Task A_replica_in_a_shared_root_is_refused_and_changes_nothing(string? storage, KcoreRelease release)
+    {
+        string[] before = Share(storage, release);
+
+        await AssertRefusedAsync(storage, () => _node.AnnounceAsync(Vm));
+        Assert.Equal(before, FilesIn(storage));
+    }
+
+    [Theory]
+    [MemberData(nameof(Cases))]
+    public async Task No_disk_is_sent_to_a_node_that_shares_its_root(string? storage, KcoreRelease release)
+    {
+        Share(storage, release);
+
+        await AssertRefusedAsync(storage, () => Roots.CheckApartAsync(TestFacts.B, [null, "fast"], default));
+        await Roots.CheckApartAsync(TestFacts.C, [null, "fast"], default);
+    }
+
+    [Theory]
+    [InlineData("fast", true)]
+    [InlineData("fast", false)]
+    [InlineData(null, true)]
+    [InlineData(null, false)]
+    public async Task The_end_of_a_replica_leaves_the_files_in_a_shared_root(string? storage, bool hasWarrant)
+    {
+        await _node.CopyAsync("boot", "data1", "log");
+        string[] before = Share(storage, KcoreRelease.Unreleased);
+
+        _node.Disposal.Discard(_node.Record, hasWarrant ? new DiskWarrant.Newer(_node.History) : null, "a test");
+
+        Assert.Equal(before, FilesIn(storage));
+        string? own = storage is null ? "fast" : null;
+        Assert.False(Directory.Exists(_node.Files.FolderOf(Vm.Name, own)));
+    }
+
+    [Theory]
+    [InlineData("fast")]
+    [InlineData(null)]
+    public async Task Nothing_that_goes_by_the_name_of_a_VM_touches_the_files_of_another_node(string? storage)
+    {
+        await _node.CopyAsync("boot", "data1", "log");
+        await File.WriteAllTextAsync(Path.Combine(_node.Files.FolderOf(Vm.Name, storage), "attached-new.raw.part"), "in progress");
+        string[] before = Share(storage, KcoreRelease.Unreleased);
+
+        new SnapshotDisks(_node.Directories).DeleteUnfinished(_node.Directories.Of(Vm.Name));
+        new DiskLabels(_node.Directories).Write(_node.Record, DiskLabel.Of(Vm) with { Role = DiskRole.OutdatedCopy });
+        _node.Held.Hold(_node.Record);
+        _node.Table.Remove(_node.Record);
+        _node.Disposal.SetAside(Vm);
+
+        Assert.Equal(before, FilesIn(storage));
+        Assert.DoesNotContain(_node.Files.Of(Vm.Name), disk => disk.Storage == storage);
+        Assert.Empty(new LostVms(_node.Table, _node.Directories).Findings);
+    }
+
+    [Fact]
+    public async Task A_VM_without_a_disk_in_the_shared_storage_gets_its_replica()
+    {
+        string[] before = Share("fast", KcoreRelease.Unreleased);
+
+        await _node.AnnounceAsync(Vm with { Disks = [] });
+
+        Assert.Equal(VmPhase.Standby, _node.Record.Phase);
+        Assert.Equal(before, FilesIn("fast"));
+    }
+
+    [Fact]
+    public void The_node_of_a_VM_still_detaches_its_disk_in_a_shared_storage()
+    {
+        Share("fast", KcoreRelease.Unreleased);
+        _node.Table.Change(_ => Vm with { Phase = VmPhase.Deleting });
+
+        _node.Disks.Remove(_node.Record);
+
+        Assert.Equal(["of the guest"], _node.Kept);
+    }
+
+    [Fact]
+    public async Task An_older_node_gets_no_answer_after_which_it_would_delete_the_disk()
+    {
+        Share("fast", KcoreRelease.Version030);
+        _node.Table.Change(_ => Vm with { Phase = VmPhase.Ready });
+        await Roots.ProbeAsync(TestFacts.B, default);
+
+        // Its restart does not void the result of the probe.
+        Know(KcoreRelease.Version030, Epoch + 1);
+        Assert.Throws<RefusedException>(() => _node.Ownership.Answer(Vm.Id));
+
+        Know(KcoreRelease.Unreleased, Epoch + 2);
+        Assert.Equal(VmPhase.Ready, _node.Ownership.Answer(Vm.Id).Phase);
+        Assert.Equal([new RootMark(_node.Id, 1)], RootMark.In(RootOf("fast")).ToArray());
+    }
+
+    [Fact]
+    public async Task A_probe_needs_an_answer_leaves_no_file_and_notices_the_end_of_the_sharing()
+    {
+        Share("fast", KcoreRelease.Version030);
+        await Roots.ProbeAsync(TestFacts.B, default);
+
+        _rootOfB = null;
+        await Assert.ThrowsAsync<RefusedException>(() => Roots.ProbeAsync(TestFacts.B, default));
+        Assert.Throws<RefusedException>(() => Roots.CheckOwn("fast"));
+
+        _rootOfB = "/nonexistent";
+        await Roots.ProbeAsync(TestFacts.B, default);
+        Roots.CheckOwn("fast");
+        Assert.Empty(Directory.GetFiles(VmDirectories.KeptIn(RootOf("fast"))));
+    }
+
+    [Theory]
+    [InlineData(Epoch, MemberStatus.Alive, true)]
+    [InlineData(Epoch + 1, MemberStatus.Alive, true)]
+    [InlineData(Epoch, MemberStatus.Dead, true)]
+    [InlineData(Epoch - 1, MemberStatus.Alive, false)]
+    [InlineData(Epoch, MemberStatus.Left, false)]
+    public void Only_the_mark_of_the_last_start_of_a_member_counts(uint marked, MemberStatus status, bool counts)
+    {
+        new RootMark(TestFacts.B, marked).Write(RootOf("fast"));
+        new RootMark(new NodeId(0xD), 1).Write(RootOf("fast"));
+        Know(status: status);
+
+        Assert.Equal(counts ? [TestFacts.B] : Array.Empty<NodeId>(), Roots.Inspect("fast"));
+    }
+
+    [Fact]
+    public void The_finding_says_what_to_do_reads_no_file_and_ends_with_the_next_start_of_the_other_node()
+    {
+        Share("fast", KcoreRelease.Unreleased);
+        Roots.Inspect("fast");
+        Directory.Delete(RootOf("fast"), recursive: true);
+
+        Finding finding = Assert.Single(Roots.Findings);
+        Assert.Equal(new FindingKey("drives", "shared", "storage/fast"), finding.Key);
+        string advice = $"own subdirectory, such as {RootOf("fast")}/node-a, with the setting storage.fast";
+        Assert.Contains(advice, finding.Text, StringComparison.Ordinal);
+
+        Know(epoch: Epoch + 1);
+        Assert.Empty(Roots.Findings);
+    }
+
+    [Fact]
+    public void A_mark_is_read_back_from_its_name_and_no_other_name_is_one()
+    {
+        var random = new Random(1);
+        for (int round = 0; round < 200; round++)
+        {
+            var mark = new RootMark(new NodeId(new UInt128((ulong)random.NextInt64(), (ulong)random.NextInt64())), (uint)random.Next());
+            Assert.Equal(mark, RootMark.Parse(mark.FileName));
+            Assert.Null(RootMark.Parse(mark.FileName.Insert(random.Next(mark.FileName.Length + 1), "x")));
+        }
+    }
+
+    private static async Task AssertRefusedAsync(string? storage, Func<Task> request)
+    {
+        Problem problem = (await Assert.ThrowsAsync<RefusedException>(request)).Problem;
+        Assert.Equal(ErrorCode.FailedPrecondition, problem.Code);
+        string cause = storage is null ? "shares its directory of VMs" : "shares its storage 'fast'";
+        Assert.Contains(cause, problem.Message, StringComparison.Ordinal);
+        Assert.EndsWith("with node node-b", problem.Message, StringComparison.Ordinal);
+    }
+
+    /// <summary>Lets node B begin to use a root, in which its VM has a disk.</summary>
+    /// <returns>As <see cref="FilesIn"/>.</returns>
+    private string[] Share(string? storage, KcoreRelease release)
+    {
+        string disk = _node.Files.PathOf(Vm.Name, Vm.AllDisks.First(d => d.Storage == storage));
+        Directory.CreateDirectory(Path.GetDirectoryName(disk)!);
+        File.WriteAllText(disk, "of the guest");
+        Know(release);
+        _rootOfB = RootOf(storage);
+        if (release == KcoreRelease.Unreleased)
+        {
+            new RootMark(TestFacts.B, Epoch).Write(RootOf(storage));
+        }
+
+        return FilesIn(storage);
+    }
+
+    /// <summary>Returns the path and the content of each file in a root, except marks.</summary>
+    private string[] FilesIn(string? storage) =>
+    [
+        .. Directory.GetFiles(RootOf(storage), "*", SearchOption.AllDirectories)
+            .Where(file => RootMark.Parse(Path.GetFileName(file)) is null)
+            .Select(file => $"{file}: {File.ReadAllText(file)}")
+            .Order(StringComparer.Ordinal),
+    ];
+
+    private string RootOf(string? storage) => _node.Files.RootOf(storage);
+
+    private void Know(KcoreRelease release = KcoreRelease.Unreleased, uint epoch = Epoch, MemberStatus status = MemberStatus.Alive)
+    {
+        CatalogEntry[] entries = [_node.RowOf(Vm), NodeAt(_node.Id, KcoreRelease.Unreleased), NodeAt(TestFacts.B, release)];
+        Member self = TestFacts.Member(TestFacts.A) with { Id = _node.Id };
+        _node.Catalog.Current.Replace(TestFacts.Snapshot(entries, self, TestFacts.Member(TestFacts.B, status) with { Epoch = epoch }));
+    }
+
+    private static CatalogEntry NodeAt(NodeId node, KcoreRelease release)
+    {
+        var fact = new NodeFact("node", IPAddress.Loopback, false, "0.1.0", 1500, "eth0", false) { Level = (int)release };
+        return TestFacts.Entry(node, FactKeys.Node, FactKind.Node, FactCodec.Encode(fact));
+    }
+
+    private Task<string[]> ListKeptDisksAsync(NodeId node, CancellationToken token)
+    {
+        string kept = VmDirectories.KeptIn(_rootOfB ?? throw Errors.Unavailable($"node {node} does not answer"));
+        string[] files = Directory.Exists(kept) ? Directory.GetFiles(kept, "*.raw") : [];
+        return Task.FromResult(Array.ConvertAll(files, file => Path.GetFileNameWithoutExtension(file)));
+    }
+}
