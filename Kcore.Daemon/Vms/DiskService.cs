@@ -51,7 +51,12 @@ internal sealed class DiskService(
         }
 
         disks.CheckMounted(table.Current.Current);
-        _files.CheckStorage(storage, table.Current.Current);
+        _files.CheckStorageFor(vm, storage, table.Current.Current);
+        if (kept is not null)
+        {
+            directories.Sharing.CheckOwn(storage);
+        }
+
         VmDisk.CheckPossible(vm);
         var planned = VmDisk.New(name, vm.Disks, request.Name, bytes, storage, vm.OtherPorts);
         ImmutableArray<string>? warnings = WarningsOf(vm with { Disks = [planned with { Bytes = length }] }, planned);

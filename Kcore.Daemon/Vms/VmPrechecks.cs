@@ -60,7 +60,7 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
             else
             {
                 VmDisk.CheckPossible(vm);
-                _store.CheckStorage(disk.Storage, table.Current.Current);
+                _store.CheckStorageFor(vm, disk.Storage, table.Current.Current);
             }
         }
 

@@ -58,7 +58,7 @@ internal sealed class VmService(
         if (!asked.Disks.IsEmpty)
         {
             VmDisk.CheckPossible(asked);
-            Array.ForEach([.. asked.Disks], d => _store.CheckStorage(d.Storage, table.Current.Current));
+            Array.ForEach([.. asked.Disks], d => _store.CheckStorageFor(asked, d.Storage, table.Current.Current));
         }
 
         choice = choice with { Warnings = [.. choice.Warnings, .. WindowsRequirements.Check(asked, self.Name, host)] };

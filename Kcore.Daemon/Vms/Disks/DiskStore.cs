@@ -78,13 +78,31 @@ internal sealed partial class DiskStore(VmDirectories directories)
         }
     }
 
-    /// <summary>
-    /// Refuses a storage that is not there, because a new disk would be hidden as soon as its file system is mounted. Also refuses one
-    /// that another node uses.
-    /// </summary>
+    /// <summary>Refuses a storage that is not there, or that another node uses. Call this before disks arrive from elsewhere.</summary>
     /// <param name="storage">Null for the usual directory, which <see cref="VmDisks.CheckMounted"/> checks.</param>
     /// <exception cref="RefusedException">NotFound, or FailedPrecondition.</exception>
     public void CheckStorage(string? storage, VmSet known)
+    {
+        CheckMounted(storage, known);
+        directories.Sharing.CheckOwn(storage);
+    }
+
+    /// <summary>
+    /// As <see cref="CheckStorage"/>, for an empty disk of a VM of this node. A shared storage can have it, because other nodes leave it
+    /// alone. The exceptions are a protected VM, and a directory that has files of another node.
+    /// </summary>
+    public void CheckStorageFor(VmRecord vm, string? storage, VmSet known)
+    {
+        CheckMounted(storage, known);
+        bool isTaken = directories.Sharing.IsForeign(vm.Name, storage) && Host.Files.FilesIn(FolderOf(vm.Name, storage)).Length > 0;
+        if (isTaken || vm.Protection is not null)
+        {
+            directories.Sharing.CheckOwn(storage);
+        }
+    }
+
+    /// <summary>A new disk would be hidden as soon as the file system of its storage is mounted.</summary>
+    private void CheckMounted(string? storage, VmSet known)
     {
         string root = RootOf(storage);
         if (storage is not null && (!Host.Files.DirectoryExists(root) || SeemsUnmounted(storage, known)))
@@ -93,8 +111,6 @@ internal sealed partial class DiskStore(VmDirectories directories)
                 $"{root} {(Host.Files.DirectoryExists(root) ? "has none of the disks" : "does not exist, which is the directory")} of storage '{storage}', so its file system is probably not mounted",
                 Remedy.Run($"df {root}"));
         }
-
-        directories.Sharing.CheckOwn(storage);
     }
 
     /// <summary>Whether a storage shows no trace of the VMs that have disks in it. An empty mounted file system is a new drive.</summary>

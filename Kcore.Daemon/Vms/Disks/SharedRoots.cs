@@ -33,7 +33,7 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
         select new Finding(
             new FindingKey("drives", "shared", storage is null ? "" : $"storage/{storage}"),
             Severity.Warning,
-            $"{Cause(storage, others)}, so it gets no new disks or replicas; {Advice(storage)}",
+            $"{Cause(storage, others)}, so it takes no migrations or replicas; {Advice(storage)}",
             Remedy.Run($"df {ShellWord.Of(root)}"));
 
     /// <summary>Marks a root, and returns the other nodes that use it.</summary>

@@ -13,7 +13,7 @@ internal interface ISharedRoots
     /// <summary>Whether the files under the name of a VM may belong to another node. This node must then leave them as they are.</summary>
     bool IsForeign(string vm, string? storage);
 
-    /// <summary>Call this before a root gets a new disk, or loses one that has no VM.</summary>
+    /// <summary>Call this before a root receives disks, or loses one that has no VM.</summary>
     /// <exception cref="RefusedException">FailedPrecondition: another node uses the root.</exception>
     void CheckOwn(string? storage);
 

@@ -109,7 +109,7 @@ internal sealed class VmBuilder(
         ImmutableArray<PluggedDisk> data = [.. attached.Data.Select(disk => GuestDisks.Of(disk, vm.Hardware))];
         if (data.FirstOrDefault(d => !Host.Files.Exists(d.Path)) is { } lost)
         {
-            Array.ForEach([.. vm.Disks.Where(d => !d.IsLeaving)], d => _store.CheckStorage(d.Storage, table.Current.Current));
+            Array.ForEach([.. vm.Disks.Where(d => !d.IsLeaving)], d => _store.CheckStorageFor(vm, d.Storage, table.Current.Current));
             throw new VmStartException($"its disk {lost.Path} is missing (kctl detach disk {vm.Name} {lost.Serial})");
         }
 

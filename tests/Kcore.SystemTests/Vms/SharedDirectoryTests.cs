@@ -11,7 +11,7 @@ public sealed class SharedDirectoryTests(VmNodes nodes, ITestOutputHelper output
     private const string Vm = "ledger";
 
     [SkippableFact]
-    public async Task A_share_that_is_mounted_over_a_replica_keeps_the_disk_and_takes_no_move_replica_or_disk()
+    public async Task A_share_that_is_mounted_over_a_replica_keeps_the_disk_and_takes_no_move_or_replica()
     {
         await ReadyAsync();
         (LanNode owner, LanNode other) = (Nodes.B, Nodes.C);
@@ -49,7 +49,6 @@ public sealed class SharedDirectoryTests(VmNodes nodes, ITestOutputHelper output
 
             await RefusedAsync("move", "vm", Vm, "--to", other.Name);
             await RefusedAsync("set", "vm", Vm, "--protect");
-            await RefusedAsync("attach", "disk", Vm, "--size", "8M", "--name", "more", "--storage", "nas");
             string disk = Assert.Single(Directory.GetFiles(share, "*.raw", SearchOption.AllDirectories));
             Assert.Equal(Path.Combine(share, "vms", Vm, "attached-data.raw"), disk);
             await Until.SeenAsync("a third node shows the finding", async () =>

@@ -108,6 +108,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
         new SnapshotDisks(_node.Directories).DeleteUnfinished(_node.Directories.Of(Vm.Name));
         new DiskLabels(_node.Directories).Write(_node.Record, DiskLabel.Of(Vm) with { Role = DiskRole.OutdatedCopy });
         _node.Held.Hold(_node.Record);
+        _node.Held.Restore(_node.Record);
         _node.Table.Remove(_node.Record);
         _node.Disposal.SetAside(Vm);
 
@@ -125,6 +126,17 @@ public sealed class SharedRootsTests : IAsyncLifetime
 
         Assert.Equal(VmPhase.Standby, _node.Record.Phase);
         Assert.Equal(before, FilesIn("fast"));
+    }
+
+    [Fact]
+    public void A_shared_storage_takes_an_empty_disk_unless_the_VM_is_protected_or_has_the_name_of_another()
+    {
+        Share("fast", KcoreRelease.Unreleased);
+        VmSet none = _node.Table.Current.Current;
+
+        _node.Files.CheckStorageFor(Vm with { Name = "other", Protection = null }, "fast", none);
+        Assert.Throws<RefusedException>(() => _node.Files.CheckStorageFor(Vm with { Name = "other" }, "fast", none));
+        Assert.Throws<RefusedException>(() => _node.Files.CheckStorageFor(Vm with { Protection = null }, "fast", none));
     }
 
     [Fact]
