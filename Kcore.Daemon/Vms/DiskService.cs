@@ -51,7 +51,12 @@ internal sealed class DiskService(
         }
 
         disks.CheckMounted(table.Current.Current);
-        _files.CheckStorage(storage, table.Current.Current);
+        _files.CheckStorageFor(vm, storage, table.Current.Current);
+        if (kept is not null)
+        {
+            directories.Sharing.CheckOwn(storage);
+        }
+
         VmDisk.CheckPossible(vm);
         var planned = VmDisk.New(name, vm.Disks, request.Name, bytes, storage, vm.OtherPorts);
         ImmutableArray<string>? warnings = WarningsOf(vm with { Disks = [planned with { Bytes = length }] }, planned);
@@ -170,6 +175,9 @@ internal sealed class DiskService(
     public ChangeReceipt Delete(string name)
     {
         DiskFile kept = _files.Kept.Find(name);
+
+        // In a shared directory, the file can be the disk of a guest that runs on another node.
+        directories.Sharing.CheckOwn(kept.Storage);
         Checked(() =>
         {
             OwnFiles.Delete(kept, DiskWarrant.Named);

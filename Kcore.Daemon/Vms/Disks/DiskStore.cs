@@ -20,6 +20,13 @@ internal sealed partial class DiskStore(VmDirectories directories)
 
     public IEnumerable<string?> Storages => directories.Storages.Keys.Prepend<string?>(null);
 
+    /// <summary>Returns the storages of this node in which a VM has disks, beginning with the usual directory.</summary>
+    public IEnumerable<string?> StoragesOf(VmRecord vm) => Storages.Where(s => s is null || vm.Disks.Any(d => d.Storage == s));
+
+    /// <summary>Returns the storages that have a directory under the name of a VM, except where it belongs to another node.</summary>
+    public IEnumerable<string?> OwnStorages(string vm) =>
+        Storages.Where(s => Host.Files.DirectoryExists(FolderOf(vm, s)) && !directories.Sharing.IsForeign(vm, s));
+
     public KeptDisks Kept => new(this, directories);
 
     /// <exception cref="RefusedException">NotFound: the node does not have the storage.</exception>
@@ -37,13 +44,13 @@ internal sealed partial class DiskStore(VmDirectories directories)
 
     public bool HasStorageOf(VmDisk disk) => disk.Storage is null || directories.Storages.ContainsKey(disk.Storage);
 
-    /// <summary>Returns the data disks that are in the directories of a VM.</summary>
+    /// <summary>Returns the data disks that are in the directories of a VM, except those of another node.</summary>
     public ImmutableArray<DiskFile> Of(string vm) =>
     [
         .. from storage in Storages
            from file in Host.Files.FilesIn(FolderOf(vm, storage))
            let name = DiskName().Match(Path.GetFileName(file))
-           where name.Success
+           where name.Success && !directories.Sharing.IsForeign(vm, storage)
            select new DiskFile(name.Groups["name"].Value, storage, file),
     ];
 
@@ -71,10 +78,31 @@ internal sealed partial class DiskStore(VmDirectories directories)
         }
     }
 
-    /// <summary>Refuses a storage that is not there, because a new disk would be hidden as soon as its file system is mounted.</summary>
+    /// <summary>Refuses a storage that is not there, or that another node uses. Call this before disks arrive from elsewhere.</summary>
     /// <param name="storage">Null for the usual directory, which <see cref="VmDisks.CheckMounted"/> checks.</param>
     /// <exception cref="RefusedException">NotFound, or FailedPrecondition.</exception>
     public void CheckStorage(string? storage, VmSet known)
+    {
+        CheckMounted(storage, known);
+        directories.Sharing.CheckOwn(storage);
+    }
+
+    /// <summary>
+    /// As <see cref="CheckStorage"/>, for an empty disk of a VM of this node. A shared storage can have it, because other nodes leave it
+    /// alone. The exceptions are a protected VM, and a directory that has files of another node.
+    /// </summary>
+    public void CheckStorageFor(VmRecord vm, string? storage, VmSet known)
+    {
+        CheckMounted(storage, known);
+        bool isTaken = directories.Sharing.IsForeign(vm.Name, storage) && Host.Files.FilesIn(FolderOf(vm.Name, storage)).Length > 0;
+        if (isTaken || vm.Protection is not null)
+        {
+            directories.Sharing.CheckOwn(storage);
+        }
+    }
+
+    /// <summary>A new disk would be hidden as soon as the file system of its storage is mounted.</summary>
+    private void CheckMounted(string? storage, VmSet known)
     {
         string root = RootOf(storage);
         if (storage is not null && (!Host.Files.DirectoryExists(root) || SeemsUnmounted(storage, known)))
@@ -183,6 +211,11 @@ internal sealed partial class DiskStore(VmDirectories directories)
         // A storage whose file system has failed must not prevent that other VMs leave this node.
         foreach (string? storage in Storages.Where(s => vm.Disks.Any(d => d.Storage == s) && DiskLabel.Read(LabelOf(vm.Name, s))?.IsOf(vm.Id) == true))
         {
+            if (directories.Sharing.IsForeign(vm.Name, storage))
+            {
+                continue;
+            }
+
             foreach (VmDisk disk in vm.Disks.Where(d => d.Storage == storage))
             {
                 OwnFiles.Delete(Of(vm.Name, disk).Pending);
