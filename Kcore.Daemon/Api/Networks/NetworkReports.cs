@@ -150,7 +150,7 @@ internal sealed class NetworkReports(
             DhcpRange = spec.IsTranslated && GuestRange.Of(spec) is var range ? $"{range.First} - {range.Last}" : null,
             Vni = overlay ? (int)vni : null,
             VxlanDevice = overlay ? DerivedNames.VxlanDevice(vni) : null,
-            Encryption = overlay ? spec.EncryptionName : null,
+            Encryption = overlay ? NetworkSpec.NameOf(spec.EncryptionInEffect) : null,
             Mtu = spec.AllNodes ? connection?.Mtu : Mtu(network, parent, link, now),
             AddressReuse = overlay ? NetworkSpec.NameOf(spec.Reuse) : null,
             Isolated = overlay ? spec.Isolated : null,

@@ -169,6 +169,9 @@ internal sealed record NetworkSpec
 
     public string Netmask => Ipv4.ToAddress(Ipv4.Mask(PrefixLength)).ToString();
 
+    /// <summary>Released versions stored the default of the cluster also in routed networks, on which it has no effect.</summary>
+    public Encryption EncryptionInEffect => IsRouted ? Encryption.None : Encryption;
+
     public string EncryptionName => NameOf(Encryption);
 
     public string TypeName => IsRouted ? RoutedName : NameOf(Type);

@@ -192,7 +192,7 @@ internal sealed partial class NetworkService
             TargetNode = null,
             PublicAccess = keepsAccess ? PublicAccess.Unset : spec.PublicAccess,
             Ports = PortChecks.Settled(spec.Ports, existing?.Spec, spec.Prefix6 is not null, now),
-            Encryption = LeavesEncryptionOpen(request, spec) ? EncryptionLeftOpen(name, now.View) : spec.Encryption,
+            Encryption = LeavesEncryptionOpen(request, spec) ? EncryptionLeftOpen(name, spec, now.View) : spec.Encryption,
             Nodes = home is null && target is { } only ? NodeSelection.OnlyOn(only) : NodeSelection.All,
         };
         spec = spec.AllNodes ? CompletedLan(spec, request, existing?.Spec, now) : spec;

@@ -45,10 +45,11 @@ internal sealed partial class NetworkService
 
     /// <summary>
     /// The encryption of an overlay whose request does not specify one. An existing network keeps its encryption, so that a repeated request changes nothing,
-    /// even if the default is different now. A new network gets the default.
+    /// even if the default is different now. A new network gets the default, unless it is routed and so cannot be encrypted.
     /// </summary>
-    private static Encryption EncryptionLeftOpen(string name, CatalogView view) =>
+    private static Encryption EncryptionLeftOpen(string name, NetworkSpec spec, CatalogView view) =>
         view.Networks.TryGetValue(name, out Network? existing) ? existing.Spec.Encryption
+        : spec.IsRouted ? Encryption.None
         : NetworkSpec.EncryptionOf(view.DefaultEncryption) ?? throw Errors.Precondition(
             $"this version of kcored does not know the encryption that new vxlan networks get in this cluster: {view.DefaultEncryption}",
             Remedy.ListVersions,

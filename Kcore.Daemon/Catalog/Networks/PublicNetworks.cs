@@ -99,8 +99,10 @@ internal static class PublicNetworks
     /// <summary>Says that the tunnel packets of a network cross a public network unencrypted. Null if they do not.</summary>
     private static string? ClearText(string name, NetworkSpec spec, CatalogSnapshot now)
     {
-        NodeFact[] nodes = spec is { Type: NetworkType.Vxlan, Encryption: Encryption.None } ? NodesOf(spec, now) : [];
-        NodeFact? exposed = nodes.Length > 1 ? Array.Find(nodes, n => n.HasPublicTunnels) : null;
+        // A node accepts the tunnel packets of every member, also of one that does not have the network.
+        bool hasPeers = now.View.Nodes.Keys.Count(node => IsMember(node, now)) > 1;
+        bool isClear = spec is { Type: NetworkType.Vxlan, EncryptionInEffect: Encryption.None };
+        NodeFact? exposed = hasPeers && isClear ? Array.Find(NodesOf(spec, now), n => n.HasPublicTunnels) : null;
         return exposed is null
             ? null
             : $"network {name} is not encrypted, and node {exposed.Name} has the public address {exposed.Vtep}, "
@@ -114,11 +116,12 @@ internal static class PublicNetworks
     private static NodeFact[] NodesOf(NetworkSpec spec, CatalogSnapshot now) =>
     [
         .. now.View.Nodes
-            .Where(n => !n.Value.VxlanDisabled && spec.Nodes.Contains(n.Key))
-            .Where(n => now.Gossip.Members.Find(n.Key) is not { Status: MemberStatus.Left })
+            .Where(n => !n.Value.VxlanDisabled && spec.Nodes.Contains(n.Key) && IsMember(n.Key, now))
             .Select(n => n.Value)
             .OrderBy(n => n.Name, StringComparer.Ordinal),
     ];
+
+    private static bool IsMember(NodeId node, CatalogSnapshot now) => now.Gossip.Members.Find(node) is not { Status: MemberStatus.Left };
 
     private static string NicsOf(NodeFact[] nodes)
     {

@@ -14,7 +14,7 @@ internal sealed record Exposure(ValueList<string> PublicNics, bool TrustsAdverti
 
     public static Exposure None { get; } = new([], TrustsAdvertised: false);
 
-    /// <summary>Classifies the NICs of the host, and the device of its default route, which can be a modem. Pure.</summary>
+    /// <summary>Classifies the devices of the host. Pure.</summary>
     /// <param name="underlay">Has the present cards, and the former exposure.</param>
     /// <param name="trusted">The names of the devices that the operator trusts.</param>
     public static Exposure Of(
@@ -24,13 +24,17 @@ internal sealed record Exposure(ValueList<string> PublicNics, bool TrustsAdverti
         IEnumerable<string> publicNics =
             from device in interfaces
             join link in links on device.Name equals link.Name
-            where underlay.Cards.Names.Contains(device.Name) || device.Name == underlay.DefaultRouteDevice
-            where HostCards.IsPlain(device.Name) && !IsTrusted(device.Name)
+            where LeadsOutside(device) && HostCards.IsPlain(device.Name) && !IsTrusted(device.Name)
             let wasPublic = underlay.Exposure.PublicNics.Contains(device.Name)
             where IsPublic(device.Addresses, HostInterfaceReader.Ipv6Of(link.Index, addresses), wasPublic)
             select device.Name;
         bool trustsAdvertised = AddressScope.IsPublic(underlay.Advertised.Address) && IsTrusted(underlay.Advertised.Interface);
         return new Exposure([.. publicNics.Order(StringComparer.Ordinal)], trustsAdvertised);
+
+        // Modems, macvlan devices and tunnels are no cards. The bridges and veth pairs of containers lead to no stranger.
+        bool LeadsOutside(HostInterface device) =>
+            underlay.Cards.Names.Contains(device.Name) || device.Name == underlay.DefaultRouteDevice
+            || device is { IsOwn: false, Kind: InterfaceKind.Link or InterfaceKind.Tunnel or InterfaceKind.Tap };
 
         // The address of a trusted NIC can move to a bridge.
         bool IsTrusted(string name) => trusted.Contains(name) || interfaces.Any(port => port.Master == name && trusted.Contains(port.Name));
@@ -40,9 +44,9 @@ internal sealed record Exposure(ValueList<string> PublicNics, bool TrustsAdverti
     /// IPv6 decides only for a NIC without IPv4, because an ordinary LAN behind a router has global IPv6 addresses too.
     /// A NIC that has lost its addresses still receives packets, so it stays as it was.
     /// </summary>
-    internal static bool IsPublic(ImmutableArray<IPAddress> ipv4, ImmutableArray<IPAddress> ipv6, bool wasPublic)
+    private static bool IsPublic(ImmutableArray<IPAddress> ipv4, ImmutableArray<IPAddress> ipv6, bool wasPublic)
     {
-        if (!ipv4.IsEmpty)
+        if (!ipv4.All(HostCards.IsLinkLocal))
         {
             return ipv4.Any(AddressScope.IsPublic);
         }

@@ -67,5 +67,5 @@ internal sealed record HostCards(ImmutableArray<string> Names, AddressList Addre
     public static bool IsPlain(string name) => name.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');
 
     /// <summary>169.254.0.0/16 (RFC 3927), which a card has while its DHCP server does not answer.</summary>
-    private static bool IsLinkLocal(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork && address.GetAddressBytes() is [169, 254, ..];
+    public static bool IsLinkLocal(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork && address.GetAddressBytes() is [169, 254, ..];
 }

@@ -100,7 +100,7 @@ internal static partial class NftSkeleton
     internal const string Vni = "@th,96,24";
 
     /// <summary>Tunnel packets of Kcore's networks and path probes.</summary>
-    private const string OurTunnels = $"udp dport 4789 {Vni} @vnis";
+    internal const string OurTunnels = $"udp dport 4789 {Vni} @vnis";
 
     /// <summary>
     /// Tunnel packets with any identifier that Kcore can use for networks or for the routing between hosts. Unlike <see cref="OurTunnels"/>, this also matches
@@ -123,6 +123,20 @@ internal static partial class NftSkeleton
     [
         $"oifname \"{TransitIntent.Device}\" ip6 saddr @secret6 drop",
         $"oifname \"{TransitIntent.Device}\" ip6 daddr @secret6 drop",
+    ];
+
+    /// <summary>Nodes send the packets of encrypted networks only through the mesh. A forged source would make the host answer to that guest.</summary>
+    private static readonly ImmutableArray<string> _forgedSecrets =
+    [
+        $"iifname \"{TransitIntent.Device}\" ip saddr @secret4 drop",
+        $"iifname \"{TransitIntent.Device}\" ip daddr @secret4 drop",
+    ];
+
+    /// <inheritdoc cref="_forgedSecrets"/>
+    private static readonly ImmutableArray<string> _forgedSecrets6 =
+    [
+        $"iifname \"{TransitIntent.Device}\" ip6 saddr @secret6 drop",
+        $"iifname \"{TransitIntent.Device}\" ip6 daddr @secret6 drop",
     ];
 
     /// <summary>The MACs, the IPv4 addresses and the combinations of both that a guest's port may use as source.</summary>
@@ -281,8 +295,9 @@ internal static partial class NftSkeleton
             $"iifname \"{MeshIntent.Device}\" {Vni} != @secret_vnis drop",
             $"iifname != \"{MeshIntent.Device}\" udp dport 4789 {Vni} @secret_vnis drop",
             $"iifname != \"{MeshIntent.Device}\" {_anyTunnel} ip saddr {MeshPool.Text} drop",
+            .. _forgedSecrets,
         ],
-        For: Uses.Mesh),
+        For: Uses.Mesh) { Rules6 = _forgedSecrets6 },
         // Packets of encrypted networks never leave unencrypted, even if the device, routes or addresses are wrong.
         new(Inet, "mesh_out", "filter", "output", -20,
         [
@@ -303,10 +318,9 @@ internal static partial class NftSkeleton
             $"iifname \"{MeshIntent.Device}\" drop",
             $"oifname \"{MeshIntent.Device}\" drop",
             .. _secretRoutes,
-            // Nodes send such packets only through the mesh, so these are forged.
-            $"iifname \"{TransitIntent.Device}\" ip daddr @secret4 drop",
+            .. _forgedSecrets,
         ],
-        For: Uses.Mesh) { Rules6 = [.. _secretRoutes6, $"iifname \"{TransitIntent.Device}\" ip6 daddr @secret6 drop"] },
+        For: Uses.Mesh) { Rules6 = [.. _secretRoutes6, .. _forgedSecrets6] },
         // Guests use the gateway of their own host. A frame for it from an unencrypted tunnel could be routed into an encrypted network.
         new(Bridge, "mesh_gateway", "filter", "input", -20, ["iifname @tunnels meta pkttype host drop"], For: Uses.Mesh),
         .. PublicFilter.Chains,

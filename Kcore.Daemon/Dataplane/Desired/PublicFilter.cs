@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
+using Kcore.Daemon.Cluster.Addressing;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 
@@ -32,6 +33,11 @@ internal static class PublicFilter
             // Connection tracking ignores devices, so a forged packet could pass as a part of a connection between two guests.
             "ip saddr @closed4 drop",
             "ip6 saddr @closed6 drop",
+
+            // This host would give such packets its own address, which other nodes trust.
+            "ip saddr @nat4 drop",
+            "ip6 saddr @nat6 drop",
+            "udp dport 4789 ip daddr @vteps4 drop",
             "ct direction reply accept",
             "ct state related accept",
             "ct status dnat accept",
@@ -40,9 +46,13 @@ internal static class PublicFilter
         ],
         For: NftSkeleton.Uses.PublicNics),
 
-        // The gateway answers with the names of all guests. Other ports stay open, because the subnet may overlap one of the host.
         new(NftSkeleton.Inet, "public_in", "filter", "input", -25,
         [
+            // While a VPN is down, the route to a private address is the default route, so that route proves nothing.
+            $"{NftSkeleton.OurTunnels} {FromPublic} {TunnelSourceFilter.OnOtherDevice} "
+                + $"ip saddr {{ {string.Join(", ", AddressScope.PrivateIpv4)} }} drop",
+
+            // The gateway answers with the names of all guests. Other ports stay open, because the subnet may overlap one of the host.
             $"meta l4proto {{ tcp, udp }} th dport 53 {FromPublic} ip daddr @closed4 drop",
             $"meta l4proto {{ tcp, udp }} th dport 53 {FromPublic} ip6 daddr @closed6 drop",
         ],

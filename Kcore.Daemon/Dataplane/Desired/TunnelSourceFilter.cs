@@ -11,11 +11,13 @@ internal static class TunnelSourceFilter
 {
     public const string OnUsualDevice = "iifname @peer_devices";
 
+    public const string OnOtherDevice = "iifname != @peer_devices";
+
     /// <summary>
     /// Any other device counts if the route to the sender uses it, as on hosts with their address on the loopback device.
     /// The input hook has this lookup since Linux 5.19 (commit be8be04e5ddb).
     /// </summary>
-    public const string OnWrongDevice = "iifname != @peer_devices fib saddr . iif oif missing";
+    public const string OnWrongDevice = $"{OnOtherDevice} fib saddr . iif oif missing";
 
     public static NftSkeleton.SetDefinition Set { get; } = new(NftSkeleton.Inet, "peer_devices", "ifname");
 

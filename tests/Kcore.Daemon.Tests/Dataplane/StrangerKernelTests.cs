@@ -34,20 +34,22 @@ public sealed class StrangerKernelTests
             "link add eth2 type veth", "addr add 2001:db8:2::2/64 dev eth2 nodad",
             "link add vmbr0 type bridge", "addr add 203.0.113.2/24 dev vmbr0", "link add eth3 master vmbr0 type veth",
             "link add docker0 type bridge", "addr add 172.80.0.1/16 dev docker0",
+            "link add link eth1 name mac0 type macvlan", "addr add 198.51.100.2/24 dev mac0",
         ];
         KernelLab.In(node.Namespace, "sysctl -qw net.ipv6.conf.default.disable_ipv6=0");
         Array.ForEach(commands, command => KernelLab.Ip(node.Namespace, command));
         var home = new HomeNamespace(NetworkNamespace.Named(node.Namespace));
 
-        Assert.Equal(new Exposure(["eth2"], TrustsAdvertised: true), Watch("eth0", "eth3").Current.Current.Exposure);
+        Assert.Equal(new Exposure(["eth2", "mac0"], TrustsAdvertised: true), Watch("eth0", "eth3").Current.Current.Exposure);
         UnderlayWatch watch = Watch();
-        Assert.Equal(new Exposure(["eth0", "eth2", "vmbr0"], TrustsAdvertised: false), watch.Current.Current.Exposure);
+        Assert.Equal(new Exposure(["eth0", "eth2", "mac0", "vmbr0"], TrustsAdvertised: false), watch.Current.Current.Exposure);
 
-        // A NIC without an address still forwards.
+        // A NIC whose DHCP server has failed still forwards.
         KernelLab.Ip(node.Namespace, "addr flush dev vmbr0");
+        KernelLab.Ip(node.Namespace, "addr add 169.254.7.7/16 dev vmbr0");
         KernelLab.Ip(node.Namespace, "addr add 10.0.2.2/24 dev eth2");
         NetworkNamespace.Named(node.Namespace).Run(() => watch.Look([]));
-        Assert.Equal(["eth0", "vmbr0"], watch.Current.Current.Exposure.PublicNics);
+        Assert.Equal(["eth0", "mac0", "vmbr0"], watch.Current.Current.Exposure.PublicNics);
 
         UnderlayWatch Watch(params string[] trusted) =>
             home.Run(() => new UnderlayWatch("eth0", null, TimeProvider.System, NullLogger.Instance, trusted: trusted));
@@ -109,6 +111,52 @@ public sealed class StrangerKernelTests
         Assert.True(await ArrivesAsync(node, inbox, Send));
 
         void Send() => SendFrom(outside, member, new IPEndPoint(_host, KernelFacts.VxlanPort), Tunnelled(Intents.Prod.Vni, Intents.Mac(1)));
+    }
+
+    [SkippableFact]
+    public async Task A_public_NIC_does_not_take_the_place_of_a_VPN_that_is_down()
+    {
+        await using KernelLab lab = new();
+        LabNode node = lab.AddNode(1);
+        string inside = lab.AddNamespace("vm"), outside = AddStranger(lab, node);
+        IPAddress member = IPAddress.Parse("10.8.0.2");
+        KernelLab.Ip(outside, $"addr add {member}/32 dev eth0");
+        KernelLab.Ip(node.Namespace, $"route replace default via {_stranger}");
+        using LabGuest guest = new(inside);
+        Socket inbox = Listen(guest);
+        DataplaneIntent intent = new(node.Self with { UnderlayInterface = "wg0" }, [OverlayWith(inside) with { OutboundNat = false }], [member]);
+        node.Start();
+        await node.ConvergeAsync(intent);
+        Assert.True(await ArrivesAsync(node, inbox, Send));
+
+        await node.ConvergeAsync(intent with { Self = intent.Self with { PublicNics = ["eth1"] } });
+        Assert.False(await ArrivesAsync(node, inbox, Send));
+
+        void Send() => SendFrom(outside, member, new IPEndPoint(_host, KernelFacts.VxlanPort), Tunnelled(Intents.Prod.Vni, Intents.Mac(1)));
+    }
+
+    [SkippableFact]
+    public async Task A_host_passes_no_tunnel_packet_from_its_public_NIC_on_to_another_node()
+    {
+        await using KernelLab lab = new();
+        LabNode node = lab.AddNode(1), other = lab.AddNode(2);
+        string inside = lab.AddNamespace("vm"), outside = AddStranger(lab, node);
+        IPAddress member = Intents.Vtep(3);
+        KernelLab.Ip(outside, $"addr add {member}/32 dev eth0");
+        using LabGuest guest = new(inside);
+        Socket inbox = Listen(guest);
+        DataplaneIntent relay = Intents.With(LabNode.Overlay()) with { Self = node.Self };
+        node.Start();
+        other.Start();
+        await other.ConvergeAsync(Intents.With(OverlayWith(inside)) with { Self = other.Self });
+        await node.ConvergeAsync(relay);
+        Assert.True(await ArrivesAsync(other, inbox, Send));
+
+        await node.ConvergeAsync(relay with { Self = node.Self with { PublicNics = ["eth1"] } });
+        Assert.False(await ArrivesAsync(other, inbox, Send));
+
+        void Send() =>
+            SendFrom(outside, member, new IPEndPoint(Intents.Vtep(2), KernelFacts.VxlanPort), Tunnelled(Intents.Prod.Vni, Intents.Mac(1)));
     }
 
     [SkippableTheory]

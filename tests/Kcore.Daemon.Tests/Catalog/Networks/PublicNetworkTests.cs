@@ -45,6 +45,16 @@ public sealed class PublicNetworkTests : IAsyncLifetime
         Assert.Empty(PublicNetworks.FindingsOf(Now));
     }
 
+    [Fact]
+    public async Task A_routed_network_is_closed_but_never_called_encrypted()
+    {
+        await PutAsync(NodeAt(Rented, _exposed));
+        CreateNetworkRequest request = new() { Name = "prod", Type = "routed", PodCidr = "10.244.0.0/16" };
+
+        Assert.Null((await _service.CreateAsync(request, updates: false, default)).Warnings);
+        Assert.Equal((Encryption.None, PublicAccess.Closed), (Spec.Encryption, Spec.PublicAccess));
+    }
+
     [Theory]
     [InlineData("10.0.1.2", false)]
     [InlineData(Rented, true)]
@@ -118,7 +128,9 @@ public sealed class PublicNetworkTests : IAsyncLifetime
 
         Assert.Equal(["kctl set network prod --encryption wireguard"], Commands(closed, "203.0.113.20"));
         Assert.Empty(Commands(closed with { Encryption = Encryption.Wireguard }, "203.0.113.20"));
-        Assert.Empty(Commands(closed with { Nodes = NodeSelection.OnlyOn(TestFacts.B) }, "203.0.113.20"));
+        Assert.Single(Commands(closed with { Nodes = NodeSelection.OnlyOn(TestFacts.B) }, "203.0.113.20"));
+        Assert.Empty(Commands(closed with { Nodes = NodeSelection.OnlyOn(TestFacts.A) }, "203.0.113.20"));
+        Assert.Single(Commands(closed with { Encryption = Encryption.Wireguard, NodePrefix = 26 }, "203.0.113.20"));
         Assert.Empty(Commands(closed, "10.0.1.3"));
 
         static IEnumerable<string?> Commands(NetworkSpec spec, string second)
