@@ -329,7 +329,7 @@ internal sealed partial class BackupChain : IDisposable
     }
 
     /// <summary>Returns whether a merge into a disk has begun, and the next backup has its checksums but lacks its file.</summary>
-    private bool HasLostSuccessor(string disk)
+    private static bool HasLostSuccessor(string disk)
     {
         string? next = Directory.GetFiles(Path.GetDirectoryName(disk)!)
             .Where(file => BackupFolder.TimeOf(file) > BackupFolder.TimeOf(disk) && Path.GetExtension(file) is ".qcow2" or ".sums")

@@ -61,7 +61,7 @@ internal sealed class StatusReports(
                 pass.Took.TotalMilliseconds,
                 kernel.Repairs,
                 pass.HeldBack > 0,
-                [.. all.Where(f => f.Check == "networks" && (f.Node ?? self.Name) == self.Name).Select(f => f.Text)]),
+                [.. all.Where(f => IsRefusal(f) && (f.Node ?? self.Name) == self.Name).Select(f => f.Text)]),
             Degraded = [.. all.Where(f => f.Severity == "failure").Select(f => f.Text)],
             Findings = causes,
             Summary = [.. groups.Select(group => group.Summary)],
@@ -113,4 +113,7 @@ internal sealed class StatusReports(
         { Role: RaftRole.Follower } => "follower",
         _ => "candidate",
     };
+
+    /// <summary>The warnings about public addresses concern networks that work.</summary>
+    private static bool IsRefusal(FindingInfo finding) => finding is { Check: "networks", Kind: not ("open-to-public" or "not-encrypted") };
 }
