@@ -106,7 +106,9 @@ internal sealed class RouteMessages
         DataplaneStep.CreateLink => errno == Errno.EAFNOSUPPORT,
         DataplaneStep.DeleteLink => errno == Errno.ENODEV,
         DataplaneStep.SetEntry { Old: null } s => s.Entry.IsSet(errno),
-        DataplaneStep.RemoveEntry => errno is Errno.ENOENT or Errno.ENODEV or Errno.ESRCH or Errno.EADDRNOTAVAIL,
+
+        // ENXIO: the MTU has just fallen below 1,280, and the kernel has removed the IPv6 addresses itself.
+        DataplaneStep.RemoveEntry => errno is Errno.ENOENT or Errno.ENODEV or Errno.ESRCH or Errno.EADDRNOTAVAIL or Errno.ENXIO,
         _ => false,
     };
 
