@@ -31,6 +31,14 @@ internal static class GuestWriter
             Mtu = faults.HasFlag(GuestFaults.Mtu) ? guest.Mtu : null,
             Up = true,
         });
+        if (faults.HasFlag(GuestFaults.Mtu))
+        {
+            // The interface loses or gains IPv6 if its MTU crosses 1,280, so read it after the change.
+            Execute(socket, batch, guest);
+            batch = new RouteBatch();
+            link = socket.FindLink(link.Name) ?? link;
+        }
+
         if (faults.HasFlag(GuestFaults.LoopbackDown) && socket.FindLink("lo") is { } loopback)
         {
             batch.ChangeLink(loopback.Index, new LinkChange { Up = true });
@@ -73,6 +81,11 @@ internal static class GuestWriter
             }
         }
 
+        Execute(socket, batch, guest);
+    }
+
+    private static void Execute(RouteSocket socket, RouteBatch batch, GuestInterface guest)
+    {
         BatchResult outcome = socket.Execute(batch);
         if (outcome.Failures is [var first, ..])
         {
