@@ -13,10 +13,16 @@ public sealed record ListJob(BackupOrigin Origin, ImmutableArray<VmIdentity> Vms
     public ImmutableArray<SingleBackup> Run(TransferContext context)
     {
         using var place = new BackupPlace(context, Origin);
+        (string Name, string Folder)[] chosen = Chosen(place, Vms);
+        if (!place.IsRemote)
+        {
+            Array.ForEach(chosen, vm => BackupFiles.Repair(context, place.DirectoryOf(vm.Folder)));
+        }
+
         var damage = new BackupDamage();
         return
         [
-            .. from vm in Chosen(place, Vms)
+            .. from vm in chosen
                let present = place.Of(vm.Folder)
                    .Select(backup => Describe(context, vm.Name, backup, () => place.IsRemote ? null : damage.OfBackup(backup)))
                from backup in (place.MirrorOf(vm.Folder)?.Earlier(vm.Name) ?? []).Concat(present)

@@ -32,12 +32,7 @@ internal sealed class BackupFiles : IDisposable
     public string ExpiredMergeFile => Path.Combine(Folder, BackupLock.ExpiredMergeFile);
 
     /// <summary>The disks that an interrupted <see cref="Replace"/> has left under <see cref="BackupFolder.AsideOf"/>.</summary>
-    public string[] DisksSetAside =>
-    [
-        .. Folders.SelectMany(folder => Directory.GetFiles(folder, $"*{BackupFolder.Aside}"))
-            .Select(BackupFolder.DiskOfAside)
-            .Where(disk => BackupFolder.TimeOf(disk) is not null),
-    ];
+    public string[] DisksSetAside => DisksSetAsideIn(Folder);
 
     private IFileOperations Files => _context.FileOperations;
 
@@ -60,6 +55,16 @@ internal sealed class BackupFiles : IDisposable
         files?.PutDisksBack();
         return files;
     }
+
+    /// <summary>For commands that read no data. Undoes an interrupted <see cref="Replace"/>, but waits for no live merge.</summary>
+    public static void Repair(TransferContext context, string folder) => _ = Try(() =>
+    {
+        if (DisksSetAsideIn(folder).Any(disk => !File.Exists(disk)))
+        {
+            using var files = new BackupFiles(context, folder, LockKind.Read, waits: false);
+            files.PutDisksBack();
+        }
+    });
 
     /// <summary>Renames the folder of a VM.</summary>
     /// <returns>False if a command uses the folder, or if the rename has failed.</returns>
@@ -230,6 +235,14 @@ internal sealed class BackupFiles : IDisposable
     });
 
     public void Dispose() => _lock.Dispose();
+
+    private static string[] DisksSetAsideIn(string folder) =>
+    [
+        .. BackupFolder.FurtherIn(folder).Prepend(folder)
+            .SelectMany(directory => Directory.GetFiles(directory, $"*{BackupFolder.Aside}"))
+            .Select(BackupFolder.DiskOfAside)
+            .Where(disk => BackupFolder.TimeOf(disk) is not null),
+    ];
 
     /// <summary>
     /// Undoes each <see cref="Replace"/> that has left a disk without its name. A reader may do this too, because no merge runs beside it.

@@ -113,10 +113,19 @@ public sealed partial class BackupFaultTests : IDisposable
         File.WriteAllText(BackupFolder.ManifestOf(_earlier[0]), "");
         File.Move(_earlier[1], BackupFolder.AsideOf(_earlier[1]));
 
-        string? damage = Assert.Single(new ListJob(new BackupOrigin(Share), []).Run(new JobRecorder().Context())).Damage;
-
-        Assert.Contains("an interrupted merge has renamed it", damage, StringComparison.Ordinal);
+        Assert.Contains("an interrupted merge has renamed it", new BackupDamage().OfBackup(_earlier[1]), StringComparison.Ordinal);
         AssertRestored("set aside", Share, _content[1]);
+    }
+
+    [SkippableFact]
+    public void A_list_puts_a_disk_back_instead_of_calling_its_backup_damaged()
+    {
+        Prepare();
+        File.Move(_earlier[1], BackupFolder.AsideOf(_earlier[1]));
+
+        IEnumerable<string?> damage = new ListJob(new BackupOrigin(Share), []).Run(new JobRecorder().Context()).Select(b => b.Damage);
+
+        Assert.Equal([null, null], damage);
     }
 
     [SkippableFact]

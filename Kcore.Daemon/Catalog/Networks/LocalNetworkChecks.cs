@@ -61,7 +61,7 @@ internal static class LocalNetworkChecks
         ErrorCode.FailedPrecondition,
         $"subnet {wanted} overlaps {taken} of {other}",
         [],
-        OtherSubnets.Gateways(wanted.PrefixLength).Select(Func<CreateNetworkRequest, CreateNetworkRequest> (gateway) => r => r with { GatewayIp = gateway, InternalNetmask = null }));
+        OtherSubnets.Changes(wanted.PrefixLength));
 
     /// <summary>The address of published ports: the configured one, otherwise the address of the node.</summary>
     public static IPAddress? ExternalOf(NetworkSpec spec, NodeId home, CatalogView view) =>

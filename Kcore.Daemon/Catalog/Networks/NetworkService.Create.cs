@@ -130,6 +130,12 @@ internal sealed partial class NetworkService
     /// <summary>If a new overlay leaves its encryption to the cluster, waits until this node knows the setting of the cluster.</summary>
     private async Task HearTheOthersAsync(CreateNetworkRequest request, CancellationToken token)
     {
+        // Such a request is refused later, with a free subnet, or is for a network without encryption.
+        if (string.IsNullOrWhiteSpace(request.GatewayIp))
+        {
+            return;
+        }
+
         (string name, NetworkSpec spec) = NetworkRequest.Check(request);
         if (LeavesEncryptionOpen(request, spec) && !catalog.Current.Current.View.Networks.ContainsKey(name))
         {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 
 namespace Kcore.Daemon.Catalog.Networks;
 
@@ -10,6 +11,11 @@ internal static class OtherSubnets
 
     /// <summary>The first subnet begins at 10.250.0.0. After the end of 10.0.0.0/8 the others continue at 10.0.0.0.</summary>
     private const uint First = 250 << 16;
+
+    /// <summary>Returns the changes that give a request each of these subnets, for a <see cref="NetworkConflictException"/>.</summary>
+    public static IEnumerable<Func<CreateNetworkRequest, CreateNetworkRequest>> Changes(int prefixLength) =>
+        Gateways(prefixLength).Select(Func<CreateNetworkRequest, CreateNetworkRequest> (gateway) =>
+            request => request with { GatewayIp = gateway, InternalNetmask = null });
 
     /// <summary>Gateways with their prefix length, such as <c>10.250.0.1/24</c>.</summary>
     public static IEnumerable<string> Gateways(int prefixLength) =>

@@ -5,6 +5,7 @@ using System.Numerics;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Catalog.Networks;
 
 namespace Kcore.Daemon.Catalog.Validation;
 
@@ -63,7 +64,7 @@ internal static class NetworkRequest
             CreateNetworkRequest rest = request with { InternalNetmask = null };
             throw type == NetworkType.Bridge && request is { EnableOutboundNat: false, Uplink: not NetworkSpec.NoUplink }
                 ? Invalid("gateway-ip is required", "a bridge network on all nodes finds it by itself", KctlCommand.Of(LanRequest.OnAllNodes(rest)))
-                : Invalid("gateway-ip is required", next: KctlCommand.Of(rest with { GatewayIp = "10.250.0.1/24" }));
+                : new NetworkConflictException(ErrorCode.InvalidArgument, "gateway-ip is required", [], OtherSubnets.Changes(DefaultPrefix));
         }
 
         (uint gateway, int prefix) = hasGateway ? Gateway(request, request.GatewayIp!.Trim(), request.InternalNetmask) : (0u, UnknownPrefix);

@@ -94,6 +94,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
     public void CheckStorageFor(VmRecord vm, string? storage, VmSet known)
     {
         CheckMounted(storage, known);
+        directories.Sharing.Mark(storage);
         bool isTaken = directories.Sharing.IsForeign(vm.Name, storage) && Host.Files.FilesIn(FolderOf(vm.Name, storage)).Length > 0;
         if (isTaken || vm.Protection is not null)
         {

@@ -33,7 +33,7 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
         select new Finding(
             new FindingKey("drives", "shared", storage is null ? "" : $"storage/{storage}"),
             Severity.Warning,
-            $"{Cause(storage, others)}, so it takes no migrations or replicas; {Advice(storage)}",
+            $"{Cause(storage, others)}, so it takes no migrations or replicas; {Advice(storage, others)}",
             Remedy.Run($"df {ShellWord.Of(root)}"));
 
     /// <summary>Marks a root, and returns the other nodes that use it.</summary>
@@ -77,6 +77,8 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
         DiskLabel? label = DiskLabel.Read(_store.LabelOf(vm, storage));
         return label is not null && !label.IsOf(record.Id);
     }
+
+    public void Mark(string? storage) => InspectOrRefuse(storage);
 
     public void CheckOwn(string? storage)
     {
@@ -190,7 +192,7 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
         Cause(storage, others),
         Remedy.Run($"df {ShellWord.Of(_store.RootOf(storage))}"),
         "the nodes would take each other's disks for their own",
-        Advice(storage));
+        Advice(storage, others));
 
     private string Cause(string? storage, NodeId[] others)
     {
@@ -200,10 +202,18 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
         return $"node {self.Name} shares {purpose}, {_store.RootOf(storage)}, with {nodes}";
     }
 
-    private string Advice(string? storage)
+    private string Advice(string? storage, NodeId[] others)
     {
         string setting = storage is null ? "vms.dataDir" : $"storage.{storage}";
         string example = Path.Combine(_store.RootOf(storage), self.Name);
-        return $"give each host its own subdirectory, such as {example}, with the setting {setting} in /etc/kcore/kcored.yaml";
+        string separate = $"give each host its own subdirectory, such as {example}, with the setting {setting} in /etc/kcore/kcored.yaml, "
+            + "and move its disks there";
+
+        // A mark also stays in a directory that is not shared: after a host was installed again, or after a copy.
+        CatalogSnapshot now = catalog.Current.Current;
+        string other = now.NameOf(others[0]);
+        return now.MemberOf(others[0]) is { IsActive: true }
+            ? $"if the directory is only a copy of that of node {other}, restart kcored there; otherwise {separate}"
+            : $"if this host was node {other} before it was installed again, remove that node from the cluster; otherwise {separate}";
     }
 }

@@ -13,6 +13,10 @@ internal interface ISharedRoots
     /// <summary>Whether the files under the name of a VM may belong to another node. This node must then leave them as they are.</summary>
     bool IsForeign(string vm, string? storage);
 
+    /// <summary>Call this before a root gets a file of this node, so that other nodes leave the file alone.</summary>
+    /// <exception cref="RefusedException">FailedPrecondition: the root cannot be read.</exception>
+    void Mark(string? storage);
+
     /// <summary>Call this before a root receives disks, or loses one that has no VM.</summary>
     /// <exception cref="RefusedException">FailedPrecondition: another node uses the root.</exception>
     void CheckOwn(string? storage);
@@ -36,6 +40,10 @@ internal sealed class NoSharedRoots : ISharedRoots
     public static NoSharedRoots Instance { get; } = new();
 
     public bool IsForeign(string vm, string? storage) => false;
+
+    public void Mark(string? storage)
+    {
+    }
 
     public void CheckOwn(string? storage)
     {

@@ -40,6 +40,16 @@ public sealed class NetworkServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_hint_for_a_missing_gateway_has_a_free_subnet()
+    {
+        await _service.CreateAsync(Prod with { GatewayIp = "10.250.0.1" }, updates: false, default);
+        CreateNetworkRequest request = new() { Name = "lab" };
+
+        RefusedException refusal = await Assert.ThrowsAsync<RefusedException>(() => _service.CreateAsync(request, updates: false, default));
+        Assert.Equal("kctl create network lab --gateway-ip 10.250.1.1/24", refusal.Problem.Next);
+    }
+
+    [Fact]
     public async Task A_network_created_anew_is_another_one()
     {
         await _service.CreateAsync(Prod, updates: false, default);

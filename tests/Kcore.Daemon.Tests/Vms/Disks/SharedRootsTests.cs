@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Net;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
@@ -208,9 +209,20 @@ public sealed class SharedRootsTests : IAsyncLifetime
         Assert.Equal(new FindingKey("drives", "shared", "storage/fast"), finding.Key);
         string advice = $"own subdirectory, such as {RootOf("fast")}/node-a, with the setting storage.fast";
         Assert.Contains(advice, finding.Text, StringComparison.Ordinal);
+        Assert.Contains("if the directory is only a copy", finding.Text, StringComparison.Ordinal);
 
         Know(epoch: Epoch + 1);
         Assert.Empty(Roots.Findings);
+    }
+
+    [Fact]
+    public void A_storage_that_was_mounted_late_is_marked_before_it_gets_a_disk()
+    {
+        Directory.CreateDirectory(RootOf("fast"));
+        Assert.Empty(RootMark.In(RootOf("fast")));
+
+        new DiskStore(_node.Directories).CheckStorageFor(Vm with { Protection = null }, "fast", new VmSet(ImmutableSortedDictionary<string, VmRecord>.Empty));
+        Assert.Equal(_node.Id, Assert.Single(RootMark.In(RootOf("fast"))).Node);
     }
 
     [Fact]
