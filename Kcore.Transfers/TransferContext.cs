@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
 using Kcore.Client;
-using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers;
 
@@ -18,8 +17,8 @@ public sealed record TransferContext(KcoreClient Client, IReport Report, TimePro
     /// <summary>The passwords of SMB shares, by user and server.</summary>
     public ImmutableDictionary<string, string> SharePasswords { get; init; } = [];
 
-    /// <summary>Changes the files of backups. Tests fail each operation there.</summary>
-    internal IFileOperations FileOperations { get; init; } = new LinuxFileOperations();
+    /// <summary>Null for those of the kernel.</summary>
+    internal IFileOperations? FileOperations { get; init; }
 
     /// <summary>Says what the job waits for, and pauses.</summary>
     /// <exception cref="OperationCanceledException">The job was cancelled.</exception>

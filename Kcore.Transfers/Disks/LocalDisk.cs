@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Programs;
-using Kcore.Transfers.Store;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Transfers.Disks;

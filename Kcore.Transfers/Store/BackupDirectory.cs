@@ -1,5 +1,6 @@
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 using Kcore.Transfers.Shares;
 
 namespace Kcore.Transfers.Store;

@@ -34,7 +34,7 @@ internal sealed class BackupFiles : IDisposable
     /// <summary>The disks that an interrupted <see cref="Replace"/> has left under <see cref="BackupFolder.AsideOf"/>.</summary>
     public string[] DisksSetAside => DisksSetAsideIn(Folder);
 
-    private IFileOperations Files => _context.FileOperations;
+    private IFileOperations Files => LinuxFileOperations.Of(_context);
 
     /// <summary>Waits until no other command writes to the folder of a VM.</summary>
     /// <exception cref="OperationCanceledException">The job was cancelled.</exception>
@@ -79,7 +79,7 @@ internal sealed class BackupFiles : IDisposable
             merge.ReleaseKernelLock();
         }
 
-        Rename(context.FileOperations, folder, newFolder);
+        Rename(LinuxFileOperations.Of(context), folder, newFolder);
         writer.MoveTo(newFolder);
         merge.MoveTo(newFolder);
     });
@@ -89,7 +89,7 @@ internal sealed class BackupFiles : IDisposable
     {
         if (File.Exists(BackupFolder.NoteOf(disk)))
         {
-            context.FileOperations.Delete(BackupFolder.NoteOf(disk));
+            LinuxFileOperations.Of(context).Delete(BackupFolder.NoteOf(disk));
         }
     }
 

@@ -31,7 +31,7 @@ internal sealed partial class BackupLock : IDisposable
     /// <summary>Whether the last renewal has found that another command has ended the lock.</summary>
     public bool IsLost => _isLost;
 
-    private IFileOperations Files => _context.FileOperations;
+    private IFileOperations Files => LinuxFileOperations.Of(_context);
 
     /// <summary>Renews the lock now. No other command can end it for <see cref="LockWatch.SilentPollsMax"/> seconds afterwards.</summary>
     /// <exception cref="IOException">The lock has ended, or the folder cannot be reached.</exception>

@@ -11,6 +11,11 @@ internal sealed class LinuxFileOperations : IFileOperations
     private const uint NoReplace = 1; // RENAME_NOREPLACE
     private const int UnknownFlag = 22, UnknownCall = 38; // EINVAL, ENOSYS
 
+    private static readonly LinuxFileOperations _instance = new();
+
+    /// <summary>Returns the operations of a job.</summary>
+    public static IFileOperations Of(TransferContext context) => context.FileOperations ?? _instance;
+
     public void Create(string path) => PrivateFiles.Create(path).Dispose();
 
     public void Truncate(string path)

@@ -19,7 +19,7 @@ internal static class NfsLockProbe
     public static void Check(TransferContext context, string path)
     {
         string? mark = ShareMount.IsOnShare(path) ? null : BackupDirectory.MarkAbove(path);
-        if (mark is null || !context.FileOperations.IsOnNfs3(mark))
+        if (mark is null || !LinuxFileOperations.Of(context).IsOnNfs3(mark))
         {
             return;
         }

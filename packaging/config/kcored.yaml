@@ -117,7 +117,7 @@ dataplane:
 
   # NICs with public addresses that lead to a network which you trust. Kcore treats them like NICs in a private LAN.
   # KCORE_DATAPLANE__TRUSTEDINTERFACES
-  #trustedInterfaces: [eth0]
+  #trustedInterfaces: [eth0]          # e.g.
 
   # true: other programs cannot change or flush Kcore's nftables tables while the daemon runs. This needs Linux 6.9.
   # KCORE_DATAPLANE__LOCKTABLES

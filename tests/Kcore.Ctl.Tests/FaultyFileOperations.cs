@@ -1,3 +1,4 @@
+using Kcore.Transfers;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Tests;

@@ -1,6 +1,4 @@
-using Kcore.Transfers.Formats;
-
-namespace Kcore.Transfers.Store;
+namespace Kcore.Transfers.Formats;
 
 /// <summary>Tells a share from the empty directory on which it should be mounted, and NFS 3 from other shares.</summary>
 internal static class BackupMount

@@ -1,7 +1,7 @@
-namespace Kcore.Transfers.Store;
+namespace Kcore.Transfers;
 
 /// <summary>
-/// The single operations of <see cref="BackupFiles"/>. On a share, each can fail, and can take effect although it reports a failure.
+/// The single operations in a folder of backups. On a share, each can fail, and can take effect although it reports a failure.
 /// Tests replace them.
 /// </summary>
 internal interface IFileOperations
@@ -21,6 +21,6 @@ internal interface IFileOperations
     /// <summary>Deletes an empty directory.</summary>
     void DeleteDirectory(string path);
 
-    /// <inheritdoc cref="BackupMount.IsOnNfs3"/>
+    /// <summary>Returns whether a path is on NFS 3, whose server never notices that a client has died.</summary>
     bool IsOnNfs3(string path);
 }
