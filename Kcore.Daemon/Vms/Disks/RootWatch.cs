@@ -4,6 +4,7 @@ using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Disks;
@@ -62,7 +63,7 @@ internal sealed class RootWatch(
     {
         try
         {
-            await Host.Current.Drives.RunAsync(_store.RootOf(step.Storage), () => roots.Inspect(step.Storage)).WaitAsync(token);
+            await Host.Current.Drives.RunAsync(_store.RootOf(step.Storage), () => InspectIfMounted(step.Storage)).WaitAsync(token);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -72,6 +73,9 @@ internal sealed class RootWatch(
         _doneAt[step] = Now;
         return null;
     }
+
+    /// <summary>Kcore writes nothing into a mount point that still waits for its file system.</summary>
+    private NodeId[] InspectIfMounted(string? storage) => _store.SeemsUnmounted(storage, table.Current.Current) ? [] : roots.Inspect(storage);
 
     private uint? EpochIn(CatalogSnapshot now) => now.Gossip.Members.Find(self.Id)?.Epoch;
 }

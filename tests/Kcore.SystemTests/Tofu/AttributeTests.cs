@@ -42,7 +42,7 @@ public sealed class AttributeTests(ITestOutputHelper output)
             new("node_uplinks", "{'<a>': 'eth9'}", "allNodes"),
         ]),
         ("kcore_network", "{'name': 'pods', 'type': 'routed', 'pod_cidr': '10.80.0.0/16'}",
-            [new("pod_cidr", "'10.81.0.0/16'"), new("node_prefix", "25")]),
+            [new("pod_cidr", "'10.81.0.0/16'"), new("node_prefix", "25"), new("public_access", "true")]),
         ("kcore_vm", """
             {'name': 'v', 'desired_state': 'stopped', 'memory_bytes': '160M', 'storage_size_bytes': '64M', 'target_node': '<a>',
              'disks': [{'image': '<dir>/sector.raw'}, {'name': 'd', 'size_bytes': '1M'}], 'nics': [{'network': 'private'}]}

@@ -53,7 +53,7 @@ public sealed class SharedDirectoryTests(VmNodes nodes, ITestOutputHelper output
             Assert.Equal(Path.Combine(share, "vms", Vm, "attached-data.raw"), disk);
             await Until.SeenAsync("a third node shows the finding", async () =>
             {
-                string report = (await Nodes.A.KctlAsync("doctor")).Stdout;
+                string report = (await Nodes.A.KctlAsync("status")).Stdout;
                 return report.Contains("give each host its own subdirectory", StringComparison.Ordinal) ? null : report;
             });
         }
