@@ -22,12 +22,18 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
 
     private static readonly TimeSpan LongestFailover = TimeSpan.FromSeconds(60);
 
+    /// <summary>The wait for the log after the start of a daemon, and the longest pause before a restart, can add up.</summary>
+    private static readonly TimeSpan LongestStart = TimeSpan.FromSeconds(60);
+
     private readonly Dictionary<SimulatedQemu, (TimeSpan RanAt, TimeSpan UnpausedAt, TimeSpan? ExcusedAt)> _guests = [];
     private readonly Dictionary<SimulatedNode, TimeSpan> _failedAt = [];
     private readonly Dictionary<UInt128, TimeSpan> _abandonedAt = [];
 
     /// <summary>The hypervisors that were asked to stop before their guests ran. Such a stop lasts until its timeout.</summary>
     private readonly HashSet<SimulatedQemu> _unwanted = [];
+
+    /// <summary>Since when each VM has lacked a hypervisor that it would have without HA.</summary>
+    private Dictionary<UInt128, TimeSpan> _unstarted = [];
 
     private TimeSpan _troubleAt = -LongestRecovery;
 
@@ -62,6 +68,7 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
             node.Machine.Hypervisors.ForEach(guest => CheckGuest(node, guest));
         }
 
+        CheckStarts();
         foreach (ProtectionFact row in cluster.Log.Protections.Values)
         {
             CheckFailover(row);
@@ -75,6 +82,53 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
         {
             Scheduler.Fail($"the guard kills a guest although its daemon has not failed (on {node.Name})");
         }
+    }
+
+    /// <summary>The replica of a protected VM has the block, so its guest must not see the error.</summary>
+    public void NoteReadError(SimulatedNode node, SimulatedQemu guest)
+    {
+        node.Machine.Note($"guest {guest.Vm} gets a read error");
+        VmRecord? vm = node.Hears(node) ? node.Find(guest.Vm) : null;
+        if (vm is not null && !promises.IsRewound && Promises.IsProtected(node, vm))
+        {
+            Scheduler.Fail($"a protected guest gets the error of a bad sector ({guest.Vm} on {node.Name})");
+        }
+    }
+
+    /// <summary>A guest without HA waits for these drives too. The fault of any other drive is no excuse.</summary>
+    private static bool HasFaultyDrive(SimulatedNode node, VmRecord vm) =>
+        Promises.Store.Of(vm).Any(disk => node.Machine.VolumeOf(disk.Path).IsFaulty);
+
+    private void CheckStarts()
+    {
+        Dictionary<UInt128, TimeSpan> unstarted = [];
+        foreach (SimulatedNode node in cluster.Nodes)
+        {
+            foreach (VmRecord vm in node.Records.Where(record => LacksHypervisor(node, record)))
+            {
+                unstarted[vm.Id] = _unstarted.GetValueOrDefault(vm.Id, Now);
+                if (Now - unstarted[vm.Id] > LongestStart)
+                {
+                    Scheduler.Fail($"a VM does not start, and would without protection ({vm.Name} on {node.Name})");
+                }
+            }
+        }
+
+        _unstarted = unstarted;
+    }
+
+    private bool LacksHypervisor(SimulatedNode node, VmRecord vm)
+    {
+        bool isWanted = vm is { Phase: VmPhase.Ready, IsWanted: true, Protection: not null };
+        if (!isWanted || promises.IsRewound || node.Machine.Hypervisors.Exists(qemu => qemu.Vm == vm.Name))
+        {
+            return false;
+        }
+
+        bool hasDisks = Promises.Store.Of(vm).All(disk => node.Machine.Find(disk.Path)?.Content.Length >= disk.Spec.Bytes);
+        bool canWrite = node.CanStore && !node.IsFull && !HasFaultyDrive(node, vm);
+        bool isSpent = promises.Wishes.Exists(wish => wish.Vm == Wish.FirstNameOf(vm.Name) && wish.Kills >= VmUnits.MaxStarts);
+        return node.Hears(node) && cluster.Log.HasQuorum(node) && hasDisks && canWrite && !isSpent;
     }
 
     private void CheckGuest(SimulatedNode node, SimulatedQemu guest)
@@ -111,7 +165,7 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
         }
 
         return guest.State is "io-error" or "shutdown" || (isStarting && _unwanted.Contains(guest))
-            || node.Machine.Volumes.Any(volume => volume.IsFaulty)
+            || HasFaultyDrive(node, vm)
             || (isStarting && (node.Daemon is null || !hasQuorum))
             || (!protection.IsAlone && !hasQuorum && !IsStopOrderly)
             || (cluster.Log.Protections.GetValueOrDefault(vm.Id) is { } row && (row.Owner != node.Id || row.IsDeleted))

@@ -72,6 +72,24 @@ internal enum Situation
 
     /// <summary>The power fails between the end of a hypervisor and the protection of the next one.</summary>
     PowerFailsDuringRestart,
+
+    /// <summary>A VM has passed the <see cref="PowerCutCheck"/>.</summary>
+    ProtectedVmSurvivesPowerCut,
+
+    /// <summary>The same, while an older fault of a drive, a host or a link lasts.</summary>
+    PowerCutFollowsLastingFault,
+
+    /// <summary>A guest reads a bad sector, and its VM fails over.</summary>
+    VmLeavesBadSector,
+
+    /// <summary>A VM fails over from a host that has booted without its drive.</summary>
+    VmLeavesAbsentDrive,
+
+    /// <summary>A node keeps a replica although another one of its storages is dead.</summary>
+    ReplicaStaysBesideDeadStorage,
+
+    /// <summary>A guest goes on without its replica although its node cannot store this.</summary>
+    GuestIsReleasedOnFullSystemDrive,
 }
 
 /// <summary>Counts the situations that a run has reached. It sees only stored records, requests between nodes, proposals and processes.</summary>

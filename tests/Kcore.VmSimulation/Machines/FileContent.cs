@@ -10,9 +10,25 @@ internal sealed record FileContent(long Length, ImmutableSortedDictionary<long, 
 
     public static FileContent Empty { get; } = new(0, ImmutableSortedDictionary<long, byte[]>.Empty, DateTime.UnixEpoch);
 
+    /// <summary>The offsets of the pages with a bad sector. Such a page cannot be read until it is overwritten.</summary>
+    public ImmutableSortedSet<long> BadPages { get; init; } = [];
+
+    public bool CanRead(long at, long bytes) => BadPages.IsEmpty || !BadPages.Any(page => page < at + bytes && at < page + PageBytes);
+
+    /// <exception cref="IOException">The range has a bad sector.</exception>
+    public void CheckReadable(long at, long bytes)
+    {
+        if (!CanRead(at, bytes))
+        {
+            throw new IOException("Input/output error", Volume.InputOutputError);
+        }
+    }
+
+    /// <inheritdoc cref="CheckReadable" path="/exception"/>
     public int Read(Span<byte> buffer, long at)
     {
         buffer = buffer[..(int)Math.Clamp(Length - at, 0, buffer.Length)];
+        CheckReadable(at, buffer.Length);
         buffer.Clear();
         foreach ((long start, byte[] page) in Pages)
         {
@@ -29,6 +45,7 @@ internal sealed record FileContent(long Length, ImmutableSortedDictionary<long, 
     public FileContent Written(ReadOnlySpan<byte> data, long at)
     {
         ImmutableSortedDictionary<long, byte[]> pages = Pages;
+        ImmutableSortedSet<long> bad = BadPages;
         while (!data.IsEmpty)
         {
             int offset = (int)(at % PageBytes), count = Math.Min(data.Length, PageBytes - offset);
@@ -37,17 +54,22 @@ internal sealed record FileContent(long Length, ImmutableSortedDictionary<long, 
                 byte[] page = old is null ? new byte[PageBytes] : [.. old];
                 data[..count].CopyTo(page.AsSpan(offset));
                 pages = pages.SetItem(at - offset, page);
+                bad = bad.Remove(at - offset);
             }
 
             at += count;
             data = data[count..];
         }
 
-        return this with { Length = Math.Max(Length, at), Pages = pages };
+        return this with { Length = Math.Max(Length, at), Pages = pages, BadPages = bad };
     }
 
     /// <summary>Returns the content without the pages that begin in a range.</summary>
-    public FileContent Cleared(long at, long bytes) => this with { Pages = Pages.RemoveRange(Pages.Keys.Where(p => p >= at && p - at < bytes)) };
+    public FileContent Cleared(long at, long bytes)
+    {
+        long[] cleared = [.. Pages.Keys.Where(page => page >= at && page - at < bytes)];
+        return this with { Pages = Pages.RemoveRange(cleared), BadPages = BadPages.Except(cleared) };
+    }
 
     public FileContent Resized(long length) => Cleared(length, long.MaxValue) with { Length = length };
 }
@@ -74,9 +96,10 @@ internal sealed class Inode(Volume volume, bool isDirectory = false)
     /// <summary>How often a failed flush has dropped pages.</summary>
     public int Failures { get; private set; }
 
-    /// <exception cref="IOException">The volume is full.</exception>
+    /// <exception cref="IOException">The volume is full or dead.</exception>
     public void Change(FileContent content)
     {
+        volume.CheckDrive();
         volume.CheckSpace(content.Pages.Count > Content.Pages.Count);
         Content = content with { LastWrite = volume.Scheduler.UtcNow.UtcDateTime };
     }
@@ -84,6 +107,7 @@ internal sealed class Inode(Volume volume, bool isDirectory = false)
     /// <exception cref="IOException">The device has failed. As in Linux, the unwritten pages are dropped, and the next call succeeds.</exception>
     public void Sync(bool isDataOnly = false)
     {
+        volume.CheckDrive();
         if (Content.Pages != Flushed.Pages && volume.IsFailing && volume.Scheduler.OneIn(2))
         {
             (Content, volume.HasFailed) = (Content with { Pages = Flushed.Pages }, true);

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Vms.Files;
 using Kcore.VmSimulation.Qemu;
 using Kcore.VmSimulation.Runtime;
@@ -10,6 +11,9 @@ internal sealed class Machine
 {
     public const string Storage = "fast";
 
+    /// <summary>A storage that only the stopped VM of <see cref="Workload.Fault.DeadArchive"/> uses.</summary>
+    public const string ArchiveStorage = "archive";
+
     /// <summary>The directory that the host shows while <see cref="Data"/> is not mounted.</summary>
     private readonly Volume _mountPoint;
 
@@ -18,13 +22,17 @@ internal sealed class Machine
         (Scheduler, Name, Observer) = (scheduler, name, observer);
         (Data, _mountPoint) = (new Volume(scheduler, Directories.Data), new Volume(scheduler, Directories.Data));
         Volumes = [Data, new Volume(scheduler, Directories.Storages[Storage]), _mountPoint];
+        Archive = new Volume(scheduler, Directories.Storages[ArchiveStorage]);
+        SystemDrive = new Volume(scheduler, new NodeOptions().DataDir);
         Systemd = scheduler.OneIn(4) ? null : new SimulatedSystemd(this);
         SharesBlocks = scheduler.OneIn(2);
         ClockRate = 0.99 + (0.02 * scheduler.Random.NextDouble());
     }
 
-    public static VmDirectories Directories { get; } =
-        new("/data", "/run/vm") { Storages = ImmutableSortedDictionary<string, string>.Empty.Add(Storage, "/fast") };
+    public static VmDirectories Directories { get; } = new("/data", "/run/vm")
+    {
+        Storages = ImmutableSortedDictionary<string, string>.Empty.Add(Storage, "/fast").Add(ArchiveStorage, "/archive"),
+    };
 
     public Scheduler Scheduler { get; }
 
@@ -43,8 +51,15 @@ internal sealed class Machine
 
     public Volume Data { get; }
 
-    /// <summary>All durable file systems, mounted or not.</summary>
+    /// <summary>The file systems that running guests and replicas can use, mounted or not. Only their faults excuse a guest.</summary>
     public Volume[] Volumes { get; }
+
+    public Volume Archive { get; }
+
+    /// <summary>Stands for the drive of the database and the Raft log, which are no simulated files.</summary>
+    public Volume SystemDrive { get; }
+
+    public bool IsDataMounted => Mounts[0] == Data;
 
     /// <summary>The first one whose root begins a path has the path.</summary>
     public List<Volume> Mounts { get; private set; } = [];
@@ -69,6 +84,9 @@ internal sealed class Machine
     /// <summary>Called when a guard or the watchdog of systemd kills a hypervisor.</summary>
     public Action? GuardKills { get; set; }
 
+    /// <summary>Called when a guest gets the error of a bad sector.</summary>
+    public Action<SimulatedQemu>? ReadFails { get; set; }
+
     public void Note(string what) => Scheduler.Note($"{Name} {what}");
 
     public Volume VolumeOf(string path) => Mounts.Find(v => path.StartsWith(v.Root, StringComparison.Ordinal)) ?? Mounts[^1];
@@ -81,11 +99,24 @@ internal sealed class Machine
     public void Boot(bool mountsData = true)
     {
         (IsOn, BootedAt, Devices) = (true, Scheduler.Now, []);
-        Mounts = [mountsData ? Data : _mountPoint, Volumes[1], new Volume(Scheduler, "/")];
+        Mounts = [mountsData ? Data : _mountPoint, Volumes[1], Archive, SystemDrive, new Volume(Scheduler, "/")];
         var init = new SimulatedProcess(this, "init");
         init.Files.CreateDirectory("/proc");
         init.Files.WriteDurably("/proc/cpuinfo", "vendor_id : Simulated\nflags : sse\n"u8);
         Systemd?.Boot(init);
+    }
+
+    /// <summary>Mounts <see cref="Data"/> after the boot, unless this would hide disks that were stored below the mount point.</summary>
+    public bool TryMountData()
+    {
+        if (_mountPoint.Names.Keys.Any(path => path.Contains(".raw", StringComparison.Ordinal)))
+        {
+            return false;
+        }
+
+        Note("mounts its file system");
+        Mounts[0] = Data;
+        return true;
     }
 
     /// <param name="isOrderly">Whether the file systems are flushed.</param>

@@ -10,7 +10,8 @@ internal sealed class SimulatedDrives(SimulatedProcess process) : IDrives
     {
         Volume volume = process.Machine.VolumeOf(directory);
         await volume.AnswerAsync(process);
-        return volume.IsFailing && process.Scheduler.OneIn(2) ? "Input/output error" : null;
+        bool fails = volume.IsDead || (volume.IsFailing && process.Scheduler.OneIn(2));
+        return fails ? "Input/output error" : null;
     }
 
     public DriveReading? Read(string directory) => null;

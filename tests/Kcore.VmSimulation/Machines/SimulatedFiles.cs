@@ -30,6 +30,7 @@ internal sealed class SimulatedFiles(SimulatedProcess process) : IFileSystem
 
     public HostFile? TryOpen(string path, OpenMode mode, bool followsLinks = false)
     {
+        VolumeOf(path).CheckDrive();
         Inode? file = mode switch
         {
             OpenMode.Read or OpenMode.Write => Find(path),
@@ -96,6 +97,7 @@ internal sealed class SimulatedFiles(SimulatedProcess process) : IFileSystem
         if (Find(path) is { } file)
         {
             process.BeforeChange();
+            file.Volume.CheckDrive();
             file.Volume.Names = file.Volume.Names.Remove(path);
             Note("deletes", path);
         }
@@ -145,7 +147,7 @@ internal sealed class SimulatedFiles(SimulatedProcess process) : IFileSystem
     private void CheckNew(string path, bool overwrite)
     {
         process.BeforeChange();
-        Get(Path.GetDirectoryName(path)!);
+        Get(Path.GetDirectoryName(path)!).Volume.CheckDrive();
         if (!overwrite && Find(path) is not null)
         {
             throw new IOException($"{path}: File exists");

@@ -30,7 +30,10 @@ internal sealed class Volume
     /// <summary>Whether requests wait. Only asynchronous ones can, because the simulation has one thread.</summary>
     public bool IsHanging { get; set; }
 
-    public bool IsFaulty => IsFailing || IsHanging;
+    /// <summary>Whether every request fails.</summary>
+    public bool IsDead { get; set; }
+
+    public bool IsFaulty => IsFailing || IsHanging || IsDead;
 
     /// <summary>Whether it has ever returned an error.</summary>
     public bool HasFailed { get; set; }
@@ -57,6 +60,16 @@ internal sealed class Volume
         }
     }
 
+    /// <exception cref="IOException">The drive is dead.</exception>
+    public void CheckDrive()
+    {
+        if (IsDead)
+        {
+            HasFailed = true;
+            throw new IOException("Input/output error", InputOutputError);
+        }
+    }
+
     public async Task AnswerAsync(Actor caller)
     {
         while (IsHanging)
@@ -69,6 +82,12 @@ internal sealed class Volume
 
     public void FlushAll()
     {
+        if (IsDead)
+        {
+            CutPower();
+            return;
+        }
+
         IsFailing = false;
         FlushNames();
         Array.ForEach([.. Names.Values], file => file.Sync());

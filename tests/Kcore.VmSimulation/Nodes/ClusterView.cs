@@ -11,6 +11,7 @@ using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Requests;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage;
 using Kcore.Gossip;
 using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Runtime;
@@ -106,7 +107,9 @@ internal sealed class ClusterView(SimulatedNode node, SimulatedProcess daemon) :
     public Task PutAsync(ImmutableArray<LocalWrite> writes, CancellationToken token)
     {
         Publish(entry => writes.Any(write => write.Key == entry.Key), writes.Where(write => !write.Tombstone));
-        return Task.CompletedTask;
+
+        // Gossip sends the facts even if it cannot store them.
+        return node.CanStore ? Task.CompletedTask : Task.FromException(new StorageException("the state database refused a write"));
     }
 
     /// <summary>Replaces some of this node's facts.</summary>

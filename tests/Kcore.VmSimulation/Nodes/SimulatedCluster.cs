@@ -10,14 +10,15 @@ namespace Kcore.VmSimulation.Nodes;
 internal sealed class SimulatedCluster : IDisposable
 {
     /// <param name="hasWitness">Whether the third node, which is one of the first voters, is a witness.</param>
-    public SimulatedCluster(Scheduler scheduler, IGuestObserver observer, bool hasWitness, bool comparesOften)
+    /// <param name="hosts">Null leaves their number to chance.</param>
+    public SimulatedCluster(Scheduler scheduler, IGuestObserver observer, bool hasWitness, bool comparesOften, int? hosts = null)
     {
         (Scheduler, Coverage, ComparesOften) = (scheduler, new Coverage(this), comparesOften);
         Wiring = new Wiring(this);
         Version qemu = scheduler.Pick<Version>([new(7, 2, 0), new(10, 0, 0)]);
         Nodes =
         [
-            .. Enumerable.Range(1, scheduler.Pick([3, 3, 3, 4, 5]))
+            .. Enumerable.Range(1, hosts ?? scheduler.Pick([3, 3, 3, 4, 5]))
                 .Select(i => new SimulatedNode(this, new NodeId((UInt128)i), new Machine(scheduler, $"n{i}", observer) { QemuVersion = qemu })
                 {
                     IsWitness = hasWitness && i == 3,
@@ -45,6 +46,9 @@ internal sealed class SimulatedCluster : IDisposable
     /// <summary>When all hosts last lost their power.</summary>
     public TimeSpan LostPowerAt { get; set; }
 
+    /// <summary>When a fault last began, or took a further step.</summary>
+    public TimeSpan LastFaultAt { get; private set; }
+
     /// <summary>The nodes that were not removed.</summary>
     public IEnumerable<SimulatedNode> Members => Nodes.Where(node => !Log.State.WasRemoved(node.Id));
 
@@ -52,6 +56,8 @@ internal sealed class SimulatedCluster : IDisposable
 
     /// <summary>Lets most nodes learn of a change soon. The others do so at a later tick.</summary>
     public void Spread() => Nodes.ForEach(node => node.Daemon?.Process.After(Scheduler.Latency(), node.Daemon.View.Receive));
+
+    public void NoteFault() => LastFaultAt = Scheduler.Now;
 
     public void Dispose() => Nodes.ForEach(node => node.Dispose());
 

@@ -63,6 +63,7 @@ internal sealed class SimulatedDaemon : ILogger
             .AddSingleton<SimulatedNics>().AddSingleton<INics>(services => services.GetRequiredService<SimulatedNics>())
             .BuildServiceProvider();
         Table = Get<VmTable>();
+        Get<EventLog>().Observe(item => Process.Deliver(() => node.Machine.Note($"event {item.Type}: {item.Message}")));
     }
 
     public SimulatedProcess Process { get; }
@@ -106,6 +107,7 @@ internal sealed class SimulatedDaemon : ILogger
     /// <summary>Ends the daemon as <c>systemctl stop</c> does.</summary>
     public async Task StopAsync()
     {
+        _node.Cluster.NoteFault();
         Process.Deliver(() => Process.Spawn(async () =>
         {
             await Get<ProtectionEnd>().StoppingAsync();

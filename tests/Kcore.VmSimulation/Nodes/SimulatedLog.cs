@@ -54,7 +54,7 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
     }
 
     public bool HasQuorum(SimulatedNode node) =>
-        !IsElecting && !cluster.Wiring.HasNewCut(node) && Voters.Count(node.Hears) > Voters.Length / 2;
+        !IsElecting && !cluster.Wiring.HasNewCut(node) && Voters.Count(voter => voter.CanVote && node.Hears(voter)) > Voters.Length / 2;
 
     public LedgerResult Apply(LedgerCommand command)
     {
@@ -85,7 +85,7 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
     /// <summary>Does the regular work of the leader.</summary>
     public void Lead()
     {
-        if (Voters.FirstOrDefault(voter => voter.Hears(voter) && HasQuorum(voter)) is not { Daemon.View: var view } leader)
+        if (Voters.FirstOrDefault(voter => voter.CanStore && voter.Hears(voter) && HasQuorum(voter)) is not { Daemon.View: var view } leader)
         {
             return;
         }
@@ -93,7 +93,8 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
         Array.ForEach([.. _moves.Due(view.Current.Current.View, cluster.Scheduler.Now)], abort => Apply(abort));
         IEnumerable<VoterNode> nodes =
             from node in cluster.Members
-            select new VoterNode(node.MemberId, leader.Hears(node), view.SilenceOf(node), TimeSpan.FromHours(1), 0) { InMaintenance = node.IsDrained };
+            let isReady = node.CanVote && leader.Hears(node)
+            select new VoterNode(node.MemberId, isReady, view.SilenceOf(node), TimeSpan.FromHours(1), 0) { InMaintenance = node.IsDrained };
         if (VoterPolicy.Decide(new VoterSituation(leader.MemberId, _group, [.. nodes], TimeSpan.FromHours(1)), new VoterRules()) is { } decision)
         {
             Configure(decision.Target);

@@ -38,6 +38,9 @@ internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine
     /// <summary>When it went off for good. Null if it did not.</summary>
     public TimeSpan? DiedAt { get; set; }
 
+    /// <summary>Whether a check keeps the host off, so that the end of an older fault does not start it.</summary>
+    public bool IsKeptOff { get; set; }
+
     /// <summary>When the last daemon started.</summary>
     public TimeSpan StartedAt { get; private set; }
 
@@ -48,6 +51,11 @@ internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine
     public bool HasFailed => Daemon is null ? !(StoppedAt >= StartedAt) : Daemon.Process.IsFrozen;
 
     public bool IsFull => machine.Volumes.Any(volume => volume.IsFull);
+
+    /// <summary>Whether its Raft log can confirm entries. On a full drive it can, because it has reserved space.</summary>
+    public bool CanVote => !machine.SystemDrive.IsDead;
+
+    public bool CanStore => machine.SystemDrive is { IsFull: false, IsDead: false };
 
     /// <summary>The stored records, also while no daemon runs.</summary>
     public IEnumerable<VmRecord> Records => (Daemon?.Table.Current.Current ?? _lastRecords)?.Records.Values ?? [];
@@ -70,7 +78,7 @@ internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine
     /// <summary>Boots the machine and starts a daemon, as far as they do not run. A dead host stays off.</summary>
     public void Start()
     {
-        if (DiedAt is not null)
+        if (DiedAt is not null || IsKeptOff)
         {
             return;
         }
@@ -90,12 +98,21 @@ internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine
             // The code of a crashed daemon can still write to its database, but not to this copy.
             Daemon.Process.Exited += status =>
             {
+                cluster.NoteFault();
                 StoppedAt = status == 0 ? cluster.Scheduler.Now : StoppedAt;
                 (_lastRecords, Daemon, Stored) = (Daemon.Table.Current.Current, null, CopyOf(database));
             };
+            FollowSystemDrive();
             Daemon.Start();
         }
     }
+
+    /// <summary>Lets each write to the database fail while its drive is full or dead. Call this after a change of the drive.</summary>
+    public void FollowSystemDrive() => Daemon?.Get<StateDatabase>().Read(connection =>
+    {
+        SqlStatement.Run(connection, CanStore ? "PRAGMA query_only=OFF" : "PRAGMA query_only=ON");
+        return connection;
+    });
 
     /// <summary>Returns a real database in memory. It is empty if there is no original.</summary>
     public StateDatabase CopyOf(StateDatabase? original)

@@ -28,11 +28,11 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
     /// <summary>Returns whether a quorum exists, also one that no disk uses.</summary>
     public bool HasQuorum() => _nodes.Exists(node => node.HasQuorum);
 
-    /// <summary>Performs a request of the guest. A mirror gets no flushes. The caller has drained the disks.</summary>
+    /// <summary>Performs a request of the guest. A mirror gets only its changes. The caller has drained the disks.</summary>
     public async Task PerformAsync(GraphNode disk, BlockRequest request)
     {
         await disk.PerformAsync(request, qemu);
-        if (request != BlockRequest.Flush && _mirrors.Find(m => m.Disk == disk && m.IsActive) is { } mirror)
+        if (request.IsChange && _mirrors.Find(m => m.Disk == disk && m.IsActive) is { } mirror)
         {
             await SendAsync(mirror, request);
         }
@@ -256,6 +256,12 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
             foreach (long at in copiesAll ? mirror.Disk.File.Content.Pages.Keys : [])
             {
                 using Turn turn = await DrainAsync();
+                if (!mirror.Disk.File.Content.CanRead(at, FileContent.PageBytes))
+                {
+                    mirror.Error = "Input/output error";
+                    break;
+                }
+
                 await SendAsync(
                     mirror, mirror.Disk.File.Content.Pages.TryGetValue(at, out byte[]? page) ? BlockRequest.Write(at, page) : BlockRequest.Zero(at));
             }

@@ -47,11 +47,15 @@ internal sealed class GraphNode(string name, string driver)
             await (OwnFile?.Volume.AnswerAsync(qemu) ?? Task.CompletedTask);
             if (Second is not null)
             {
-                await PerformOnBothAsync(request, qemu);
+                await (request.Command == CopyCommand.Read ? ReadInOrderAsync(request, qemu) : PerformOnBothAsync(request, qemu));
             }
             else if (OwnFile is null)
             {
                 await (Target?.SendAsync(request) ?? Child?.PerformAsync(request, qemu) ?? Task.CompletedTask);
+            }
+            else if (request.Command == CopyCommand.Read)
+            {
+                OwnFile.Content.CheckReadable(request.At, request.Length);
             }
             else if (request.Command == CopyCommand.Flush)
             {
@@ -75,6 +79,19 @@ internal sealed class GraphNode(string name, string driver)
         "blkdebug" => Child!.Read(),
         _ => File.Content with { Length = Bytes },
     };
+
+    /// <summary>A quorum reads its second child only if the first one has failed (read_fifo_child in block/quorum.c).</summary>
+    private async Task ReadInOrderAsync(BlockRequest request, SimulatedProcess qemu)
+    {
+        try
+        {
+            await Child!.PerformAsync(request, qemu);
+        }
+        catch (IOException)
+        {
+            await Second!.PerformAsync(request, qemu);
+        }
+    }
 
     /// <summary>A quorum writes to its children at the same time, and flushes one after the other (block/quorum.c).</summary>
     private async Task PerformOnBothAsync(BlockRequest request, SimulatedProcess qemu)
@@ -102,5 +119,5 @@ internal sealed class Bitmap(string name, int granularity, bool isEnabled)
 
     public bool Has(long at) => Blocks.Contains(at / granularity);
 
-    public void NoteWrite(BlockRequest request) => Blocks.UnionWith(isEnabled && request.Length > 0 ? [request.At / granularity] : []);
+    public void NoteWrite(BlockRequest request) => Blocks.UnionWith(isEnabled && request.IsChange ? [request.At / granularity] : []);
 }

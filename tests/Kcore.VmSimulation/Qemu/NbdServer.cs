@@ -17,6 +17,7 @@ internal sealed class NbdServer(Stream client, Func<string, NbdExport?> find)
 {
     private const uint Go = 7, SetContext = 10, Acknowledged = 1, Information = 3, Context = 4, UnknownExport = 0x80000006;
     private const uint Allocation = 0, Changes = 1;
+    private const ushort ErrorChunk = 0x8001;
     private const CopyCommand BlockStatus = (CopyCommand)7;
 
     /// <exception cref="IOException">The client has disconnected.</exception>
@@ -81,12 +82,18 @@ internal sealed class NbdServer(Stream client, Func<string, NbdExport?> find)
 
     private void Answer(NbdExport export, CopyRequest request, byte[] data)
     {
-        void Chunk(byte type, byte[] body, bool isLast = true) =>
-            Send([.. Number(0x668e33ef), 0, (byte)(isLast ? 1 : 0), 0, type, .. Number((long)request.Cookie, 8), .. Number(body.Length), .. body]);
+        void Chunk(ushort type, byte[] body, bool isLast = true) => Send(
+        [
+            .. Number(0x668e33ef), .. Number(isLast ? 1 : 0, 2), .. Number(type, 2), .. Number((long)request.Cookie, 8),
+            .. Number(body.Length), .. body,
+        ]);
 
         FileContent content = export.Content();
         switch (request.Command)
         {
+            case CopyCommand.Read when !content.CanRead((long)request.At, request.Length):
+                Chunk(ErrorChunk, [.. Number(Volume.InputOutputError), 0, 0]);
+                break;
             case CopyCommand.Read:
                 byte[] read = new byte[request.Length];
                 content.Read(read, (long)request.At);

@@ -4,10 +4,14 @@ using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;
 
-/// <summary>A write, a zeroing or a flush on its way through the block nodes.</summary>
+/// <summary>A read, a write, a zeroing or a flush on its way through the block nodes.</summary>
 internal sealed record BlockRequest(CopyCommand Command, long At, int Length, byte[] Data)
 {
     public static BlockRequest Flush { get; } = new(CopyCommand.Flush, 0, 0, []);
+
+    public bool IsChange => Command is CopyCommand.Write or CopyCommand.WriteZeroes;
+
+    public static BlockRequest Read(long at) => new(CopyCommand.Read, at, FileContent.PageBytes, []);
 
     public static BlockRequest Write(long at, byte[] data) => new(CopyCommand.Write, at, data.Length, data);
 

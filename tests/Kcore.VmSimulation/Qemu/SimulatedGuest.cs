@@ -23,6 +23,7 @@ internal interface IGuestObserver
 }
 
 /// <summary>A guest that sends several writes at once from time to time, and flushes after some of them.</summary>
+/// <remarks>It reads only bad sectors, because other reads would change nothing.</remarks>
 internal sealed class SimulatedGuest(SimulatedQemu qemu)
 {
     private static readonly int[] WritesAtOnce = [1, 1, 1, 1, 2, 2, 3, 5];
@@ -39,6 +40,9 @@ internal sealed class SimulatedGuest(SimulatedQemu qemu)
     /// <summary>When the guest sent the requests that it waits for. Null if there are none.</summary>
     public TimeSpan? WaitingSince { get; private set; }
 
+    /// <summary>Whether the guest has ever tried to read a bad sector.</summary>
+    public bool HasReadBadSector { get; private set; }
+
     private Scheduler Scheduler => qemu.Process.Scheduler;
 
     public async Task RunAsync()
@@ -47,6 +51,11 @@ internal sealed class SimulatedGuest(SimulatedQemu qemu)
         {
             await Task.Delay(IsBusy ? Scheduler.Between(0.2, 1) : Scheduler.Between(0.05, 10), qemu.Process);
             GraphNode disk = Scheduler.Pick([.. qemu.Blocks.Disks]);
+            if (!disk.File.Content.BadPages.IsEmpty)
+            {
+                await RequestAsync(disk, () => ReadAsync(disk));
+            }
+
             await RequestAsync(disk, () => WriteAsync(observer, disk));
             if (!Scheduler.OneIn(3))
             {
@@ -56,6 +65,24 @@ internal sealed class SimulatedGuest(SimulatedQemu qemu)
                     qemu.Process.Deliver(() => observer.Flushed(qemu.Vm, Id, disk));
                 });
             }
+        }
+    }
+
+    private async Task ReadAsync(GraphNode disk)
+    {
+        long at = disk.File.Content.BadPages.Min;
+        qemu.Process.Machine.Note($"guest {qemu.Vm} reads the bad sector of {disk.Name} at {at >> 10} KiB");
+        HasReadBadSector = true;
+        try
+        {
+            await qemu.Blocks.PerformAsync(disk, BlockRequest.Read(at));
+        }
+        catch (IOException)
+        {
+            // The drives have rerror=report.
+            disk.FailedWrites++;
+            qemu.Notify("BLOCK_IO_ERROR", new { NodeName = disk.Name, Nospace = false });
+            qemu.Process.Deliver(() => qemu.Process.Machine.ReadFails?.Invoke(qemu));
         }
     }
 

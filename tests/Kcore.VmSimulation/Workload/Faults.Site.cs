@@ -27,7 +27,7 @@ internal sealed partial class Faults
     {
         node.Machine.Note("stays dead");
         node.DiedAt = Scheduler.Now;
-        operators.Watch();
+        _operator.Watch();
     }
 
     private async Task CutSitePowerAsync(SimulatedNode victim, bool staysDead)

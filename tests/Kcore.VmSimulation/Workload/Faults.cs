@@ -39,12 +39,19 @@ internal enum Fault
     SiteLosesHost,
     DaemonsStop,
     HostsShutDown,
+    BadSector,
+    SiteLosesDrive,
+    DeadArchive,
+    FullSystemDrive,
+    DeadWitnessDrive,
 }
 
 /// <summary>Lets things go wrong on a node, and repairs most of them after a while. A node has one fault at a time.</summary>
-internal sealed partial class Faults(SimulatedCluster cluster, Promises promises, Availability availability, Operator operators, int mostAtOnce)
+internal sealed partial class Faults(
+    SimulatedCluster cluster, Promises promises, Availability availability, PowerCutCheck check, int mostAtOnce)
 {
     private readonly HashSet<SimulatedNode> _affected = [];
+    private readonly Operator _operator = new(cluster, promises, check);
     private bool _isLosingHost;
 
     public bool AreOver => _affected.Count == 0;
@@ -57,7 +64,9 @@ internal sealed partial class Faults(SimulatedCluster cluster, Promises promises
         if (node.Daemon is { } daemon && _affected.Count < mostAtOnce && _affected.Add(node))
         {
             node.Machine.Note($"! {fault}");
+            cluster.NoteFault();
             await LastAsync(fault, node, daemon, during);
+            await check.Ended;
             node.Machine.Note($"! {fault} is over");
             if (cluster.Members.Contains(node))
             {
@@ -68,8 +77,21 @@ internal sealed partial class Faults(SimulatedCluster cluster, Promises promises
         }
     }
 
+    public void CutPower(SimulatedNode node)
+    {
+        node.Machine.Note("loses its power");
+        node.Machine.PowerOff(isOrderly: false);
+        promises.NoteHarm(node);
+    }
+
     /// <summary>Most faults are either over before the others react, or last long enough for a takeover and further commands.</summary>
-    private Task WhileAsync() => Scheduler.DelayAsync(Scheduler.OneIn(2) ? Scheduler.Between(0.3, 20) : Scheduler.Between(20, Scheduler.OneIn(20) ? 600 : 60));
+    private async Task WhileAsync()
+    {
+        await Scheduler.DelayAsync(Scheduler.OneIn(2) ? Scheduler.Between(0.3, 20) : Scheduler.Between(20, Scheduler.OneIn(20) ? 600 : 60));
+
+        // A repair could hide that the status was wrong.
+        await check.Ended;
+    }
 
     private async Task LastAsync(Fault fault, SimulatedNode node, SimulatedDaemon daemon, Func<Task>? during)
     {
@@ -134,15 +156,28 @@ internal sealed partial class Faults(SimulatedCluster cluster, Promises promises
                 machine.Boot(mountsData: false);
                 node.Start();
                 await WhileAsync();
-                await ShutDownAsync(node, node.Daemon!);
-                promises.NoteHarm(node, isDamage: true);
-                promises.NoteLoss();
+                await ReturnDriveAsync(node);
+                break;
+            case Fault.SiteLosesDrive:
+                await ExclusivelyAsync(() => BootSiteWithoutDriveAsync(node, last));
+                break;
+            case Fault.BadSector when guest is not null:
+                await SpoilSectorAsync(guest, last);
+                break;
+            case Fault.DeadArchive when !node.IsWitness:
+                await KillArchiveAsync(node, daemon);
+                break;
+            case Fault.FullSystemDrive when cluster.Nodes.TrueForAll(other => other.CanStore):
+                await FillSystemDriveAsync(node, last);
+                break;
+            case Fault.DeadWitnessDrive when node.IsWitness:
+                await KillSystemDriveAsync(node, last);
                 break;
             case Fault.LostDisk when daemon.Table.Current.Current.Records.Values.FirstOrDefault(vm => Promises.IsProtected(node, vm)) is { } vm:
                 machine.Hypervisors.Find(qemu => qemu.Vm == vm.Name)?.Process.Exit();
                 LoseDisk(machine, vm);
                 promises.NoteLoss();
-                operators.Watch();
+                _operator.Watch();
                 break;
             case Fault.RestoredState:
                 var backup = (node.CopyOf(daemon.Get<StateDatabase>()), node.Known);
@@ -255,7 +290,7 @@ internal sealed partial class Faults(SimulatedCluster cluster, Promises promises
     private async Task RepairAsync(SimulatedNode node, Func<Task> last)
     {
         CutPower(node);
-        await operators.WhileOffAsync(node, last);
+        await _operator.WhileOffAsync(node, last);
         node.Start();
         await Scheduler.DelayAsync(TimeSpan.FromSeconds(15));
     }
@@ -272,22 +307,17 @@ internal sealed partial class Faults(SimulatedCluster cluster, Promises promises
 
     private async Task SplitAsync(SimulatedNode node, Task duration)
     {
+        cluster.NoteFault();
         node.Side = 1 + Scheduler.Random.Next(2);
         node.Start();
         await duration;
         node.Side = 0;
     }
 
-    private void CutPower(SimulatedNode node)
-    {
-        node.Machine.Note("loses its power");
-        node.Machine.PowerOff(isOrderly: false);
-        promises.NoteHarm(node);
-    }
-
     /// <summary>systemd stops the VMs while the daemon still runs.</summary>
     private async Task ShutDownAsync(SimulatedNode node, SimulatedDaemon daemon)
     {
+        cluster.NoteFault();
         node.Machine.Systemd?.ShutDown();
         await Scheduler.UntilAsync(() => node.Machine.Systemd is null || node.Machine.Hypervisors is [], 100);
         await daemon.StopAsync();

@@ -10,7 +10,7 @@ namespace Kcore.VmSimulation.Workload;
 /// Reads the findings of the surviving nodes, and runs each <c>kctl failover vm</c> that they or a refusal suggest. It confirms that an owner is off only if
 /// it knows this.
 /// </summary>
-internal sealed class Operator(SimulatedCluster cluster, Promises promises)
+internal sealed class Operator(SimulatedCluster cluster, Promises promises, PowerCutCheck check)
 {
     private SimulatedNode? _underRepair;
     private bool _isWatching;
@@ -43,6 +43,9 @@ internal sealed class Operator(SimulatedCluster cluster, Promises promises)
         while (true)
         {
             await Scheduler.DelayAsync(Scheduler.Between(5, 20));
+
+            // The failover of that check must need no command.
+            await check.Ended;
             var suggestions =
                 from node in cluster.Nodes
                 where node.Hears(node)

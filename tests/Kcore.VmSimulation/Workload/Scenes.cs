@@ -36,12 +36,21 @@ internal enum Scene
     GuestRestarts,
     LostDiskMoves,
     MoveEndsDuringRelease,
+    GuestReadsBadSector,
+    RestartAfterBadSector,
+    DriveIsAbsentAtBoot,
+    ArchiveOfReplicaDies,
+    SystemDriveOfOwnerIsFull,
+    SystemDriveOfReplicaIsFull,
+    WitnessLosesDrive,
+    ReplicaLacksWitness,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
 /// <param name="owner">The node of the VM at the beginning.</param>
 /// <param name="peer">The node of its replica.</param>
-internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults faults, Wish wish, SimulatedNode owner, SimulatedNode peer)
+internal sealed partial class Scenes(
+    SimulatedCluster cluster, Users users, Faults faults, PowerCutCheck check, Wish wish, SimulatedNode owner, SimulatedNode peer)
 {
     private Scheduler Scheduler => cluster.Scheduler;
 
@@ -105,6 +114,14 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         Scene.DriveOfOwnerHangs => new DriveScenes(cluster, wish, owner, peer).HangOwnerAsync(),
         Scene.DriveOfReplicaHangs => new DriveScenes(cluster, wish, owner, peer).HangReplicaAsync(),
         Scene.OtherDriveFails => new DriveScenes(cluster, wish, owner, peer).FailOtherDriveAsync(users),
+        Scene.GuestReadsBadSector => ReadBadSectorAsync(() => Task.CompletedTask),
+        Scene.RestartAfterBadSector => ReadBadSectorAsync(RestartSomehowAsync),
+        Scene.DriveIsAbsentAtBoot => BootWithoutDriveAsync(),
+        Scene.ArchiveOfReplicaDies => KillArchiveAsync(),
+        Scene.SystemDriveOfOwnerIsFull => LoseReplicaWhileFullAsync(),
+        Scene.SystemDriveOfReplicaIsFull => faults.CauseAsync(Fault.FullSystemDrive, peer, check.TryAsync),
+        Scene.WitnessLosesDrive => faults.CauseAsync(Fault.DeadWitnessDrive, Witness, check.TryAsync),
+        Scene.ReplicaLacksWitness => CutWitnessAsync(),
         _ => CutReplicaAsync(),
     };
 

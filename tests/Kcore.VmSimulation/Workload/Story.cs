@@ -35,25 +35,32 @@ internal sealed class Story : IDisposable
         ([Command.Stop, Command.Start, Command.Move, Command.Failover], [Fault.ShortReplica, Fault.ShortReplica, Fault.Repair]),
         ([Command.Move, Command.Backup, Command.Start], [Fault.SlowLink]),
         ([Command.Start, Command.Backup, Command.Move], [Fault.HangingDrive, Fault.HangingDrive, Fault.Crash]),
+        ([Command.Start, Command.Backup, Command.Restart], [Fault.BadSector, Fault.BadSector, Fault.SiteLosesDrive, Fault.DeadArchive]),
+        ([Command.Start, Command.Restart, Command.Move], [Fault.FullSystemDrive, Fault.FullSystemDrive, Fault.PowerCut]),
     ];
 
     private readonly SimulatedCluster _cluster;
     private readonly Promises _promises;
     private readonly Availability _availability;
+    private readonly PowerCutCheck _powerCut;
     private readonly (Command[] Commands, Fault[] Faults) _mix;
 
-    /// <summary>Every fourth seed begins with a scene.</summary>
+    /// <summary>Three of eight seeds begin with a scene.</summary>
     private readonly Scene? _scene;
 
     public Story(int seed, TextWriter? journal)
     {
         Scheduler = new Scheduler(seed, journal);
         Writes = new WriteHistory(Scheduler) { HasVariables = (seed - 1) % 200 >= 100 };
-        _cluster = new SimulatedCluster(Scheduler, Writes, hasWitness: (seed - 1) % 100 >= 80, comparesOften: seed % 7 == 3);
+        _scene = SceneOf(seed);
+        bool isSmallSite = _scene is Scene.WitnessLosesDrive or Scene.ReplicaLacksWitness;
+        bool hasWitness = isSmallSite || (seed - 1) % 100 >= 80;
+        _cluster = new SimulatedCluster(Scheduler, Writes, hasWitness, comparesOften: seed % 7 == 3, hosts: isSmallSite ? 3 : null);
         _promises = new Promises(_cluster, Writes);
         _availability = new Availability(_cluster, _promises);
+        _powerCut = new PowerCutCheck(_cluster, _promises);
         _cluster.Nodes.ForEach(node => node.Machine.GuardKills = () => _availability.NoteKillByGuard(node));
-        _scene = seed % 4 == 2 ? (Scene)(seed / 4 % Enum.GetValues<Scene>().Length) : null;
+        _cluster.Nodes.ForEach(node => node.Machine.ReadFails = guest => _availability.NoteReadError(node, guest));
         Users = new Users(_cluster, _promises, Writes);
         _mix = seed % 2 == 1 ? Mixes[seed / 2 % Mixes.Length] : (Some<Command>(12), Some<Fault>(5));
         Writes.IsSequential = _mix.Faults.Contains(Fault.LateMount) || _mix.Faults is [Fault.SlowLink];
@@ -71,12 +78,23 @@ internal sealed class Story : IDisposable
 
     public void Dispose() => _cluster.Dispose();
 
+    private static Scene? SceneOf(int seed)
+    {
+        if (seed % 2 == 1 || seed % 8 == 0)
+        {
+            return null;
+        }
+
+        int earlierScenes = (seed / 2) - (seed / 8) - 1;
+        return (Scene)(earlierScenes % Enum.GetValues<Scene>().Length);
+    }
+
     private T[] Some<T>(int most)
         where T : struct, Enum => Scheduler.Random.GetItems(Enum.GetValues<T>(), 1 + Scheduler.Random.Next(most));
 
     private async Task TellAsync()
     {
-        var faults = new Faults(_cluster, _promises, _availability, new Operator(_cluster, _promises), mostAtOnce: Scheduler.Pick([1, 1, 2, 5]));
+        var faults = new Faults(_cluster, _promises, _availability, _powerCut, mostAtOnce: Scheduler.Pick([1, 1, 2, 5]));
         Look();
         await Scheduler.DelayAsync(TimeSpan.FromSeconds(1.5));
         Users.Create(isProtected: _scene is not null || !Scheduler.OneIn(5));
@@ -84,6 +102,12 @@ internal sealed class Story : IDisposable
         await (_scene is { } scene ? PlayAsync(scene, faults) : Task.CompletedTask);
         await GiveCommandsAsync(faults, _scene is null ? Rounds : RoundsAfterScene);
         await RecoverAsync(faults);
+        if (!_powerCut.HasRun && _powerCut.IsAnyProtected)
+        {
+            await _powerCut.TryAsync();
+            await SettleAsync();
+        }
+
         if (_cluster.ComparesOften)
         {
             await SpoilReplicaAsync();
@@ -103,6 +127,7 @@ internal sealed class Story : IDisposable
 
     private async Task GiveCommandsAsync(Faults faults, int rounds)
     {
+        int roundOfPowerCut = Scheduler.Random.Next(rounds);
         for (int round = 0; round < rounds; round++)
         {
             if (_promises.Wishes.TrueForAll(w => w.MayBeDeleted))
@@ -130,8 +155,24 @@ internal sealed class Story : IDisposable
                 Strike(faults, wish);
             }
 
+            if (round == roundOfPowerCut)
+            {
+                await CheckPowerCutAsync(faults, wish);
+            }
+
             await Scheduler.DelayAsync(Scheduler.OneIn(4) ? Scheduler.Between(0.005, 2) : Scheduler.Between(2, 20));
         }
+    }
+
+    /// <summary>A wrong status is most likely while a fault lasts.</summary>
+    private async Task CheckPowerCutAsync(Faults faults, Wish wish)
+    {
+        if (faults.AreOver && Scheduler.OneIn(2))
+        {
+            Strike(faults, wish);
+        }
+
+        await _powerCut.TryAsync();
     }
 
     private async Task RecoverAsync(Faults faults)
@@ -188,7 +229,8 @@ internal sealed class Story : IDisposable
             && await Scheduler.UntilAsync(() => owner.Find(wish.Vm) is { } vm && Promises.IsProtected(owner, vm), 30))
         {
             Scheduler.Note($"scene {scene}");
-            await new Scenes(_cluster, Users, faults, wish, owner, _cluster[owner.Find(wish.Vm)!.Protection!.Peer!.Value]).PlayAsync(scene);
+            SimulatedNode peer = _cluster[owner.Find(wish.Vm)!.Protection!.Peer!.Value];
+            await new Scenes(_cluster, Users, faults, _powerCut, wish, owner, peer).PlayAsync(scene);
             await Scheduler.DelayAsync(Scheduler.Between(5, 30));
         }
     }
@@ -198,7 +240,9 @@ internal sealed class Story : IDisposable
     {
         SimulatedNode[] involved =
             [.. _cluster.Nodes.Where(node => node.Daemon?.Table.Current.Current.Records.Keys.Any(name => Wish.FirstNameOf(name) == wish.Vm) == true)];
-        Scheduler.Observe(faults.CauseAsync(Scheduler.Pick(_mix.Faults), Scheduler.Pick([.. involved, .. involved, Scheduler.Pick(_cluster.Nodes)])));
+        Fault fault = Scheduler.Pick(_mix.Faults);
+        SimulatedNode? witness = fault == Fault.DeadWitnessDrive ? _cluster.Nodes.Find(node => node.IsWitness) : null;
+        Scheduler.Observe(faults.CauseAsync(fault, witness ?? Scheduler.Pick([.. involved, .. involved, Scheduler.Pick(_cluster.Nodes)])));
     }
 
     private async Task SettleAsync()

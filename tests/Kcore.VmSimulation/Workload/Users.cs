@@ -44,7 +44,7 @@ internal enum Command
 /// <summary>Gives commands to the services of the daemons, as their endpoints do. Any command may be refused.</summary>
 internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHistory writes)
 {
-    private const long DiskBytes = 1 << 20;
+    public const long DiskBytes = 1 << 20;
 
     private readonly BackupClient _backups = new(promises, writes);
     private int _names;

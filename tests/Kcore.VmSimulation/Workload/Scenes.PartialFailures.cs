@@ -1,0 +1,104 @@
+using Kcore.Daemon.Vms.Records;
+using Kcore.VmSimulation.Checks;
+using Kcore.VmSimulation.Machines;
+using Kcore.VmSimulation.Nodes;
+using Kcore.VmSimulation.Qemu;
+
+namespace Kcore.VmSimulation.Workload;
+
+/// <summary>The scenes in which a part of a host fails, while gossip shows the host as alive.</summary>
+internal sealed partial class Scenes
+{
+    private SimulatedNode Witness => cluster.Nodes.Find(node => node.IsWitness)!;
+
+    private bool RunsOn(SimulatedNode node) => node.Machine.Hypervisors.Exists(qemu => qemu.Vm == wish.Vm && qemu.Runs);
+
+    private async Task DemandAsync(Func<bool> condition, int seconds, string violation)
+    {
+        if (!await Scheduler.UntilAsync(condition, seconds))
+        {
+            Scheduler.Fail($"{violation} ({wish.Vm})");
+        }
+    }
+
+    /// <summary>The VM must fail over, whatever follows the read. <see cref="Availability"/> checks that the guest gets no error.</summary>
+    private async Task ReadBadSectorAsync(Func<Task> afterRead)
+    {
+        SimulatedQemu guest = owner.Machine.Hypervisors[0];
+        bool IsIdleWithData() => guest.Guest.WaitingSince is null
+            && guest.Blocks.Disks.Any(disk => disk.File.Content.Pages.Keys.Any(disk.File.Flushed.Pages.ContainsKey));
+        await Scheduler.UntilAsync(IsIdleWithData, 120);
+        await faults.CauseAsync(Fault.BadSector, owner, () => Scheduler.AtOnceWhenAsync(() => guest.Guest.HasReadBadSector, 120));
+        if (!guest.Guest.HasReadBadSector)
+        {
+            return;
+        }
+
+        await afterRead();
+        await DemandAsync(() => RunsOn(peer), 90, "a VM stays on a disk with a bad sector, although its replica has the block");
+        await DemandAsync(() => Promises.IsProtected(peer, peer.Find(wish.Vm)!), 120, "a VM is not protected again after a bad sector");
+        VmRecord vm = peer.Find(wish.Vm)!;
+        Machine holder = cluster[vm.Protection!.Peer!.Value].Machine;
+        bool isReadable = Promises.Store.Of(vm).All(disk => holder.Find(disk.Path)?.Content.BadPages.IsEmpty == true);
+        await DemandAsync(() => isReadable, 0, "a disk with a known bad sector counts as a replica");
+        cluster.Coverage.Note(Situation.VmLeavesBadSector);
+    }
+
+    /// <summary>Each of these would make the VM go on without its replica, and then compare both by reading the whole disk.</summary>
+    private async Task RestartSomehowAsync()
+    {
+        await Scheduler.DelayAsync(Scheduler.Between(2, 8));
+        Fault? fault = Scheduler.Pick<Fault?>([null, Fault.KillHypervisor, Fault.Crash, Fault.PowerCut]);
+        if (fault is null)
+        {
+            await users.GiveAsync(Command.Restart, wish, owner);
+        }
+        else
+        {
+            await faults.CauseAsync(fault.Value, owner, () => Scheduler.DelayAsync(Scheduler.Between(0.3, 3)));
+        }
+    }
+
+    private Task BootWithoutDriveAsync() => faults.CauseAsync(Fault.SiteLosesDrive, owner, async () =>
+    {
+        await DemandAsync(() => RunsOn(peer), 240, "a VM stays on a host that has booted without its drive");
+        cluster.Coverage.Note(Situation.VmLeavesAbsentDrive);
+    });
+
+    private async Task KillArchiveAsync()
+    {
+        await faults.CauseAsync(Fault.DeadArchive, peer);
+
+        // A storage without protected VMs is probed once a minute.
+        if (await Scheduler.UntilAsync(() => !IsProtected(), 75))
+        {
+            Scheduler.Fail($"a dead storage ends the protection of a VM that does not need it ({wish.Vm})");
+        }
+
+        await users.GiveAsync(Command.Restart, wish, owner, peer);
+        await DemandAsync(
+            () => IsProtected() && owner.Find(wish.Vm)!.Protection!.Peer == peer.Id, 60,
+            "a dead storage that a VM does not need takes its replica away");
+        cluster.Coverage.Note(Situation.ReplicaStaysBesideDeadStorage, peer.Machine.Archive.IsDead);
+        await check.TryAsync();
+    }
+
+    /// <summary><see cref="Availability"/> checks that the guest goes on.</summary>
+    private Task LoseReplicaWhileFullAsync() => faults.CauseAsync(Fault.FullSystemDrive, owner, async () =>
+    {
+        faults.CutPower(peer);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(70));
+        cluster.Coverage.Note(Situation.GuestIsReleasedOnFullSystemDrive, RunsOn(owner));
+        peer.Start();
+        await Scheduler.DelayAsync(Scheduler.Between(1, 30));
+    });
+
+    /// <summary>The node of the replica reaches the witness only through the owner.</summary>
+    private async Task CutWitnessAsync()
+    {
+        cluster.Wiring.Cut(peer, Witness);
+        cluster.Wiring.Cut(Witness, peer);
+        await check.TryAsync();
+        cluster.Wiring.Repair();
+    }
+}
