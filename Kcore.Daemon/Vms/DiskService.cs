@@ -73,6 +73,13 @@ internal sealed class DiskService(
             VmDisk.CheckPossible(v);
             bool isReadOnly = request.ReadOnly == true;
             added = VmDisk.New(name, v.Disks, request.Name, bytes, storage, v.OtherPorts) with { AttachedAt = time.GetUtcNow(), IsReadOnly = isReadOnly };
+            VmRecord changed = v with { Disks = v.Disks.Add(added), HasPorts = true };
+            if (disks.FaultOf(v) is null)
+            {
+                // An empty disk fits on a full file system. Its label does not, and the VM could not start without the label.
+                disks.Claim(changed);
+            }
+
             if (kept is null)
             {
                 _files.Create(name, added);
@@ -82,7 +89,7 @@ internal sealed class DiskService(
                 _files.Kept.Take(kept, name, added);
             }
 
-            return v with { Disks = v.Disks.Add(added), HasPorts = true };
+            return changed;
         }, token);
         LocalVm local = locals.Of(vm);
         local.Event("VmDiskAttached", $" has a new disk {added!.Name}");

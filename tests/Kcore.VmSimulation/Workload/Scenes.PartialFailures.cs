@@ -93,6 +93,20 @@ internal sealed partial class Scenes
         await Scheduler.DelayAsync(Scheduler.Between(1, 30));
     });
 
+    /// <summary>A detached disk leaves the directory of the VM in its storage, without a label. An empty disk then fits there.</summary>
+    private async Task AddDiskWhileFullAsync()
+    {
+        await users.GiveAsync(Command.Stop, wish, owner, peer);
+        await users.GiveAsync(Command.AttachDisk, wish, owner, peer);
+        await users.GiveAsync(Command.DetachDisk, wish, owner, peer);
+        Volume storage = owner.Machine.Volumes[1];
+        storage.IsFull = true;
+        await users.GiveAsync(Command.AttachDisk, wish, owner, peer);
+        await users.GiveAsync(Command.Start, wish, owner, peer);
+        await DemandAsync(() => owner.Machine.Hypervisors is not [], 30, "a new disk on a full storage keeps the VM from starting");
+        storage.IsFull = false;
+    }
+
     /// <summary>The node of the replica reaches the witness only through the owner.</summary>
     private async Task CutWitnessAsync()
     {

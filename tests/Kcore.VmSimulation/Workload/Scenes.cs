@@ -44,6 +44,7 @@ internal enum Scene
     SystemDriveOfReplicaIsFull,
     WitnessLosesDrive,
     ReplicaLacksWitness,
+    DiskIsAddedToFullStorage,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -122,6 +123,7 @@ internal sealed partial class Scenes(
         Scene.SystemDriveOfReplicaIsFull => faults.CauseAsync(Fault.FullSystemDrive, peer, check.TryAsync),
         Scene.WitnessLosesDrive => faults.CauseAsync(Fault.DeadWitnessDrive, Witness, check.TryAsync),
         Scene.ReplicaLacksWitness => CutWitnessAsync(),
+        Scene.DiskIsAddedToFullStorage => AddDiskWhileFullAsync(),
         _ => CutReplicaAsync(),
     };
 

@@ -130,6 +130,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         VmDisk disk = Scheduler.Pick(vm.AllDisks);
         SnapshotFiles? snapshot = SnapshotFiles.Of(Machine.Directories.Of(name)) is [_, ..] snapshots ? Scheduler.Pick(snapshots) : null;
         var move = new MoveVmRequest { To = other, BytesPerSecond = Scheduler.OneIn(5) ? DiskBytes : null, TimeoutSeconds = Scheduler.OneIn(10) ? 1 : null };
+        string? storage = Scheduler.OneIn(2) || chosen is not null ? Machine.Storage : null;
         move = chosen is null ? move : new MoveVmRequest { To = chosen };
         return command switch
         {
@@ -152,8 +153,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             Command.Backup => _backups.BackUpAsync(daemon, vm, token),
             Command.Restore => RestoreAsync(daemon, name, token),
             Command.AttachDisk => disks.AttachAsync(
-                name, new AttachDiskRequest { Name = $"d{++_names}", SizeBytes = DiskBytes, StorageName = Scheduler.OneIn(2) ? Machine.Storage : null },
-                token),
+                name, new AttachDiskRequest { Name = $"d{++_names}", SizeBytes = DiskBytes, StorageName = storage }, token),
             Command.DetachDisk => disks.DetachAsync(name, vm.AllDisks[^1].Name, suffix: null, token),
             _ when disk.IsBoot => ApplyAsync(daemon, new CreateVmRequest { Name = name, Os = "linux", StorageSizeBytes = disk.Bytes + DiskBytes }, token),
             _ => disks.SetAsync(name, disk.Name, new SetDiskRequest { SizeBytes = disk.Bytes + DiskBytes }, token),
