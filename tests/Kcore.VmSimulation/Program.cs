@@ -1,5 +1,6 @@
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Qemu;
+using Kcore.VmSimulation.Transitions;
 using Kcore.VmSimulation.Workload;
 
 namespace Kcore.VmSimulation;
@@ -17,10 +18,13 @@ internal static class Program
                 return await RunAsync(seed, 1, 1, Console.Out);
             case ["run" or "survey", var from, var number] when int.TryParse(from, out int first) && int.TryParse(number, out int count):
                 return await RunAsync(first, count, arguments[0] == "run" ? 1 : count, null);
+            case ["transitions"]:
+                return await TransitionScenes.PrintAsync(Console.Out);
             case ["contract", .. var directory]:
                 return await (directory is [] ? QemuContract.RunSimulatedAsync() : QemuContract.RunRealAsync(directory[0]));
             default:
-                await Console.Error.WriteLineAsync("usage: run FIRST COUNT | survey FIRST COUNT | replay SEED | contract [DIRECTORY]");
+                await Console.Error.WriteLineAsync(
+                    "usage: run FIRST COUNT | survey FIRST COUNT | replay SEED | transitions | contract [DIRECTORY]");
                 return 64;
         }
     }

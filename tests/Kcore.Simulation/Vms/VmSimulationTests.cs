@@ -1,4 +1,5 @@
 using Kcore.Daemon.Vms;
+using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.Simulation.Vms;
@@ -40,6 +41,26 @@ public sealed class VmSimulationTests : IDisposable
     [Fact]
     public async Task A_seed_repeats_its_run_in_another_process() => Assert.Equal(await RunAsync("replay", "3"), await RunAsync("replay", "3"));
 
+    /// <summary>If the protocol has changed on purpose, <c>KCORE_WRITE_DOCS=1</c> rewrites the files.</summary>
+    [Fact]
+    [Trait("Category", "short")]
+    public async Task Five_scenes_have_their_committed_transitions()
+    {
+        string[] scenes = (await OutputAsync("transitions")).Split("=== ", StringSplitOptions.RemoveEmptyEntries);
+        Assert.Equal(5, scenes.Length);
+        Assert.All(scenes, scene =>
+        {
+            string[] nameAndText = scene.Split('\n', 2);
+            string path = $"tests/{Program}/Transitions/{nameAndText[0]}";
+            if (ReferencePage.IsRewriting)
+            {
+                File.WriteAllText(Path.Combine(Repository.Root, path), nameAndText[1]);
+            }
+
+            Assert.Equal(Repository.Read(path), nameAndText[1]);
+        });
+    }
+
     [SkippableFact]
     public async Task The_simulated_QEMU_behaves_like_the_real_one()
     {
@@ -47,13 +68,16 @@ public sealed class VmSimulationTests : IDisposable
         Assert.Equal(await RunAsync("contract", _directory.CreateSubdirectory("qemu").FullName), await RunAsync("contract"));
     }
 
-    private async Task<string[]> RunAsync(params string[] words)
+    private async Task<string[]> RunAsync(params string[] words) =>
+        (await OutputAsync(words)).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+
+    private async Task<string> OutputAsync(params string[] words)
     {
         // Blocking reads of real sockets need more threads.
         Dictionary<string, string> environment = words is ["contract", _] ? new() { ["DOTNET_ThreadPool_ForceMaxWorkerThreads"] = "8" } : [];
         CommandResult result = await Command.RunAsync(
             "dotnet", [Path.Combine(_directory.FullName, Program + ".dll"), .. words], environment, limit: TimeSpan.FromHours(1));
         Assert.True(result.ExitCode == 0, result.Stdout + result.Stderr);
-        return result.Stdout.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        return result.Stdout;
     }
 }

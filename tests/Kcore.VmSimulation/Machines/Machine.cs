@@ -26,7 +26,7 @@ internal sealed class Machine
         SystemDrive = new Volume(scheduler, new NodeOptions().DataDir);
         Systemd = scheduler.OneIn(4) ? null : new SimulatedSystemd(this);
         SharesBlocks = scheduler.OneIn(2);
-        ClockRate = 0.99 + (0.02 * scheduler.Random.NextDouble());
+        ClockRate = scheduler.IsSteady ? 1 : 0.99 + (0.02 * scheduler.Random.NextDouble());
     }
 
     public static VmDirectories Directories { get; } = new("/data", "/run/vm")

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Gossip;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Machines;
@@ -49,6 +50,9 @@ internal sealed class SimulatedCluster : IDisposable
     /// <summary>When a fault last began, or took a further step.</summary>
     public TimeSpan LastFaultAt { get; private set; }
 
+    /// <summary>Receives the events of all daemons.</summary>
+    public Action<SimulatedNode, EventInfo>? EventAdded { get; set; }
+
     /// <summary>The nodes that were not removed.</summary>
     public IEnumerable<SimulatedNode> Members => Nodes.Where(node => !Log.State.WasRemoved(node.Id));
 
@@ -58,6 +62,12 @@ internal sealed class SimulatedCluster : IDisposable
     public void Spread() => Nodes.ForEach(node => node.Daemon?.Process.After(Scheduler.Latency(), node.Daemon.View.Receive));
 
     public void NoteFault() => LastFaultAt = Scheduler.Now;
+
+    public void NoteEvent(SimulatedNode node, EventInfo item)
+    {
+        node.Machine.Note($"event {item.Type}: {item.Message}");
+        EventAdded?.Invoke(node, item);
+    }
 
     public void Dispose() => Nodes.ForEach(node => node.Dispose());
 

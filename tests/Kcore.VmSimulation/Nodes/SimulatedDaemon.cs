@@ -63,7 +63,7 @@ internal sealed class SimulatedDaemon : ILogger
             .AddSingleton<SimulatedNics>().AddSingleton<INics>(services => services.GetRequiredService<SimulatedNics>())
             .BuildServiceProvider();
         Table = Get<VmTable>();
-        Get<EventLog>().Observe(item => Process.Deliver(() => node.Machine.Note($"event {item.Type}: {item.Message}")));
+        Get<EventLog>().Observe(item => Process.Deliver(() => node.Cluster.NoteEvent(node, item)));
     }
 
     public SimulatedProcess Process { get; }

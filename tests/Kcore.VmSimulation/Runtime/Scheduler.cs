@@ -14,6 +14,9 @@ internal sealed class Scheduler(int seed, TextWriter? journal)
     private long _scheduled;
     private (int Notes, TaskCompletionSource? Written) _awaited;
 
+    /// <summary>Whether each choice has a fixed result. A run then stays the same if other code draws more or fewer random numbers.</summary>
+    public bool IsSteady { get; init; }
+
     public Random Random { get; } = new(seed);
 
     public TimeSpan Now { get; private set; }
@@ -25,12 +28,13 @@ internal sealed class Scheduler(int seed, TextWriter? journal)
     /// <summary>The first broken promise. It ends the run.</summary>
     public string? Violation { get; private set; }
 
-    public bool OneIn(int number) => Random.Next(number) == 0;
+    public bool OneIn(int number) => !IsSteady && Random.Next(number) == 0;
 
-    public T Pick<T>(IReadOnlyList<T> items) => items[Random.Next(items.Count)];
+    public T Pick<T>(IReadOnlyList<T> items) => items[IsSteady ? 0 : Random.Next(items.Count)];
 
     /// <summary>Returns a time between two numbers of seconds. Each order of magnitude is equally likely.</summary>
-    public TimeSpan Between(double least, double most) => TimeSpan.FromSeconds(least * Math.Pow(most / least, Random.NextDouble()));
+    public TimeSpan Between(double least, double most) =>
+        TimeSpan.FromSeconds(least * Math.Pow(most / least, IsSteady ? 0.5 : Random.NextDouble()));
 
     /// <summary>Returns the time that a message or a short operation takes.</summary>
     public TimeSpan Latency() => OneIn(200) ? Between(0.05, 0.8) : Between(0.0001, 0.02);

@@ -84,6 +84,17 @@ internal sealed partial class Faults(
         promises.NoteHarm(node);
     }
 
+    /// <summary>systemd stops the VMs while the daemon still runs.</summary>
+    public async Task ShutDownAsync(SimulatedNode node, SimulatedDaemon daemon)
+    {
+        cluster.NoteFault();
+        node.Machine.Systemd?.ShutDown();
+        await Scheduler.UntilAsync(() => node.Machine.Systemd is null || node.Machine.Hypervisors is [], 100);
+        await daemon.StopAsync();
+        node.Machine.PowerOff(isOrderly: true);
+        promises.NoteHarm(node);
+    }
+
     /// <summary>Most faults are either over before the others react, or last long enough for a takeover and further commands.</summary>
     private async Task WhileAsync()
     {
@@ -312,16 +323,5 @@ internal sealed partial class Faults(
         node.Start();
         await duration;
         node.Side = 0;
-    }
-
-    /// <summary>systemd stops the VMs while the daemon still runs.</summary>
-    private async Task ShutDownAsync(SimulatedNode node, SimulatedDaemon daemon)
-    {
-        cluster.NoteFault();
-        node.Machine.Systemd?.ShutDown();
-        await Scheduler.UntilAsync(() => node.Machine.Systemd is null || node.Machine.Hypervisors is [], 100);
-        await daemon.StopAsync();
-        node.Machine.PowerOff(isOrderly: true);
-        promises.NoteHarm(node);
     }
 }
