@@ -101,6 +101,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature KeylessFirmware = new(Version030, "does not know the firmware secure-boot-off");
     public static readonly Feature WindowsTuning = new(Version030, "has older hardware for Windows");
     public static readonly Feature DirectoryIds = new(Version030, "does not know the ids of backup directories");
+    public static readonly Feature UnknownMembers = new(Version030, "refuses an answer with a member that it does not know");
 
     public static readonly Feature PublicAccess = new(Unreleased, "does not close networks to its public NICs");
     public static readonly Feature RootMarks = new(Unreleased, "does not recognise a directory that two nodes share");

@@ -43,6 +43,9 @@ public sealed record VmSummary(
     /// </summary>
     public bool? Protected { get; init; }
 
+    /// <summary>Null without high availability, in receipts, and from older nodes.</summary>
+    public VmHa? Ha { get; init; }
+
     /// <summary>As <see cref="CreateVmRequest.Apart"/>.</summary>
     public string? Apart { get; init; }
 
@@ -55,6 +58,14 @@ public sealed record VmSummary(
     /// <summary>As <see cref="VmDetail.InstanceId"/>. It stays through renames, moves and restores. Only in lists, and null from older nodes.</summary>
     public string? InstanceId { get; init; }
 }
+
+/// <summary>The state of a VM with high availability.</summary>
+/// <param name="State">
+/// <c>Protected</c>, <c>AtRisk</c>, <c>Paused</c>, <c>Degraded</c>, <c>Syncing</c> or <c>FailingOver</c>. <c>Unknown</c> if the VM's node
+/// does not answer, or has an older version.
+/// </param>
+/// <param name="Cause">Why the VM has entered this state. For <c>Syncing</c>, why it was degraded. Null if it is protected.</param>
+public sealed record VmHa(string State, string? Cause);
 
 /// <summary>The processors and the memory of a guest.</summary>
 public sealed record VmSize(int Cpu, long MemoryBytes);

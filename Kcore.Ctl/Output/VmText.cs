@@ -15,6 +15,8 @@ internal static class VmText
     [
         (new("IPV6"), v => Marked(v, v.Ipv6Address)),
         (new("PROTECTED"), v => v.Protected switch { true => "yes", false => "not now", null => null }),
+        (new("HA"), v => v.Ha?.State),
+        (new("HA-CAUSE"), v => v.Ha?.Cause),
         (new("LABELS"), v => LabelText.Write(v.Labels)),
         (new("DESCRIPTION"), v => v.Description),
     ];
@@ -191,6 +193,11 @@ internal static class VmText
         if (vm.Copy is { } copy)
         {
             labels.Add("Protected", ProtectionOf(copy));
+        }
+
+        if (summary.Ha is { } ha)
+        {
+            labels.Add("HA state", ha.Cause is null ? ha.State : $"{ha.State}, because {ha.Cause}");
         }
 
         if (vm.Snapshots is { IsDefaultOrEmpty: false } snapshots)

@@ -16,7 +16,7 @@ namespace Kcore.Daemon.Vms;
 
 /// <summary>Publishes the VMs of this node to the other nodes.</summary>
 internal sealed class VmFacts(
-    LocalNode self, IOwnFacts cluster, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, ProtectionService protection,
+    LocalNode self, IOwnFacts cluster, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, OwnerView owner, ProtectedVms vms,
     DriveWatch drives, DriveFailover failover, TimeProvider time, ILogger logger)
     : Upkeep<ImmutableArray<LocalWrite>>("the published state of the virtual machines", time, logger)
 {
@@ -48,7 +48,8 @@ internal sealed class VmFacts(
 
         read.Within(Look);
         read.Read(drives.Failed);
-        IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere).Select(v => FactOf(v, read.Read(locals.Of(v).Status)));
+        IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere)
+            .Select(v => FactOf(v, read.Read(locals.Of(v).Status), HaStatusOf(v, read)));
         ImmutableArray<LocalWrite> writes = Difference(self.Id, read.Read(catalog.Current, s => s.View.Vms).View, wanted);
         return writes.IsEmpty ? [] : [writes];
     }
@@ -62,7 +63,7 @@ internal sealed class VmFacts(
         return null;
     }
 
-    private VmFact FactOf(VmRecord vm, VmStatus status) => new(
+    private VmFact FactOf(VmRecord vm, VmStatus status, HaStatus? ha) => new(
         vm.Id, vm.Name, vm.Spec.Cpus, vm.Spec.MemoryBytes, vm.DiskBytes ?? 0, status.State, status.Reason, nics.AttachmentsOf(vm),
         vm.CreatedAt.ToUnixTimeMilliseconds())
     {
@@ -76,6 +77,21 @@ internal sealed class VmFacts(
         Instance = FactText.Shortened(nics.InstanceOf(vm)),
         SeeksFailover = failover.IsSought(vm),
         StartedAt = Math.Max(0, status.StartedAt?.ToUnixTimeSeconds() ?? 0),
-        Cover = protection.Describe(vm) switch { null => VmCover.None, { IsComplete: true } => VmCover.Complete, _ => VmCover.Incomplete },
+        Cover = ha switch { null => VmCover.None, { State: HaState.Protected } => VmCover.Complete, _ => VmCover.Incomplete },
+        HaState = ha?.State ?? HaState.Unknown,
+        HaCause = FactText.Shortened(ha?.Cause?.Text),
     };
+
+    /// <summary>Prefers the text of the last event. A number in the present text would change the fact again and again.</summary>
+    private HaStatus? HaStatusOf(VmRecord vm, Watch read)
+    {
+        if (vm.Protection is null)
+        {
+            return null;
+        }
+
+        HaStatus recorded = read.Read(vms.Of(vm).Recorded);
+        HaStatus present = owner.StatusOf(vm);
+        return present.IsLike(recorded) ? recorded : present;
+    }
 }

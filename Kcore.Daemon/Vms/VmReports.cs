@@ -41,6 +41,7 @@ internal sealed class VmReports(
             .Select(v => (self.Id, Summarise(v) with
             {
                 Protected = protection.Describe(v)?.IsComplete,
+                Ha = HaOf(protection.StatusOf(v)),
                 StartedAt = locals.Of(v).Status.Current.StartedAt,
                 InstanceId = nics.InstanceOf(v),
                 AddressLearnt = IsLearnt(v),
@@ -104,6 +105,7 @@ internal sealed class VmReports(
             Summary = Summarise(vm) with
             {
                 Protected = copyInfo?.IsComplete,
+                Ha = now.AnyLacks(Feature.UnknownMembers) ? null : HaOf(protection.StatusOf(vm)),
                 StartedAt = status.StartedAt,
                 AddressLearnt = marksLearnt ? IsLearnt(vm) : null,
             },
@@ -340,10 +342,20 @@ internal sealed class VmReports(
             Description = vm.Fact.Description,
             Labels = VmNotes.LabelsIn(vm.Fact.Labels),
             Protected = vm.Fact.Cover == VmCover.None ? null : isHeard && vm.Fact.Cover == VmCover.Complete,
+            Ha = HaOf(vm, isHeard, now),
             ReplicaNode = ReplicaNodeOf(vm.Fact.Id, now),
             StartedAt = isHeard && vm.Fact.StartedAt > 0 ? DateTimeOffset.FromUnixTimeSeconds(vm.Fact.StartedAt) : null,
         };
     }
+
+    private static VmHa? HaOf(HaStatus? status) => status is null ? null : new VmHa(status.State.ToString(), status.Cause?.Text);
+
+    private static VmHa? HaOf(HostedVm vm, bool isHeard, CatalogSnapshot now) => vm.Fact switch
+    {
+        { Cover: VmCover.None } => null,
+        _ when isHeard => new VmHa(vm.Fact.HaState.ToString(), vm.Fact.HaCause),
+        _ => HaOf(HaStates.OfSilent(vm.Node, now.View.Protections.GetValueOrDefault(vm.Fact.Id))),
+    };
 
     private static string? ReplicaNodeOf(UInt128 vm, CatalogSnapshot now) =>
         now.View.Protections.GetValueOrDefault(vm) is { IsComplete: true, Ending: CopyEnding.None } row ? now.NameOf(row.Copy) : null;

@@ -50,6 +50,13 @@ internal sealed class NodeMetrics(
             vms.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection: not null })
                 .Select(v => new Sample(protection.Describe(v)!.IsComplete ? 1 : 0, ("vm", v.Name))));
         text.Gauge(
+            "kcore_vm_ha_state",
+            "Always 1; the high-availability state of this protected VM, and the reason for it, are labels.",
+            from vm in vms.Current.Current.Records.Values
+            let ha = vm.IsHere ? protection.StatusOf(vm) : null
+            where ha is not null
+            select new Sample(1, ("vm", vm.Name), ("state", ha.State.ToString().ToLowerInvariant()), ("reason", ha.Cause?.Reason ?? "")));
+        text.Gauge(
             "kcore_backup_last_success_timestamp_seconds",
             "Each VM of a backup schedule has a backup that is at least as new; 0 if a VM has none.",
             backups.Current.Where(s => s.Present.Any()).Select(s => new Sample(s.LastSuccess?.ToUnixTimeSeconds() ?? 0, ("schedule", s.Schedule.Name))));

@@ -220,11 +220,15 @@ internal static partial class FactCodec
             SeeksFailover = f.OptionalFlag(19, v?.SeeksFailover),
             Apart = f.OptionalText(20, v?.Apart),
             Destination = f.OptionalId(21, v?.Destination?.Value) is { } destination ? new NodeId(destination) : null,
+            HaState = KnownHaState(f.OptionalNumber(22, (ulong?)v?.HaState)),
+            HaCause = f.OptionalText(23, v?.HaCause),
         };
 
         // Validate the name, because nodes that the VM moves to use it in unit and file names.
         return v ?? (ObjectName.IsValid(vm.Name) ? vm : throw new WireFormatException("not the name of a VM"));
     }
+
+    private static HaState KnownHaState(ulong number) => number <= (ulong)HaState.FailingOver ? (HaState)number : HaState.Unknown;
 
     private static ImageFact Image(ref MapFields f, ImageFact? v) => new(
         f.Text(1, v?.Name, byte.MaxValue),

@@ -57,6 +57,12 @@ internal sealed record VmFact(
 
     public VmCover Cover { get; init; }
 
+    /// <summary>Has no meaning for <see cref="VmCover.None"/>.</summary>
+    public HaState HaState { get; init; }
+
+    /// <summary>As <see cref="VmHa.Cause"/>.</summary>
+    public string? HaCause { get; init; }
+
     /// <summary>When the guest has booted, as Unix time in seconds. 0 if it does not run.</summary>
     public long StartedAt { get; init; }
 
@@ -81,7 +87,7 @@ internal sealed record VmFact(
             == (other.Id, other.Name, other.Cpus, other.MemoryBytes, other.DiskBytes, other.State, other.Reason, other.CreatedAt, other.DrainedFrom, other.UntilRestart)
         && (Description, Labels, Cover, StartedAt, After, Instance, SeeksFailover)
             == (other.Description, other.Labels, other.Cover, other.StartedAt, other.After, other.Instance, other.SeeksFailover)
-        && (Apart, Destination) == (other.Apart, other.Destination)
+        && (Apart, Destination, HaState, HaCause) == (other.Apart, other.Destination, other.HaState, other.HaCause)
         && Attachments.AsSpan().SequenceEqual(other.Attachments.AsSpan());
 
     public override int GetHashCode() => Id.GetHashCode();

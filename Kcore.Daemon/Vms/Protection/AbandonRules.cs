@@ -52,7 +52,7 @@ internal static class AbandonRules
             : null,
 
         // A complete row keeps its owner.
-        { IsComplete: true } row => ProtectionRules.Command(OwnerStep.DeclareIncomplete, row),
+        { IsComplete: true } row => ProtectionRules.Command(OwnerStep.Degrade, row),
         { } row when row.Owner != vm.Node => new LedgerCommand.EndCopy(row.Vm, row.ChangedIndex, CopyEnding.DeletedKeepingDisks),
         var row => new LedgerCommand.PutProtection(
             new ProtectionFact(vm.Fact.Id, vm.Fact.Name, OwnerFor(row, self, now), vm.Node, IsComplete: false, IsClaimed: false),

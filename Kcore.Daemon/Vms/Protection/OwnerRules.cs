@@ -1,79 +1,123 @@
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>Whether a hypervisor has the disks of a VM.</summary>
-internal enum GuestPresence
+/// <summary>A step of the owner of a protected VM.</summary>
+internal enum OwnerStep
 {
-    /// <summary>The VM is being created or started, or the daemon has not looked yet.</summary>
-    Unknown,
-    Off,
-    Present,
+    Rest,
+
+    /// <summary>Kill the guest, because another node owns the VM. The disks here then become its replica.</summary>
+    GiveUp,
+    Pause,
+    Continue,
+
+    /// <summary>Propose that the replica does not count. After the answer, release the mirror, so that the waiting writes complete.</summary>
+    Degrade,
+
+    /// <summary>Release what is left of the last mirror, and send what the replica lacks.</summary>
+    Synchronize,
+
+    /// <summary>
+    /// Store that the VM is not degraded, and arm the watchdog. Then propose that the replica counts. This also removes a claim.
+    /// </summary>
+    CountReplica,
 }
 
-/// <summary>What happens to a protected VM on its node, besides what <see cref="OwnerSituation"/> has.</summary>
-internal sealed record OwnerWork(GuestPresence Guest)
+/// <param name="Cause">Null only for <see cref="OwnerStep.Rest"/>.</param>
+internal sealed record OwnerDecision(OwnerStep Step, HaCause? Cause)
 {
-    /// <summary>The VM is being moved, rolled back or deleted.</summary>
-    public bool IsBusy { get; init; }
-
-    /// <summary>The copy must stop counting: a command changes the disks, the daemon ends, or the copy is lost.</summary>
-    public bool IsReleasing { get; init; }
-
-    /// <summary>The node of the copy takes the VM over, because a user has asked for it or a drive of this node fails.</summary>
-    public bool IsYielding { get; init; }
-
-    /// <summary>A disk is missing on this node, so the copy may be the last one.</summary>
-    public bool IsDiskLost { get; init; }
+    public static OwnerDecision Rest { get; } = new(OwnerStep.Rest, null);
 }
 
-/// <summary>Extends <see cref="ProtectionRules"/> to VMs that are off, and to the commands of users. Pure.</summary>
+/// <summary>Decides the next step of the node that has a protected VM. In each list of rules, the first match wins. Pure.</summary>
 internal static class OwnerRules
 {
-    public static OwnerStep Next(OwnerSituation s, OwnerWork work)
+    /// <summary>How long a guest that writes nothing keeps a replica that is not confirmed. A write notices this much earlier.</summary>
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
+
+    /// <summary>The same for a VM that is off. A reboot of the other node is shorter.</summary>
+    private static readonly TimeSpan OffTimeout = TimeSpan.FromMinutes(5);
+
+    public static OwnerDecision Next(OwnerInputs s) => s switch
     {
-        bool isRunning = work.Guest == GuestPresence.Present && !s.IsFrozen;
-        if (s.Row is { } row && (row.Owner != s.Self || row.IsDeleted))
-        {
-            // The new node of a VM that moves may own it a moment before this node has removed it. A VM that is not alone does not move yet.
-            return s.IsAlone ? (work.IsBusy ? OwnerStep.Rest : OwnerStep.GiveUp) : isRunning ? OwnerStep.Freeze : OwnerStep.GiveUp;
-        }
+        { Row: { } row } when row.Owner != s.Self || row.IsDeleted => AfterReplacement(s),
+        { Failover: not null, IsRunning: true, IsDegraded: false } => new(OwnerStep.Pause, s.Failover),
+        { Failover: not null } => OwnerDecision.Rest,
 
-        if (work.IsYielding)
-        {
-            return isRunning && !s.IsAlone ? OwnerStep.Freeze : OwnerStep.Rest;
-        }
+        // A user has taken this node for dead, and has chosen a replica that is out of date. Degrading removes the claim.
+        { IsDegraded: true, Row.IsClaimed: true, IsDiskLost: false } => new(OwnerStep.Degrade, HaCause.Claimed),
+        { IsDegraded: true } => WhileDegraded(s),
+        { Guest: GuestPresence.Present } => WithGuest(s),
+        _ => WithoutGuest(s),
+    };
 
-        if (s is { IsAlone: true, Row.IsClaimed: true } && !work.IsDiskLost)
-        {
-            // A user has taken this node for dead, and has chosen a replica that is out of date.
-            return OwnerStep.DeclareIncomplete;
-        }
+    /// <summary>Returns why the replica of a VM must stop counting. Null if it may go on.</summary>
+    private static HaCause? WhyDegrade(OwnerInputs s) => s switch
+    {
+        { IsBusy: true } => HaCause.Busy,
+        { IsChangingDisks: true } => HaCause.DiskChange,
+        { ReplicaLoss: { } loss } => HaCause.ReplicaLost(loss),
 
-        bool isReleasing = work.IsReleasing || work.IsBusy;
-        if (work.Guest != GuestPresence.Present)
-        {
-            // Nobody writes the disks, so the copy stays as it is.
-            return (s.IsAlone, s.Row) switch
-            {
-                (true, _) => work is { Guest: GuestPresence.Off, IsDiskLost: false } && !isReleasing ? OwnerStep.Synchronize : OwnerStep.Rest,
-                _ when isReleasing => OwnerStep.DeclareIncomplete,
-                _ when work.Guest == GuestPresence.Unknown || work.IsDiskLost => OwnerStep.Rest,
-                (_, { IsComplete: true } complete) => complete.IsClaimed ? OwnerStep.DeclareComplete : OwnerStep.Rest,
-                _ => OwnerStep.DeclareIncomplete,
-            };
-        }
+        // None of the further causes is worth the only good disk.
+        { IsDiskLost: true } => null,
+        { Guest: GuestPresence.Present, IsDaemonStopping: true } => HaCause.DaemonStops,
+        { Guest: GuestPresence.Present, IsPeerStopping: true } => HaCause.PeerStops,
+        { Guest: GuestPresence.Present } when s.Unconfirmed > IdleTimeout => HaCause.ReplicaSilent(s.ReplicaNode),
+        { Guest: GuestPresence.Off, IsReplicaNodeRemoved: true } => HaCause.ReplicaNodeRemoved,
+        { Guest: GuestPresence.Off } when s.Unconfirmed > OffTimeout => HaCause.ReplicaSilent(s.ReplicaNode),
+        _ => s.ReplicaMove,
+    };
 
-        return ProtectionRules.Next(isReleasing ? s with { Mirror = MirrorState.None } : s) switch
-        {
-            // The guest need not stand still, because its mirror is still there.
-            OwnerStep.Freeze when isReleasing && s.Now < s.LeaseEnd => OwnerStep.DeclareIncomplete,
+    private static OwnerDecision AfterReplacement(OwnerInputs s) => s switch
+    {
+        // The target of a migration may own the VM a moment before this node has removed it.
+        { IsDegraded: true, IsBusy: true } => OwnerDecision.Rest,
+        { IsDegraded: false, IsRunning: true } => new(OwnerStep.Pause, HaCause.Replaced),
+        _ => new(OwnerStep.GiveUp, HaCause.Replaced),
+    };
 
-            // Only a row can say that the copy is complete. Without one, this node may have been replaced.
-            OwnerStep.DeclareComplete when s.Row is null => OwnerStep.DeclareIncomplete,
+    /// <summary>The replica does not count, so the guest runs without a lease while the replica is updated.</summary>
+    private static OwnerDecision WhileDegraded(OwnerInputs s) => s switch
+    {
+        { Guest: GuestPresence.Unknown } => OwnerDecision.Rest,
+        { Guest: GuestPresence.Present, IsPaused: true } => new(OwnerStep.Continue, HaCause.MayRun),
 
-            // The first copy also begins the row.
-            OwnerStep.Rest when s is { Row: null, IsAlone: true } && !isReleasing && !work.IsDiskLost => OwnerStep.Synchronize,
-            OwnerStep.Synchronize when isReleasing || work.IsDiskLost => OwnerStep.Rest,
-            var step => step,
-        };
-    }
+        // The replica would have to stop counting again at once.
+        { IsBusy: true } or { IsChangingDisks: true } or { IsDaemonStopping: true } => OwnerDecision.Rest,
+        { Guest: GuestPresence.Present, IsPeerStopping: true } => OwnerDecision.Rest,
+        { Guest: GuestPresence.Present, Mirror: MirrorState.Whole, HasLease: true } => CountReplica(s),
+        { IsDiskLost: true } => OwnerDecision.Rest,
+
+        // Without a row, the mirror is of no use. A synchronization adds the row.
+        { Guest: GuestPresence.Present, Mirror: MirrorState.Whole or MirrorState.Copying, Row: not null } => OwnerDecision.Rest,
+        _ => new(OwnerStep.Synchronize, HaCause.ReplicaIncomplete),
+    };
+
+    /// <summary>The replica counts, so the guest may run only with a lease and a mirror.</summary>
+    private static OwnerDecision WithGuest(OwnerInputs s) => (s, WhyDegrade(s)) switch
+    {
+        ({ HasLease: false, IsPaused: false }, _) => new(OwnerStep.Pause, HaCause.LeaseExpired),
+        (_, { } cause) => new(OwnerStep.Degrade, cause),
+
+        // Without a mirror, the writes of the guest would complete on this node only.
+        ({ Mirror: MirrorState.None, IsPaused: false }, _) => new(OwnerStep.Pause, HaCause.GuestStarts),
+        ({ Mirror: MirrorState.None }, _) => new(OwnerStep.Degrade, HaCause.GuestStarts),
+        ({ HasLease: true, IsPaused: true }, _) => new(OwnerStep.Continue, HaCause.MayRun),
+        ({ Mirror: not MirrorState.Whole }, _) => new(OwnerStep.Degrade, HaCause.ReplicaSilent(s.ReplicaNode)),
+        ({ Row: { IsComplete: true, IsClaimed: false } }, _) => OwnerDecision.Rest,
+        _ => CountReplica(s),
+    };
+
+    /// <summary>The replica counts, and nothing writes the disks.</summary>
+    private static OwnerDecision WithoutGuest(OwnerInputs s) => (s, WhyDegrade(s)) switch
+    {
+        (_, { } cause) => new(OwnerStep.Degrade, cause),
+        ({ Guest: GuestPresence.Unknown } or { IsDiskLost: true }, _) => OwnerDecision.Rest,
+        ({ Row: { IsComplete: true, IsClaimed: false } }, _) => OwnerDecision.Rest,
+        ({ Row.IsComplete: false }, _) => new(OwnerStep.Degrade, HaCause.ReplicaNotCounted),
+        _ => CountReplica(s),
+    };
+
+    /// <summary>Only a row can say that the replica counts. Without one, another node may have replaced this one.</summary>
+    private static OwnerDecision CountReplica(OwnerInputs s) =>
+        s.Row is null ? new(OwnerStep.Degrade, HaCause.UnknownToLog) : new(OwnerStep.CountReplica, HaCause.ReplicaInSync);
 }

@@ -1,8 +1,8 @@
-using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
@@ -25,7 +25,7 @@ internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstac
 /// What this node has learned about one of its protected VMs since the start of the daemon. Never stored. Times are as
 /// <see cref="Host.Uptime"/>. The lease, the mirror, the synchronization and the checks advance independently, on different threads.
 /// </summary>
-/// <param name="inDoubtUntil">Until when a VM that is alone waits for the log before its guest starts.</param>
+/// <param name="inDoubtUntil">Until when a degraded VM waits for the log before its guest starts.</param>
 internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 {
     private TimeSpan? _comparedAtUptime;
@@ -46,10 +46,16 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     public Synchronization Synchronization { get; } = new();
 
+    /// <summary>As <see cref="Degradation.FirstCause"/>.</summary>
+    public HaCause FirstCause { get; private set; } = HaCause.ReplicaIncomplete;
+
+    /// <summary>The status as <see cref="HaEvents"/> has last seen it.</summary>
+    public Published<HaStatus> Recorded { get; } = new(HaStatus.Unknown);
+
     /// <summary>Until when no other node can start the VM.</summary>
     public TimeSpan LeaseEnd { get; private set; }
 
-    /// <summary>The hypervisor whose guard was armed last.</summary>
+    /// <summary>The hypervisor whose watchdog was armed last.</summary>
     public RunningProcess? Guarded { get; private set; }
 
     /// <summary>Why the replica must not count any more, although the log says that it does. Null if nothing is wrong.</summary>
@@ -81,10 +87,10 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     /// <summary>Why the guest does not have exactly these data disks of the VM, which the replica needs.</summary>
     public (ImmutableArray<VmDisk> Disks, string Text)? DiskProblem { get; set; }
 
-    /// <summary>Whether the guest went on alone while its label could not be written.</summary>
+    /// <summary>Whether the guest was degraded while its label could not be written.</summary>
     public bool IsEpochDue { get; set; }
 
-    /// <summary>Whether a user is ending the protection. This is the only consent with which a VM without a row goes on alone.</summary>
+    /// <summary>Whether a user is ending the protection. This is the only consent with which a VM without a row is degraded.</summary>
     public bool IsUnprotecting { get; set; }
 
     /// <summary>Whether the hypervisor may have a mirror. It refuses to resize the disks meanwhile.</summary>
@@ -108,21 +114,28 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
         return wasInDoubt;
     }
 
-    /// <summary>The replica of a guest without a guard must not count.</summary>
+    /// <summary>The replica of a guest without a watchdog must not count.</summary>
     public void NoteGuard(RunningProcess hypervisor, bool isArmed)
     {
         Guarded = isArmed ? hypervisor : null;
         if (!isArmed && hypervisor.IsAlive)
         {
-            Lose(ProtectionVerdict.Unguarded);
+            Lose(HaCause.NoWatchdog.Text);
         }
     }
 
-    /// <summary>Only <see cref="GoAlone"/> and <see cref="CompleteTransfer"/> end a loss.</summary>
+    /// <summary>Only <see cref="NoteDegraded"/> and <see cref="CompleteTransfer"/> end a loss.</summary>
     public void Lose(string reason) => Loss = reason;
 
+    /// <summary>The replica is about to stop counting.</summary>
+    public void NoteDegrading(HaCause cause)
+    {
+        FirstCause = cause;
+        Synchronization.Wait(Synchronization.Problem);
+    }
+
     /// <summary>The log has agreed that the replica does not count.</summary>
-    public void GoAlone()
+    public void NoteDegraded()
     {
         Synchronization.Wait(Loss);
         Loss = null;
@@ -136,7 +149,7 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     public void BeginTransfer(NodeId peer)
     {
-        Synchronization.Begin(peer);
+        Synchronization.Begin(peer, Host.Uptime);
         Firmware = new FirmwareMirror();
     }
 
@@ -200,40 +213,4 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
         : mirror.IsWhole ? MirrorState.Whole : MirrorState.Copying;
 
     private sealed record Mirror(RunningProcess Hypervisor, bool IsWhole);
-}
-
-/// <summary>The protected VMs of this node.</summary>
-internal sealed class ProtectedVms
-{
-    /// <summary>
-    /// While this host was off, a user may have failed a VM over although it was alone. So such a guest starts only when the log has named this node, or when
-    /// the log is still silent after this time. Without a limit, protection would keep a VM off that no replica can replace.
-    /// </summary>
-    private static readonly TimeSpan Doubt = TimeSpan.FromMinutes(1);
-
-    private readonly ConcurrentDictionary<UInt128, ProtectedVm> _vms = [];
-
-    public ProtectedVms(VmTable table)
-    {
-        foreach (VmRecord vm in table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection: { IsAlone: true, Peer: not null } }))
-        {
-            _vms[vm.Id] = new ProtectedVm(inDoubtUntil: Host.Uptime + Doubt);
-        }
-    }
-
-    public ProtectedVm Of(VmRecord vm) => _vms.GetOrAdd(vm.Id, _ => new ProtectedVm());
-
-    /// <inheritdoc cref="IRunPermit.Obstacle"/>
-    public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) => vm.Protection is null || Of(vm).MayRun(vm.Protection, hypervisor)
-        ? null
-        : "a replica of its disk is on another node, and the Raft log has not confirmed yet that the VM may run here (kctl cluster status)";
-
-    /// <summary>Forgets the VMs that have left this node.</summary>
-    public void ForgetExcept(VmSet present)
-    {
-        foreach (UInt128 gone in _vms.Keys.Except(present.Records.Values.Where(v => v.IsHere).Select(v => v.Id)))
-        {
-            _vms.TryRemove(gone, out _);
-        }
-    }
 }

@@ -14,7 +14,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// the log. Other nodes do the same if their guests depend on this node. A VM that is off keeps its replica.
 /// </summary>
 internal sealed class ProtectionEnd(
-    LocalNode self, ICatalog catalog, IQuorum quorum, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ProtectionLoop loop,
+    LocalNode self, ICatalog catalog, IQuorum quorum, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, Fencing fencing,
     ReplicaChecks checks, StoppingNodes stopping, IReplicaHost replicas, TimeProvider time)
 {
     /// <summary>The daemon has 10 s for its whole stop.</summary>
@@ -26,7 +26,7 @@ internal sealed class ProtectionEnd(
 
     public async Task StoppingAsync()
     {
-        loop.BeginEnd();
+        vms.BeginDaemonStop();
         Task[] cancelled = [.. Protected.Select(vm => jobs.CancelAsync(vm.Name, Job.Replicate))];
         await TimeLimit.TryAsync(
             token => Task.WhenAll(
@@ -37,7 +37,7 @@ internal sealed class ProtectionEnd(
             Timeout,
             time,
             CancellationToken.None);
-        loop.FreezeBound();
+        fencing.RevokeLeases();
     }
 
     /// <summary>Serves <see cref="IReplicaHost.NoteStopAsync"/>.</summary>

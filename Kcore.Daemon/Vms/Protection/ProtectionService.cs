@@ -3,10 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Nics;
-using Kcore.Daemon.Platform;
-using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -18,7 +15,7 @@ namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>Protects VMs of this node at the request of users. <see cref="ProtectionLoop"/> makes the copies.</summary>
 internal sealed class ProtectionService(
-    LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ICatalog catalog, IQuorum quorum,
+    LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ICatalog catalog, OwnerView view,
     VmDirectories directories, TimeProvider time) : IFindingSource
 {
     /// <summary>How long the log may take to confirm that a copy does not count any more.</summary>
@@ -142,36 +139,28 @@ internal sealed class ProtectionService(
             return null;
         }
 
-        CatalogSnapshot now = catalog.Current.Current;
         ProtectedVm known = vms.Of(vm);
-        string? name = protection.Peer is { } peer ? now.NameOf(peer) : null;
-        if (protection.IsAlone)
+        HaStatus status = view.StatusOf(vm);
+        string? name = protection.Peer is { } peer ? catalog.Current.Current.NameOf(peer) : null;
+        var described = new VmCopyInfo(name, status.State == HaState.Protected, status.Cause?.Text);
+        if (!protection.IsAlone)
         {
-            string? reason = vm.Phase == VmPhase.Leaving ? "it is being moved" : known.DiskFault ?? known.ProblemOf(vm);
-            return new VmCopyInfo(name, false, reason) { Progress = known.Synchronization.Progress };
+            return described;
         }
 
-        // The status of a VM changes as soon as its hypervisor ends, so the process of a running one need not be read.
-        VmStatus status = locals.Of(vm).Status.Current;
-        RunningProcess? process = status is { State: VmState.Running } or { Process.IsAlive: true } ? status.Process : null;
-        string? doubt = ProtectionVerdict.Doubt(new ProtectionEvidence(
-            self.Id,
-            now.View.Protections.GetValueOrDefault(vm.Id),
-            protection.Peer is { } node && !now.View.Removals.ContainsKey(node) ? now.Gossip.Members.Find(node) : null,
-            Host.Uptime,
-            known.Confirmation,
-            known.Loss ?? (protection.Peer is { } holder ? ReplicaMoves.DriveFaultOf(holder, now) : null),
-            IsMirrored: process is null || (known.MirrorOf(process) == MirrorState.Whole && known.Disk is { IsConnected: true }),
-            IsGuarded: process is null || process == known.Guarded,
-            quorum.Current.Voters));
-        return new VmCopyInfo(name, doubt is null, doubt);
+        // The first cause of a degraded VM is in its state. This is what keeps it from getting a replica now.
+        string? obstacle = vm.Phase == VmPhase.Leaving ? "it is being moved" : known.DiskFault ?? known.ProblemOf(vm);
+        return described with { Reason = obstacle, Progress = known.Synchronization.Progress };
     }
+
+    /// <summary>Returns the state of a VM. Null if the VM is not to be protected.</summary>
+    public HaStatus? StatusOf(VmRecord vm) => vm.Protection is null ? null : view.StatusOf(vm);
 
     private Finding? ReplicaFinding(VmRecord vm) => Describe(vm) is not { IsComplete: false } copy ? null : new Finding(
         FindingKey.OfVm("unprotected", vm.Name),
         Severity.Warning,
         $"VM {vm.Name} is not protected: {copy.Reason ?? "its replica is not complete yet"}",
-        copy.Reason == ProtectionVerdict.WithoutRow ? Remedy.Unprotect(vm.Name) : Remedy.ShowVm(vm.Name))
+        copy.Reason == HaCause.UnknownToLog.Text ? Remedy.Unprotect(vm.Name) : Remedy.ShowVm(vm.Name))
     {
         // A replica that is being made needs nobody.
         Nature = copy.Progress is null ? FindingNature.Problem : FindingNature.Note,

@@ -31,19 +31,25 @@ internal abstract record ProtectionStep
 
     /// <summary>Performs a step of <see cref="OwnerRules"/>.</summary>
     /// <param name="Row">The row from which the step follows. The log refuses the step if the row has changed since.</param>
-    public sealed record Act(VmRecord Vm, OwnerStep What, ProtectionFact? Row) : ProtectionStep
+    public sealed record Act(VmRecord Vm, OwnerDecision Decision, ProtectionFact? Row) : ProtectionStep
     {
-        /// <summary>Freezing does not wait for a step that needs the log.</summary>
-        public override object Key => (Vm.Id, What is OwnerStep.Freeze or OwnerStep.Continue or OwnerStep.GiveUp);
+        /// <summary>A pause does not wait for a step that needs the log.</summary>
+        public override object Key => (Vm.Id, Decision.Step is OwnerStep.Pause or OwnerStep.Continue or OwnerStep.GiveUp);
     }
 
-    /// <summary>Looks at the mirror of a VM, and keeps its copy up to date.</summary>
+    /// <summary>Records a change of the state of a VM.</summary>
+    public sealed record Record(VmRecord Vm, HaStatus Status) : ProtectionStep
+    {
+        public override object Key => (Vm.Id, Status.State);
+    }
+
+    /// <summary>Looks at the mirror of a VM, and keeps its replica up to date.</summary>
     public sealed record Tend(VmRecord Vm) : ProtectionStep
     {
         public override object Key => (Vm.Id, false);
     }
 
-    /// <summary>Checks the disks of VMs, and their copies on one node.</summary>
+    /// <summary>Checks the disks of VMs, and their replicas on one node.</summary>
     public sealed record Check(NodeId? Peer, ImmutableArray<VmRecord> Vms) : ProtectionStep
     {
         public override object Key => (typeof(Check), Peer);

@@ -39,10 +39,24 @@ internal sealed class ReplicaMoves(
     }
 
     /// <summary>
-    /// Whether a replica should stop counting, so that it can move. A cut is no reason: the replica is good until a write misses it.
+    /// Returns why a replica should stop counting, so that it can move. Null if it should stay. A cut is no reason: the replica is good
+    /// until a write misses it.
     /// </summary>
-    public bool IsDue(VmRecord vm, CatalogSnapshot now) =>
-        vm.Protection?.Peer is { } peer && DriveFaultOf(peer, now) is not null && ObstacleOf(vm, now) is null;
+    public HaCause? WhyDue(VmRecord vm, CatalogSnapshot now)
+    {
+        if (vm.Protection?.Peer is not { } peer)
+        {
+            return null;
+        }
+
+        if (ReplicaPlacement.IsLeaving(vm, self.Id, now))
+        {
+            return HaCause.Maintenance(now.NameOf(peer));
+        }
+
+        string? fault = DriveFaultOf(peer, now);
+        return fault is not null && ObstacleOf(vm, now) is null ? HaCause.ReplicaNodeFault(fault) : null;
+    }
 
     /// <summary>Performs requests to a node. With a hanging drive, that node would neither answer them nor end them.</summary>
     /// <exception cref="IOException">A drive of the node has failed, and the requests have not ended in time.</exception>

@@ -329,7 +329,7 @@ internal sealed class ReplicaSource(
 
         if (!guard.End(vm.Name, process))
         {
-            known.Synchronization.Wait(ProtectionVerdict.Unguarded);
+            known.Synchronization.Wait(HaCause.NoWatchdog.Text);
             return false;
         }
 

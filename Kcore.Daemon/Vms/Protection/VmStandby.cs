@@ -21,28 +21,26 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Starts a VM of another node with its copy if that node fails, and removes a copy that is of no use any more. <see cref="ProtectionRules"/> decides when.
+/// Starts a VM of another node with its replica if that node fails, and removes a replica that is of no use any more.
+/// <see cref="ReplicaRules"/> decides when.
 /// </summary>
 internal sealed class VmStandby(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, ReplicaStore store,
     HeldCopy held,
     VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, IConfirmedCatalog log, IProposals proposals, VmOwnership ownership,
-    StoppingNodes stopping, DriveFailover failover)
+    StoppingNodes stopping, DriveFailover failover, ProtectedVms vms)
 {
-    /// <summary>An owner that comes and goes without reaching the log delays a takeover at most this often.</summary>
-    private const int ReturnsMax = 2;
-
     /// <summary>How often the rules are asked while the other node may have failed. Its failure must be noticed soon.</summary>
-    private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>While the other node is well, a change of the catalog begins the next turn.</summary>
-    private static readonly TimeSpan FullLook = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan IdlePollInterval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan LogTimeout = TimeSpan.FromSeconds(5);
 
     private readonly DiskLabels _labels = new(directories);
-    private readonly ConcurrentDictionary<UInt128, Claimed> _claims = [];
+    private readonly ConcurrentDictionary<UInt128, SeenClaim> _claims = [];
 
-    /// <summary>Performs the next step for a copy.</summary>
+    /// <summary>Performs the next step for a replica.</summary>
     /// <param name="vm">A VM in the phase <see cref="VmPhase.Standby"/>.</param>
     /// <returns>Maximum time to wait before the next call.</returns>
     public async Task<TimeSpan> TurnAsync(VmRecord vm, LocalVm local, CancellationToken token)
@@ -52,7 +50,7 @@ internal sealed class VmStandby(
             await BeginAsync(vm, local, token);
         }
 
-        TimeSpan wait = Look;
+        TimeSpan wait = PollInterval;
         try
         {
             wait = await StepAsync(vm, local, token);
@@ -89,52 +87,77 @@ internal sealed class VmStandby(
     private async Task<TimeSpan> StepAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
         CatalogSnapshot now = local.Watch.Read(catalog.Current, s => (OwnerOf(vm, s), DriveFailover.CauseOf(vm, s)));
-        (ProtectionFact? row, bool isHeard, bool isListed) = OwnerOf(vm, now);
-        string? drive = await failover.AcceptsAsync(vm, token) ? DriveFailover.CauseOf(vm, now) : null;
-        bool isAwaited = drive is null && (isHeard || (row is not null && stopping.Awaits(row.Owner, vm)));
-        ReplicaStep step = ProtectionRules.Next(
-            new ReplicaSituation(self.Id, row, store.IsSound(vm), isAwaited, Host.Uptime, ClaimedSince(row, isHeard, drive)));
-        switch (step)
+        ReplicaInputs inputs = await InputsOfAsync(vm, now, token);
+        ProtectionFact? row = inputs.Row;
+        switch (ReplicaRules.Next(inputs))
         {
             case ReplicaStep.Promote:
                 return await PromoteAsync(vm, local, token);
             case ReplicaStep.Drop:
-            case not ReplicaStep.Drop when now.View.Removals.ContainsKey(row!.Owner):
-
-            // The VM was renamed, and gets a new copy under its new name.
-            case ReplicaStep.Rest when row is { IsComplete: false } && row.Name != vm.Name:
                 return await ReviewAsync(vm, row, isNeeded: false, token);
+            case ReplicaStep.Review:
+                return await ReviewAsync(vm, row, isNeeded: true, token);
             case ReplicaStep.Claim:
-                await ProposeAsync(ProtectionRules.Command(ReplicaStep.Claim, row!, []), token);
-                if (OwnerOf(vm, catalog.Current.Current).Row is { IsClaimed: true })
-                {
-                    string cause = drive is null ? "stays silent" : $"keeps reporting that {drive}";
-                    local.Event("VmClaimed", $" fails over to node {self.Name} if node {now.NameOf(row!.Owner)} {cause}");
-                }
-
-                return Look;
-            case ReplicaStep.TakeOver:
+                await ClaimAsync(vm, local, inputs, token);
+                return PollInterval;
+            case ReplicaStep.Prepare:
+                await PrepareEarlyAsync(vm, row!, token);
+                return PollInterval;
+            case ReplicaStep.FailOver:
                 await store.FenceAsync(vm, row!);
-                await ProposeAsync(ProtectionRules.Command(ReplicaStep.TakeOver, row!, await PrepareNicsAsync(vm, row!, token)), token);
+                await ProposeAsync(ProtectionRules.Command(ReplicaStep.FailOver, row!, await PrepareNicsAsync(vm, row!, token)), token);
                 return TimeSpan.Zero;
-            case ReplicaStep.Rest when row is { IsClaimed: true } && row.Copy == self.Id:
-                await PrepareEarlyAsync(vm, row, token);
-                return Look;
+            case ReplicaStep.Poll:
+                return PollInterval;
             default:
-                // Otherwise, nobody would look at the files of a VM that its owner has lost, or at a disk that this node has given up.
-                bool isInDoubt = _labels.Of(vm)?.Role == DiskRole.Disk || !isListed;
-                return !isHeard ? Look : isInDoubt ? await ReviewAsync(vm, row, isNeeded: true, token) : FullLook;
+                return IdlePollInterval;
+        }
+    }
+
+    private async Task<ReplicaInputs> InputsOfAsync(VmRecord vm, CatalogSnapshot now, CancellationToken token)
+    {
+        (ProtectionFact? row, bool isAlive, bool isListed) = OwnerOf(vm, now);
+        string? fault = await failover.AcceptsAsync(vm, token) ? DriveFailover.CauseOf(vm, now) : null;
+        var inputs = new ReplicaInputs(self.Id, row, Host.Uptime)
+        {
+            IsSound = store.IsSound(vm),
+            IsOwnerAlive = isAlive,
+            IsOwnerRemoved = row is not null && now.View.Removals.ContainsKey(row.Owner),
+            IsOwnerAwaited = row is not null && stopping.Awaits(row.Owner, vm),
+            OwnerFault = fault,
+            IsRenamed = row is not null && row.Name != vm.Name,
+            MayBeNewer = isAlive && (!isListed || _labels.Of(vm)?.Role == DiskRole.Disk),
+        };
+        SeenClaim? claim = ReplicaRules.Track(_claims.GetValueOrDefault(vm.Id), inputs);
+        if (claim is not null)
+        {
+            _claims[vm.Id] = claim;
+        }
+
+        return inputs with { Claim = claim };
+    }
+
+    private async Task ClaimAsync(VmRecord vm, LocalVm local, ReplicaInputs inputs, CancellationToken token)
+    {
+        await ProposeAsync(ProtectionRules.Command(ReplicaStep.Claim, inputs.Row!, []), token);
+        CatalogSnapshot now = catalog.Current.Current;
+        if (OwnerOf(vm, now).Row is { IsClaimed: true })
+        {
+            string condition = inputs.OwnerFault is null ? "stays silent" : $"keeps reporting that {inputs.OwnerFault}";
+            local.Event(
+                "VmClaimed", $" fails over to node {self.Name} if node {now.NameOf(inputs.Row!.Owner)} {condition}",
+                ("state", nameof(HaState.FailingOver)), ("reason", ReplicaRules.WhyClaim(inputs)!.Reason));
         }
     }
 
     /// <summary>Returns the row of a VM, whether its owner is alive, and whether the owner lists the VM.</summary>
-    private static (ProtectionFact? Row, bool IsHeard, bool IsListed) OwnerOf(VmRecord vm, CatalogSnapshot now) =>
+    private static (ProtectionFact? Row, bool IsAlive, bool IsListed) OwnerOf(VmRecord vm, CatalogSnapshot now) =>
         now.View.Protections.GetValueOrDefault(vm.Id) is not { } row ? default : (
             row,
             now.Gossip.Members.Find(row.Owner) is { Status: MemberStatus.Alive } && !now.View.Removals.ContainsKey(row.Owner),
             now.View.Vms.Any(v => v.Node == row.Owner && v.Fact.Id == vm.Id));
 
-    /// <summary>Removes what is left if this node has run or received the VM until now. Nobody else may write the disk when the copy begins.</summary>
+    /// <summary>Removes what is left if this node has run or received the VM until now. Nobody else may write the disk when the replica begins.</summary>
     private async Task BeginAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
         VmFiles files = directories.Of(vm.Name);
@@ -152,7 +175,7 @@ internal sealed class VmStandby(
 
             held.Restore(vm);
 
-            // The other node does not have them, and this one deletes its files when the copy is of no use any more.
+            // The other node does not have them, and this one deletes its files when the replica is of no use any more.
             if (disks.KeepSnapshots(vm) is { IsEmpty: false } kept)
             {
                 local.Event("VmSnapshotsKept", $" is on another node now, and node {self.Name} has kept its snapshots as files: {string.Join(", ", kept)}");
@@ -161,26 +184,6 @@ internal sealed class VmStandby(
             store.Open(vm.Id);
         });
         local.Report(s => new VmStatus(VmState.Moving) { MoveEnd = s.MoveEnd });
-    }
-
-    /// <summary>
-    /// Returns when this process has first seen the present claim in the log. Null if there is no claim. The time begins again when a silent owner is
-    /// heard, so that it can remove the claim after a failure of the switch.
-    /// </summary>
-    private TimeSpan? ClaimedSince(ProtectionFact? row, bool isHeard, string? drive)
-    {
-        if (row is not { IsClaimed: true })
-        {
-            return null;
-        }
-
-        var first = new Claimed(row.ChangedIndex, Host.Uptime, WasSilent: !isHeard, Returns: 0, drive);
-        return _claims.AddOrUpdate(row.Vm, first, (_, known) => known switch
-        {
-            _ when known.Index != row.ChangedIndex => first,
-            { WasSilent: true, Returns: < ReturnsMax } when isHeard => first with { Returns = known.Returns + 1 },
-            _ => known with { WasSilent = !isHeard, Drive = drive ?? known.Drive },
-        }).Since;
     }
 
     /// <summary>Lets the devices exist by the time when the log gives the VM to this node.</summary>
@@ -199,7 +202,7 @@ internal sealed class VmStandby(
     /// <summary>Prepares the NICs for their hand-over. Those that are prepared already stay so.</summary>
     private async Task<ImmutableArray<MoveId>> PrepareNicsAsync(VmRecord vm, ProtectionFact row, CancellationToken token)
     {
-        // An earlier claim of another node, or an interrupted move, must not block the takeover.
+        // An earlier claim of another node, or an interrupted move, must not block the failover.
         bool Blocks(MoveFact m) => m.IsPending && GuestPattern.IsNicOf(m.Nic.Name, vm.Name) && m.Nic.From == row.Owner && m.Nic.To != self.Id;
         foreach (MoveFact other in catalog.Current.Current.View.Moves.Where(Blocks))
         {
@@ -221,7 +224,7 @@ internal sealed class VmStandby(
         if (confirmed.Doubt is not null
             || confirmed.Snapshot.View.Protections.GetValueOrDefault(vm.Id) is not { IsDeleted: false } row || row.Owner != self.Id)
         {
-            return Look;
+            return PollInterval;
         }
 
         DiskRole? role = _labels.Of(vm)?.Role;
@@ -235,7 +238,7 @@ internal sealed class VmStandby(
             throw new IOException($"the Raft log names node {self.Name} as its owner, and its disk {directories.Of(vm.Name).Disk} is missing");
         }
 
-        // From now on, the old node cannot complete a write, even if it wakes up later. So a sound copy has all writes of its epoch.
+        // From now on, the old node cannot complete a write, even if it wakes up later. So a sound replica has all writes of its epoch.
         await store.CloseAsync(vm.Id);
         if (role == DiskRole.Copy && !store.IsIntact(vm))
         {
@@ -252,7 +255,7 @@ internal sealed class VmStandby(
             {
                 Phase = VmPhase.Ready,
 
-                // A copy that may lack writes takes the guest back in time.
+                // A replica that may lack writes takes the guest back in time.
                 Identity = role == DiskRole.Disk || isSound ? v.Identity : v.Identity?.NextGeneration(),
 
                 // As for PrepareNicsAsync. The VM could not start without one of its NICs, except those that it does not have yet.
@@ -260,19 +263,24 @@ internal sealed class VmStandby(
                 Protection = row.Ending == CopyEnding.None ? protection : null,
             };
         });
-        _claims.TryRemove(vm.Id, out Claimed? claim);
+        string former = confirmed.Snapshot.NameOf(row.Copy);
+        vms.Of(vm).NoteDegrading(role == DiskRole.Disk ? HaCause.ReplicaIncomplete : HaCause.FailedOver(former));
+        _claims.TryRemove(vm.Id, out SeenClaim? claim);
         local.Report(s => s with { State = VmState.Starting, Reason = null });
         string what = role == DiskRole.Disk ? "its own" : "the replica of its";
-        string former = confirmed.Snapshot.NameOf(row.Copy);
         local.Event("VmTakenOver", $" {(vm.IsWanted ? "starts" : "is now")} on node {self.Name} with {what} {(vm.Disks.IsEmpty ? "disk" : "disks")}"
             + (role == DiskRole.Disk ? ", because the Raft log names this node" : $", instead of node {former}"),
             role == DiskRole.Disk ? [] : [("from", former)]);
-        await (role != DiskRole.Disk && claim?.Drive is { } fault ? failover.RecordAsync(vm, former, fault, token) : Task.CompletedTask);
+        if (role != DiskRole.Disk && claim?.OwnerFault is not null)
+        {
+            await failover.RecordAsync(vm, former, claim.OwnerFault, token);
+        }
+
         return TimeSpan.Zero;
     }
 
     /// <summary>Asks the node of the VM for a proof that the files of this node are not newer. Without an answer, they stay as they are.</summary>
-    /// <param name="isNeeded">Whether the files are to stay as the copy if there is a proof.</param>
+    /// <param name="isNeeded">Whether the files are to stay as the replica if there is a proof.</param>
     private async Task<TimeSpan> ReviewAsync(VmRecord vm, ProtectionFact? row, bool isNeeded, CancellationToken token)
     {
         CatalogView view = catalog.Current.Current.View;
@@ -283,14 +291,14 @@ internal sealed class VmStandby(
             : await ownership.AskAsync(holder!.Value, vm.Id, token);
         if (there is not { Phase: null or VmPhase.Ready })
         {
-            return Look;
+            return PollInterval;
         }
 
         // The log is asked after the node, because a node passes the row on before it forgets the VM.
         ConfirmedView confirmed = await log.ReadAsync(ConfirmedCatalog.Patience, token);
         if (confirmed.Doubt is not null || confirmed.Snapshot.View.Protections.GetValueOrDefault(vm.Id) != row)
         {
-            return Look;
+            return PollInterval;
         }
 
         string name = holder is { } named ? confirmed.Snapshot.NameOf(named) : "";
@@ -304,16 +312,16 @@ internal sealed class VmStandby(
             case null when there.Phase is null:
                 return await RemoveAsync(vm, null, isRemoved ? "the node of the VM was removed from the cluster" : $"node {name} does not have the VM");
             case null:
-                return isNeeded || there.IsProtected ? Look : await RemoveAsync(vm, null, $"the disk of the VM is lost on node {name}");
+                return isNeeded || there.IsProtected ? PollInterval : await RemoveAsync(vm, null, $"the disk of the VM is lost on node {name}");
             case { } history when (isNeeded || (row is null && there.IsProtected)) && disks.Permit(vm, new DiskWarrant.Newer(history)):
                 WhileStandby(vm, () => Demote(vm));
-                return Look;
+                return PollInterval;
             case { } history:
                 return await RemoveAsync(vm, new DiskWarrant.Newer(history), $"the disk on node {name} does not provably descend from it");
         }
     }
 
-    /// <summary>Labels a disk that this node has given up as a copy, because the new owner has all its writes.</summary>
+    /// <summary>Labels a disk that this node has given up as a replica, because the new owner has all its writes.</summary>
     private void Demote(VmRecord vm)
     {
         if (_labels.Of(vm) is { Role: DiskRole.Disk } label)
@@ -358,8 +366,4 @@ internal sealed class VmStandby(
         // The next turn needs the result. If the command was refused, the other node has changed the row meanwhile.
         await log.ReadAsync(ConfirmedCatalog.Patience, token);
     }
-
-    /// <param name="Index">The log index of the claim.</param>
-    /// <param name="Drive">The fault that makes this failover an automatic step. Null if it has another cause.</param>
-    private sealed record Claimed(ulong Index, TimeSpan Since, bool WasSilent, int Returns, string? Drive);
 }

@@ -39,7 +39,7 @@ public sealed class FloorTests
         // Commands call LocalVms, which checks the phase.
         {
             "VmTable.Change VmTable.Remove",
-            "Records Running VmRollback Moves ProtectionLoop ReplicaSource ReplicaStore ReplicaIntake VmOwnership VmStandby"
+            "Records Running VmRollback Moves OwnerSteps ReplicaSource ReplicaStore ReplicaIntake VmOwnership VmStandby"
         },
     };
 

@@ -54,6 +54,13 @@ function FailOver({ name }: { name: string }) {
 
 export const failOver = (name: string) => openDialog(<FailOver name={name} />);
 
+const stateNames: Record<string, string> = {
+  AtRisk: "At risk", Paused: "Paused", Degraded: "Degraded", Syncing: "Syncing", FailingOver: "Failing over",
+};
+
+/** Names the state of a VM that is not protected. Undefined if its node does not say. */
+export const haStateOf = (vm: Vm) => stateNames[vm.ha?.state ?? ""];
+
 const End = ({ node, role, look = "" }: { node?: string; role: string; look?: string }) => (
   <div class={`end ${look}`}>
     <span class="symbol"><Server /></span>
@@ -69,6 +76,8 @@ export function HighAvailability({ vm, copy }: { vm: Vm; copy: Schema<"VmCopyInf
     good: "In sync", busy: `Copying${progress?.totalBytes ? ` ${percent(progress.doneBytes, progress.totalBytes)}%` : ""}`,
     warn: "Not protected", quiet: "No replica",
   }[tone];
+  const state = haStateOf(vm);
+  const obstacleNow = copy?.reason === vm.ha?.cause ? undefined : copy?.reason;
   const toggle = (
     <Switch label="High availability" name="protect" value={isWanted} disabled={!may("setVm") || Boolean(obstacle ?? lost.value) || vm.state === "Unknown"}
       onChange={protect => void attempt(() => setProtection([vm], protect))} />
@@ -80,10 +89,11 @@ export function HighAvailability({ vm, copy }: { vm: Vm; copy: Schema<"VmCopyInf
         <div class={`line ${tone}`}><Badge tone={tone} icon={tone === "good" ? Check : undefined}>{word}</Badge><ChevronRight /></div>
         <End node={copy?.node} role="Holds the replica" look={copy?.node ? "" : "absent"} />
       </div>
+      {state && vm.ha?.cause && <p><b>{state}</b>, because {vm.ha.cause}.</p>}
       <p>{{
         good: `If ${vm.node} fails, ${vm.name} restarts on ${copy?.node} with every flushed write.`,
         busy: "The VM is protected when its replica is complete.",
-        warn: `The VM would not fail over now${copy?.reason ? `: ${copy.reason}` : ""}.`,
+        warn: `The VM would not fail over now${obstacleNow ? `: ${obstacleNow}` : ""}.`,
         quiet: obstacle ?? `If ${vm.node} fails, ${vm.name} is down until the node returns, or until you restore a backup.`,
       }[tone]}</p>
     </Card>

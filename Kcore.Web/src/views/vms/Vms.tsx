@@ -16,6 +16,7 @@ import { importVm } from "../storage/ImportVm";
 import { Learnt } from "../networks/NicAddresses";
 import { bulkActions, furtherActions, powerActions } from "./actions";
 import { createVm } from "./CreateVm";
+import { haStateOf } from "./HighAvailability";
 import { capacityOf, isOn, isTroubled, labelsOf, lacksBackup, latestBackups, sizeLine, type LatestBackup } from "./vm";
 
 /** Each label leads to the list of the VMs that have it. */
@@ -26,7 +27,7 @@ function Protection({ of }: { of: Vm }) {
   if (of.protected === undefined) return <span class="inline quiet"><Minus />Off</span>;
   return of.protected
     ? <span class="inline"><ShieldCheck class="good" />{of.replicaNode ? `Replica on ${of.replicaNode}` : "On"}</span>
-    : <span class="inline warn"><TriangleAlert />Not protected now</span>;
+    : <span class="inline warn" title={of.ha?.cause}><TriangleAlert />{haStateOf(of) ?? "Not protected now"}</span>;
 }
 
 function Backup({ of }: { of: LatestBackup | undefined }) {

@@ -44,6 +44,23 @@ public sealed class ProtectedVmPhaseTests
     }
 
     [Fact]
+    public void Retries_that_fail_quickly_do_not_change_the_state()
+    {
+        Attempts.Begin(B, TimeSpan.Zero);
+        Assert.True(Attempts.IsUnderWay(TimeSpan.Zero));
+        Attempts.Fail("disk full");
+        Attempts.Begin(B, TimeSpan.FromSeconds(20));
+        Assert.False(Attempts.IsUnderWay(TimeSpan.FromSeconds(21)));
+        Assert.True(Attempts.IsUnderWay(TimeSpan.FromSeconds(30)));
+
+        Attempts.Succeed();
+        Attempts.End();
+        Assert.True(Attempts.IsUnderWay(TimeSpan.FromSeconds(31)));
+        _vm.NoteDegrading(HaCause.DiskChange);
+        Assert.False(Attempts.IsUnderWay(TimeSpan.FromSeconds(32)));
+    }
+
+    [Fact]
     public void A_node_that_is_not_ready_is_given_up_after_20_seconds()
     {
         foreach (int second in (int[])[100, 120, 121])
