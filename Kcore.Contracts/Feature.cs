@@ -102,6 +102,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature WindowsTuning = new(Version030, "has older hardware for Windows");
     public static readonly Feature DirectoryIds = new(Version030, "does not know the ids of backup directories");
 
+    public static readonly Feature IsolationReports = new(Unreleased, "does not report that it has lost the advertised network");
     public static readonly Feature PublicAccess = new(Unreleased, "does not close networks to its public NICs");
     public static readonly Feature RootMarks = new(Unreleased, "does not recognise a directory that two nodes share");
 

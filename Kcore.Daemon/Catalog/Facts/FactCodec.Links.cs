@@ -9,6 +9,8 @@ internal static partial class FactCodec
 {
     private static LinksFact Links(ref MapFields f, LinksFact? v) => new(Maps(ref f, 1, v?.Links, LinkEnd.Max + 1, Use));
 
+    private static AdvertisedFact Advertised(ref MapFields f, AdvertisedFact? v) => new(f.Flag(1, v?.IsIsolated), f.Flag(2, v?.IsLost));
+
     private static LinkUse Use(ref MapFields f, LinkUse? v) => new(
         LinkSubnet(ref f, v?.Subnet),
         f.Flag(3, v?.IsInUse),

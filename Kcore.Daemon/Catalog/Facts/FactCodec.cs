@@ -33,6 +33,7 @@ internal static partial class FactCodec
         new FactType<ClusterAddressFact>(FactKind.ClusterAddress, _ => FactKeys.ClusterAddress, ClusterAddress),
         new FactType<HostBridgeFact>(FactKind.HostBridge, _ => FactKeys.HostBridge, HostBridge),
         new FactType<LinksFact>(FactKind.Links, _ => FactKeys.Links, Links),
+        new FactType<AdvertisedFact>(FactKind.Advertised, _ => FactKeys.Advertised, Advertised),
         new FactType<ImageFact>(FactKind.Image, f => FactKeys.Image(f.Name), Image),
         new FactType<PoolFact>(FactKind.Pool, f => FactKeys.Pool(f.Network), Pool),
         new FactType<LeaseFact>(FactKind.Lease, f => FactKeys.Lease(f.AttachmentId), Lease),

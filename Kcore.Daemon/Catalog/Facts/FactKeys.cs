@@ -13,6 +13,7 @@ internal static class FactKeys
     public const string ClusterAddress = "z";
     public const string HostBridge = "hb";
     public const string Links = "hl";
+    public const string Advertised = "hv";
 
     public static string Participation(NetworkUid network) => "p" + Hex(network.Value);
 

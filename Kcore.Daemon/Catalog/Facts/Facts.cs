@@ -36,6 +36,7 @@ internal enum FactKind : ushort
     ClusterAddress = 44,
     Links = 50,
     Image = 51,
+    Advertised = 54,
 
     /// <summary>The cluster keys that a node holds: <see cref="Cluster.Trust.KeyHolding"/>. The catalog ignores this kind.</summary>
     Keys = Cluster.Trust.KeyHolding.Kind,

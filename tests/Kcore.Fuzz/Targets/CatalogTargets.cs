@@ -84,6 +84,7 @@ internal static class CatalogTargets
             FactKind.Backup,
             new BackupFact("nightly", "web-01", "node-a") { Sight = new("place", 7) { Directory = "id", Count = 3, TotalBytes = 9 } },
             FactCodec.Encode),
+        () => Fact(FactKind.Advertised, new AdvertisedFact(IsIsolated: true, IsLost: true), FactCodec.Encode),
         () => Fact(FactKind.Step, new StepFact(7, StepReason.LanLost, DateTimeOffset.UnixEpoch.AddYears(56)), FactCodec.Encode),
         () => Fact(FactKind.HostBridge, new HostBridgeFact(IsMoving: true), FactCodec.Encode),
         () => Fact(FactKind.Processor, new ProcessorFact("AuthenticAMD", "EPYC-v3 Westmere-v1", "avx2 ibpb"), FactCodec.Encode),

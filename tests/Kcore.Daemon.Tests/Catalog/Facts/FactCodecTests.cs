@@ -116,6 +116,7 @@ public sealed class FactCodecTests
             FactCodec.Encode),
         Sample(FactKind.Image, new ImageFact("a.iso", new string('a', 64), 7, 1_800_000_000_000, 1 << 20, true), FactCodec.Encode),
         Sample(FactKind.Links, new LinksFact([new(IPNetwork.Parse("10.99.0.0/24"), true, true, 7, [new(2)])]), FactCodec.Encode),
+        Sample(FactKind.Advertised, new AdvertisedFact(IsIsolated: false, IsLost: true), FactCodec.Encode),
         Sample(FactKind.ClusterAddress, new ClusterAddressFact(IPAddress.Parse("192.0.2.50"), 7, Holds: true, "it has no quorum"), FactCodec.Encode),
         Sample(FactKind.Step, new StepFact(7, StepReason.LanLost, DateTimeOffset.UnixEpoch.AddYears(56)), FactCodec.Encode),
         Sample(FactKind.HostBridge, new HostBridgeFact(IsMoving: true), FactCodec.Encode),
