@@ -141,6 +141,7 @@ internal static class VmRoom
             .AddUpkeep<DriveWatch>()
             .AddUpkeep<RootWatch>()
             .AddUpkeep<DriveFacts>()
+            .AddUpkeep<DiskErrorLoop>()
             .AddUpkeep<VmFacts>();
     }
 

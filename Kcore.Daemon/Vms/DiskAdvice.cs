@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms;
 
@@ -21,6 +22,15 @@ internal sealed record DiskAdvice(string Text, Remedy? Next)
             ? $"its replica on node {now.NameOf(peer)} is not current; a failover first says whether it is usable, or else names a backup"
             : $"it can continue with its replica on node {now.NameOf(peer)}";
         return new DiskAdvice($"{text} ({failover.Command})", failover);
+    }
+
+    /// <summary>For disks that have failed a request, and have no current replica. Most of their data is probably still readable.</summary>
+    public static DiskAdvice AfterError(CatalogSnapshot now)
+    {
+        Member? self = now.Gossip.Members.Find(now.Gossip.Members.Self);
+        return new DiskAdvice(
+            "check the drive, and save the data of the guest; then migrate the VM, or restore a backup if its disk stays unreadable",
+            self is null ? Remedy.ShowStatus : FailedDrives.ShowKernelLog(self));
     }
 
     /// <remarks>The restore lacks <c>--force</c>, so it does not end a guest that runs.</remarks>

@@ -4,7 +4,6 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
@@ -20,10 +19,11 @@ internal sealed class DriveFacts(LocalNode self, IOwnFacts cluster, ICatalog cat
 
     protected override IEnumerable<LocalWrite> Due(Watch read)
     {
-        string? fault = FactText.Shortened(DriveWatch.Describe(read.Read(drives.Failed)), DriveFact.FaultBytes);
-        return fault == Published(read.Read(catalog.Current, Published)) || read.Read(cluster.State).Phase != ClusterPhase.Member
+        read.Read(drives.Failed);
+        DriveFact? fact = drives.Fact;
+        return fact == Published(read.Read(catalog.Current, Published)) || read.Read(cluster.State).Phase != ClusterPhase.Member
             ? []
-            : [fault is null ? LocalWrite.Remove(FactKeys.Drive, (ushort)FactKind.Drive) : FactCodec.Publish(new DriveFact(fault))];
+            : [fact is null ? LocalWrite.Remove(FactKeys.Drive, (ushort)FactKind.Drive) : FactCodec.Publish(fact)];
     }
 
     protected override object KeyOf(LocalWrite step) => self;
@@ -34,5 +34,5 @@ internal sealed class DriveFacts(LocalNode self, IOwnFacts cluster, ICatalog cat
         return null;
     }
 
-    private string? Published(CatalogSnapshot now) => FailedDrives.FaultOf(self.Id, now);
+    private DriveFact? Published(CatalogSnapshot now) => FailedDrives.Of(self.Id, now);
 }

@@ -48,7 +48,7 @@ internal sealed class VmFacts(
 
         read.Within(Look);
         read.Read(drives.Failed);
-        IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere).Select(v => FactOf(v, read.Read(locals.Of(v).Status)));
+        IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere).Select(v => FactOf(v, read));
         ImmutableArray<LocalWrite> writes = Difference(self.Id, read.Read(catalog.Current, s => s.View.Vms).View, wanted);
         return writes.IsEmpty ? [] : [writes];
     }
@@ -60,6 +60,15 @@ internal sealed class VmFacts(
     {
         await cluster.PutAsync(step, token);
         return null;
+    }
+
+    private VmFact FactOf(VmRecord vm, Watch read)
+    {
+        LocalVm local = locals.Of(vm);
+        read.Read(local.DiskMark.Evidence);
+        VmFact fact = FactOf(vm, read.Read(local.Status));
+        string? cause = failover.SoughtFor(vm);
+        return fact with { SeeksFailover = cause is not null, FailoverCause = FactText.Shortened(cause) };
     }
 
     private VmFact FactOf(VmRecord vm, VmStatus status) => new(
@@ -74,7 +83,6 @@ internal sealed class VmFacts(
         Destination = vm.Phase == VmPhase.Leaving ? vm.Move?.Peer : null,
         After = vm.Spec.After?.Vm,
         Instance = FactText.Shortened(nics.InstanceOf(vm)),
-        SeeksFailover = failover.IsSought(vm),
         StartedAt = Math.Max(0, status.StartedAt?.ToUnixTimeSeconds() ?? 0),
         Cover = protection.Describe(vm) switch { null => VmCover.None, { IsComplete: true } => VmCover.Complete, _ => VmCover.Incomplete },
     };

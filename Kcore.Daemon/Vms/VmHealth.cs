@@ -100,7 +100,7 @@ internal sealed class VmHealth(
     /// <summary>Whether another node runs a VM while a drive of this one has failed. The finding of the drive then says enough.</summary>
     private static bool IsLeftOnFailedDrive(VmRecord vm, CatalogSnapshot now) =>
         now.View.Protections.GetValueOrDefault(vm.Id) is { } row && row.Owner != now.Gossip.Members.Self
-        && FailedDrives.FaultOf(now.Gossip.Members.Self, now) is not null;
+        && FailedDrives.FaultOf(now.Gossip.Members.Self, VmDisk.StoragesOf(vm.Disks), now) is not null;
 
     /// <summary>Reports a disk that is lost or unreadable. It looks at the files again, because late advice could undo a repair.</summary>
     private Finding? DiskTrouble(VmRecord vm, VmStatus status)
@@ -112,16 +112,16 @@ internal sealed class VmHealth(
 
         ProtectedVm? known = vm.Protection?.Peer is null ? null : protectedVms.Of(vm);
         string? fault = status.LacksDisk || status.ShortDisk is not null || known?.DiskFault is not null ? _files.FaultOf(vm) : null;
-        fault ??= known?.Failures is { Count: > 0 and var count, Hypervisor.IsAlive: true }
-            ? $"{count} requests of its guest to its disks have failed"
-            : null;
-        if (fault is null)
+        string? error = locals.Of(vm).DiskMark.Error;
+        if (fault is null && error is null)
         {
             return null;
         }
 
-        (string advice, Remedy? next) = DiskAdvice.Of(vm, _files, table.Current.Current, catalog.Current.Current);
-        return new Finding(FindingKey.OfVm("disk-failing", vm.Name), Severity.Failure, $"VM {vm.Name}: {fault}; {advice}", next);
+        CatalogSnapshot now = catalog.Current.Current;
+        bool isOnlyCopy = fault is null && vm.Protection is not { IsAlone: false };
+        (string advice, Remedy? next) = isOnlyCopy ? DiskAdvice.AfterError(now) : DiskAdvice.Of(vm, _files, table.Current.Current, now);
+        return new Finding(FindingKey.OfVm("disk-failing", vm.Name), Severity.Failure, $"VM {vm.Name}: {fault ?? error}; {advice}", next);
     }
 
     /// <summary>Warns if the disks of the VMs may soon fill a disk of the host.</summary>

@@ -30,7 +30,7 @@ internal sealed class VmService(
     public async Task CreateAsync(
         VmRequest request, bool dryRun, Func<VmProgress, Task> report, CancellationToken token, string? replaces = null)
     {
-        FailedDrives.Exclude(self.Id, catalog.Current.Current);
+        FailedDrives.Exclude(self.Id, VmDisk.StoragesOf(request.Disks), catalog.Current.Current);
         HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(request.Hardware?.Fixed);
         HypervisorChoice choice = HypervisorChoice.Choose(host, request.Hypervisor);
         HardwareChoice.Check(request, choice.Kind, host);
@@ -47,7 +47,7 @@ internal sealed class VmService(
             Identity = request.Hardware?.IdentityOr(MachineIdentity.New()) ?? admission.NewIdentity(),
             Machine = request.Hardware is null && machine is null ? null : host.Machines?.Nearest(machine),
             IsTunedForWindows = admission.Tunes(request.Os),
-            Protection = protection.Begin(request.Name, request.Nics.Select(n => n.Network), request.Protect, request.CopyOn),
+            Protection = protection.Begin(request.Name, request.Nics.Select(n => n.Network), request.Disks, request.Protect, request.CopyOn),
         };
         VmProcessor? processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host);
         asked = asked with { Spec = asked.Spec with { Processor = processor } };

@@ -36,7 +36,7 @@ internal sealed class AlertStore(LocalNode self, ClusterLoop cluster, CatalogHub
         Member[] capable = [.. now.Gossip.Members.Members.Where(m => now.Has(m.Id, Feature.Alerts))];
 
         // A node whose drive has failed may be unable to send the alert about it.
-        return AlertRules.SenderOf(alert, capable.Where(m => FailedDrives.FaultOf(m.Id, now) is null))
+        return AlertRules.SenderOf(alert, capable.Where(m => FailedDrives.Of(m.Id, now) is null))
             ?? AlertRules.SenderOf(alert, capable);
     }
 

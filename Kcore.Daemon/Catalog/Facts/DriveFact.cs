@@ -5,4 +5,15 @@ namespace Kcore.Daemon.Catalog.Facts;
 internal sealed record DriveFact(string Fault)
 {
     public const int FaultBytes = 400;
+    public const int StoragesBytes = 400;
+    public const char Separator = ',';
+
+    /// <summary>
+    /// The names of the failed storages, joined by <see cref="Separator"/>. Null if the fault affects all VMs of the node, and from 0.3.0.
+    /// </summary>
+    public string? Storages { get; init; }
+
+    /// <param name="needed">The storages of a VM, besides the directories that all VMs need.</param>
+    public bool Affects(IEnumerable<string> needed) =>
+        Storages is null || Storages.Split(Separator).Intersect(needed, StringComparer.Ordinal).Any();
 }

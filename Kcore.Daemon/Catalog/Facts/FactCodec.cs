@@ -220,6 +220,7 @@ internal static partial class FactCodec
             SeeksFailover = f.OptionalFlag(19, v?.SeeksFailover),
             Apart = f.OptionalText(20, v?.Apart),
             Destination = f.OptionalId(21, v?.Destination?.Value) is { } destination ? new NodeId(destination) : null,
+            FailoverCause = f.OptionalText(24, v?.FailoverCause),
         };
 
         // Validate the name, because nodes that the VM moves to use it in unit and file names.
@@ -300,7 +301,8 @@ internal static partial class FactCodec
         new AttachmentId(f.Id(4, v?.Nic.Value)),
         f.Number(5, v?.Counter, FloatingFact.CounterMax));
 
-    private static DriveFact Drive(ref MapFields f, DriveFact? v) => new(f.Text(1, v?.Fault, DriveFact.FaultBytes));
+    private static DriveFact Drive(ref MapFields f, DriveFact? v) =>
+        new(f.Text(1, v?.Fault, DriveFact.FaultBytes)) { Storages = f.OptionalText(2, v?.Storages, DriveFact.StoragesBytes) };
 
     private static ProcessorFact Processor(ref MapFields f, ProcessorFact? v) => new(
         f.Text(1, v?.Vendor), f.Text(2, v?.Models, ProcessorFact.ModelsBytes), f.OptionalText(3, v?.Features, ProcessorFact.FeaturesBytes));

@@ -66,8 +66,11 @@ internal sealed record VmFact(
     /// <summary>As <see cref="VmDetail.InstanceId"/>. Unlike <see cref="Id"/>, it outlasts a restore. Null from older nodes.</summary>
     public string? Instance { get; init; }
 
-    /// <summary>Whether the node of the replica should take the VM over, because a drive fails (<see cref="DriveFact"/>).</summary>
+    /// <summary>Whether the node of the replica should take the VM over, because a drive or a disk fails.</summary>
     public bool SeeksFailover { get; init; }
+
+    /// <summary>Why the VM <see cref="SeeksFailover"/>. Null from 0.3.0, whose only cause is its <see cref="DriveFact"/>.</summary>
+    public string? FailoverCause { get; init; }
 
     /// <summary>As <see cref="CreateVmRequest.Apart"/>.</summary>
     public string? Apart { get; init; }
@@ -81,6 +84,7 @@ internal sealed record VmFact(
             == (other.Id, other.Name, other.Cpus, other.MemoryBytes, other.DiskBytes, other.State, other.Reason, other.CreatedAt, other.DrainedFrom, other.UntilRestart)
         && (Description, Labels, Cover, StartedAt, After, Instance, SeeksFailover)
             == (other.Description, other.Labels, other.Cover, other.StartedAt, other.After, other.Instance, other.SeeksFailover)
+        && FailoverCause == other.FailoverCause
         && (Apart, Destination) == (other.Apart, other.Destination)
         && Attachments.AsSpan().SequenceEqual(other.Attachments.AsSpan());
 

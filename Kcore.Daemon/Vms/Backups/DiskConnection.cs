@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Disks;
@@ -9,13 +10,22 @@ namespace Kcore.Daemon.Vms.Backups;
 /// <summary>A new connection to the NBD server of a disk. It can be used for one call.</summary>
 /// <param name="file">The disk, whose data must not stay in the page cache. Null for the disk of a running guest, because QEMU bypasses the cache.</param>
 /// <param name="token">Cancelled when the disk cannot be used any more.</param>
+[SuppressMessage("Design", "CA1001", Justification = "The caller closes the connection.")]
 internal sealed class DiskConnection(Stream server, HostFile? file, CancellationToken token)
 {
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromMinutes(5);
 
+    private readonly WatchedConnection _reading = new(server);
+
+    /// <summary>
+    /// Whether the server has ended the connection while the disk was read. QEMU does so after a failed read, and sends no error
+    /// (nbd_co_send_sparse_read in nbd/server.c).
+    /// </summary>
+    public bool WasDropped => _reading.HasEnded && !token.IsCancellationRequested;
+
     /// <summary>Lets a client read the disk until it disconnects, or until the file is too short.</summary>
     /// <param name="pace">Null is no limit.</param>
-    public Task SendAsync(Disk disk, Stream client, SendingPace? pace) => Splice.RunAsync(server, client, token, (bytes, ended) =>
+    public Task SendAsync(Disk disk, Stream client, SendingPace? pace) => Splice.RunAsync(_reading, client, token, (bytes, ended) =>
     {
         ShortDisk.ThrowIfAny(disk);
         return CopiedAsync(bytes, pace, ended);
@@ -37,7 +47,7 @@ internal sealed class DiskConnection(Stream server, HostFile? file, Cancellation
         await using CancellationTokenRegistration closing = token.Register(server.Dispose);
         try
         {
-            var disk = new NbdClient(server, export, since);
+            var disk = new NbdClient(_reading, export, since);
             if (disk.HasChanges)
             {
                 return;
@@ -71,7 +81,7 @@ internal sealed class DiskConnection(Stream server, HostFile? file, Cancellation
         try
         {
             server.ReadTimeout = (int)ReadTimeout.TotalMilliseconds;
-            var from = new NbdClient(server, disk.Export);
+            var from = new NbdClient(_reading, disk.Export);
             foreach ((long at, ReadOnlyMemory<byte> data) in from.ReadBlocks(from.DataBlocks(0, from.Size)))
             {
                 ShortDisk.ThrowIfAny(disk);

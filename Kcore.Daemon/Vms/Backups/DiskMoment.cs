@@ -87,6 +87,27 @@ internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection,
         return Open(disk, server => server.CopyAsync(disk, target, copied), Ended);
     }
 
+    /// <param name="dropped">Called after each connection that <see cref="DiskConnection.WasDropped"/>.</param>
+    public DiskMoment Watched(Action dropped)
+    {
+        return this with { Open = (disk, use, token) => Open(disk, server => UseAsync(server, use), token) };
+
+        async Task UseAsync(DiskConnection server, Func<DiskConnection, Task> use)
+        {
+            try
+            {
+                await use(server);
+            }
+            finally
+            {
+                if (server.WasDropped)
+                {
+                    dropped();
+                }
+            }
+        }
+    }
+
     private Disk Find(string name) =>
         Disks.FirstOrDefault(d => d.Name == name) ?? throw Errors.NotFound($"the VM has no disk '{name}'", Remedy.ListDisks);
 }

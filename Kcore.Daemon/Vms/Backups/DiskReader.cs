@@ -94,9 +94,10 @@ internal sealed class DiskReader(
                     $"snapshot '{vm.Name}/{snapshot.Name}' is damaged: {found.Fault}", Remedy.ListSnapshots(vm.Name));
             }
 
+            Task UseWatchedAsync(DiskMoment moment) => use(moment.Watched(local.DiskMark.Suspect));
             await CheckedAsync(vm, () => snapshot is not null ? use(FilesOf(files, disks, ended.Token))
-                : local.Status.Current.Process is null ? ReadStoppedAsync(vm, local, disks, use, ended.Token)
-                : ReadRunningAsync(vm, local, disks, point, use, ended.Token));
+                : local.Status.Current.Process is null ? ReadStoppedAsync(vm, local, disks, UseWatchedAsync, ended.Token)
+                : ReadRunningAsync(vm, local, disks, point, UseWatchedAsync, ended.Token));
         }
         finally
         {

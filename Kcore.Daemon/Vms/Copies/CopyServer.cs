@@ -3,6 +3,7 @@ using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Transfers.Formats;
@@ -206,8 +207,15 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         byte[] sums = new byte[SumBytesOf(request.Length)];
         for (int done = 0; done < request.Length; done += BlockSum.BlockBytes)
         {
-            Span<byte> block = ReadBlock((long)request.At + done, Math.Min(BlockSum.BlockBytes, request.Length - done));
-            BinaryPrimitives.WriteUInt128BigEndian(sums.AsSpan(SumBytesOf(done)), sum.Of(block));
+            try
+            {
+                Span<byte> block = ReadBlock((long)request.At + done, Math.Min(BlockSum.BlockBytes, request.Length - done));
+                BinaryPrimitives.WriteUInt128BigEndian(sums.AsSpan(SumBytesOf(done)), sum.Of(block));
+            }
+            catch (IOException e) when (!IsReadOnly && DriveErrors.FaultIn(e) is not null)
+            {
+                // The sum stays zero, so the update overwrites the block. A drive replaces a bad sector when it is written.
+            }
         }
 
         disk.NoteCopied(request.Length);

@@ -121,10 +121,18 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
         return await new DiskSender(disk, ReadAsync, to, pace, report)
             .SendAsync(from.Changes().SelectMany(c => from.Parts(c.At, c.Length)), compares: since is null, token);
 
-        ValueTask ReadAsync(long at, Memory<byte> data)
+        async ValueTask ReadAsync(long at, Memory<byte> data)
         {
-            from.Read(at, data.Span);
-            return ValueTask.CompletedTask;
+            try
+            {
+                from.Read(at, data.Span);
+            }
+            catch (Exception e) when (e is IOException or InvalidDataException)
+            {
+                // After a failed read, QEMU only ends the connection. If the drive is the cause, this throws its error instead.
+                await DiskScrub.ReadAsync(disk, at, data, token);
+                throw;
+            }
         }
     }
 

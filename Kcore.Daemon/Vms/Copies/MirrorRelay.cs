@@ -13,7 +13,11 @@ namespace Kcore.Daemon.Vms.Copies;
 /// <param name="Reconnect">Opens further connections. If it is null, the relay ends with the first one.</param>
 /// <param name="BeforeWrite">Each request of QEMU waits for this. A failure counts as a lost connection.</param>
 internal sealed record RelayTarget(
-    PeerConnection? First, Func<CancellationToken, Task<PeerConnection>>? Reconnect = null, Func<CancellationToken, Task>? BeforeWrite = null);
+    PeerConnection? First, Func<CancellationToken, Task<PeerConnection>>? Reconnect = null, Func<CancellationToken, Task>? BeforeWrite = null)
+{
+    /// <summary>Called when the disk of this node has failed a read. The error, and all later requests of the guest, wait for it.</summary>
+    public Func<CancellationToken, Task>? AfterFailedRead { get; init; }
+}
 
 /// <summary>
 /// Passes the writes and flushes of a guest from QEMU to the replica on another node. While there is no connection, they wait, because QEMU repeats them on
@@ -325,6 +329,13 @@ internal sealed class MirrorRelay : IAsyncDisposable
                 using Turn turn = await link.TakeTurnAsync();
                 do
                 {
+                    if (piece.Request.Command == CopyCommand.Read && _target.AfterFailedRead is not null)
+                    {
+                        // Earlier requests go first. Otherwise the other node would seem to be silent.
+                        await link.SendAsync();
+                        await _target.AfterFailedRead(token);
+                    }
+
                     Add(link, piece);
                 }
                 while (requests.TryRead(ref rest, out piece));
@@ -377,7 +388,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
         }
     }
 
-    /// <summary>QEMU reads the replica only if the disk of this node has failed. The guest gets that error, so that a finding names the failover.</summary>
+    /// <summary>QEMU reads the replica only if the disk of this node has failed. The relay serves no data, so the guest gets an error.</summary>
     /// <exception cref="EndOfStreamException">QEMU disconnects, or sends a request that only this daemon may use.</exception>
     private static CopyReply? ReplyTo(RequestPiece piece) => piece.Request.Command switch
     {

@@ -49,12 +49,13 @@ internal sealed class DiskLabels(VmDirectories directories)
     /// <returns>The history in the labels.</returns>
     public DiskHistory Own(VmRecord vm, Func<DiskHistory, DiskHistory>? change = null)
     {
-        lock (Turns[(int)(vm.Id % (uint)Turns.Length)])
+        lock (TurnOf(vm))
         {
             DiskLabel? known = Of(vm);
             DiskHistory history = known?.History ?? DiskHistory.New();
             history = change?.Invoke(history) ?? history;
-            DiskLabel label = DiskLabel.Of(vm) with { Role = DiskRole.Disk, History = history };
+            string? error = known?.Role == DiskRole.Disk ? known.Error : null;
+            DiskLabel label = DiskLabel.Of(vm) with { Role = DiskRole.Disk, History = history, Error = error };
 
             // The label of the boot disk is written last, because it is the one that other nodes get.
             IEnumerable<string> others = _store.LabelsOf(vm).Where(p => Host.Files.DirectoryExists(Path.GetDirectoryName(p)!));
@@ -78,6 +79,24 @@ internal sealed class DiskLabels(VmDirectories directories)
             Own(vm, _ => DiskHistory.New());
         }
     }
+
+    /// <summary>
+    /// Stores <see cref="DiskLabel.Error"/>. Only the label of the boot disk changes, because the drive of a storage may be the failed one.
+    /// </summary>
+    /// <exception cref="IOException">The label is missing, or cannot be written.</exception>
+    public void Mark(VmRecord vm, string? error)
+    {
+        lock (TurnOf(vm))
+        {
+            DiskLabel known = Of(vm) ?? throw new IOException($"the disk of VM '{vm.Name}' has no label");
+            if (known.Role == DiskRole.Disk)
+            {
+                Write(directories.Of(vm.Name).Label, known with { Error = error }, vm);
+            }
+        }
+    }
+
+    private static Lock TurnOf(VmRecord vm) => Turns[(int)(vm.Id % (uint)Turns.Length)];
 
     private static void Write(string path, DiskLabel label, VmRecord vm)
     {

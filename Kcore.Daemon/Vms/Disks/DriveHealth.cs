@@ -12,12 +12,16 @@ internal sealed record DriveHealth
     public static readonly TimeSpan Probation = TimeSpan.FromSeconds(30);
 
     private const int ErrorsMax = 3;
+    private const string Silent = "does not answer";
 
     /// <summary>What is wrong, as the predicate of a sentence. It stays during the <see cref="Probation"/>.</summary>
     public string? Fault { get; private init; }
 
     /// <summary>Whether the drive has a fault, and no probe has succeeded since.</summary>
     public bool IsFailing => Fault is not null && WorksSince is null;
+
+    /// <summary>Whether the fault is that the drive does not answer.</summary>
+    public bool Hangs => Fault == Silent;
 
     /// <summary>Whether a probe has failed, so that further ones should follow at once.</summary>
     public bool IsSuspect => Errors is > 0 and < ErrorsMax;
@@ -41,7 +45,7 @@ internal sealed record DriveHealth
     {
         DriveHealth next =
             this with { Device = device ?? Device, Silence = device?.Progress > Device?.Progress ? default : Silence + waited };
-        return next.Silence < HangLimit ? next : next with { Fault = "does not answer", WorksSince = null };
+        return next.Silence < HangLimit ? next : next with { Fault = Silent, WorksSince = null };
     }
 
     /// <param name="error">As from <see cref="IDrives.ProbeAsync"/>.</param>

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
@@ -30,7 +31,30 @@ internal sealed class DriveWatch(NodeOptions node, VmDirectories directories, Vm
     /// <summary>The drives with a <see cref="DriveHealth.Fault"/>, by directory. It is replaced only if a verdict changes.</summary>
     public Published<ImmutableList<KeyValuePair<string, DriveHealth>>> Failed { get; } = new([]);
 
+    /// <summary>What this node should publish about <see cref="Failed"/>. Null if all its drives work.</summary>
+    public DriveFact? Fact => FactOf(Failed.Current, directories.Storages.Where(s => s.Value != node.DataDir));
+
     protected override int AtOnce => int.MaxValue;
+
+    /// <summary>
+    /// Limits the fault to storages if only these have failed. A storage that hangs counts for the whole node, because each start and each
+    /// new replica looks into all storages.
+    /// </summary>
+    /// <param name="storages">The directories that not all VMs need, by the names of their storages.</param>
+    public static DriveFact? FactOf(
+        IReadOnlyCollection<KeyValuePair<string, DriveHealth>> failed, IEnumerable<KeyValuePair<string, string>> storages)
+    {
+        string? fault = FactText.Shortened(Describe(failed), DriveFact.FaultBytes);
+        if (fault is null)
+        {
+            return null;
+        }
+
+        ILookup<string, string> namesOf = storages.ToLookup(s => s.Value, s => s.Key, StringComparer.Ordinal);
+        string names = string.Join(DriveFact.Separator, failed.SelectMany(drive => namesOf[drive.Key]));
+        bool isLimited = failed.All(drive => namesOf.Contains(drive.Key) && !drive.Value.Hangs) && names.Length <= DriveFact.StoragesBytes;
+        return new DriveFact(fault) { Storages = isLimited ? names : null };
+    }
 
     /// <summary>Names each drive once, with all its directories. Null if there is none.</summary>
     public static string? Describe(IEnumerable<KeyValuePair<string, DriveHealth>> failed)

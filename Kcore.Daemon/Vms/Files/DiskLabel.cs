@@ -71,6 +71,9 @@ internal sealed record DiskLabel(
     /// <summary>When a replica was made, or was last compared with its disks completely.</summary>
     public DateTimeOffset? ComparedAt { get; init; }
 
+    /// <summary>A request that the disks have failed (<see cref="Running.DiskErrorMark"/>). Counts only for the role Disk.</summary>
+    public string? Error { get; init; }
+
     /// <summary>The UUID that the guest on the disk knows (<see cref="VmRecord.Identity"/>). Null if it knows none.</summary>
     public Guid? Uuid { get; init; }
 

@@ -10,7 +10,7 @@ internal sealed record BlockNode(string Name, string? File, long Bytes, Immutabl
 
 /// <summary>The counters of a disk or a CD drive since the start of the hypervisor.</summary>
 /// <param name="Node">Null for an empty drive.</param>
-internal sealed record DriveCounters(string? Node, long BytesRead, long FailedRequests);
+internal sealed record DriveCounters(string? Node, long BytesRead);
 
 /// <summary>The block nodes of a running QEMU.</summary>
 internal sealed class QemuBlocks(QmpMonitor qemu)
@@ -37,12 +37,9 @@ internal sealed class QemuBlocks(QmpMonitor qemu)
     public async Task<DriveCounters[]> CountersAsync(CancellationToken token) =>
     [
         .. from drive in (await qemu.ExecuteAsync("query-blockstats", null, token)).EnumerateArray()
-           let stats = drive.GetProperty("stats")
-           let failed = stats.EnumerateObject().Where(c => c.Name is "failed_rd_operations" or "failed_wr_operations" or "failed_flush_operations")
            select new DriveCounters(
                drive.TryGetProperty("node-name", out JsonElement node) ? node.ToString() : null,
-               stats.GetProperty("rd_bytes").GetInt64(),
-               failed.Sum(c => c.Value.GetInt64())),
+               drive.GetProperty("stats").GetProperty("rd_bytes").GetInt64()),
     ];
 
     private static BlockNode NodeOf(JsonElement node)

@@ -50,6 +50,9 @@ internal sealed class QmpMonitor : IVmMonitor
     /// <summary>The last event. Events only tell when to ask QEMU for a state again, because an event may come before anybody waits for it.</summary>
     public Published<QmpMessage> News { get; }
 
+    /// <summary>Receives each failed request at once, because QEMU may answer no further command after it.</summary>
+    public Action<FailedRequest>? RequestFailed { get; set; }
+
     /// <exception cref="IOException">As <see cref="VmMonitors.ConnectAsync"/>.</exception>
     public static async Task<QmpMonitor> ConnectAsync(string socketPath, TimeProvider time, CancellationToken token)
     {
@@ -291,6 +294,7 @@ internal sealed class QmpMonitor : IVmMonitor
                         end = EndOf(shutdown.Data);
                         break;
                     case QmpMessage.Event news:
+                        ReportFailure(FailedRequest.Of(news));
                         News.Replace(news);
                         break;
                 }
@@ -313,6 +317,14 @@ internal sealed class QmpMonitor : IVmMonitor
         }
 
         return end;
+    }
+
+    private void ReportFailure(FailedRequest? request)
+    {
+        if (request is not null)
+        {
+            RequestFailed?.Invoke(request);
+        }
     }
 
     private TaskCompletionSource<JsonElement>? Take(long id)

@@ -157,6 +157,7 @@ internal sealed class VmDeparture(
         }
         catch (Exception e) when (IsTemporary(e, token))
         {
+            local.DiskMark.Note(e, "a migration");
             string cause = e is OperationCanceledException ? $"node {NameOf(move)} or the hypervisor did not answer in time" : e.Message;
             Problem problem = limit.IsOver ? TimedOut(vm, move, local.Status.Current.Progress) : (e as RefusedException)?.Problem
                 ?? new Problem(

@@ -71,7 +71,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         VmDevice.CheckNone(vm, "move");
         Witnesses.Exclude(to, now, "VMs", "--to");
         MoveCheck.CheckPresence(to, now);
-        FailedDrives.Exclude(to, now);
+        FailedDrives.Exclude(to, VmDisk.StoragesOf(vm.Disks), now);
         foreach (Feature feature in FeaturesOf(vm).OfType<Feature>())
         {
             now.Require(feature, $"VM '{vm.Name}' cannot move", to);

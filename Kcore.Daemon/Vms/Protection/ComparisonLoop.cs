@@ -38,15 +38,25 @@ internal sealed class ComparisonLoop(
         read.Within(rules.Interval < Look ? rules.Interval : Look);
         return table.Current.Current.Records.Values.Where(vm => vm is { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: not null } }
             && vms.Of(vm) is { Loss: null, DiskFault: null } known && Host.Uptime - known.Confirmation.At < ProtectionVerdict.Recent
+            && locals.Of(vm).DiskMark.Error is null
             && known.SinceComparison(Time.GetUtcNow(), Host.Uptime) >= rules.Interval
             && catalog.Current.Current.Has(vm.Protection.Peer.Value, Feature.KeptBlocks));
     }
 
     protected override async Task<StepFailure?> DoAsync(VmRecord step, CancellationToken token)
     {
-        // The replica stops counting before the guest starts or its disks change, and the record then has another protection.
-        await locals.Of(step).WhileAsync(vm => IsSame(vm, step), t => CompareAsync(step, step.Protection!.Peer!.Value, t), token);
-        return null;
+        LocalVm local = locals.Of(step);
+        try
+        {
+            // The replica stops counting before the guest starts or its disks change, and the record then has another protection.
+            await local.WhileAsync(vm => IsSame(vm, step), t => CompareAsync(step, step.Protection!.Peer!.Value, t), token);
+            return null;
+        }
+        catch (IOException e)
+        {
+            local.DiskMark.Note(e, "the comparison with its replica");
+            throw;
+        }
     }
 
     private static bool IsSame(VmRecord? vm, VmRecord compared) => vm is { Phase: VmPhase.Ready } && ReferenceEquals(vm.Protection, compared.Protection);
@@ -74,7 +84,8 @@ internal sealed class ComparisonLoop(
             await using PeerConnection connection = await replicas.ConnectAsync(peer, vm, disk.Name, isComparison: true, token);
             (DiskGraph, MirrorRelay)? running = relay is null ? null : (mirror!.Guest.Graph, relay);
             SendingPace? pace = repaired is null ? null : new SendingPace(rules.BytesPerSecond, Time);
-            repaired += await new ReplicaComparison(disk, await CopyClient.ConnectAsync(connection.Stream, token), running, pace, Time).RunAsync(token);
+            CopyClient replica = await CopyClient.ConnectAsync(connection.Stream, token);
+            repaired += await new ReplicaComparison(disk, replica, running, pace, Time) { Mark = local.DiskMark }.RunAsync(token);
         }
 
         token.ThrowIfCancellationRequested();

@@ -58,16 +58,19 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     /// <summary>Returns the control of the disks that a protected VM has now.</summary>
     /// <param name="connect">Opens a connection to the copy of the disk with this name.</param>
     /// <param name="beforeWrite">As <see cref="RelayTarget.BeforeWrite"/>.</param>
+    /// <param name="afterFailedRead">As <see cref="RelayTarget.AfterFailedRead"/>, with the name of the disk.</param>
     public static DiskMirror Of(
         VmRecord vm, QmpMonitor guest, VmDirectories directories, Func<string, CancellationToken, Task<PeerConnection>> connect,
-        Func<CancellationToken, Task> beforeWrite, TimeProvider time)
+        Func<CancellationToken, Task> beforeWrite, Func<string, CancellationToken, Task> afterFailedRead, TimeProvider time)
     {
         UInt128 copy = vm.Protection!.Copy;
         VmFiles files = directories.Of(vm.Name);
         DiskSet set = new DiskStore(directories).Of(vm.Replicated());
-        return new DiskMirror(guest, copy, [.. set.Select(d => new MirroredDisk(guest, files, copy, d, t => connect(d.Name, t), beforeWrite, time))], time)
+        return new DiskMirror(guest, copy, [.. set.Select(Mirrored)], time) { DataDisks = vm.Replicated().Disks };
+
+        MirroredDisk Mirrored(Disk disk) => new(guest, files, copy, disk, t => connect(disk.Name, t), beforeWrite, time)
         {
-            DataDisks = vm.Replicated().Disks,
+            AfterFailedRead = t => afterFailedRead(disk.Name, t),
         };
     }
 
@@ -236,11 +239,6 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     /// </summary>
     /// <exception cref="IOException">A copy does not answer. Nothing that it lacks is forgotten.</exception>
     public Task CheckpointAsync(CancellationToken token) => EachAsync(d => d.CheckpointAsync(token));
-
-    /// <summary>Returns how many reads, writes and flushes of the guest have failed on the disks of this node.</summary>
-    /// <exception cref="IOException">The hypervisor has ended or does not answer.</exception>
-    public async Task<long> FailedRequestsAsync(CancellationToken token) =>
-        (await guest.Blocks.CountersAsync(token)).Where(drive => disks.Any(d => d.Disk.Node == drive.Node)).Sum(drive => drive.FailedRequests);
 
     /// <summary>Ends the connections with the copies. The mirrors stay in QEMU, and the writes of the guest wait for the next object of this class.</summary>
     public async ValueTask DisposeAsync() => await EachAsync(async d => await d.DisposeAsync());

@@ -1,37 +1,95 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Both sides of a failover from a node that lives while its drive has failed. The owner may be unable to store or propose anything. So it
-/// only publishes <see cref="VmFact.SeeksFailover"/>, and leaves the claim of the other node alone. The lease fences it as usual.
+/// Both sides of a failover from a node that lives while a drive or a disk of the VM has failed. The owner may be unable to store or
+/// propose anything. So it only publishes <see cref="VmFact.SeeksFailover"/> with the cause, and leaves the claim of the other node
+/// alone. The lease fences it as usual.
 /// </summary>
 internal sealed class DriveFailover(
-    LocalNode self, ICatalog catalog, DriveWatch drives, ProtectedVms vms, VmJobs jobs, AutomaticSteps steps)
+    LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmDirectories directories, DriveWatch drives, ProtectedVms vms,
+    VmJobs jobs, AutomaticSteps steps, TimeProvider time)
 {
-    /// <summary>Returns the fault for which the owner of a VM seeks a failover. Null if it does not.</summary>
-    public static string? CauseOf(VmRecord replica, CatalogSnapshot now) =>
-        now.View.Protections.GetValueOrDefault(replica.Id) is { } row && FailedDrives.FaultOf(row.Owner, now) is { } fault
-        && now.View.Vms.Any(v => v.Node == row.Owner && v.Fact.Id == row.Vm && v.Fact.SeeksFailover) ? fault : null;
+    /// <summary>How long a VM waits for a missing disk. systemd waits 90 s for a device before it gives up a mount.</summary>
+    public static readonly TimeSpan MountWait = TimeSpan.FromMinutes(2);
 
-    /// <summary>On the owner: whether a drive of the VM fails, and the last dry run has shown that the other node can start it.</summary>
-    public bool IsSought(VmRecord vm) => drives.FaultOf(vm) is not null && NeedsReplica(vm) && vms.Of(vm).Confirmation.Obstacle is null;
+    /// <summary>How long a new daemon waits for the first confirmation of a replica, whose host may be booting too.</summary>
+    private static readonly TimeSpan BootWait = TimeSpan.FromMinutes(1);
+
+    /// <summary>How long a failed read waits for the failover. Guests give up a request after 30 s or more.</summary>
+    private static readonly TimeSpan ReadWait = TimeSpan.FromSeconds(20);
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
+
+    private readonly DiskLabels _labels = new(directories);
+
+    /// <summary>Returns the fault for which the owner of a VM seeks a failover. Null if it does not.</summary>
+    public static string? CauseOf(VmRecord replica, CatalogSnapshot now)
+    {
+        NodeId? owner = now.View.Protections.GetValueOrDefault(replica.Id)?.Owner;
+        VmFact? fact = now.View.Vms.FirstOrDefault(v => v.Node == owner && v.Fact.Id == replica.Id)?.Fact;
+
+        // An owner of 0.3.0 names the cause only for its whole node.
+        return fact is { SeeksFailover: true } ? fact.FailoverCause ?? FailedDrives.Of(owner!.Value, now)?.Fault : null;
+    }
+
+    /// <summary>On the owner: returns why the VM should fail over. Null also if the last dry run has failed.</summary>
+    public string? SoughtFor(VmRecord vm)
+    {
+        if (!NeedsReplica(vm) || vms.Of(vm).Confirmation.Obstacle is not null)
+        {
+            return null;
+        }
+
+        return drives.FaultOf(vm) ?? (vms.Of(vm).Loss is null ? locals.Of(vm).DiskMark.Error ?? AbsenceOf(vm) : null);
+    }
+
+    public bool IsSought(VmRecord vm) => SoughtFor(vm) is not null;
 
     /// <summary>
     /// On the owner, before a replica stops counting. A failing drive also interrupts the mirror, and the replica is then the only good
-    /// disk.
+    /// disk. Marked disks keep their replica only while it can start the VM, because their guest could otherwise run without HA.
     /// </summary>
-    /// <exception cref="RefusedException">Unavailable: a drive of the VM does not work.</exception>
+    /// <exception cref="RefusedException">Unavailable: the VM should fail over instead.</exception>
     public async Task CheckReleaseAsync(VmRecord vm, CancellationToken token)
     {
-        if (NeedsReplica(vm) && !await drives.WorkAsync(vm, token))
+        if (!NeedsReplica(vm))
+        {
+            return;
+        }
+
+        if (!await drives.WorkAsync(vm, token))
         {
             throw Errors.Unavailable($"VM '{vm.Name}' keeps its replica, because a drive of node {self.Name} fails", Remedy.ShowStatus);
+        }
+
+        string? error = locals.Of(vm).DiskMark.Recall(vm, _labels);
+        if (error is not null && CanReplicaStart(vm))
+        {
+            throw Errors.Unavailable($"VM '{vm.Name}' keeps its replica, because {error}", Remedy.ShowStatus);
+        }
+    }
+
+    /// <summary>
+    /// On the owner, when a disk has failed a read of its guest. Marks the disks, and waits while the failover is about to end the guest.
+    /// The guest gets its error when this returns.
+    /// </summary>
+    public async Task HoldFailedReadAsync(VmRecord vm, string disk, CancellationToken token)
+    {
+        locals.Of(vm).DiskMark.Note($"its disk {disk} has failed a read of its guest");
+        TimeSpan end = Host.Uptime + ReadWait;
+        while (Host.Uptime < end && IsImminent(table.Current.Current.Find(vm.Id)))
+        {
+            await Task.Delay(PollInterval, time, token);
         }
     }
 
@@ -42,7 +100,7 @@ internal sealed class DriveFailover(
         return IsDue() && await drives.WorkAsync(replica, token) && IsDue();
 
         bool IsDue() => CauseOf(replica, catalog.Current.Current) is not null
-            && drives.Failed.Current.IsEmpty && steps.WaitOf(replica.Id, StepReason.DriveFailed) == TimeSpan.Zero;
+            && drives.Fact?.Affects(VmDisk.StoragesOf(replica.Disks)) != true && !IsPausing(replica);
     }
 
     /// <summary>On the new owner: records a failover that <see cref="AcceptsAsync"/> has asked for.</summary>
@@ -51,4 +109,37 @@ internal sealed class DriveFailover(
 
     /// <summary>A command of a user, such as a deletion, overrides this.</summary>
     private bool NeedsReplica(VmRecord vm) => vm is { Phase: VmPhase.Ready, Protection.IsAlone: false } && !jobs.Has(vm.Name, Job.Change);
+
+    private bool IsPausing(VmRecord vm) => steps.WaitOf(vm.Id, StepReason.DriveFailed) > TimeSpan.Zero;
+
+    private bool IsImminent(VmRecord? vm) => vm is not null && NeedsReplica(vm) && CanReplicaStart(vm) && !IsPausing(vm);
+
+    /// <summary>Whether the node of the replica would accept the failover of marked disks, at the latest after <see cref="StepRule"/>.</summary>
+    private bool CanReplicaStart(VmRecord vm)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        ProtectedVm known = vms.Of(vm);
+        NodeId? peer = vm.Protection!.Peer;
+        bool isCounting = now.View.Protections.GetValueOrDefault(vm.Id) is { IsComplete: true } && known.Loss is null;
+        if (peer is null || !isCounting || now.Lacks(peer.Value, Feature.FailoverCauses))
+        {
+            return false;
+        }
+
+        Confirmation last = known.Confirmation;
+        TimeSpan valid = ProtectionVerdict.Recent + (last.PeerEpoch is null ? BootWait : TimeSpan.Zero);
+        return last.Obstacle is null && Host.Uptime - last.At < valid
+            && FailedDrives.FaultOf(peer.Value, VmDisk.StoragesOf(vm.Replicated().Disks), now) is null;
+    }
+
+    /// <summary>
+    /// Returns the fault of a lost disk that has kept the VM from running for <see cref="MountWait"/>. A guest that still has the file
+    /// open runs on. A VM that is off on request stays, because a user may be moving its files.
+    /// </summary>
+    private string? AbsenceOf(VmRecord vm)
+    {
+        ProtectedVm known = vms.Of(vm);
+        bool isDown = vm.IsWanted && locals.Of(vm).Status.Current.State != VmState.Running;
+        return isDown && Host.Uptime - known.DiskFaultSince >= MountWait ? known.DiskFault : null;
+    }
 }

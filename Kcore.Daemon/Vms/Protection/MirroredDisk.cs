@@ -29,6 +29,9 @@ internal sealed class MirroredDisk(
 
     public Disk Disk => disk;
 
+    /// <inheritdoc cref="RelayTarget.AfterFailedRead"/>
+    public Func<CancellationToken, Task>? AfterFailedRead { get; init; }
+
     /// <summary>Null unless this object connects QEMU with the copy.</summary>
     public MirrorRelay? Relay { get; private set; }
 
@@ -89,6 +92,9 @@ internal sealed class MirroredDisk(
         await (relay?.DisposeAsync() ?? ValueTask.CompletedTask);
     }
 
-    private MirrorRelay Start(long bytes, PeerConnection? first) =>
-        MirrorRelay.Start(files.MirrorOf(disk.Spec), bytes, new RelayTarget(first, connect, beforeWrite), guest.Ended, time);
+    private MirrorRelay Start(long bytes, PeerConnection? first)
+    {
+        var target = new RelayTarget(first, connect, beforeWrite) { AfterFailedRead = AfterFailedRead };
+        return MirrorRelay.Start(files.MirrorOf(disk.Spec), bytes, target, guest.Ended, time);
+    }
 }

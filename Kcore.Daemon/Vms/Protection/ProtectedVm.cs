@@ -67,6 +67,9 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     /// <summary>As <see cref="VmDisks.FaultOf(VmRecord)"/> at the last check.</summary>
     public string? DiskFault { get; private set; }
 
+    /// <summary>The first of the checks in a row that have found a <see cref="DiskFault"/>. Null if the last one has found none.</summary>
+    public TimeSpan? DiskFaultSince { get; private set; }
+
     /// <summary>Whether the VM was off at the last check.</summary>
     public bool WasOff { get; set; }
 
@@ -74,9 +77,6 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     /// <summary>The last event of the hypervisor after which the mirror was looked at.</summary>
     public QmpMessage? TendedNews { get; set; }
-
-    /// <summary>How many requests of a hypervisor to the disks of this node had failed when it was last asked.</summary>
-    public (RunningProcess? Hypervisor, long Count) Failures { get; set; }
 
     /// <summary>Why the guest does not have exactly these data disks of the VM, which the replica needs.</summary>
     public (ImmutableArray<VmDisk> Disks, string Text)? DiskProblem { get; set; }
@@ -150,7 +150,11 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     public void NoteCheckpoint() => _flushedAt = Host.Uptime;
 
-    public void NoteCheck(TimeSpan at, string? diskFault) => (CheckedAt, DiskFault) = (at, diskFault);
+    public void NoteCheck(TimeSpan at, string? diskFault)
+    {
+        (CheckedAt, DiskFault) = (at, diskFault);
+        DiskFaultSince = diskFault is null ? null : DiskFaultSince ?? at;
+    }
 
     public void Confirm(Confirmation asked, ReplicaAnswer answer) =>
         (Confirmation, ComparedAt) = (asked with { Obstacle = answer.Obstacle }, answer.ComparedAt);

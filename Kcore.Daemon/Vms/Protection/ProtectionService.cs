@@ -35,7 +35,7 @@ internal sealed class ProtectionService(
 
     /// <summary>Returns what the record of a new VM needs. Null if the VM is not to be protected.</summary>
     /// <exception cref="RefusedException">The VM cannot be protected.</exception>
-    public VmProtection? Begin(string vm, IEnumerable<string> networks, bool? protect, string? copyOn)
+    public VmProtection? Begin(string vm, IEnumerable<string> networks, IEnumerable<VmDisk> disks, bool? protect, string? copyOn)
     {
         if (protect == false || (protect is null && copyOn is null))
         {
@@ -46,7 +46,8 @@ internal sealed class ProtectionService(
         ReplicaPlacement.Check(vm, networks, self.Id, now);
 
         // The log has no row of this VM, or one whose copy does not count.
-        return new VmProtection(copyOn is null ? null : NodeFor(vm, copyOn, now), Uid.NewRandom()) { IsAlone = true, IsChosen = copyOn is not null };
+        NodeId? chosen = copyOn is null ? null : NodeFor(vm, disks, copyOn, now);
+        return new VmProtection(chosen, Uid.NewRandom()) { IsAlone = true, IsChosen = copyOn is not null };
     }
 
     /// <summary>Changes the disks of a VM. If it is protected, its copy does not count meanwhile.</summary>
@@ -73,7 +74,7 @@ internal sealed class ProtectionService(
     {
         VmProtection? wanted = protect == false
             ? null
-            : Begin(vm.Name, vm.Nics.Select(n => n.Network), protect ?? (vm.Protection is null ? null : true), copyOn);
+            : Begin(vm.Name, vm.Nics.Select(n => n.Network), vm.Disks, protect ?? (vm.Protection is null ? null : true), copyOn);
         bool isSame = (wanted is null) == (vm.Protection is null) && (copyOn is null || vm.Protection is { IsChosen: true } p && p.Peer == wanted?.Peer);
         if (isSame || (protect is null && copyOn is null))
         {
@@ -112,6 +113,11 @@ internal sealed class ProtectionService(
     /// <exception cref="RefusedException">Unavailable: the log does not answer, so the copy still counts.</exception>
     private async Task WithoutReplicaAsync(VmRecord vm, Func<Task> change, CancellationToken token)
     {
+        if (!vms.Of(vm).IsUnprotecting)
+        {
+            locals.Of(vm).DiskMark.CheckNeedsNoReplica(vm);
+        }
+
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Change, token);
         if (!await TimeLimit.TryAsync(t => ReleasedAsync(vm, vms.Of(vm), t), Timeout, time, token))
         {
@@ -160,7 +166,7 @@ internal sealed class ProtectionService(
             protection.Peer is { } node && !now.View.Removals.ContainsKey(node) ? now.Gossip.Members.Find(node) : null,
             Host.Uptime,
             known.Confirmation,
-            known.Loss ?? (protection.Peer is { } holder ? ReplicaMoves.DriveFaultOf(holder, now) : null),
+            known.Loss ?? (protection.Peer is { } holder ? ReplicaMoves.DriveFaultOf(vm, holder, now) : null),
             IsMirrored: process is null || (known.MirrorOf(process) == MirrorState.Whole && known.Disk is { IsConnected: true }),
             IsGuarded: process is null || process == known.Guarded,
             quorum.Current.Voters));
@@ -184,11 +190,11 @@ internal sealed class ProtectionService(
             $"VM {vm.Name} is slowed down: its writes wait more than {Slow.TotalSeconds:0} s for the replica on node {catalog.Current.Current.NameOf(peer)}",
             Remedy.ShowNodeUsage);
 
-    private NodeId NodeFor(string vm, string copyOn, CatalogSnapshot now)
+    private NodeId NodeFor(string vm, IEnumerable<VmDisk> disks, string copyOn, CatalogSnapshot now)
     {
         NodeId node = MoveCheck.FindNode(copyOn, now);
         Witnesses.Exclude(node, now, "replicas", "--copy-on");
-        FailedDrives.Exclude(node, now);
+        FailedDrives.Exclude(node, VmDisk.StoragesOf(disks), now);
         return node != self.Id ? node : throw Errors.Invalid(
             $"VM '{vm}' is on node {self.Name} itself, so its replica has to be on another one",
             Remedy.ListNodes, "without --copy-on, Kcore chooses the node");

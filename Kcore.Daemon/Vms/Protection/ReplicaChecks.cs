@@ -120,9 +120,12 @@ internal sealed class ReplicaChecks(
         try
         {
             VmStatus status = locals.Of(vm).Status.Current;
-            bool isOff = ReplicaSource.PresenceOf(status) == GuestPresence.Off && known.DiskFault is null;
+
+            // Lost or marked disks are no measure for the replica. It counts if it has all flushed writes.
+            bool isTrusted = known.DiskFault is null && locals.Of(vm).DiskMark.Recall(vm, _labels) is null;
+            bool isOff = ReplicaSource.PresenceOf(status) == GuestPresence.Off && isTrusted;
             bool hasStopped = isOff && !known.WasOff;
-            known.WasOff = isOff;
+            known.WasOff = known.DiskFault is null && ReplicaSource.PresenceOf(status) == GuestPresence.Off;
             if (hasStopped)
             {
                 guard.Review(vm.Name);
@@ -144,7 +147,7 @@ internal sealed class ReplicaChecks(
                 return null;
             }
 
-            return ReplicaSource.ReportOf(vm, ReplicaNews.Unchanged, known.DiskFault is null ? disks.Claim(vm) : null, stamps) with
+            return ReplicaSource.ReportOf(vm, ReplicaNews.Unchanged, isTrusted ? disks.Claim(vm) : null, stamps) with
             {
                 IsEndUnseen = stamps is not null && status.StampsAtEnd is null,
             };

@@ -5,6 +5,7 @@ using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Protection;
@@ -32,6 +33,9 @@ internal sealed class ReplicaComparison(Disk disk, CopyClient replica, (DiskGrap
 
     private readonly UInt128 _key = Uid.NewRandom();
     private readonly byte[] _piece = new byte[NbdClient.PieceMax];
+
+    /// <summary>Ends the comparison if the disks are marked meanwhile, because the replica may then be the better side.</summary>
+    public DiskErrorMark? Mark { get; init; }
 
     /// <returns>The number of repaired blocks. Null if the replica is damaged.</returns>
     /// <exception cref="IOException">The disk cannot be read, or a connection has ended.</exception>
@@ -99,6 +103,11 @@ internal sealed class ReplicaComparison(Disk disk, CopyClient replica, (DiskGrap
             }
 
             ShortDisk.ThrowIfAny(disk);
+            if (Mark?.Error is not null)
+            {
+                throw new IOException($"disk '{disk.Name}' is not compared, because a request to the disks of its VM has failed");
+            }
+
             return
             [
                 .. from i in Enumerable.Range(0, sums.Length / BlockSum.Bytes)

@@ -31,7 +31,7 @@ internal sealed class ReplicaMoves(
 
         NodeId Choose(CatalogSnapshot now)
         {
-            fault = vm.Protection?.Peer is { } present ? DriveFaultOf(present, now) ?? CutOf(present, now) : null;
+            fault = vm.Protection?.Peer is { } present ? DriveFaultOf(vm, present, now) ?? CutOf(present, now) : null;
             return fault is not null && ObstacleOf(vm, now) is { } obstacle
                 ? throw Errors.Precondition($"{fault}, and {obstacle}", Remedy.ShowStatus)
                 : ReplicaPlacement.Choose(vm, self.Id, refused, now, detours.IsCut);
@@ -42,14 +42,14 @@ internal sealed class ReplicaMoves(
     /// Whether a replica should stop counting, so that it can move. A cut is no reason: the replica is good until a write misses it.
     /// </summary>
     public bool IsDue(VmRecord vm, CatalogSnapshot now) =>
-        vm.Protection?.Peer is { } peer && DriveFaultOf(peer, now) is not null && ObstacleOf(vm, now) is null;
+        vm.Protection?.Peer is { } peer && DriveFaultOf(vm, peer, now) is not null && ObstacleOf(vm, now) is null;
 
     /// <summary>Performs requests to a node. With a hanging drive, that node would neither answer them nor end them.</summary>
     /// <exception cref="IOException">A drive of the node has failed, and the requests have not ended in time.</exception>
-    public async Task<T> WhileDriveWorksAsync<T>(NodeId peer, Func<CancellationToken, Task<T>> work, CancellationToken token)
+    public async Task<T> WhileDriveWorksAsync<T>(VmRecord vm, NodeId peer, Func<CancellationToken, Task<T>> work, CancellationToken token)
     {
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(token);
-        Task<CatalogSnapshot> failed = catalog.Current.WhenAsync(now => DriveFaultOf(peer, now) is not null, over.Token);
+        Task<CatalogSnapshot> failed = catalog.Current.WhenAsync(now => DriveFaultOf(vm, peer, now) is not null, over.Token);
         Task<T> working = work(over.Token);
         await Task.WhenAny(failed, working);
         await ((Task)working).WaitAsync(Grace, time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -60,13 +60,16 @@ internal sealed class ReplicaMoves(
         }
         catch (OperationCanceledException e) when (failed.IsCompletedSuccessfully && !token.IsCancellationRequested)
         {
-            throw new IOException(DriveFaultOf(peer, await failed), e);
+            throw new IOException(DriveFaultOf(vm, peer, await failed), e);
         }
     }
 
-    /// <returns>Null if the drives of the node work.</returns>
-    public static string? DriveFaultOf(NodeId peer, CatalogSnapshot now) =>
-        FailedDrives.FaultOf(peer, now) is { } fault ? $"node {now.NameOf(peer)} reports that {fault}" : null;
+    /// <returns>Null if the drives work that the replica needs on the node.</returns>
+    public static string? DriveFaultOf(VmRecord vm, NodeId peer, CatalogSnapshot now)
+    {
+        string? fault = FailedDrives.FaultOf(peer, VmDisk.StoragesOf(vm.Replicated().Disks), now);
+        return fault is null ? null : $"node {now.NameOf(peer)} reports that {fault}";
+    }
 
     private string? CutOf(NodeId peer, CatalogSnapshot now) =>
         detours.IsCut(peer) ? $"node {self.Name} has no direct connection with node {now.NameOf(peer)}" : null;

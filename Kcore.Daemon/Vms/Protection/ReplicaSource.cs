@@ -22,7 +22,7 @@ namespace Kcore.Daemon.Vms.Protection;
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle to close.")]
 internal sealed class ReplicaSource(
     VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, VmRunner runner, VmGuard guard,
-    ReplicaMoves moves, ICatalog catalog, IReplicaHost replicas, CopyLimit limit, TimeProvider time)
+    ReplicaMoves moves, DriveFailover failover, ICatalog catalog, IReplicaHost replicas, CopyLimit limit, TimeProvider time)
 {
     /// <summary>The number of VMs that are copied at the same time. More would only share the same disks and links.</summary>
     private const int ReplicasAtOnce = 8;
@@ -96,10 +96,11 @@ internal sealed class ReplicaSource(
                 return null;
             }
 
-            return await moves.WhileDriveWorksAsync(peer, t => TransferAsync(peer, vm, isOff, t), token);
+            return await moves.WhileDriveWorksAsync(vm, peer, t => TransferAsync(peer, vm, isOff, t), token);
         }
         catch (Exception e) when (e is RefusedException or IOException)
         {
+            local.DiskMark.Note(e, "an update of its replica");
             known.Synchronization.Fail(e.Message);
             throw;
         }
@@ -195,7 +196,7 @@ internal sealed class ReplicaSource(
             if (NeedsAnnouncement(vm, known))
             {
                 NodeId peer = vm.Protection!.Peer!.Value;
-                await moves.WhileDriveWorksAsync(peer, t => AnnounceAsync(peer, vm, history: null, t), ended);
+                await moves.WhileDriveWorksAsync(vm, peer, t => AnnounceAsync(peer, vm, history: null, t), ended);
             }
 
             if (mirror is not null && !vm.Protection!.IsAlone && known.MirrorOf(process) == MirrorState.Whole && known.IsCheckpointDue)
@@ -277,8 +278,6 @@ internal sealed class ReplicaSource(
             known.NoteMirror(state == MirrorState.None ? null : process, state == MirrorState.Whole);
         }
 
-        known.Failures = (process, await mirror.FailedRequestsAsync(token));
-
         // The watch begins first, so that no change of the variables is missed.
         await mirror.Guest.Blocks.WatchVariablesAsync(token);
         await (known.MirrorOf(process) == MirrorState.Whole ? SendFirmwareAsync(vm, token) : Task.CompletedTask);
@@ -315,6 +314,14 @@ internal sealed class ReplicaSource(
     /// <summary>Whether a copy can begin. If not, this notes the reason.</summary>
     private bool CanReplicate(VmRecord vm, VmStatus status, ProtectedVm known)
     {
+        // An update that ends at an unreadable block would leave a replica that mixes two times.
+        string? error = locals.Of(vm).DiskMark.Recall(vm, _labels);
+        if (error is not null)
+        {
+            known.Synchronization.Wait(error);
+            return false;
+        }
+
         if (status.Prepared?.Protection is null)
         {
             // The units are still those of a VM without protection: systemd would start the guest without asking the log, and would not end it if this daemon hangs.
@@ -440,7 +447,8 @@ internal sealed class ReplicaSource(
             await (known.Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
             known.Disk = disk = DiskMirror.Of(
                 vm, guest, directories, (name, t) => replicas.ConnectAsync(PeerOf(vm), vm, name, isComparison: false, t),
-                t => known.Firmware.HasFiles ? SendFirmwareAsync(vm, t) : Task.CompletedTask, time);
+                t => known.Firmware.HasFiles ? SendFirmwareAsync(vm, t) : Task.CompletedTask,
+                (name, t) => failover.HoldFailedReadAsync(vm, name, t), time);
         }
 
         return disk;

@@ -46,6 +46,9 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     [JsonIgnore]
     public string? ChosenStorage => MissingStorage ?? Storage;
 
+    /// <summary>Returns the storages that these disks use on each node that has them.</summary>
+    public static IEnumerable<string> StoragesOf(IEnumerable<VmDisk> disks) => disks.Select(d => d.ChosenStorage).OfType<string>();
+
     [JsonIgnore]
     public bool IsLeaving => KeptAs is not null;
 

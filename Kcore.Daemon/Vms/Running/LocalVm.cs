@@ -22,6 +22,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
     private readonly Published<object> _wakes = new(new object());
 
     private bool _isHeld;
+    private DiskErrorMark? _diskMark;
 
     public VmRecord First => first;
 
@@ -29,6 +30,9 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
 
     /// <summary>The control connection to the hypervisor. Null unless the VM runs.</summary>
     public IVmMonitor? Monitor { get; private set; }
+
+    public DiskErrorMark DiskMark =>
+        LazyInitializer.EnsureInitialized(ref _diskMark, () => new DiskErrorMark(error => Event("VmDiskFailed", $": {error}")));
 
     /// <summary>Freezes the file systems of the guest for backups and snapshots.</summary>
     public GuestAgent Agent { get; } = new(time);
@@ -161,6 +165,11 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
 
         await CloseMonitorAsync();
         IVmMonitor monitor = await VmMonitors.ConnectAsync(kind, files.Control, time, token);
+        if (monitor is QmpMonitor qemu)
+        {
+            qemu.RequestFailed = request => DiskMark.Note(Find(table.Current.Current) ?? first, request);
+        }
+
         try
         {
             await (prepare?.Invoke(monitor) ?? Task.CompletedTask);

@@ -59,6 +59,7 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
     public VmRecord BeginPhase(VmRecord vm, Func<VmRecord, VmRecord> change)
     {
         using RunningJob job = jobs.Begin(vm.Name, Job.BeginPhase, CancellationToken.None);
+        Of(vm).DiskMark.CheckNeedsNoReplica(vm);
         return Edit(vm, change);
     }
 

@@ -36,6 +36,7 @@ internal sealed partial class VmSupervision(
     private readonly VmFiles _files = directories.Of(local.First.Name);
 
     private readonly DiskStore _store = new(directories);
+    private readonly DiskLabels _labels = new(directories);
 
     private readonly long _begun = time.GetTimestamp();
     private readonly StartBudget _budget = new();
@@ -72,6 +73,7 @@ internal sealed partial class VmSupervision(
     /// <returns>Maximum time to wait before the next call.</returns>
     public async Task<TimeSpan> TurnAsync(VmRecord vm, CancellationToken token)
     {
+        local.DiskMark.Recall(vm, _labels);
         bool hasJob = HasJob(local.Watch.Read(jobs.Current, HasJob));
         VmRun run = await LookAsync(vm, token);
         if (protection.WhyGivenUp(vm, local.Watch) is { } reason)

@@ -85,7 +85,8 @@ internal sealed class SimulatedGuest(SimulatedQemu qemu)
         catch (IOException e)
         {
             // The drives have werror=enospc.
-            qemu.Notify("BLOCK_IO_ERROR", new { NodeName = disk.Name, Nospace = DiskSpace.IsFull(e) });
+            string reason = DiskSpace.IsFull(e) ? "No space left on device" : "Input/output error";
+            qemu.Notify("BLOCK_IO_ERROR", new { NodeName = disk.Name, Operation = "write", Reason = reason });
             if (DiskSpace.IsFull(e))
             {
                 qemu.State = "io-error";

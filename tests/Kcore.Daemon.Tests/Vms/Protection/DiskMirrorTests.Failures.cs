@@ -158,6 +158,6 @@ public sealed partial class DiskMirrorTests
         Assert.Equal((MirrorState.Whole, GuestState.Running), (await _mirror.LookAsync(default), (await _monitor.ReportAsync(default)).State));
         await disk.WriteAsync(10);
         AssertEqual(disk, "with the quorum");
-        Assert.Equal(0, await _mirror.FailedRequestsAsync(default));
+        Assert.Equal(0, await FailedRequestsAsync());
     }
 }

@@ -57,7 +57,7 @@ public sealed partial class DiskMirrorTests
         await SynchronizeAsync(disk);
 
         AssertEqual(disk, "synchronized again");
-        Assert.Equal(0, await _mirror.FailedRequestsAsync(CancellationToken.None));
+        Assert.Equal(0, await FailedRequestsAsync());
     }
 
     [SkippableTheory]

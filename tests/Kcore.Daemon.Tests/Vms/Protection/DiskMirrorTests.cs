@@ -30,6 +30,7 @@ public sealed partial class DiskMirrorTests(ITestOutputHelper output) : IAsyncLi
     private ServedCopy? _second;
     private DiskMirror _mirror = null!;
     private Func<CancellationToken, Task> _sendFirmware = _ => Task.CompletedTask;
+    private Func<CancellationToken, Task> _afterFailedRead = _ => Task.CompletedTask;
 
     /// <summary>What the labels of the copies would say.</summary>
     private Dictionary<string, string> Bases => new[] { (Name: VmDisk.Boot, _copy.Base), (_data.Name, _second?.Base) }
@@ -82,7 +83,11 @@ public sealed partial class DiskMirrorTests(ITestOutputHelper output) : IAsyncLi
         MirroredDisk[] data = second is null ? [] : [Mirrored(VmSample.DiskAt(_data.Name, DataPath), second)];
         return new DiskMirror(_monitor, 7, [Mirrored(Boot, _copy), .. data], TimeProvider.System);
 
-        MirroredDisk Mirrored(Disk disk, ServedCopy copy) => new(_monitor, _files, 7, disk, copy.ConnectAsync, t => _sendFirmware(t), TimeProvider.System);
+        MirroredDisk Mirrored(Disk disk, ServedCopy copy) =>
+            new(_monitor, _files, 7, disk, copy.ConnectAsync, t => _sendFirmware(t), TimeProvider.System)
+            {
+                AfterFailedRead = t => _afterFailedRead(t),
+            };
     }
 
     private async Task<WrittenDisk> DiskAsync(int seed) => new(_writer, await File.ReadAllBytesAsync(_files.Disk), new Random(seed));
@@ -128,6 +133,11 @@ public sealed partial class DiskMirrorTests(ITestOutputHelper output) : IAsyncLi
         await point.EndAsync(CancellationToken.None);
         Assert.True(expected.AsSpan().SequenceEqual(found), "the backup equals the disk at its moment");
     }
+
+    /// <summary>Returns how many reads, writes and flushes of the guest have failed.</summary>
+    private async Task<long> FailedRequestsAsync() => (await _monitor.ExecuteAsync("query-blockstats", null, default)).EnumerateArray()
+        .SelectMany(drive => drive.GetProperty("stats").EnumerateObject())
+        .Where(counter => counter.Name.StartsWith("failed_", StringComparison.Ordinal)).Sum(counter => counter.Value.GetInt64());
 
     private void AssertEqual(WrittenDisk disk, string when)
     {
