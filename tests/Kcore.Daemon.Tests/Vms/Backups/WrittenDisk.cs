@@ -38,6 +38,9 @@ internal sealed class WrittenDisk(QmpMonitor guest, byte[] content, Random rando
     /// <summary>Begins a write, during which QEMU answers other commands. <see cref="SettleAsync"/> waits for it.</summary>
     public Task BeginWriteAsync(int at, int length, byte value) => WriteAsync("aio_write", at, length, value);
 
+    /// <summary>Begins a read, during which QEMU answers other commands.</summary>
+    public Task BeginReadAsync(int at, int length) => RunAsync(string.Create(CultureInfo.InvariantCulture, $"aio_read -q {at} {length}"));
+
     public Task SettleAsync() => RunAsync("aio_flush");
 
     public Task FlushAsync() => RunAsync("flush");

@@ -52,6 +52,19 @@ public sealed class DriveHealthTests
     }
 
     [Fact]
+    public void A_fault_is_limited_to_storages_unless_all_VMs_need_the_drive_or_it_hangs()
+    {
+        DriveHealth dead = Enumerable.Range(0, 3).Aggregate(Healthy, (health, _) => health.AfterProbe(Second, "EIO", null));
+        DriveHealth hanging = Healthy.AfterWait(DriveHealth.HangLimit, Device);
+        KeyValuePair<string, string>[] storages = [new("archive", "/a"), new("fast", "/b"), new("old", "/a")];
+
+        Assert.Null(DriveWatch.FactOf([], storages));
+        Assert.Equal("archive,old", DriveWatch.FactOf([new("/a", dead)], storages)!.Storages);
+        Assert.Null(DriveWatch.FactOf([new("/a", dead), new("/var/lib/kcore-vm", dead)], storages)!.Storages);
+        Assert.Null(DriveWatch.FactOf([new("/a", hanging)], storages)!.Storages);
+    }
+
+    [Fact]
     public void A_drive_with_two_directories_is_named_once()
     {
         DriveHealth hanging = Healthy.AfterWait(DriveHealth.HangLimit, Device);

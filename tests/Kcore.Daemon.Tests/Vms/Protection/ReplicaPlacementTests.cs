@@ -40,6 +40,21 @@ public sealed class ReplicaPlacementTests
         Assert.True(Assert.Single(Daemon.Vms.ApartFindings.Of([beside], A, now)).Next?.RunsAnywhere);
     }
 
+    [Theory]
+    [InlineData("archive,old", "fast", true)]
+    [InlineData("archive,old", null, true)]
+    [InlineData("archive,old", "old", false)]
+    [InlineData(null, null, false)]
+    public void A_failed_storage_excludes_a_node_only_for_VMs_that_need_it(string? failed, string? needed, bool isAble)
+    {
+        var fact = new DriveFact("a drive fails") { Storages = failed };
+        CatalogSnapshot now = Now(Entry(B, FactKeys.Drive, FactKind.Drive, FactCodec.Encode(fact)));
+        VmRecord vm = Vm with { Disks = [new VmDisk("data", 1 << 20, 0) { MissingStorage = needed }] };
+
+        Assert.Equal(isAble, ReplicaPlacement.Able(vm, A, now).Contains(B));
+        Assert.Equal(isAble, ReplicaMoves.DriveFaultOf(vm, B, now) is null);
+    }
+
     [Fact]
     public void A_VM_that_waits_for_another_NIC_gets_a_copy()
     {
