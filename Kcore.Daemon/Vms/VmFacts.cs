@@ -16,7 +16,7 @@ namespace Kcore.Daemon.Vms;
 
 /// <summary>Publishes the VMs of this node to the other nodes.</summary>
 internal sealed class VmFacts(
-    LocalNode self, IOwnFacts cluster, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, ProtectionService protection,
+    LocalNode self, IOwnFacts cluster, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, OwnerView owner, ProtectedVms vms,
     DriveWatch drives, DriveFailover failover, TimeProvider time, ILogger logger)
     : Upkeep<ImmutableArray<LocalWrite>>("the published state of the virtual machines", time, logger)
 {
@@ -48,7 +48,8 @@ internal sealed class VmFacts(
 
         read.Within(Look);
         read.Read(drives.Failed);
-        IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere).Select(v => FactOf(v, read));
+        IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere)
+            .Select(v => FactOf(v, read.Read(locals.Of(v).Status), HaStatusOf(v, read), FailoverCauseOf(v, read)));
         ImmutableArray<LocalWrite> writes = Difference(self.Id, read.Read(catalog.Current, s => s.View.Vms).View, wanted);
         return writes.IsEmpty ? [] : [writes];
     }
@@ -62,16 +63,7 @@ internal sealed class VmFacts(
         return null;
     }
 
-    private VmFact FactOf(VmRecord vm, Watch read)
-    {
-        LocalVm local = locals.Of(vm);
-        read.Read(local.DiskMark.Evidence);
-        VmFact fact = FactOf(vm, read.Read(local.Status));
-        string? cause = failover.SoughtFor(vm);
-        return fact with { SeeksFailover = cause is not null, FailoverCause = FactText.Shortened(cause) };
-    }
-
-    private VmFact FactOf(VmRecord vm, VmStatus status) => new(
+    private VmFact FactOf(VmRecord vm, VmStatus status, HaStatus? ha, string? failoverCause) => new(
         vm.Id, vm.Name, vm.Spec.Cpus, vm.Spec.MemoryBytes, vm.DiskBytes ?? 0, status.State, status.Reason, nics.AttachmentsOf(vm),
         vm.CreatedAt.ToUnixTimeMilliseconds())
     {
@@ -83,7 +75,30 @@ internal sealed class VmFacts(
         Destination = vm.Phase == VmPhase.Leaving ? vm.Move?.Peer : null,
         After = vm.Spec.After?.Vm,
         Instance = FactText.Shortened(nics.InstanceOf(vm)),
+        SeeksFailover = failoverCause is not null,
+        FailoverCause = FactText.Shortened(failoverCause),
         StartedAt = Math.Max(0, status.StartedAt?.ToUnixTimeSeconds() ?? 0),
-        Cover = protection.Describe(vm) switch { null => VmCover.None, { IsComplete: true } => VmCover.Complete, _ => VmCover.Incomplete },
+        Cover = ha switch { null => VmCover.None, { State: HaState.Protected } => VmCover.Complete, _ => VmCover.Incomplete },
+        HaState = ha?.State ?? HaState.Unknown,
+        HaCause = FactText.Shortened(ha?.Cause?.Text),
     };
+
+    private string? FailoverCauseOf(VmRecord vm, Watch read)
+    {
+        read.Read(locals.Of(vm).DiskMark.Evidence);
+        return failover.SoughtFor(vm);
+    }
+
+    /// <summary>Prefers the text of the last event. A number in the present text would change the fact again and again.</summary>
+    private HaStatus? HaStatusOf(VmRecord vm, Watch read)
+    {
+        if (vm.Protection is null)
+        {
+            return null;
+        }
+
+        HaStatus recorded = read.Read(vms.Of(vm).Recorded);
+        HaStatus present = owner.StatusOf(vm);
+        return present.IsLike(recorded) ? recorded : present;
+    }
 }

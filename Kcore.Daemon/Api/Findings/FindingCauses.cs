@@ -60,7 +60,12 @@ internal sealed class FindingCauses(ImmutableArray<FindingInfo> all, CatalogSnap
     private FindingInfo? FailedDriveOf(FindingInfo finding, string node) => _found[("drives", "failed", null)].FirstOrDefault(drive =>
         FindingTitles.PeerOf(drive) is var failed && (failed == node || failed == FindingTitles.PeerOf(finding)
             || (finding is { Severity: FindingInfos.Warning, Vms: [var vm] }
-                && now.View.Protections.Values.Any(row => row.Name == vm.Name && now.NameOf(row.Copy) == failed))));
+                && now.View.Protections.Values.Any(row => row.Name == vm.Name && now.NameOf(row.Copy) == failed)))
+        && (finding is not { Severity: FindingInfos.Warning, Vms: [_, ..] } || AffectsAllVms(failed)));
+
+    /// <summary>The catalog does not show which storages a VM needs, so a failed storage explains no warning about a VM.</summary>
+    private bool AffectsAllVms(string? node) =>
+        !now.Gossip.Members.Members.Any(member => member.Name == node && FailedDrives.Of(member.Id, now)?.Storages is not null);
 
     private FindingInfo? CutOf(FindingInfo finding, string node)
     {

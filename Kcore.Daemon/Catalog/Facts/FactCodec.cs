@@ -33,6 +33,7 @@ internal static partial class FactCodec
         new FactType<ClusterAddressFact>(FactKind.ClusterAddress, _ => FactKeys.ClusterAddress, ClusterAddress),
         new FactType<HostBridgeFact>(FactKind.HostBridge, _ => FactKeys.HostBridge, HostBridge),
         new FactType<LinksFact>(FactKind.Links, _ => FactKeys.Links, Links),
+        new FactType<AdvertisedFact>(FactKind.Advertised, _ => FactKeys.Advertised, Advertised),
         new FactType<ImageFact>(FactKind.Image, f => FactKeys.Image(f.Name), Image),
         new FactType<PoolFact>(FactKind.Pool, f => FactKeys.Pool(f.Network), Pool),
         new FactType<LeaseFact>(FactKind.Lease, f => FactKeys.Lease(f.AttachmentId), Lease),
@@ -220,12 +221,16 @@ internal static partial class FactCodec
             SeeksFailover = f.OptionalFlag(19, v?.SeeksFailover),
             Apart = f.OptionalText(20, v?.Apart),
             Destination = f.OptionalId(21, v?.Destination?.Value) is { } destination ? new NodeId(destination) : null,
+            HaState = KnownHaState(f.OptionalNumber(22, (ulong?)v?.HaState)),
+            HaCause = f.OptionalText(23, v?.HaCause),
             FailoverCause = f.OptionalText(24, v?.FailoverCause),
         };
 
         // Validate the name, because nodes that the VM moves to use it in unit and file names.
         return v ?? (ObjectName.IsValid(vm.Name) ? vm : throw new WireFormatException("not the name of a VM"));
     }
+
+    private static HaState KnownHaState(ulong number) => number <= (ulong)HaState.FailingOver ? (HaState)number : HaState.Unknown;
 
     private static ImageFact Image(ref MapFields f, ImageFact? v) => new(
         f.Text(1, v?.Name, byte.MaxValue),

@@ -53,8 +53,6 @@ internal sealed class DriveFailover(
         return drives.FaultOf(vm) ?? (vms.Of(vm).Loss is null ? locals.Of(vm).DiskMark.Error ?? AbsenceOf(vm) : null);
     }
 
-    public bool IsSought(VmRecord vm) => SoughtFor(vm) is not null;
-
     /// <summary>
     /// On the owner, before a replica stops counting. A failing drive also interrupts the mirror, and the replica is then the only good
     /// disk. Marked disks keep their replica only while it can start the VM, because their guest could otherwise run without HA.

@@ -336,7 +336,7 @@ internal sealed class ReplicaSource(
 
         if (!guard.End(vm.Name, process))
         {
-            known.Synchronization.Wait(ProtectionVerdict.Unguarded);
+            known.Synchronization.Wait(HaCause.NoWatchdog.Text);
             return false;
         }
 
