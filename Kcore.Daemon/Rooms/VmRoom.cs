@@ -145,6 +145,7 @@ internal static class VmRoom
             .AddUpkeep<DriveWatch>()
             .AddUpkeep<RootWatch>()
             .AddUpkeep<DriveFacts>()
+            .AddUpkeep<DiskErrorLoop>()
             .AddUpkeep<VmFacts>();
     }
 

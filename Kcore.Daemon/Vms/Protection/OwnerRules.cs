@@ -62,6 +62,9 @@ internal static class OwnerRules
         { Guest: GuestPresence.Present, IsDaemonStopping: true } => HaCause.DaemonStops,
         { Guest: GuestPresence.Present, IsPeerStopping: true } => HaCause.PeerStops,
         { Guest: GuestPresence.Present } when s.Unconfirmed > IdleTimeout => HaCause.ReplicaSilent(s.ReplicaNode),
+
+        // The further causes only make way for a new replica.
+        { IsDiskMarked: true } => null,
         { Guest: GuestPresence.Off, IsReplicaNodeRemoved: true } => HaCause.ReplicaNodeRemoved,
         { Guest: GuestPresence.Off } when s.Unconfirmed > OffTimeout => HaCause.ReplicaSilent(s.ReplicaNode),
         _ => s.ReplicaMove,

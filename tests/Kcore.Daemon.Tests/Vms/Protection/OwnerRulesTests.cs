@@ -33,6 +33,17 @@ public sealed class OwnerRulesTests
     }
 
     [Fact]
+    public void A_marked_disk_gives_up_its_replica_only_for_its_guest()
+    {
+        OwnerInputs marked = Running with { IsDiskMarked = true };
+
+        Assert.Equal(OwnerStep.Rest, StepOf(marked with { ReplicaMove = HaCause.Maintenance("node-b") }));
+        Assert.Equal(OwnerStep.Rest, StepOf(Off with { IsDiskMarked = true, Unconfirmed = TimeSpan.FromHours(1) }));
+        Assert.Equal(OwnerStep.Degrade, StepOf(marked with { Mirror = MirrorState.Silent }));
+        Assert.Equal(OwnerStep.Degrade, StepOf(marked with { IsDaemonStopping = true }));
+    }
+
+    [Fact]
     public void Each_cause_of_a_degradation_has_its_name()
     {
         (OwnerInputs Inputs, string Reason)[] cases =
