@@ -89,11 +89,15 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
     {
         node.Machine.Note($"guest {guest.Vm} gets a read error");
         VmRecord? vm = node.Hears(node) ? node.Find(guest.Vm) : null;
-        if (vm is not null && !promises.IsRewound && Promises.IsProtected(node, vm))
+        if (vm is not null && !promises.IsRewound && Promises.IsProtected(node, vm) && !HasJustLeftDrive(node, vm))
         {
             Scheduler.Fail($"a protected guest gets the error of a bad sector ({guest.Vm} on {node.Name})");
         }
     }
+
+    /// <summary>The rule against flapping delays a second failover from a drive.</summary>
+    private static bool HasJustLeftDrive(SimulatedNode node, VmRecord vm) =>
+        node.Daemon!.Get<AutomaticSteps>().WaitOf(vm.Id, StepReason.DriveFailed) > TimeSpan.Zero;
 
     /// <summary>A guest without HA waits for these drives too. The fault of any other drive is no excuse.</summary>
     private static bool HasFaultyDrive(SimulatedNode node, VmRecord vm) =>
@@ -134,6 +138,12 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
     private void CheckGuest(SimulatedNode node, SimulatedQemu guest)
     {
         (TimeSpan ran, TimeSpan unpaused, TimeSpan? excused) = _guests.GetValueOrDefault(guest, (Now, Now, null));
+
+        if (guest.Blocks.Disks.Any(disk => !disk.File.Content.BadPages.IsEmpty) && guest.Guest.HasReadBadSector)
+        {
+            // The guest waits for its failover, where one without HA would get an error.
+            _troubleAt = Now;
+        }
 
         // A daemon that stops leaves the guest as it is.
         if (MayStandStill(node, guest) || (node.Daemon is null && Now - excused < LongestWait))

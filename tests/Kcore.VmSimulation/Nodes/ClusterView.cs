@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using System.Runtime.CompilerServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
@@ -30,6 +31,9 @@ internal sealed class ClusterView(SimulatedNode node, SimulatedProcess daemon) :
     public Published<CatalogSnapshot> Current { get; } = new(new(new GossipView(new MembershipView(0, node.Id, []), [], 0, 0), CatalogView.Empty));
 
     public Published<ClusterState> State { get; } = new(new ClusterState(ClusterPhase.Member, new ClusterRef(9, 1), [], null));
+
+    /// <summary>As <see cref="ClusterLedger.Votes"/>.</summary>
+    public Published<StrongBox<bool>> Votes { get; } = new(new StrongBox<bool>(node.Cluster.Log.Voters.Contains(node)));
 
     public Detours Detours { get; } = new();
 
@@ -71,6 +75,12 @@ internal sealed class ClusterView(SimulatedNode node, SimulatedProcess daemon) :
         foreach (SimulatedNode dead in node.Cluster.Nodes.Where(other => StatusOf(other) == MemberStatus.Dead))
         {
             Array.ForEach([.. daemon.Resources.Where(r => r is PipeEnd { Peer: SimulatedProcess peer } && peer.Machine == dead.Machine)], r => r.Dispose());
+        }
+
+        bool votes = Log.Voters.Contains(node) && !node.HasLogStopped;
+        if (votes != Votes.Current.Value)
+        {
+            Votes.Replace(new StrongBox<bool>(votes));
         }
 
         FollowCuts();

@@ -68,6 +68,7 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
         LedgerResult result = State.Apply((ulong)_entries.Count, CommandCodec.Encode(command)).Result;
         (_facts, _protections) = (null, null);
         cluster.Scheduler.Note($"log {_entries.Count}: {Describe(command)} {(result as LedgerResult.Refused)?.Text}");
+        cluster.Nodes.ForEach(node => node.HasLogStopped |= !node.CanVote);
         cluster.Spread();
         return result;
     }

@@ -85,6 +85,7 @@ internal sealed class SimulatedNics(SimulatedNode node, ClusterView view, Attach
         ((Actor)Time).Deliver(() => (node.Machine.Devices, node.IsDrained) = (["bridge", .. here.Select(nic => nic.Device)], isDrained));
         var self = new NodeFact(node.Name, new IPAddress([192, 0, 2, (byte)node.Id.Value]), false, "0.1.0", 1500, "eth0", true, Drained: isDrained);
         self = self with { Level = FeatureLevel.Current, IsWitness = node.IsWitness, VxlanDisabled = node.IsWitness };
+        self = self with { Votes = read.Read(view.Votes).Value };
         object[] facts = node.IsWitness ? [self] : [self, Claim, new ParticipationFact(Claim.Uid, ObjectState.Ready, null), .. here.Select(FactOf)];
         view.Publish(
             entry => (FactKind)entry.Kind is not (FactKind.Vm or FactKind.Drive or FactKind.Step), facts.Select(FactCodec.Publish));

@@ -55,6 +55,9 @@ internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine
     /// <summary>Whether its Raft log can confirm entries. On a full drive it can, because it has reserved space.</summary>
     public bool CanVote => !machine.SystemDrive.IsDead;
 
+    /// <summary>Whether its Raft log has failed to write. Until an entry arrives, the daemon knows nothing of a dead drive.</summary>
+    public bool HasLogStopped { get; set; }
+
     public bool CanStore => machine.SystemDrive is { IsFull: false, IsDead: false };
 
     /// <summary>The stored records, also while no daemon runs.</summary>
@@ -90,6 +93,7 @@ internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine
 
         if (Daemon is null)
         {
+            HasLogStopped = false;
             (Epoch, StartedAt) = (Epoch + 1, cluster.Scheduler.Now);
             machine.Note($"starts its daemon{(machine.Systemd is null ? " without systemd" : "")}");
             StateDatabase database = CopyOf(Stored);

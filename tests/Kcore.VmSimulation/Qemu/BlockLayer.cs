@@ -89,7 +89,7 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
         {
             NodeName = n.Name,
             Parent = n is { Second: null, Child: { } child } ? new { NodeName = child.Name } : null,
-            Stats = new { rd_bytes = 0, failed_wr_operations = n.FailedWrites },
+            Stats = new { rd_bytes = 0 },
         }),
         "query-block-exports" => _exports.Select(e => new { e.Id }),
         "query-jobs" => _mirrors.Select(m => new { m.Id, m.Status, m.Error, CurrentProgress = 0, TotalProgress = m.Disk.Bytes }),

@@ -29,8 +29,6 @@ internal sealed class GraphNode(string name, string driver)
 
     public List<Bitmap> Bitmaps { get; } = [];
 
-    public long FailedWrites { get; set; }
-
     /// <summary>This node, its child, and so on.</summary>
     public IEnumerable<GraphNode> Chain => Child is null ? [this] : Child.Chain.Prepend(this);
 

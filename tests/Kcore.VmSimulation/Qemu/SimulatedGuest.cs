@@ -80,8 +80,7 @@ internal sealed class SimulatedGuest(SimulatedQemu qemu)
         catch (IOException)
         {
             // The drives have rerror=report.
-            disk.FailedWrites++;
-            qemu.Notify("BLOCK_IO_ERROR", new { NodeName = disk.Name, Nospace = false });
+            qemu.Notify("BLOCK_IO_ERROR", new { NodeName = disk.Name, Operation = "read", Reason = "Input/output error" });
             qemu.Process.Deliver(() => qemu.Process.Machine.ReadFails?.Invoke(qemu));
         }
     }
@@ -117,10 +116,6 @@ internal sealed class SimulatedGuest(SimulatedQemu qemu)
             if (DiskSpace.IsFull(e))
             {
                 qemu.State = "io-error";
-            }
-            else
-            {
-                disk.FailedWrites++;
             }
 
             if (!qemu.Process.Machine.Volumes.Any(volume => volume.HasFailed))
