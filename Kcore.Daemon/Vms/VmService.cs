@@ -47,7 +47,8 @@ internal sealed class VmService(
             Identity = request.Hardware?.IdentityOr(MachineIdentity.New()) ?? admission.NewIdentity(),
             Machine = request.Hardware is null && machine is null ? null : host.Machines?.Nearest(machine),
             IsTunedForWindows = admission.Tunes(request.Os),
-            Protection = protection.Begin(request.Name, request.Nics.Select(n => n.Network), request.Disks, request.Protect, request.CopyOn),
+            Protection = protection.Begin(
+                request.Name, request.Nics.Select(n => n.Network), request.Disks, request.Protect, request.CopyOn),
         };
         VmProcessor? processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host);
         asked = asked with { Spec = asked.Spec with { Processor = processor } };

@@ -13,7 +13,8 @@ namespace Kcore.Daemon.Vms.Copies;
 /// <param name="Reconnect">Opens further connections. If it is null, the relay ends with the first one.</param>
 /// <param name="BeforeWrite">Each request of QEMU waits for this. A failure counts as a lost connection.</param>
 internal sealed record RelayTarget(
-    PeerConnection? First, Func<CancellationToken, Task<PeerConnection>>? Reconnect = null, Func<CancellationToken, Task>? BeforeWrite = null)
+    PeerConnection? First, Func<CancellationToken, Task<PeerConnection>>? Reconnect = null,
+    Func<CancellationToken, Task>? BeforeWrite = null)
 {
     /// <summary>Called when the disk of this node has failed a read. The error, and all later requests of the guest, wait for it.</summary>
     public Func<CancellationToken, Task>? AfterFailedRead { get; init; }
@@ -388,7 +389,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
         }
     }
 
-    /// <summary>QEMU reads the replica only if the disk of this node has failed. The relay serves no data, so the guest gets an error.</summary>
+    /// <summary>QEMU reads the replica only if the disk has failed. The relay serves no data, so the guest gets an error.</summary>
     /// <exception cref="EndOfStreamException">QEMU disconnects, or sends a request that only this daemon may use.</exception>
     private static CopyReply? ReplyTo(RequestPiece piece) => piece.Request.Command switch
     {

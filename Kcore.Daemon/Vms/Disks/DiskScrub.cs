@@ -3,7 +3,7 @@ using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Disks;
 
-/// <summary>Reads all data of the disks of one VM from their drives, to find unreadable blocks. A guest may use the disks meanwhile.</summary>
+/// <summary>Reads all data of the disks of one VM, to find unreadable blocks. A guest may use the disks meanwhile.</summary>
 internal sealed class DiskScrub
 {
     private const int PieceBytes = 1 << 20;

@@ -112,7 +112,7 @@ internal sealed class DriveFailover(
 
     private bool IsImminent(VmRecord? vm) => vm is not null && NeedsReplica(vm) && CanReplicaStart(vm) && !IsPausing(vm);
 
-    /// <summary>Whether the node of the replica would accept the failover of marked disks, at the latest after <see cref="StepRule"/>.</summary>
+    /// <summary>Whether the node of the replica accepts the failover of marked disks, at the latest after the pause.</summary>
     private bool CanReplicaStart(VmRecord vm)
     {
         CatalogSnapshot now = catalog.Current.Current;

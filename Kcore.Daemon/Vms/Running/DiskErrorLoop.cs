@@ -20,7 +20,7 @@ internal enum DiskErrorWork
     Forget,
 }
 
-/// <param name="Vm">Part of the identity of the step, so that a change of the VM, such as a restore, ends the pause after a failure.</param>
+/// <param name="Vm">Identifies the step, so that a change of the VM, such as a restore, ends the pause after a failure.</param>
 internal sealed record DiskErrorStep(VmRecord Vm, DiskErrorWork Work);
 
 /// <summary>Stores each <see cref="DiskErrorMark"/> beside its disks, and ends it when all their data can be read again.</summary>

@@ -14,7 +14,7 @@ internal sealed record DiskEvidence
 {
     public static DiskEvidence None { get; } = new();
 
-    /// <summary>The first request that has failed, as a clause such as "its disk has failed a read". Null if the disks have no mark.</summary>
+    /// <summary>The first request that has failed, as a clause such as "its disk has failed a read". Null without a mark.</summary>
     public string? Error { get; init; }
 
     /// <summary>Whether a backup has ended in a way that an unreadable block can cause.</summary>
@@ -81,7 +81,7 @@ internal sealed class DiskErrorMark(Action<string> marked)
     /// <summary>Asks for a scrub, which marks the disks if a block is unreadable.</summary>
     public void Suspect() => Change(e => e with { IsSuspect = true, At = Host.Uptime });
 
-    /// <summary>Takes the mark from the label, which an earlier daemon may have written. Reads the label only until this succeeds.</summary>
+    /// <summary>Takes the mark from the label, which an earlier daemon may have written. Only the first success counts.</summary>
     /// <returns>As <see cref="Error"/>.</returns>
     public string? Recall(VmRecord vm, DiskLabels labels)
     {
