@@ -68,6 +68,7 @@ internal static class VmRoom
             .AddSingleton<ReplicaChecks>()
             .AddSingleton<ReplicaConfirmations>()
             .AddSingleton<StoppingNodes>()
+            .AddSingleton<FailoverRisks>()
             .AddSingleton<OwnerView>()
             .AddSingleton<OwnerSteps>()
             .AddSingleton<Fencing>()

@@ -3,7 +3,7 @@ using Microsoft.Data.Sqlite;
 
 namespace Kcore.Daemon.Storage;
 
-/// <summary>Records of this node in the state database, with a snapshot of all of them. Every change is stored durably before it is published.</summary>
+/// <summary>Records of this node in the state database, with a snapshot of all of them. A change is stored durably before it is published.</summary>
 /// <typeparam name="TSet">The snapshot. A change that leaves it equal is not stored.</typeparam>
 internal abstract class RecordTable<TSet>(StateDatabase database, TSet stored)
     where TSet : class
@@ -22,8 +22,9 @@ internal abstract class RecordTable<TSet>(StateDatabase database, TSet stored)
 
     /// <summary>Makes a decision based on the current records and stores it, as one atomic step. Two concurrent calls can therefore not take the same name.</summary>
     /// <param name="decide">Returns what to change, or null to change nothing.</param>
+    /// <param name="postpone">If given, it receives a change that cannot be stored, and the change is published nevertheless.</param>
     /// <exception cref="StorageException">Nothing was changed.</exception>
-    protected T? Change<T>(Func<TSet, T?> decide, Func<TSet, T, TSet> apply, Action<SqliteConnection, T> store)
+    protected T? Change<T>(Func<TSet, T?> decide, Func<TSet, T, TSet> apply, Action<SqliteConnection, T> store, Action<T>? postpone = null)
     {
         lock (Turn)
         {
@@ -36,11 +37,22 @@ internal abstract class RecordTable<TSet>(StateDatabase database, TSet stored)
             TSet after = apply(before, change);
             if (!after.Equals(before))
             {
-                database.Write(c => store(c, change));
+                try
+                {
+                    Write(c => store(c, change));
+                }
+                catch (StorageException) when (postpone is not null)
+                {
+                    postpone(change);
+                }
+
                 Current.Replace(after);
             }
 
             return change;
         }
     }
+
+    /// <exception cref="StorageException">Nothing was stored.</exception>
+    protected void Write(Action<SqliteConnection> store) => database.Write(store);
 }

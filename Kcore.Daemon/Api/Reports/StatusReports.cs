@@ -90,7 +90,7 @@ internal sealed class StatusReports(
     {
         QuorumView view = quorum.Current;
         LedgerStatus? status = ledger.Status;
-        int seen = view.Voters.Count(v => v.IsSeen);
+        int working = view.Voters.Count(v => VoterFaults.Of(v, now) is null);
         return new ConsensusStatus(
             RoleOf(status),
             view.Leader is { } leader ? now.NameOf(leader) : null,
@@ -100,7 +100,7 @@ internal sealed class StatusReports(
             [.. view.Voters.Select(v => v.Name)],
             view.HasQuorum,
             [.. view.Voters.Where(v => !v.IsSeen).Select(v => v.Name)],
-            view.HasQuorum ? Math.Max(0, seen - ((view.Voters.Length / 2) + 1)) : 0,
+            view.HasQuorum ? Math.Max(0, working - ((view.Voters.Length / 2) + 1)) : 0,
             view.HasQuorum ? null : view.Since);
     }
 

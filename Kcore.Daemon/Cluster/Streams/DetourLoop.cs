@@ -5,7 +5,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Cluster.Streams;
 
-/// <summary>Probes the direct way to each node with a detour, until it works or the node is gone. Without detours, it is idle.</summary>
+/// <summary>
+/// Probes the direct way to each node with a detour, until it works or the node is gone. It probes other nodes once for each request.
+/// </summary>
 internal sealed class DetourLoop(PeerConnector connector, Func<NodeId, Member?> find, TimeProvider time, ILogger logger)
     : Upkeep<NodeId>("the connections through other nodes", time, logger)
 {
@@ -27,20 +29,23 @@ internal sealed class DetourLoop(PeerConnector connector, Func<NodeId, Member?> 
 
     protected override TimeSpan Settling => Pause;
 
-    protected override IEnumerable<NodeId> Due(Watch read) => read.Read(connector.Detours.All).Keys;
+    protected override IEnumerable<NodeId> Due(Watch read) =>
+        read.Read(connector.Detours.All).Keys.Union(read.Read(connector.Detours.Requested));
 
     protected override async Task<StepFailure?> DoAsync(NodeId step, CancellationToken token)
     {
         NodeId? relay = null;
+        bool isUnreachable = false;
         if (find(step) is { } peer)
         {
             await using PeerStream? stream =
                 await TryAsync(connector.OpenDirectAsync(peer.RaftEndpoint, step, Pause, token))
                 ?? await TryAsync(connector.OpenAsync(peer.RaftEndpoint, step, Pause, token));
             relay = stream?.Relay;
+            isUnreachable = stream is null && find(step) is { Status: MemberStatus.Alive };
         }
 
-        connector.Detours.Note(step, relay, isCut: true);
+        connector.Detours.NoteProbe(step, relay, isUnreachable);
         return null;
     }
 

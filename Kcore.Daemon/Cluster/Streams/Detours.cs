@@ -15,8 +15,34 @@ internal sealed class Detours
     private const int OthersMax = 2;
 
     private readonly Lock _turn = new();
+    private volatile ImmutableHashSet<NodeId> _unreachable = [];
 
     public Published<ImmutableDictionary<NodeId, Detour>> All { get; } = new(ImmutableDictionary<NodeId, Detour>.Empty);
+
+    /// <summary>The nodes that <see cref="DetourLoop"/> should probe once, although they have no detour.</summary>
+    public Published<ImmutableHashSet<NodeId>> Requested { get; } = new([]);
+
+    /// <summary>Whether the last probe has reached a living node neither directly nor through a relay.</summary>
+    public bool IsUnreachable(NodeId node) => _unreachable.Contains(node);
+
+    public void RequestProbes(IEnumerable<NodeId> nodes)
+    {
+        lock (_turn)
+        {
+            Requested.Replace(Requested.Current.Union(nodes));
+        }
+    }
+
+    /// <param name="relay">Null if the direct way works, or none.</param>
+    public void NoteProbe(NodeId node, NodeId? relay, bool isUnreachable)
+    {
+        lock (_turn)
+        {
+            Note(node, relay, isCut: true);
+            _unreachable = isUnreachable ? _unreachable.Add(node) : _unreachable.Remove(node);
+            Requested.Replace(Requested.Current.Remove(node));
+        }
+    }
 
     public bool IsCut(NodeId node) => All.Current.GetValueOrDefault(node) is { IsCut: true };
 

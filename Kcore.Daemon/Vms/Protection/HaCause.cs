@@ -46,6 +46,9 @@ internal sealed record HaCause(string Reason, string Text)
 
     public static HaCause PeerStops { get; } = new(nameof(PeerStops), "kcored stops on the node of its replica, or on a voter that it needs");
 
+    /// <summary>Whether the node of the replica has failed to keep it current.</summary>
+    public bool IsFaultOfReplica => Reason is nameof(ReplicaSilent) or nameof(ReplicaLost);
+
     public static HaCause OwnerFault(string fault) => new(nameof(OwnerFault), fault);
 
     public static HaCause FailedOver(string former) => new(nameof(FailedOver), $"it has failed over from node {former}");

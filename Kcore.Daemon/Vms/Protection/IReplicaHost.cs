@@ -111,6 +111,11 @@ internal sealed record ReplicaAnswer(string? Obstacle, DateTimeOffset? ComparedA
 {
     /// <summary>The NAS of the replica, as from <see cref="DiskServers.Of"/>. Null from older versions.</summary>
     public string[]? Servers { get; init; }
+
+    /// <summary>As from <see cref="FailoverRisks.LackOfQuorum"/>. Null from older versions, as is <see cref="LackOfSpace"/>.</summary>
+    public string? LackOfQuorum { get; init; }
+
+    public string? LackOfSpace { get; init; }
 }
 
 /// <summary>What a node has of a VM.</summary>

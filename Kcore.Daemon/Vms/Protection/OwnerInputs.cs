@@ -48,6 +48,9 @@ internal sealed record OwnerInputs(NodeId Self, ProtectionFact? Row, GuestPresen
 
     public MirrorState Mirror { get; init; }
 
+    /// <summary>Whether an earlier daemon has made the mirror. That daemon may have let writes complete without the replica.</summary>
+    public bool IsMirrorInherited { get; init; }
+
     /// <summary>The VM is being migrated, renamed, rolled back or deleted.</summary>
     public bool IsBusy { get; init; }
 

@@ -104,6 +104,7 @@ internal static class OwnerRules
         ({ HasLease: true, IsPaused: true }, _) => new(OwnerStep.Continue, HaCause.MayRun),
         ({ Mirror: not MirrorState.Whole }, _) => new(OwnerStep.Degrade, HaCause.ReplicaSilent(s.ReplicaNode)),
         ({ Row: { IsComplete: true, IsClaimed: false } }, _) => OwnerDecision.Rest,
+        ({ Row.IsComplete: false, IsMirrorInherited: true }, _) => new(OwnerStep.Degrade, HaCause.ReplicaNotCounted),
         _ => CountReplica(s),
     };
 

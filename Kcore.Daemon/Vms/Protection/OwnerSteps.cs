@@ -140,10 +140,17 @@ internal sealed class OwnerSteps(
         }
 
         source.Diverge(vm);
-        VmRecord? degraded = table.Change(vm, Degraded);
+
+        // The Raft log has the decision, so the guest need not wait for free space. After a crash, the rules degrade the VM again.
+        VmRecord? degraded = table.ChangeEvenIfFull(vm, Degraded);
         if (degraded is { Protection.IsAlone: true })
         {
             known.NoteDegraded();
+            if (!vm.Protection.IsAlone && cause.IsFaultOfReplica && vm.Protection.Peer is { } peer)
+            {
+                known.ChangeReview(review => review.AfterLoss(peer, Host.Uptime));
+            }
+
             await source.ReleaseAsync(vm, token);
         }
 

@@ -42,11 +42,11 @@ internal sealed class OwnerView(
         RunningProcess? hypervisor = inputs.Guest == GuestPresence.Present ? locals.Of(vm).Status.Current.Process : null;
         var evidence = new ProtectionEvidence(
             peer is null || inputs.IsReplicaNodeRemoved ? null : now.Gossip.Members.Find(peer.Value),
-            peer is null ? null : ReplicaMoves.DriveFaultOf(peer.Value, now),
+            peer is null ? null : ReplicaMoves.DriveFaultOf(peer.Value, now) ?? NetworkFaults.Of(vm, peer.Value, now),
             known.Confirmation,
             IsMirrored: hypervisor is null || (known.MirrorOf(hypervisor) == MirrorState.Whole && known.Disk is { IsConnected: true }),
             HasWatchdog: hypervisor is null || hypervisor == known.Guarded,
-            quorum.Current.Voters);
+            QuorumRule.LackWithout(self.Id, quorum.Current.Voters, voter => VoterFaults.Of(voter, now)));
         return HaStates.Of(inputs, new Degradation(known.FirstCause, known.Synchronization.IsUnderWay(Host.Uptime)), evidence);
     }
 
@@ -62,6 +62,7 @@ internal sealed class OwnerView(
             IsDegraded = vm.Protection.IsAlone,
             HasLease = !vms.AreLeasesRevoked && Host.Uptime < known.LeaseEnd,
             Mirror = mirror == MirrorState.Whole && known.Disk is { IsSilent: true } ? MirrorState.Silent : mirror,
+            IsMirrorInherited = !known.HasTransferred,
             IsBusy = vm.Phase != VmPhase.Ready,
             IsChangingDisks = jobs.Has(vm.Name, Job.Change),
             IsDaemonStopping = vms.DaemonStop.IsCompleted,

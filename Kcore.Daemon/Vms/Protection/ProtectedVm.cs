@@ -19,6 +19,15 @@ internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstac
 {
     /// <summary>As from <see cref="DiskServers.Doubt"/>. Unlike an obstacle, it prevents no failover.</summary>
     public string? CommonServer { get; init; }
+
+    /// <summary>As <see cref="ReplicaAnswer.LackOfQuorum"/>. It prevents no failover from an owner that still votes.</summary>
+    public string? LackOfQuorum { get; init; }
+
+    /// <summary>As <see cref="ReplicaAnswer.LackOfSpace"/>. It prevents no failover, because root may have reserved space.</summary>
+    public string? LackOfSpace { get; init; }
+
+    /// <summary>As <see cref="ReplicaAnswer.FitsAlone"/>.</summary>
+    public bool FitsAlone { get; init; }
 }
 
 /// <summary>
@@ -34,6 +43,7 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     private TimeSpan _inDoubtUntil = inDoubtUntil;
     private TimeSpan _flushedAt;
+    private ReplicaReview _review = new();
 
     /// <summary>Null if no hypervisor has a mirror.</summary>
     private Mirror? _mirror;
@@ -45,6 +55,8 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     private Tuple<VmRecord, VmRecord>? _equal;
 
     public Synchronization Synchronization { get; } = new();
+
+    public ReplicaReview Review => _review;
 
     /// <summary>As <see cref="Degradation.FirstCause"/>.</summary>
     public HaCause FirstCause { get; private set; } = HaCause.ReplicaIncomplete;
@@ -95,6 +107,9 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     /// <summary>Whether the hypervisor may have a mirror. It refuses to resize the disks meanwhile.</summary>
     public bool IsMirroring => _mirror is { Hypervisor.IsAlive: true };
+
+    /// <summary>Whether this daemon has completed a replica of the VM.</summary>
+    public bool HasTransferred { get; private set; }
 
     public bool IsMirrorWhole => _mirror is { IsWhole: true };
 
@@ -158,15 +173,27 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     {
         NoteMirror(hypervisor, isWhole: true);
         (_flushedAt, Loss) = (Host.Uptime, null);
+        HasTransferred = true;
         Synchronization.Succeed();
     }
+
+    public void ChangeReview(Func<ReplicaReview, ReplicaReview> change) => ImmutableInterlocked.Update(ref _review, change);
 
     public void NoteCheckpoint() => _flushedAt = Host.Uptime;
 
     public void NoteCheck(TimeSpan at, string? diskFault) => (CheckedAt, DiskFault) = (at, diskFault);
 
-    public void Confirm(Confirmation asked, ReplicaAnswer answer) =>
-        (Confirmation, ComparedAt) = (asked with { Obstacle = answer.Obstacle }, answer.ComparedAt);
+    public void Confirm(Confirmation asked, ReplicaAnswer answer)
+    {
+        ComparedAt = answer.ComparedAt;
+        Confirmation = asked with
+        {
+            Obstacle = answer.Obstacle,
+            FitsAlone = answer.FitsAlone,
+            LackOfQuorum = answer.LackOfQuorum,
+            LackOfSpace = answer.LackOfSpace,
+        };
+    }
 
     public void NoteComparison(TimeSpan uptime) => _comparedAtUptime = uptime;
 

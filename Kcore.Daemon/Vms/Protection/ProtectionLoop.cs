@@ -17,7 +17,7 @@ namespace Kcore.Daemon.Vms.Protection;
 internal sealed partial class ProtectionLoop(
     LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ICatalog catalog, StoppingNodes stopping, OwnerView view,
     OwnerSteps steps, Fencing fencing, VmOwnership ownership, ReplicaSource source, ReplicaChecks checks, HaEvents events,
-    TimeProvider time, ILogger logger)
+    ReplicaMoves moves, TimeProvider time, ILogger logger)
     : Upkeep<ProtectionStep>("the copies of protected VMs", time, logger, longestPause: TimeSpan.FromSeconds(15))
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
@@ -44,6 +44,11 @@ internal sealed partial class ProtectionLoop(
         foreach (ProtectionStep step in here.SelectMany(vm => DueOf(vm, now, read)))
         {
             yield return step;
+        }
+
+        if (!read.Read(table.Postponed).IsEmpty)
+        {
+            yield return new ProtectionStep.Store();
         }
 
         if (Array.TrueForAll(here, vm => vm.Protection is null))
@@ -75,11 +80,12 @@ internal sealed partial class ProtectionLoop(
         await (step switch
         {
             ProtectionStep.Renew => fencing.RenewAsync(token),
+            ProtectionStep.Store => StoreAsync(),
             ProtectionStep.Succeed succeed => ownership.SucceedAsync(succeed.Vm, token),
             ProtectionStep.End end => EndAsync(end.Row, token),
             ProtectionStep.Act act => ActAsync(act, token),
             ProtectionStep.Tend tend => source.TendAsync(tend.Vm, token),
-            ProtectionStep.Check check => checks.RunAsync(check.Peer, check.Vms, token),
+            ProtectionStep.Check check => CheckAsync(check, token),
             ProtectionStep.Record record => events.RecordAsync(record.Vm, record.Status),
             _ => throw new InvalidOperationException($"unknown step {step}"),
         });
@@ -179,6 +185,18 @@ internal sealed partial class ProtectionLoop(
         bool isOff = status.Process is null && ReplicaSource.PresenceOf(status) == GuestPresence.Off;
         bool hasJustStopped = isOff && known is { WasOff: false, DiskFault: null } && !vm.Protection!.IsAlone;
         return hasJustStopped || Host.Uptime - known.CheckedAt >= ProtectionVerdict.Interval;
+    }
+
+    private async Task StoreAsync()
+    {
+        await Task.Yield();
+        table.StorePostponed();
+    }
+
+    private Task CheckAsync(ProtectionStep.Check check, CancellationToken token)
+    {
+        moves.Review(check.Vms);
+        return checks.RunAsync(check.Peer, check.Vms, token);
     }
 
     private Task EndAsync(ProtectionFact row, CancellationToken token) =>

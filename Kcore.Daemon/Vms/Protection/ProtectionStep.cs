@@ -17,6 +17,12 @@ internal abstract record ProtectionStep
         public override object Key => typeof(Renew);
     }
 
+    /// <summary>Stores the records for which the database had no space.</summary>
+    public sealed record Store : ProtectionStep
+    {
+        public override object Key => typeof(Store);
+    }
+
     /// <summary>Takes the row of a VM that has moved to this node.</summary>
     public sealed record Succeed(VmRecord Vm) : ProtectionStep
     {

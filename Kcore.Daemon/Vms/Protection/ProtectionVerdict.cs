@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-using Kcore.Daemon.Ledger;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
@@ -9,8 +7,9 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <param name="PeerFault">What that node reports about a part that the VM would need there. Null if all work.</param>
 /// <param name="IsMirrored">Whether no guest runs, or its mirrors are connected with the replica.</param>
 /// <param name="HasWatchdog">Whether no guest runs, or its watchdog is armed.</param>
+/// <param name="LackOfQuorum">As from <see cref="QuorumRule"/>, with what the owner knows. It learns of most faults of voters first.</param>
 internal sealed record ProtectionEvidence(
-    Member? Peer, string? PeerFault, Confirmation Confirmation, bool IsMirrored, bool HasWatchdog, ImmutableArray<VoterView> Voters);
+    Member? Peer, string? PeerFault, Confirmation Confirmation, bool IsMirrored, bool HasWatchdog, string? LackOfQuorum);
 
 /// <summary>Decides whether a VM is protected: if its node lost power now, it would start elsewhere with every flushed write. Pure.</summary>
 internal static class ProtectionVerdict
@@ -34,8 +33,9 @@ internal static class ProtectionVerdict
         { Confirmation.CommonServer: { } server } => HaCause.DryRunFailed(server),
         { IsMirrored: false } => HaCause.NotMirrored(s.ReplicaNode),
         { HasWatchdog: false } => HaCause.NoWatchdog,
-        _ when e.Voters.Count(v => v.IsSeen && v.Node != s.Self) <= e.Voters.Length / 2 =>
-            HaCause.NoQuorum(string.Join(", ", e.Voters.Select(v => $"{v.Name} ({v.Status})"))),
+        { LackOfQuorum: { } voters } => HaCause.NoQuorum(voters),
+        { Confirmation.LackOfQuorum: { } voters } => HaCause.NoQuorum(voters),
+        { Confirmation.LackOfSpace: { } lack } => HaCause.DryRunFailed(lack),
         _ => null,
     };
 }

@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class ReplicaConfirmations(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, ReplicaStore store, VmArrivals arrivals,
-    HypervisorHost hypervisors)
+    HypervisorHost hypervisors, FailoverRisks risks)
 {
     /// <summary>Reading the hypervisors starts programs, so their list is used for this long unless it lacks something.</summary>
     private static readonly TimeSpan Freshness = TimeSpan.FromMinutes(10);
@@ -86,6 +86,8 @@ internal sealed class ReplicaConfirmations(
         return new ReplicaAnswer(obstacle ?? lack, comparedAt, FitsAlone: lack is not null && vm.Spec.MemoryBytes <= free)
         {
             Servers = _servers.Of(vm),
+            LackOfQuorum = vm.Protection?.Peer is { } owner ? risks.LackOfQuorum(owner) : null,
+            LackOfSpace = risks.LackOfSpace(),
         };
     }
 

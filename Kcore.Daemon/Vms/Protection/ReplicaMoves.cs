@@ -2,14 +2,18 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Streams;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>Takes replicas away from nodes that are alive, but have a failed drive or no direct connection with this node.</summary>
+/// <summary>
+/// Takes replicas away from nodes that are alive. A node with a failed drive or without a direct connection cannot keep a replica. A node
+/// with one of the faults of <see cref="ReplicaReview"/> can, so it keeps the replica unless a better node exists.
+/// </summary>
 internal sealed class ReplicaMoves(
-    LocalNode self, ICatalog catalog, Detours detours, AutomaticSteps steps, VmOwnership ownership, TimeProvider time)
+    LocalNode self, ICatalog catalog, ProtectedVms vms, Detours detours, AutomaticSteps steps, VmOwnership ownership, TimeProvider time)
 {
     /// <summary>How long a node with a failed drive may take to answer. A replica on another drive of this node can still count.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(5);
@@ -31,10 +35,27 @@ internal sealed class ReplicaMoves(
 
         NodeId Choose(CatalogSnapshot now)
         {
-            fault = vm.Protection?.Peer is { } present ? DriveFaultOf(present, now) ?? CutOf(present, now) : null;
-            return fault is not null && ObstacleOf(vm, now) is { } obstacle
-                ? throw Errors.Precondition($"{fault}, and {obstacle}", Remedy.ShowStatus)
-                : ReplicaPlacement.Choose(vm, self.Id, refused, now, detours.IsCut);
+            NodeId? present = vm.Protection?.Peer;
+            fault = present is null ? null : WhyLeave(vm, present.Value, now);
+            NodeId[] better = present is null || fault is not null ? [.. Better(vm, now)] : [];
+            bool IsExcluded(NodeId node) => better is [] ? detours.IsCut(node) : !better.Contains(node);
+            return ReplicaPlacement.Choose(vm, self.Id, refused, now, IsExcluded);
+        }
+    }
+
+    /// <summary>Notes the present faults of the nodes with the replicas of these VMs. Call this at each check.</summary>
+    public void Review(IEnumerable<VmRecord> checkedVms)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        foreach (VmRecord vm in checkedVms.Where(v => v.Protection?.Peer is not null))
+        {
+            ProtectedVm known = vms.Of(vm);
+            NodeId peer = vm.Protection!.Peer!.Value;
+            string? networkFault = NetworkFaults.Of(vm, peer, now);
+
+            // If the memory is short only for all VMs together, all their replicas would leave at once.
+            string? obstacle = vm.Protection.IsAlone || known.Confirmation.FitsAlone ? null : known.Confirmation.Obstacle;
+            known.ChangeReview(review => review.AfterCheck(peer, networkFault, obstacle, Host.Uptime));
         }
     }
 
@@ -54,8 +75,14 @@ internal sealed class ReplicaMoves(
             return HaCause.Maintenance(now.NameOf(peer));
         }
 
-        string? fault = DriveFaultOf(peer, now);
-        return fault is not null && ObstacleOf(vm, now) is null ? HaCause.ReplicaNodeFault(fault) : null;
+        string? drive = DriveFaultOf(peer, now);
+        if (drive is not null)
+        {
+            return ObstacleOf(vm, now) is null ? HaCause.ReplicaNodeFault(drive) : null;
+        }
+
+        string? lasting = vms.Of(vm).Review.LastingFaultOf(peer);
+        return lasting is not null && CanImprove(vm, now) ? HaCause.ReplicaNodeFault(lasting) : null;
     }
 
     /// <summary>Performs requests to a node. With a hanging drive, that node would neither answer them nor end them.</summary>
@@ -81,6 +108,29 @@ internal sealed class ReplicaMoves(
     /// <returns>Null if the drives of the node work.</returns>
     public static string? DriveFaultOf(NodeId peer, CatalogSnapshot now) =>
         FailedDrives.FaultOf(peer, now) is { } fault ? $"node {now.NameOf(peer)} reports that {fault}" : null;
+
+    /// <summary>Returns why the next replica is not on the present node. Null if it stays there.</summary>
+    /// <exception cref="RefusedException">The node cannot keep the replica, which may not move either.</exception>
+    private string? WhyLeave(VmRecord vm, NodeId present, CatalogSnapshot now)
+    {
+        string? failure = DriveFaultOf(present, now) ?? CutOf(present, now);
+        if (failure is not null)
+        {
+            string? obstacle = ObstacleOf(vm, now);
+            return obstacle is null ? failure : throw Errors.Precondition($"{failure}, and {obstacle}", Remedy.ShowStatus);
+        }
+
+        ReplicaReview review = vms.Of(vm).Review;
+        string? fault = review.LastingFaultOf(present) ?? review.UnreliabilityOf(present, now.NameOf(present), Host.Uptime);
+        return fault is not null && CanImprove(vm, now) ? fault : null;
+    }
+
+    private bool CanImprove(VmRecord vm, CatalogSnapshot now) => ObstacleOf(vm, now) is null && Better(vm, now).Any();
+
+    /// <summary>Returns the other nodes that can keep the replica, and have no known fault.</summary>
+    private IEnumerable<NodeId> Better(VmRecord vm, CatalogSnapshot now) => ReplicaPlacement.Able(vm, self.Id, now)
+        .Where(node => node != vm.Protection?.Peer && !detours.IsCut(node) && !vms.Of(vm).Review.Left.Contains(node))
+        .Where(node => NetworkFaults.Of(vm, node, now) is null);
 
     private string? CutOf(NodeId peer, CatalogSnapshot now) =>
         detours.IsCut(peer) ? $"node {self.Name} has no direct connection with node {now.NameOf(peer)}" : null;

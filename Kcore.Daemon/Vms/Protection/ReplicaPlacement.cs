@@ -66,9 +66,10 @@ internal static class ReplicaPlacement
 
     /// <summary>Returns the node for the copy. It stays the same as long as this node can keep it.</summary>
     /// <param name="refused">Nodes that have refused the copy, for example for lack of space. They are asked again when all have refused.</param>
-    /// <param name="isCut">Whether the node of the VM has no direct connection with another one.</param>
+    /// <param name="isExcluded">Whether a node is no choice, for a reason that the catalog does not show.</param>
     /// <exception cref="RefusedException">No node can keep the copy, or the one that the user has chosen cannot.</exception>
-    public static NodeId Choose(VmRecord vm, NodeId self, ISet<NodeId> refused, CatalogSnapshot now, Func<NodeId, bool>? isCut = null)
+    public static NodeId Choose(
+        VmRecord vm, NodeId self, ISet<NodeId> refused, CatalogSnapshot now, Func<NodeId, bool>? isExcluded = null)
     {
         CheckVersions(vm.Name, now);
         if (vm.Protection is { IsChosen: true, Peer: { } chosen })
@@ -77,7 +78,7 @@ internal static class ReplicaPlacement
             return chosen;
         }
 
-        NodeId[] able = [.. Able(vm, self, now).Where(n => isCut?.Invoke(n) != true)];
+        NodeId[] able = [.. Able(vm, self, now).Where(n => isExcluded?.Invoke(n) != true)];
         if (able.All(refused.Contains))
         {
             refused.Clear();

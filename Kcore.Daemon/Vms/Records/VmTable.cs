@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
 using Microsoft.Data.Sqlite;
 
@@ -9,6 +10,9 @@ namespace Kcore.Daemon.Vms.Records;
 /// <summary>The VMs of this node.</summary>
 internal sealed class VmTable(StateDatabase database) : RecordTable<VmSet>(database, Read(database))
 {
+    /// <summary>The VMs whose records wait for <see cref="StorePostponed"/>.</summary>
+    public Published<ImmutableHashSet<UInt128>> Postponed { get; } = new([]);
+
     /// <param name="decide">Receives the current VMs and returns the record to store, or null to store nothing.</param>
     public VmRecord? Change(Func<VmSet, VmRecord?> decide) => Change(
         decide,
@@ -23,6 +27,27 @@ internal sealed class VmTable(StateDatabase database) : RecordTable<VmSet>(datab
 
     /// <summary>Changes one VM. Does nothing if the VM was deleted, even if a new one has the same name.</summary>
     public VmRecord? Change(VmRecord vm, Func<VmRecord, VmRecord> change) => Change(now => now.Find(vm.Name) is { } present && present.Id == vm.Id ? change(present) : null);
+
+    /// <summary>Changes one VM also if the database is full. Only for a change whose loss in a crash is harmless.</summary>
+    public VmRecord? ChangeEvenIfFull(VmRecord vm, Func<VmRecord, VmRecord> change) => Change(
+        now => now.Find(vm.Id) is { } present ? change(present) : null,
+        (now, changed) => new VmSet(now.Records.SetItem(changed.Name, changed)),
+        Put,
+        postpone: changed => Postponed.Replace(Postponed.Current.Add(changed.Id)));
+
+    /// <exception cref="StorageException">The records stay postponed.</exception>
+    public void StorePostponed()
+    {
+        lock (Turn)
+        {
+            foreach (VmRecord vm in Postponed.Current.Select(Current.Current.Find).OfType<VmRecord>())
+            {
+                Write(connection => Put(connection, vm));
+            }
+
+            Postponed.Replace([]);
+        }
+    }
 
     /// <param name="phase">Removes the record only in this phase, if it is given.</param>
     public void Remove(VmRecord vm, VmPhase? phase = null) => Change(

@@ -38,7 +38,7 @@ public sealed class FloorTests
 
         // Commands call LocalVms, which checks the phase.
         {
-            "VmTable.Change VmTable.Remove",
+            "VmTable.Change VmTable.ChangeEvenIfFull VmTable.Remove",
             "Records Running VmRollback Moves OwnerSteps ReplicaSource ReplicaStore ReplicaIntake VmOwnership VmStandby"
         },
     };

@@ -84,6 +84,17 @@ public sealed class PeerRelayTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_requested_probe_finds_a_cut_that_no_connection_has_met()
+    {
+        var loop = new DetourLoop(_connector, _ => _unreachable, TimeProvider.System, NullLogger.Instance);
+        _connector.Detours.RequestProbes([_target.Id]);
+        _running.Add(loop.RunAsync(_stop.Token));
+
+        await _connector.Detours.Requested.WhenAsync(requested => requested.IsEmpty, default).WaitAsync(Until.Patience);
+        Assert.Equal(new Detour(_relay.Id, IsCut: true), _connector.Detours.All.Current[_target.Id]);
+    }
+
+    [Fact]
     public async Task A_cut_is_a_finding_until_the_direct_way_is_back()
     {
         Member known = _unreachable;

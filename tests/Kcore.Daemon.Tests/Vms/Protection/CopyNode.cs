@@ -4,6 +4,8 @@ using System.Runtime.InteropServices;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Streams;
+using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
@@ -65,13 +67,18 @@ internal sealed class CopyNode : IAsyncDisposable
             new GuestReceiver(_node.Self, VmSample.OwnerOf(Table), Directories, runner, _hypervisors, null!, null!, time),
             new AttachmentTable(_database.Database), null!, _node.Events, time);
         _intake = new ReplicaIntake(_node.Self, _node.Catalog, Table, Directories, Disks, Disposal, Store, Arrivals);
-        Confirmations = new ReplicaConfirmations(_node.Self, _node.Catalog, Table, Directories, Store, Arrivals, _hypervisors);
+        var risks = new FailoverRisks(_node.Self, new NodeOptions { DataDir = _directory }, _node.Catalog, Voters, Detours);
+        Confirmations = new ReplicaConfirmations(_node.Self, _node.Catalog, Table, Directories, Store, Arrivals, _hypervisors, risks);
         Know();
     }
 
     public NodeId Id => _node.Self.Id;
 
     public ReplicaConfirmations Confirmations { get; }
+
+    public FixedVoters Voters { get; } = new();
+
+    public Detours Detours { get; } = new();
 
     public VmDirectories Directories { get; }
 

@@ -1,5 +1,4 @@
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
@@ -12,19 +11,15 @@ public sealed class HaStatesTests
     private static readonly ProtectionFact Row = new(9, "web-01", A, B, IsComplete: true, IsClaimed: false);
     private static readonly OwnerInputs Inputs = new(A, Row, GuestPresence.Present) { HasLease = true, ReplicaNode = "node-b" };
     private static readonly Degradation Earlier = new(HaCause.DiskChange, IsSyncing: false);
-    private static readonly VoterView VoterA = new(A, "node-a", "alive");
-    private static readonly VoterView VoterB = new(B, "node-b", "alive");
-    private static readonly VoterView VoterC = new(C, "node-c", "alive");
     private static readonly Member Peer = Member(B);
     private static readonly Confirmation Confirmed = new(TimeSpan.Zero, Peer.Epoch, null);
     private static readonly ProtectionEvidence Good =
-        new(Peer, PeerFault: null, Confirmed, IsMirrored: true, HasWatchdog: true, [VoterA, VoterB, VoterC]);
+        new(Peer, PeerFault: null, Confirmed, IsMirrored: true, HasWatchdog: true, LackOfQuorum: null);
 
     [Fact]
     public void A_VM_is_protected_only_with_a_recent_confirmation_a_watchdog_and_a_quorum_without_its_node()
     {
         Assert.Equal(new HaStatus(HaState.Protected, null), HaStates.Of(Inputs, Earlier, Good));
-        Assert.Equal(HaState.Protected, HaStates.Of(Inputs, Earlier, Good with { Voters = [VoterB] }).State);
         (OwnerInputs Inputs, ProtectionEvidence Evidence, string Text)[] bad =
         [
             (Inputs with { Row = null }, Good, "does not know the VM"),
@@ -38,8 +33,9 @@ public sealed class HaStatesTests
             (Inputs, Good with { Confirmation = Confirmed with { Obstacle = "no memory" } }, "no memory"),
             (Inputs, Good with { Confirmation = Confirmed with { CommonServer = "on one NAS" } }, "on one NAS"),
             (Inputs, Good with { HasWatchdog = false }, "fencing"),
-            (Inputs, Good with { Voters = [VoterA, VoterB, VoterC with { Status = "dead" }] }, "node-c (dead)"),
-            (Inputs, Good with { Voters = [VoterA] }, "no quorum"),
+            (Inputs, Good with { LackOfQuorum = "node-c (dead)" }, "no quorum would be left: node-c (dead)"),
+            (Inputs, Good with { Confirmation = Confirmed with { LackOfQuorum = "node-c" } }, "no quorum"),
+            (Inputs, Good with { Confirmation = Confirmed with { LackOfSpace = "is full" } }, "is full"),
         ];
         Assert.All(bad, b =>
         {

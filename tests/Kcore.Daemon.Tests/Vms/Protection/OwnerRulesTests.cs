@@ -33,6 +33,16 @@ public sealed class OwnerRulesTests
     }
 
     [Fact]
+    public void A_mirror_of_an_earlier_daemon_does_not_make_a_replica_count_again()
+    {
+        // That daemon has released the guest with a full database, and has ended before it had removed the mirror.
+        OwnerInputs uncounted = Running with { Row = Complete with { IsComplete = false } };
+        Assert.Equal(OwnerStep.CountReplica, StepOf(uncounted));
+        Assert.Equal(OwnerStep.Degrade, StepOf(uncounted with { IsMirrorInherited = true }));
+        Assert.Equal(OwnerStep.Rest, StepOf(Running with { IsMirrorInherited = true }));
+    }
+
+    [Fact]
     public void Each_cause_of_a_degradation_has_its_name()
     {
         (OwnerInputs Inputs, string Reason)[] cases =

@@ -1,3 +1,4 @@
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Tests.Catalog;
@@ -30,6 +31,35 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
         ConfirmationResult[] answers = await _node.Confirmations.ConfirmAsync([Report with { Copy = 2 }, Report], default);
 
         Assert.Equal([(false, ErrorCode.NotFound), (true, null)], answers.Select(a => (a.Answer is { Obstacle: null }, a.Refusal?.Code)));
+    }
+
+    [Fact]
+    public async Task A_voter_that_is_reached_only_through_the_owner_does_not_count()
+    {
+        _node.Voters.Nodes = [TestFacts.B, TestFacts.C, new NodeId(13)];
+        Assert.Null(await LackOfQuorumAsync());
+        Assert.Equal([TestFacts.C, new NodeId(13)], _node.Detours.Requested.Current.Order());
+
+        _node.Detours.NoteProbe(TestFacts.C, relay: TestFacts.B, isUnreachable: false);
+        Assert.Contains("reaches it only through", await LackOfQuorumAsync(), StringComparison.Ordinal);
+        _node.Detours.NoteProbe(TestFacts.C, relay: null, isUnreachable: true);
+        Assert.Contains("cannot connect to it", await LackOfQuorumAsync(), StringComparison.Ordinal);
+        _node.Detours.NoteProbe(TestFacts.C, relay: new NodeId(77), isUnreachable: false);
+        Assert.Null(await LackOfQuorumAsync());
+    }
+
+    [Fact]
+    public async Task A_voter_whose_log_is_not_durable_does_not_count()
+    {
+        _node.Voters.Nodes = [TestFacts.C];
+        var witness = new NodeFact("witness", IPAddress.Parse("192.0.2.12"), true, "0.3.0", 1500, "eth0", Votes: true);
+        _node.Know(OfWitness(witness));
+        Assert.Null(await LackOfQuorumAsync());
+
+        _node.Know(OfWitness(witness with { Votes = false }));
+        Assert.Contains("its Raft log does not work", await LackOfQuorumAsync(), StringComparison.Ordinal);
+        _node.Know(OfWitness(witness), OfWitness(new DriveFact("the drive fails")));
+        Assert.Contains("drive has failed", await LackOfQuorumAsync(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -121,4 +151,12 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
     private void Change(Func<VmRecord, VmRecord> change) => _node.Table.Change(_node.Record, change);
 
     private async Task<string?> ObstacleAsync() => (await _node.Confirmations.AcceptAsync(Report, default)).Obstacle;
+
+    private static CatalogEntry OfWitness(object fact)
+    {
+        LocalWrite write = FactCodec.Publish(fact);
+        return TestFacts.Entry(TestFacts.C, write.Key, (FactKind)write.Kind, write.Value);
+    }
+
+    private async Task<string?> LackOfQuorumAsync() => (await _node.Confirmations.AcceptAsync(Report, default)).LackOfQuorum;
 }

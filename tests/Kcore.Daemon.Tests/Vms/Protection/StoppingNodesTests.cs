@@ -1,5 +1,3 @@
-using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
@@ -14,7 +12,7 @@ public sealed class StoppingNodesTests : IAsyncLifetime
     private static readonly VmRecord Running = VmSample.Record, Off = Running with { IsWanted = false };
 
     private readonly LoneNode _node = new();
-    private readonly Voters _voters = new();
+    private readonly FixedVoters _voters = new() { Nodes = [A, B, C] };
     private readonly StoppingNodes _stopping;
 
     public StoppingNodesTests()
@@ -80,14 +78,5 @@ public sealed class StoppingNodesTests : IAsyncLifetime
     {
         StopNote note = _stopping.Notes.Current[node];
         _stopping.Notes.Replace(_stopping.Notes.Current.SetItem(node, note with { At = note.At - by }));
-    }
-
-    private sealed class Voters : IQuorum
-    {
-        public NodeId? Dead { get; set; }
-
-        public QuorumView Current => new(true, A, [.. new[] { A, B, C }.Select(v => new VoterView(v, v.Short, v == Dead ? "dead" : "alive"))], null);
-
-        public RefusedException NoQuorum(string what, string last, string? give = null) => throw new NotSupportedException();
     }
 }
