@@ -1,10 +1,12 @@
 using System.Collections.Immutable;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Disks;
@@ -13,11 +15,17 @@ namespace Kcore.Daemon.Vms.Disks;
 /// Probes the drives with the daemon's state and the disks of its VMs. Each step is the probe of one directory. This loop opens no file
 /// and changes no record, so it goes on while a drive hangs.
 /// </summary>
-internal sealed class DriveWatch(NodeOptions node, VmDirectories directories, VmTable table, TimeProvider time, ILogger logger)
+internal sealed class DriveWatch(
+    NodeOptions node, VmDirectories directories, VmTable table, ICatalog catalog, TimeProvider time, ILogger logger)
     : Upkeep<string>("the probes of the drives", time, logger)
 {
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan Often = TimeSpan.FromSeconds(4);
+
+    /// <summary>
+    /// For a system drive that a failover would need. An idle Raft log writes nothing, so only a probe shows that a voter cannot vote.
+    /// </summary>
+    private static readonly TimeSpan ForFailover = TimeSpan.FromSeconds(8);
 
     /// <summary>For directories without protected VMs and replicas, because each probe wears the drive.</summary>
     private static readonly TimeSpan Rarely = TimeSpan.FromMinutes(1);
@@ -82,11 +90,14 @@ internal sealed class DriveWatch(NodeOptions node, VmDirectories directories, Vm
         IEnumerable<VmRecord> vms = read.Read(table.Current).Records.Values;
         HashSet<string> urgent = [.. vms.Where(v => v.Protection is not null).SelectMany(RootsOf), .. Failed.Current.Select(d => d.Key)];
 
+        bool hasPartInFailover = HasPartInFailover(read.Read(catalog.Current, HasPartInFailover));
+
         // The drive of an unused storage may sleep.
         string[] used = [node.DataDir, directories.Data, .. vms.SelectMany(RootsOf)];
         foreach (string directory in used.Union(urgent, StringComparer.Ordinal))
         {
-            TimeSpan interval = urgent.Contains(directory) ? Often : Rarely;
+            TimeSpan usual = hasPartInFailover && directory == node.DataDir ? ForFailover : Rarely;
+            TimeSpan interval = urgent.Contains(directory) ? Often : usual;
             if (HealthOf(directory) is { IsSuspect: false, ProbedAt: { } last } && last + interval - Now is { Ticks: > 0 } left)
             {
                 read.Within(left);
@@ -110,6 +121,14 @@ internal sealed class DriveWatch(NodeOptions node, VmDirectories directories, Vm
 
         Note(step, HealthOf(step).AfterProbe(Now, await probe, drives.Read(step)));
         return null;
+    }
+
+    /// <summary>Whether a failover of any VM would have to write to the Raft log or the database of this node.</summary>
+    private static bool HasPartInFailover(CatalogSnapshot now)
+    {
+        NodeId self = now.Gossip.Members.Self;
+        bool votes = now.View.Nodes.GetValueOrDefault(self) is { Votes: true };
+        return now.View.Protections.Values.Any(row => row.Ending == CopyEnding.None && (votes || row.Copy == self));
     }
 
     private DriveHealth HealthOf(string directory) => _drives.GetValueOrDefault(directory, Unprobed);

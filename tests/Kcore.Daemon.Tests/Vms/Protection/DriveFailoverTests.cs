@@ -239,7 +239,8 @@ public sealed class DriveFailoverTests : ICatalog, IDisposable
         var steps = new AutomaticSteps(self, this, null!, events, _time);
         _locals = new LocalVms(_table, jobs, this, self, events, _time, NullLogger.Instance);
         _vms = new ProtectedVms(_table);
-        _drives = new DriveWatch(new NodeOptions { DataDir = _directories.Runtime }, _directories, _table, _time, NullLogger.Instance);
+        var options = new NodeOptions { DataDir = _directories.Runtime };
+        _drives = new DriveWatch(options, _directories, _table, this, _time, NullLogger.Instance);
         _failover = new DriveFailover(self, this, _table, _locals, _directories, _drives, _vms, jobs, steps, _time);
     }
 
