@@ -102,7 +102,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
     /// <summary>Whether a VM has been protected by a replica on this node, and no fault has damaged the replica since then.</summary>
     public bool HasIntactReplica(SimulatedNode node, UInt128 vm) =>
         !IsRewound && _protectedAt.TryGetValue(vm, out var last) && last.Peer == node.Id
-        && !node.Machine.Volumes.Any(v => v.IsFaulty || v.IsFull)
+        && node.CanStore && !node.Machine.Volumes.Any(v => v.IsFaulty || v.IsFull)
         && (!_damagedAt.TryGetValue(node, out TimeSpan damaged) || last.At - damaged > StatusLag)
         && node.Records.Any(record => record.Id == vm && record.Phase == VmPhase.Standby);
 

@@ -93,12 +93,10 @@ internal sealed partial class Scenes
         await Scheduler.DelayAsync(Scheduler.Between(1, 30));
     });
 
-    /// <summary>A detached disk leaves the directory of the VM in its storage, without a label. An empty disk then fits there.</summary>
+    /// <summary>A VM has a directory in each storage, so an empty disk fits on a full one. Its first label there does not.</summary>
     private async Task AddDiskWhileFullAsync()
     {
         await users.GiveAsync(Command.Stop, wish, owner, peer);
-        await users.GiveAsync(Command.AttachDisk, wish, owner, peer);
-        await users.GiveAsync(Command.DetachDisk, wish, owner, peer);
         Volume storage = owner.Machine.Volumes[1];
         storage.IsFull = true;
         await users.GiveAsync(Command.AttachDisk, wish, owner, peer);
