@@ -104,7 +104,8 @@ public static class RemoteDisk
         catch (IOException e) when (!context.Token.IsCancellationRequested)
         {
             // The client of the daemon would report every such error as a lost connection to the daemon of this host.
-            const string Lost = "the connection to the disk has ended, because the VM was stopped or moved, or a kcored on the way was restarted";
+            const string Lost = "the connection to the disk has ended, because the VM was stopped or moved, "
+                + "a kcored on the way was restarted, or the disk is unreadable";
             throw new InvalidDataException(e is EndOfStreamException || e.InnerException is SocketException ? Lost : e.Message, e);
         }
     }

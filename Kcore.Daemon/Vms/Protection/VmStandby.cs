@@ -326,7 +326,7 @@ internal sealed class VmStandby(
     {
         if (_labels.Of(vm) is { Role: DiskRole.Disk } label)
         {
-            _labels.Write(vm, label with { Role = DiskRole.OutdatedCopy });
+            _labels.Write(vm, label with { Role = DiskRole.OutdatedCopy, Error = null });
         }
     }
 
