@@ -123,13 +123,17 @@ internal sealed class ReplicaChecks(
 
             // Lost or marked disks are no measure for the replica. It counts if it has all flushed writes.
             bool isTrusted = known.DiskFault is null && locals.Of(vm).DiskMark.Recall(vm, _labels) is null;
-            bool isOff = ReplicaSource.PresenceOf(status) == GuestPresence.Off && isTrusted;
-            bool hasStopped = isOff && !known.WasOff;
-            known.WasOff = known.DiskFault is null && ReplicaSource.PresenceOf(status) == GuestPresence.Off;
+            bool isDown = ReplicaSource.PresenceOf(status) == GuestPresence.Off;
+            bool isOff = isDown && isTrusted;
+            bool hasStopped = isDown && !known.WasOff;
+            known.WasOff = isDown && known.DiskFault is null;
             if (hasStopped)
             {
                 guard.Review(vm.Name);
+            }
 
+            if (hasStopped && isTrusted)
+            {
                 // A file system that goes back to a time before the stop then shows an older state than the replica.
                 _labels.Own(vm, h => h.NextFlush());
             }
