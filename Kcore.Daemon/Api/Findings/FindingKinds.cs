@@ -96,6 +96,7 @@ internal static class FindingKinds
         new("paths", "broken", "the tunnel from {nodes} to {peers} loses packets", Link | Cut),
         new("links", "advertised-dead", "the advertised network has failed", Link),
         new("links", "link-dead", "link {name} has failed"),
+        new("links", "link-lossy", "link {name} loses packets"),
         new("links", "not-routed", "the routes through links cannot be set"),
         new("networks", "vlan-silent", "nothing answers in the VLAN of network {name}", Link),
         new("networks", "transit-range-taken", "another cluster uses the transit range"),

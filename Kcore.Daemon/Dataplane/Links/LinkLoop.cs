@@ -100,6 +100,7 @@ internal sealed class LinkLoop(
             }
         });
         var watch = new LinkWatch((long)(Uid.NewRandom() & (long.MaxValue / 2)));
+        var traffic = LinkTraffic.OfHost();
         Surroundings? known = null;
         port.Receiver = sockets.Receive;
         while (Self is { Links: not [] } self && cluster.Current.Cluster == scope)
@@ -116,6 +117,7 @@ internal sealed class LinkLoop(
                 bool hasNews = news.Take() || self != known?.Self || !blocked.Equals(known.Host.Blocked);
                 LinkHost host = hasNews ? LinkHost.Read(kernel, self) with { Blocked = blocked } : known!.Host;
                 known = Observe(self, host, known, kernel, watch, sockets);
+                watch.BusyDevices = traffic.BusyAmong(self.Links.Select(link => link.Device), Now);
                 List<LinkProbe> questions = watch.Round(Now);
                 questions.ForEach(sockets.Ask);
                 if (hasNews || !ReferenceEquals(watch.Sights, Status.Current.Sights) || Status.Current.Refusal is not null)

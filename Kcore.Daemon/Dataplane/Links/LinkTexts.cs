@@ -23,7 +23,7 @@ internal static class LinkTexts
                 new(Check, "not-routed"), Severity.Warning, refusal, Remedy.Run($"ip route show table {LinkRoutes.Table}"));
         }
 
-        foreach (IGrouping<IPNetwork, LinkSight> link in status.Sights.Where(IsFaulty).GroupBy(sight => sight.Path.Link))
+        foreach (IGrouping<IPNetwork, LinkSight> link in status.Sights.Where(IsDeadOrBack).GroupBy(sight => sight.Path.Link))
         {
             LinkSight worst = link.OrderBy(sight => sight.State != LinkState.Dead).First();
             string nodes = Nodes(link.Where(sight => sight.State == worst.State), nameOf);
@@ -32,6 +32,11 @@ internal static class LinkTexts
                 ? $"{Subject(worst.Path)} does not reach {nodes}: {CauseOf(worst, status.Host, nameOf)}"
                 : $"{Subject(worst.Path)} reaches {nodes} again, and is on probation: for 10 s, or for 10 minutes after a second failure";
             yield return new(key, Severity.Warning, text, NextOf(worst.Path, status.Host));
+        }
+
+        foreach (IGrouping<IPNetwork, LinkSight> link in status.Sights.Where(HasLoss).GroupBy(sight => sight.Path.Link))
+        {
+            yield return LossFinding([.. link], nameOf);
         }
     }
 
@@ -43,12 +48,36 @@ internal static class LinkTexts
         select $"traffic to {Nodes(same.Select(c => c.Left).DistinctBy(s => s.Peer), nameOf)} has changed "
             + $"from {same.Key.From} to {same.Key.To}: {cause}";
 
-    private static bool IsFaulty(LinkSight sight) => sight.State is LinkState.Dead or LinkState.Recovering;
+    private static bool IsFaulty(LinkSight sight) => sight.State is LinkState.Dead or LinkState.Recovering or LinkState.Lossy;
+
+    private static bool HasLoss(LinkSight sight) => sight is { State: LinkState.Lossy or LinkState.Recovering, LossPercent: > 0 };
+
+    private static bool IsDeadOrBack(LinkSight sight) => IsFaulty(sight) && !HasLoss(sight);
+
+    /// <param name="sights">Those of one link.</param>
+    private static Finding LossFinding(LinkSight[] sights, Func<NodeId, string> nameOf)
+    {
+        LinkSight worst = sights.OrderBy(sight => sight.State != LinkState.Lossy).ThenByDescending(sight => sight.LossPercent).First();
+        string subject = $"{Subject(worst.Path)} to {Nodes(sights.Where(sight => sight.State == worst.State), nameOf)}";
+        string use = worst.IsInUse ? "is still in use, because no other link works" : "is not used";
+        string text = worst.State == LinkState.Lossy
+            ? $"{subject} loses packets, and {use}: {LossOf(worst)}; check the cables and the NICs"
+            : $"{subject} loses no more packets, and is on probation: for 10 s, or for 10 minutes after a second failure";
+        return new Finding(
+            new FindingKey(Check, "link-lossy", $"link/{worst.Path.Link}"),
+            Severity.Warning,
+            text,
+            Remedy.Run($"ip -s -s link show dev {ShellWord.Of(worst.Path.Own.Device)}"));
+    }
+
+    private static string LossOf(LinkSight sight) =>
+        $"{sight.LossPercent} % of the probes through {sight.Path.Own.Device} get no answer, far more than on the advertised network";
 
     private static string Subject(LinkPath path) => path.IsAdvertised ? "the advertised network" : $"link {path.Link}";
 
     private static string CauseOf(LinkSight sight, LinkHost host, Func<NodeId, string> nameOf) => sight.Path switch
     {
+        _ when HasLoss(sight) => LossOf(sight),
         { Own.Problem: { } problem } => problem,
         var path when host.DeviceOf(path) is not { HasCarrier: true } => $"{path.Own.Device} is switched off or has no carrier",
         var path when host.Blocks(path) => $"the host's firewall drops traffic of the cluster on {path.Own.Device}",

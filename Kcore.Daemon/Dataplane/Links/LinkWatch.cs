@@ -40,6 +40,9 @@ internal sealed class LinkWatch(long round)
 
     public TimeSpan NextRound { get; private set; }
 
+    /// <summary>As from <see cref="LinkTraffic"/>. The probes that these devices lose do not make a link lossy.</summary>
+    public IReadOnlyCollection<string> BusyDevices { get; set; } = [];
+
     /// <param name="gateways">The next hops of the existing routes, by the address of the peer.</param>
     public void Observe(ValueList<LinkPeer> peers, IReadOnlyDictionary<IPAddress, IPAddress> gateways)
     {
@@ -96,13 +99,14 @@ internal sealed class LinkWatch(long round)
             int period = _peers.Count <= Few || _hasDeadLink ? StandbyBeats : 2 * StandbyBeats;
             _doubted.UnionWith(_beats % period == 0 ? Turn(_bySilence, _beats / period) : []);
             _doubted.UnionWith(now >= _probationEnd ? _peers.Values.Where(peer => now >= peer.ProbationEnd) : []);
+            _doubted.UnionWith(_peers.Values.Where(peer => peer.SuspectsLoss).OrderBy(peer => peer.LastAsked).Take(Few));
         }
 
         _round++;
 
         // Hosts that are too busy to answer must not get ever more questions.
         _asked = [.. _doubted.Except(_doubted.Where(peer => peer.IsLate).OrderBy(peer => peer.LastAsked).Skip(Few)).Union(sample)];
-        List<LinkProbe> questions = [.. _asked.SelectMany(peer => peer.Ask(_round, onAllLinks: _doubted.Contains(peer)))];
+        List<LinkProbe> questions = [.. _asked.SelectMany(peer => peer.Ask(_round, onAllLinks: _doubted.Contains(peer), BusyDevices, now))];
         _doubted.ExceptWith(_asked);
         NextRound = isUrgent || _nextBeat < now + _hurry ? now + _hurry : _nextBeat;
         return questions;

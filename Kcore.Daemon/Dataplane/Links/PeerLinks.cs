@@ -12,10 +12,17 @@ internal enum LinkState
 
     /// <summary>The link answers again. Until it has done so for a while, it is used only if no other one works.</summary>
     Recovering,
+
+    /// <summary>One of the two nodes has found a <see cref="LinkLoss"/>. It is used only if no other one works.</summary>
+    Lossy,
 }
 
 /// <summary>The state of one path.</summary>
-internal sealed record LinkSight(NodeId Peer, LinkPath Path, LinkState State, bool IsInUse);
+internal sealed record LinkSight(NodeId Peer, LinkPath Path, LinkState State, bool IsInUse)
+{
+    /// <summary>The share of lost probes while the link is lossy, and during the probation that follows. Otherwise 0.</summary>
+    public int LossPercent { get; init; }
+}
 
 /// <summary>
 /// Judges the links to one peer, and chooses one. A link misses a round only if another link has answered in it. So a stalled or
@@ -54,12 +61,18 @@ internal sealed class PeerLinks
     public long LastAsked => _inUse.LastAsked;
 
     /// <summary>Only then is it urgent to notice a failure of the link in use.</summary>
-    public bool HasAlternative => Array.Exists(_courses, c => c != _inUse && c.State is LinkState.Works or LinkState.Recovering);
+    public bool HasAlternative => Array.Exists(_courses, c => c != _inUse && c.IsUp);
 
-    public IEnumerable<LinkSight> Sights => _courses.Select(c => new LinkSight(Peer.Node, c.Path, c.State, c == _inUse));
+    /// <summary>Whether a link may be lossy, so that all links should be probed in each regular round.</summary>
+    public bool SuspectsLoss => Array.Exists(_courses, c => IsComparable(c) && (c.Loss.IsSuspect || c.LossPercentThere > 0));
+
+    public IEnumerable<LinkSight> Sights =>
+        _courses.Select(c => new LinkSight(Peer.Node, c.Path, c.State, c == _inUse) { LossPercent = c.LossPercent });
 
     /// <summary>When the next probation ends, or the wait for the first answer on a new link. Null if there is none.</summary>
     public TimeSpan? ProbationEnd => _courses.Min(c => c.State == LinkState.Recovering ? c.TrustedFrom : c.KnownFrom);
+
+    private Course Advertised => _courses[^1];
 
     /// <param name="knownFrom">By this time the peer knows of new links too. It cannot answer on them before it does.</param>
     public void Observe(LinkPeer peer, TimeSpan knownFrom)
@@ -74,7 +87,8 @@ internal sealed class PeerLinks
         (Peer, IsInDoubt) = (peer, true);
     }
 
-    public LinkProbe[] Ask(long round, bool onAllLinks)
+    /// <param name="busyDevices">As from <see cref="LinkTraffic"/>.</param>
+    public LinkProbe[] Ask(long round, bool onAllLinks, IReadOnlyCollection<string> busyDevices, TimeSpan now)
     {
         int failing = _courses.Count(c => c.Misses > 0);
         Course[] asked = onAllLinks ? _courses : [_inUse];
@@ -82,18 +96,45 @@ internal sealed class PeerLinks
         {
             (course.IsAsked, course.LastAsked) = (true, round);
             course.LastAnswered ??= round - 1;
+            course.IsBusy = busyDevices.Contains(course.Path.Own.Device, StringComparer.Ordinal);
+            if (IsComparable(course))
+            {
+                course.Loss.Asked(round, isCompared: onAllLinks, now);
+            }
         }
 
         IsInDoubt = false;
-        return [.. asked.Where(c => c.Path.IsUsable).Select(c => new LinkProbe(Peer.Node, c.Path.Link, round, failing))];
+        return
+        [
+            .. from course in asked
+               where course.Path.IsUsable
+               select new LinkProbe(Peer.Node, course.Path.Link, round, failing)
+               {
+                   LossPercent = course.Loss.Percent,
+                   IsBusy = course.IsBusy,
+               },
+        ];
     }
 
     /// <summary>A late answer counts too, because a link with a long queue still works.</summary>
     public void Answered(LinkProbe answer)
     {
-        if (Find(answer.Link) is { } course && answer.Round > course.LastAnswered && answer.Round <= course.LastAsked)
+        Course? course = Find(answer.Link);
+        if (course is null)
+        {
+            return;
+        }
+
+        if (answer.Round > course.LastAnswered && answer.Round <= course.LastAsked)
         {
             (course.IsHeard, course.LastAnswered) = (true, answer.Round);
+        }
+
+        course.Loss.LinkAnswered(answer.Round);
+        if (course == Advertised)
+        {
+            bool isPrompt = course.IsAsked && answer.Round == course.LastAsked;
+            Array.ForEach(_courses, c => c.Loss.AdvertisedAnswered(answer.Round, isPrompt));
         }
     }
 
@@ -102,6 +143,19 @@ internal sealed class PeerLinks
         // A question on a link that does not answer shows that it may work now. Among 100 peers, its own turn can be minutes away.
         IsInDoubt |= IsSilent || question.Failing != _failingThere || Find(question.Link) is { Answers: false, IsHeard: false };
         _failingThere = question.Failing;
+
+        Course? course = Find(question.Link);
+        if (course is null || course == Advertised)
+        {
+            return;
+        }
+
+        IsInDoubt |= question.LossPercent != course.LossPercentThere;
+        course.LossPercentThere = question.LossPercent;
+        if (question.IsBusy)
+        {
+            course.Loss.DiscardPending();
+        }
     }
 
     /// <summary>Evaluates a round in which the peer was asked.</summary>
@@ -113,6 +167,7 @@ internal sealed class PeerLinks
         foreach (Course course in _courses)
         {
             course.KnownFrom = course.IsHeard || (course.IsAsked && now >= course.KnownFrom) ? null : course.KnownFrom;
+            EvaluateLoss(course, now);
             if (course.IsHeard)
             {
                 isNews |= course.State == LinkState.Dead;
@@ -136,17 +191,46 @@ internal sealed class PeerLinks
         return isNews;
     }
 
+    /// <summary>An outage of the link or of the advertised network says nothing about losses, and leaves the verdict as it is.</summary>
+    private bool IsComparable(Course course) => course != Advertised && course.IsUp && Advertised.IsUp;
+
+    private void EvaluateLoss(Course course, TimeSpan now)
+    {
+        if (course.IsBusy || !IsComparable(course))
+        {
+            course.Loss.DiscardPending();
+        }
+
+        // The next question tells the peer of a new verdict.
+        int before = course.Loss.Percent;
+        course.Loss.Evaluate(now);
+        IsInDoubt |= course.Loss.Percent != before;
+    }
+
     private void Choose(TimeSpan now)
     {
         if (IsSilent)
         {
             _inUse = Peer.IsGone ? _courses[^1] : _inUse;
         }
+        else if (_inUse.State == LinkState.Lossy)
+        {
+            LeaveFor(Array.Find(_courses, c => c is { Answers: true, State: LinkState.Works }), now);
+        }
         else if (_inUse.State != LinkState.Dead)
         {
             _inUse = _courses.First(c => c == _inUse || c is { Answers: true, State: LinkState.Works });
         }
-        else if (_courses.Where(c => c.Answers).OrderBy(c => c.State != LinkState.Works).FirstOrDefault() is { } next)
+        else
+        {
+            LeaveFor(_courses.Where(c => c.Answers).OrderBy(c => c.State != LinkState.Works).FirstOrDefault(), now);
+        }
+    }
+
+    /// <param name="next">Null if no link is better than the faulty one in use.</param>
+    private void LeaveFor(Course? next, TimeSpan now)
+    {
+        if (next is not null)
         {
             (_inUse.Wait, _inUse.LeftAt) = (now - _inUse.LeftAt < LongProbation ? LongProbation : Probation, now);
             _inUse = next;
@@ -182,13 +266,37 @@ internal sealed class PeerLinks
 
         public TimeSpan TrustedFrom { get; private set; }
 
-        public bool Answers => Misses == 0 && State is LinkState.Works or LinkState.Recovering;
+        public LinkLoss Loss { get; } = new();
+
+        /// <summary>The verdict in the last question of the peer.</summary>
+        public int LossPercentThere { get; set; }
+
+        /// <inheritdoc cref="LinkSight.LossPercent"/>
+        public int LossPercent { get; private set; }
+
+        public bool IsBusy { get; set; }
+
+        public bool IsUp => State is LinkState.Works or LinkState.Recovering or LinkState.Lossy;
+
+        public bool Answers => Misses == 0 && IsUp;
 
         public void Hit(TimeSpan now)
         {
-            TrustedFrom = State == LinkState.Dead ? now + Wait : TrustedFrom;
-            (State, Wait) = now < TrustedFrom ? (LinkState.Recovering, Wait) : (LinkState.Works, Probation);
+            TrustedFrom = State is LinkState.Dead or LinkState.Lossy ? now + Wait : TrustedFrom;
             Misses = 0;
+            int lossPercent = Math.Max(Loss.Percent, LossPercentThere);
+            if (lossPercent > 0)
+            {
+                (State, LossPercent) = (LinkState.Lossy, lossPercent);
+            }
+            else if (now < TrustedFrom)
+            {
+                State = LinkState.Recovering;
+            }
+            else
+            {
+                (State, Wait, LossPercent) = (LinkState.Works, Probation, 0);
+            }
         }
     }
 }

@@ -56,6 +56,27 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         Assert.Empty(await IpAsync(a, "route show table local proto 107"));
     });
 
+    [SkippableFact]
+    [Trait("Category", "slow")]
+    public Task Both_nodes_leave_a_link_that_loses_packets() => OwnLan.OnAsync(2, output, async lan =>
+    {
+        const string Rules =
+            "table inet mine { chain c { type filter hook prerouting priority 0; iifname eth1 numgen random mod 10 == 0 drop; }; }";
+        (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);
+        LinkSwitch link = await LinkSwitch.CreateAsync(lan, 1, lan.Nodes);
+        await StartAsync(lan);
+        (await a.KctlAsync("set", "cluster", "--link", link.Subnet)).OrThrow();
+        await CarriesAsync(lan, "eth1");
+
+        Assert.Empty(await IpAsync(a, $"netns exec {a.Namespace} nft {Rules}"));
+
+        await Until.SeenAsync(TimeSpan.FromMinutes(3), "the link is left", async () =>
+            (await IpAsync(a, $"route get {b.Address}")).Contains("eth0", StringComparison.Ordinal) ? null : "not yet");
+        await CarriesAsync(lan, "eth0");
+        await SaysAsync(b, $"link {link.Subnet} loses packets", "status");
+        await SaysAsync(a, "% of the probes through eth1 get no answer", "events");
+    });
+
     public void Dispose()
     {
         foreach ((Socket client, Socket server) in _connections)
