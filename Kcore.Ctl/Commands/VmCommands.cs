@@ -154,7 +154,11 @@ internal static class VmCommands
     public static Command BuildMove(Func<ParseResult, Session> open)
     {
         Argument<string?> name = Name();
-        var to = new Option<string?>("--to") { Description = "the target node (default: a suitable one with the most free capacity)", HelpName = "NODE" };
+        var to = new Option<string?>("--to")
+        {
+            Description = "the target node (default: the one with the replica, or a suitable one with the most free capacity)",
+            HelpName = "NODE",
+        };
         var offline = new Option<bool>("--offline") { Description = "shut the VM down first, and start it on the target node" };
         var dryRun = new Option<bool>("--dry-run") { Description = "only check whether the VM can move, and name the node that would get it" };
         var limits = new MoveLimitFlags();

@@ -54,11 +54,19 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
 
     /// <summary>Returns the name of a live node that takes VMs and NICs, for commands that errors suggest. Null if there is none.</summary>
     /// <param name="present">The node that has the VM or NIC now.</param>
-    public string? OtherNode(NodeId present) => Gossip.Members.Members
+    /// <param name="preferred">Comes first if it takes them.</param>
+    public string? OtherNode(NodeId present, NodeId? preferred = null) => Gossip.Members.Members
         .Where(m => m.Status == MemberStatus.Alive && m.Id != present && View.Nodes.TryGetValue(m.Id, out NodeFact? fact) && !fact.Drained && !fact.VxlanDisabled)
-        .Select(m => m.Name)
-        .Order(StringComparer.Ordinal)
-        .FirstOrDefault();
+        .OrderBy(m => m.Id != preferred)
+        .ThenBy(m => m.Name, StringComparer.Ordinal)
+        .FirstOrDefault()?.Name;
+
+    /// <summary>Returns the node with the complete replica of a VM, or null. A migration to that node sends only the changes.</summary>
+    public NodeId? NodeWithReplicaOf(UInt128 vm)
+    {
+        ProtectionFact? row = View.Protections.GetValueOrDefault(vm);
+        return row is { IsComplete: true } ? row.Copy : null;
+    }
 }
 
 /// <summary>Computes a view from every new state of gossip and publishes both together.</summary>

@@ -55,7 +55,8 @@ internal sealed class ApartFindings(LocalNode self, VmTable table, ICatalog cata
         var others = new Occupancy(vm.Name, vm.Spec.Apart, now);
         return others.CompanionsOn(node) is > 0 and var count
             ? ReplicaPlacement.Able(vm, self, now).Where(n => others.CompanionsOn(n) < count)
-                .OrderBy(others.CrowdOn).ThenBy(now.NameOf, StringComparer.Ordinal).Select(now.NameOf).FirstOrDefault()
+                .OrderBy(others.CrowdOn).ThenBy(n => n != VmPlacement.PreferredFor(vm, now))
+                .ThenBy(now.NameOf, StringComparer.Ordinal).Select(now.NameOf).FirstOrDefault()
             : null;
     }
 

@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
@@ -245,7 +246,9 @@ internal sealed class VmAdmission(
         {
             string owner = own?.Name ?? now.View.Vms.First(IsOfVm).Fact.Name;
             string label = own is not null ? NicChoice.LabelOf(own, recorded!) : nic == owner ? network : $"{network}.{nic[^1]}";
-            string? other = now.OtherNode(own is not null ? self.Id : now.View.Vms.First(IsOfVm).Node);
+            string? other = own is not null
+                ? now.OtherNode(self.Id, VmPlacement.PreferredFor(own, now))
+                : now.OtherNode(now.View.Vms.First(IsOfVm).Node);
             throw Errors.Precondition(
                 $"NIC '{nic}' on network '{network}' belongs to VM '{owner}'",
                 vlans is not null ? Remedy.Run($"kctl set vm {owner} --vlans {vlans} --network {label}")

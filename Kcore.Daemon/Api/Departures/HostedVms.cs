@@ -28,8 +28,9 @@ internal static class HostedVms
     {
         VmFact vm = now.View.Origins[node].Vms.First(v => v.Fact.Name == name).Fact;
         bool isLocal = now.View.Nics.Any(n => vm.Attachments.Contains(n.Fact.AttachmentId) && now.View.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Spec.Type == NetworkType.Nat);
+        string? other = now.OtherNode(node, preferred: now.NodeWithReplicaOf(vm.Id));
         return vm.State is not (VmState.Stopped or VmState.Failed) ? Remedy.Stop(name)
-            : !isLocal && now.OtherNode(node) is { } other ? Remedy.Migrate(name, other)
+            : !isLocal && other is not null ? Remedy.Migrate(name, other)
             : Remedy.Run($"kctl delete vm {name}");
     }
 }

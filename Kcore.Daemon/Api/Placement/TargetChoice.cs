@@ -44,7 +44,7 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
         var placement = VmPlacement.Of(vm, self.Id, report.Nodes, now);
         ImmutableArray<RefusingNode> refusing = placement.Refusing;
         IEnumerable<(NodeId Id, NodeUsage)> able = Servers(report, now).Where(node => placement.Nodes.Contains(node.Id));
-        foreach (NodeId node in Reservations.Rank(reservation, vm.Name, vm.Spec, able))
+        foreach (NodeId node in Reservations.Rank(reservation, vm.Name, vm.Spec, able, VmPlacement.PreferredFor(vm, now)))
         {
             try
             {

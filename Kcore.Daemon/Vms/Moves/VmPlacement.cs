@@ -56,6 +56,13 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         }
     }
 
+    /// <summary>
+    /// Returns the node that needs only the changes of a VM, or null. A node that the user has chosen for the replica is not preferred,
+    /// because a move to it ends this choice.
+    /// </summary>
+    public static NodeId? PreferredFor(VmRecord vm, CatalogSnapshot now) =>
+        vm.Protection is { IsChosen: false } ? now.NodeWithReplicaOf(vm.Id) : null;
+
     /// <summary>Checks whether a node is available and has the networks of a VM.</summary>
     /// <exception cref="RefusedException">The VM cannot move to this node.</exception>
     public static void Check(VmRecord vm, NodeId self, NodeId to, CatalogSnapshot now)

@@ -1,6 +1,9 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Departures;
 using Kcore.Daemon.Api.Placement;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using Kcore.TestKit;
@@ -17,7 +20,7 @@ public sealed class ReservationTests
     private readonly Reservations _all;
     private long[] _free = [16, 16, 16];
 
-    public ReservationTests() => _all = new Reservations(() => Snapshot([.. _facts], Member(A), Member(B), Member(C)), _time);
+    public ReservationTests() => _all = new Reservations(Now, _time);
 
     [Fact]
     public void Simultaneous_choices_spread_and_count_once_when_the_catalog_has_them()
@@ -64,11 +67,55 @@ public sealed class ReservationTests
         Assert.Equal(C, Choose("ns-2", "dns"));
     }
 
-    private NodeId Choose(string vm, string? apart = null, Reservation? reservation = null)
+    [Fact]
+    public void The_node_of_a_complete_replica_comes_first_unless_it_was_chosen_lacks_capacity_or_has_a_companion()
+    {
+        _free = [16, 3, 16];
+        Protect(isComplete: false);
+        Assert.Equal(A, ChooseForProtected());
+        Protect(isComplete: true);
+        Assert.Equal([B, A], [ChooseForProtected(), ChooseForProtected(isChosen: true)]);
+
+        _free = [16, 1, 16];
+        Assert.Equal(A, ChooseForProtected());
+
+        _free = [16, 8, 16];
+        _facts.Add(Vm(B, VmFact(2, "ns-2") with { Apart = "dns" }));
+        Assert.Equal([B, A], [ChooseForProtected(), ChooseForProtected("dns")]);
+    }
+
+    [Fact]
+    public void Advice_to_migrate_names_the_node_of_the_replica()
+    {
+        _facts.Add(Vm(C, VmFact(1, "ns-1", VmState.Stopped)));
+        Protect(isComplete: true);
+
+        RefusedException refusal = HostedVms.Refusal(new LocalNode(C, "node-c", false, ""), Now())!;
+
+        Assert.Equal(Remedy.Migrate("ns-1", "node-b").Command, refusal.Problem.Remedy?.Command);
+    }
+
+    private CatalogSnapshot Now() => Snapshot([.. _facts], Member(A), Member(B), Member(C));
+
+    /// <summary>Gives VM 1 of node C its replica on node B.</summary>
+    private void Protect(bool isComplete)
+    {
+        var row = new ProtectionFact(1, "ns-1", C, B, isComplete, false);
+        _facts.RemoveAll(fact => fact.Key == FactKeys.Protection(1));
+        _facts.Add(Entry(NodeId.Raft, FactKeys.Protection(1), FactKind.Protection, FactCodec.Encode(row)));
+    }
+
+    private NodeId ChooseForProtected(string? apart = null, bool isChosen = false)
+    {
+        VmRecord vm = VmSample.Record with { Id = 1, Protection = new VmProtection(B, 1) { IsChosen = isChosen } };
+        return Choose("ns-1", apart, _all.Begin(isDryRun: true), VmPlacement.PreferredFor(vm, Now()));
+    }
+
+    private NodeId Choose(string vm, string? apart = null, Reservation? reservation = null, NodeId? preferred = null)
     {
         NodeId[] nodes = [A, B, C];
         return _all.Rank(
             reservation ?? _all.Begin(isDryRun: false), vm, VmSpec.Default with { Apart = apart },
-            nodes.Select((id, i) => (id, new NodeUsage($"node-{"abc"[i]}", 1, 0, _free[i] * GiB, 0, 0, 0, [])))).First();
+            nodes.Select((id, i) => (id, new NodeUsage($"node-{"abc"[i]}", 1, 0, _free[i] * GiB, 0, 0, 0, []))), preferred).First();
     }
 }

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Vms;
 using Microsoft.Win32.SafeHandles;
 using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
@@ -14,6 +15,23 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
 {
     private const string Vm = "db";
     private const int DataBytes = 128 << 20;
+
+    [Trait("Category", "slow")]
+    [SkippableFact]
+    public Task Maintenance_mode_prefers_the_node_of_the_replica_to_one_with_more_capacity() => RunAsync(output, async c =>
+    {
+        await TestVm.CreateAsync(c.A, Vm, Network, c.Image, ["--firmware", "bios", "--protect"]);
+        await ProtectedAsync(c.A, Vm);
+        LanNode replica = (await c.A.VmAsync(Vm)).Copy!.Node == c.B.Name ? c.B : c.C;
+        (await replica.KctlAsync(
+            "create", "vm", "other", "--network", Network, "--image", c.Image, "--firmware", "bios", "--memory", "1G")).OrThrow();
+        await IsAsync(replica, "other", "Running");
+
+        (await c.A.KctlAsync("node", "drain", c.A.Name, "--move")).OrThrow();
+
+        await IsAsync(replica, Vm, "Running");
+        await ProtectedAsync(replica, Vm);
+    });
 
     [Trait("Category", "slow")]
     [SkippableFact]

@@ -5,7 +5,7 @@ import { Dialog } from "../../kit/Dialog";
 import { Checkbox, Select, useForm } from "../../kit/Form";
 import { command, listOf } from "../../kit/format";
 import { notify } from "../../kit/notices";
-import { ANY_NODE, useNodeChoices } from "./nodeChoices";
+import { ANY_NODE, REPLICA_NODE, useNodeChoices } from "./nodeChoices";
 import { isOn } from "./vm";
 
 /** The dialog follows the migration of one VM. Several all begin at once as tasks, because a queue in the browser would end with the tab. */
@@ -27,7 +27,7 @@ export function MigrateVms({ vms }: { vms: Vm[] }) {
   return (
     <Dialog title={`Migrate ${listOf(vms.map(vm => vm.name), 3)}`} submit="Migrate" onSubmit={migrate} outcome="A VM keeps its disks and its addresses."
       command={only && command("kctl", "migrate", "vm", addressOf(only), ...values.to ? ["--to", values.to] : [], values.offline && "--offline")}>
-      <Select label="To" options={[ANY_NODE, ...choices]} {...field("to")} />
+      <Select label="To" options={[vms.some(vm => vm.replicaNode) ? REPLICA_NODE : ANY_NODE, ...choices]} {...field("to")} />
       {vms.some(isOn) &&
         <Checkbox label="Shut down first" hint="The VM starts again on the other node. This also works between unequal CPUs." {...field("offline")} />}
     </Dialog>

@@ -5,6 +5,9 @@ import { useUsage } from "../nodes/usage";
 /** The option that leaves the choice of the node to the daemon. */
 export const ANY_NODE = { value: "", label: "The node with the most free capacity" };
 
+/** The same option for a migration, which prefers the node of a complete replica. */
+export const REPLICA_NODE = { value: "", label: "The node with the replica, or with the most free capacity" };
+
 /** The nodes that accept VMs, as the options of a choice. */
 export function useNodeChoices() {
   const usages = useUsage();
