@@ -10,7 +10,7 @@ internal sealed record DriveReading(string Name, long Progress);
 /// <summary>The drives below the directories of a host. No call blocks its thread, even if a drive hangs.</summary>
 internal interface IDrives
 {
-    /// <summary>Writes and flushes one block, and leaves no file. The task does not end while the drive hangs.</summary>
+    /// <summary>Writes and flushes one block of a <see cref="ProbeFile"/>. The task does not end while the drive hangs.</summary>
     /// <returns>The error of the drive. Null if it works or is only full, and if the directory does not exist.</returns>
     Task<string?> ProbeAsync(string directory);
 

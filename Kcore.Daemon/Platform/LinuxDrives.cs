@@ -3,7 +3,6 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using Kcore.Netlink.Files;
-using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Platform;
 
@@ -11,11 +10,6 @@ internal sealed class LinuxDrives : IDrives
 {
     /// <summary>The probe does not take the last blocks of a file system.</summary>
     private const long SpareBytes = 1 << 20;
-
-    private const int NotSupported = 95;
-
-    /// <summary>O_RDWR, O_CLOEXEC and O_TMPFILE, which includes the O_DIRECTORY of the architecture (fcntl.h).</summary>
-    private static readonly int Unnamed = 0x480002 | (RuntimeInformation.ProcessArchitecture == Architecture.Arm64 ? 0x4000 : 0x10000);
 
     /// <summary>EIO, ENXIO, ENODEV, ESTALE and EUCLEAN. Also EROFS, because a file system makes itself read-only after an error.</summary>
     private static readonly int[] Faults = [5, 6, 19, 116, 117, 30];
@@ -58,16 +52,6 @@ internal sealed class LinuxDrives : IDrives
         return Column("stat", Writes) - Column("inflight", WritesInFlight);
     }
 
-    private static SafeFileHandle Create(string directory)
-    {
-        int descriptor = LinuxFileSystem.OpenFile(directory, Unnamed, mode: 0), error = Marshal.GetLastPInvokeError();
-        return descriptor >= 0 ? new SafeFileHandle(descriptor, ownsHandle: true)
-            : error != NotSupported ? throw new IOException(directory, error)
-            : File.OpenHandle(
-                Path.Combine(directory, $".probe-{Guid.NewGuid():N}"), FileMode.CreateNew, FileAccess.Write,
-                options: FileOptions.DeleteOnClose);
-    }
-
     private string? Probe(string directory)
     {
         if (FileStatus.Of(directory) is { } status)
@@ -81,7 +65,7 @@ internal sealed class LinuxDrives : IDrives
 
         try
         {
-            using var file = new LinuxFile(Create(directory));
+            using HostFile file = ProbeFile.Open(directory);
             file.Write(new DriveInfo(directory).AvailableFreeSpace > SpareBytes ? Block : []);
             file.Sync();
             return null;
