@@ -107,7 +107,8 @@ internal static class VmRoom
             .AddSingleton<VmRename>()
             .AddSingleton<DiskService>()
             .AddSingleton<VmNicService>()
-            .AddSingleton(p => new HostDevices(new KernelFiles(""), p.GetRequiredService<VmRunner>().Restarts))
+            .AddSingleton(new KernelFiles(""))
+            .AddSingleton(p => new HostDevices(p.GetRequiredService<KernelFiles>(), p.GetRequiredService<VmRunner>().Restarts))
             .AddSingleton<DeviceService>()
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<DeviceService>())
             .AddSingleton<SnapshotCopy>()
@@ -140,6 +141,7 @@ internal static class VmRoom
             .AddUpkeep<ProcessorFacts>()
             .AddUpkeep<DriveWatch>()
             .AddUpkeep<RootWatch>()
+            .AddUpkeep<RaidWatch>()
             .AddUpkeep<DriveFacts>()
             .AddUpkeep<VmFacts>();
     }

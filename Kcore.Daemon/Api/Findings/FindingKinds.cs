@@ -115,6 +115,7 @@ internal static class FindingKinds
         new("catalog", "log-full", "the Raft log is full"),
         new("clock", "wrong", "the clock of {nodes} is wrong"),
         new("clock", "differs", "the clock of {nodes} differs from that of other nodes"),
+        new("drives", "degraded", "a RAID is degraded or has errors"),
         new("disk", "nearly-full", "the storage of VMs is nearly full", Drive),
         new("vms", "unprotected", "VM {name} is not protected", Link | Cut | Quorum | Drive),
         new("backups", "failed", "a backup of schedule {name} has failed"),

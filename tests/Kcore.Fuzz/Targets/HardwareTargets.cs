@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -12,7 +13,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>What the daemon reads from the programs that emulate the hardware of a guest, and about the drives of its host.</summary>
 internal static class HardwareTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Tpm, Processors, SmallVariables, Mounts, Marks];
+    public static readonly Func<FuzzTarget>[] All = [Tpm, Processors, SmallVariables, Mounts, Marks, MountPoints, BtrfsErrors];
 
     private static FuzzTarget Tpm() => new(
         "tpm-state",
@@ -46,6 +47,18 @@ internal static class HardwareTargets
             [.. "41 25 0:52 / /mnt/nas rw - cifs //nas/vms rw,addr=192.168.1.9"u8],
         ],
         bytes => string.Join(' ', NetworkMounts.ServerOf(52, Encoding.UTF8.GetString(bytes).Split('\n'))));
+
+    private static FuzzTarget MountPoints() => new(
+        "mount-points",
+        new ByteMutator(isBigEndian: false, lengthMax: 512),
+        [[.. "25 1 8:1 / / rw - ext4 /dev/sda1 rw\n40 25 0:52 / /my\\040vms rw shared:9 - zfs tank/vms rw"u8]],
+        bytes => Mount.Of("/my vms/db", Encoding.UTF8.GetString(bytes).Split('\n')));
+
+    private static FuzzTarget BtrfsErrors() => new(
+        "btrfs-errors",
+        new ByteMutator(isBigEndian: false, lengthMax: 256),
+        [[.. "write_errs 7\nread_errs 4294967295\nflush_errs 0"u8]],
+        bytes => RaidHealth.ErrorsIn(Encoding.UTF8.GetString(bytes).Split('\n')));
 
     private static FuzzTarget Marks() => new(
         "root-mark",
