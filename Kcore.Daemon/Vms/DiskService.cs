@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
@@ -227,7 +228,7 @@ internal sealed class DiskService(
             : Errors.NotFound($"VM '{vm.Name}' has no disk '{disk}'", Remedy.ListDisksOf(vm.Name)));
 
     /// <param name="tell">Tells the guest about the change. Null if <see cref="GuestDisks"/> does this.</param>
-    private Task ChangeAsync(VmRecord vm, Func<VmRecord, VmRecord> change, CancellationToken token, Func<Task>? tell = null)
+    private async Task ChangeAsync(VmRecord vm, Func<VmRecord, VmRecord> change, CancellationToken token, Func<Task>? tell = null)
     {
         if (vm.Protection is not null)
         {
@@ -235,7 +236,16 @@ internal sealed class DiskService(
             _files.CheckSizes(vm, "change its disks");
         }
 
-        return protection.ChangeDisksAsync(vm, v => Checked(() => change(v)), tell ?? (() => Task.CompletedTask), token);
+        try
+        {
+            await protection.ChangeDisksAsync(vm, v => Checked(() => change(v)), tell ?? (() => Task.CompletedTask), token);
+        }
+        catch (StorageException)
+        {
+            // The files change before the record. A replica has the sizes of the record, and could never equal a larger disk.
+            locals.Of(vm).HasUnrecordedDisks = true;
+            throw;
+        }
     }
 
     private static T Checked<T>(Func<T> work)

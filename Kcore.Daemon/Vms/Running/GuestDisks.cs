@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -32,12 +33,11 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
     /// <summary>Performs the missing steps for a VM that is off or runs.</summary>
     public async Task TurnAsync(VmRecord vm, RunningProcess? process, CancellationToken token)
     {
-        if (!_isComplete)
+        if (!_isComplete || local.HasUnrecordedDisks)
         {
-            _isComplete = true;
-            if (files.AsFound(vm) != vm)
+            (_isComplete, local.HasUnrecordedDisks) = (true, false);
+            if (files.AsFound(vm) != vm && TryRecord(vm))
             {
-                table.Change(vm, files.AsFound);
                 return;
             }
         }
@@ -114,6 +114,21 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
         catch (IOException)
         {
             // A job uses the disk, or the hypervisor has ended. The next turn tries again.
+        }
+    }
+
+    /// <summary>Stores the disks as their files are. If the database is full, a later turn tries again.</summary>
+    private bool TryRecord(VmRecord vm)
+    {
+        try
+        {
+            table.Change(vm, files.AsFound);
+            return true;
+        }
+        catch (StorageException)
+        {
+            local.HasUnrecordedDisks = true;
+            return false;
         }
     }
 

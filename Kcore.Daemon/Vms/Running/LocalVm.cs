@@ -31,6 +31,9 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
     /// <summary>The control connection to the hypervisor. Null unless the VM runs.</summary>
     public IVmMonitor? Monitor { get; private set; }
 
+    /// <summary>Whether a command may have created or resized a disk, and could not store this in the record.</summary>
+    public bool HasUnrecordedDisks { get; set; }
+
     public DiskErrorMark DiskMark =>
         LazyInitializer.EnsureInitialized(ref _diskMark, () => new DiskErrorMark(error => Event("VmDiskFailed", $": {error}")));
 

@@ -105,6 +105,13 @@ internal sealed partial class Scenes
         storage.IsFull = false;
     }
 
+    /// <summary>The file grows, and then the database refuses its new size.</summary>
+    private async Task GrowDiskWhileFullAsync()
+    {
+        await faults.CauseAsync(Fault.FullSystemDrive, owner, () => users.GiveAsync(Command.GrowDisk, wish, owner));
+        await DemandAsync(IsProtected, 120, "a VM is not protected again after a resize that could not be stored");
+    }
+
     /// <summary>The node of the replica reaches the witness only through the owner.</summary>
     private async Task CutWitnessAsync()
     {

@@ -45,6 +45,7 @@ internal enum Scene
     WitnessLosesDrive,
     ReplicaLacksWitness,
     DiskIsAddedToFullStorage,
+    DiskGrowsOnFullSystemDrive,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -124,6 +125,7 @@ internal sealed partial class Scenes(
         Scene.WitnessLosesDrive => faults.CauseAsync(Fault.DeadWitnessDrive, Witness, check.TryAsync),
         Scene.ReplicaLacksWitness => CutWitnessAsync(),
         Scene.DiskIsAddedToFullStorage => AddDiskWhileFullAsync(),
+        Scene.DiskGrowsOnFullSystemDrive => GrowDiskWhileFullAsync(),
         _ => CutReplicaAsync(),
     };
 
