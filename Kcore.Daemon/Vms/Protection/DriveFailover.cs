@@ -42,6 +42,18 @@ internal sealed class DriveFailover(
         return fact is { SeeksFailover: true } ? fact.FailoverCause ?? FailedDrives.Of(owner!.Value, now)?.Fault : null;
     }
 
+    /// <summary>
+    /// Whether the guest of a VM that seeks a failover is paused, although the drives of its node work. Marked disks keep their replica,
+    /// so a new guest cannot run there. <see cref="StepRule"/> does not delay this failover, because each one needs another start.
+    /// </summary>
+    public static bool IsHeldByMark(VmRecord replica, CatalogSnapshot now)
+    {
+        NodeId? owner = now.View.Protections.GetValueOrDefault(replica.Id)?.Owner;
+        VmFact? fact = now.View.Vms.FirstOrDefault(v => v.Node == owner && v.Fact.Id == replica.Id)?.Fact;
+        return fact is { SeeksFailover: true, State: VmState.Paused }
+            && FailedDrives.FaultOf(owner!.Value, VmDisk.StoragesOf(replica.Disks), now) is null;
+    }
+
     /// <summary>On the owner: returns why the VM should fail over. Null also if the last dry run has failed.</summary>
     public string? SoughtFor(VmRecord vm)
     {
@@ -98,7 +110,8 @@ internal sealed class DriveFailover(
         return IsDue() && await drives.WorkAsync(replica, token) && IsDue();
 
         bool IsDue() => CauseOf(replica, catalog.Current.Current) is not null
-            && drives.Fact?.Affects(VmDisk.StoragesOf(replica.Disks)) != true && !IsPausing(replica);
+            && drives.Fact?.Affects(VmDisk.StoragesOf(replica.Disks)) != true
+            && (!IsPausing(replica) || IsHeldByMark(replica, catalog.Current.Current));
     }
 
     /// <summary>On the new owner: records a failover that <see cref="AcceptsAsync"/> has asked for.</summary>

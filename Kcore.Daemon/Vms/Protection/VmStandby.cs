@@ -86,7 +86,8 @@ internal sealed class VmStandby(
 
     private async Task<TimeSpan> StepAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
-        CatalogSnapshot now = local.Watch.Read(catalog.Current, s => (OwnerOf(vm, s), DriveFailover.CauseOf(vm, s)));
+        CatalogSnapshot now = local.Watch.Read(
+            catalog.Current, s => (OwnerOf(vm, s), DriveFailover.CauseOf(vm, s), DriveFailover.IsHeldByMark(vm, s)));
         ReplicaInputs inputs = await InputsOfAsync(vm, now, token);
         ProtectionFact? row = inputs.Row;
         switch (ReplicaRules.Next(inputs))

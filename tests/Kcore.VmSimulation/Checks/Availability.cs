@@ -99,6 +99,12 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
     private static bool HasJustLeftDrive(SimulatedNode node, VmRecord vm) =>
         node.Daemon!.Get<AutomaticSteps>().WaitOf(vm.Id, StepReason.DriveFailed) > TimeSpan.Zero;
 
+    private static bool HasFailedRequest(SimulatedNode node, SimulatedQemu guest)
+    {
+        VmRecord? vm = node.Daemon is null ? null : node.Find(guest.Vm);
+        return vm is { Protection.IsAlone: false } && node.Daemon!.Get<LocalVms>().Of(vm).DiskMark.Error is not null;
+    }
+
     /// <summary>A guest without HA waits for these drives too. The fault of any other drive is no excuse.</summary>
     private static bool HasFaultyDrive(SimulatedNode node, VmRecord vm) =>
         Promises.Store.Of(vm).Any(disk => node.Machine.VolumeOf(disk.Path).IsFaulty);
@@ -139,7 +145,7 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
     {
         (TimeSpan ran, TimeSpan unpaused, TimeSpan? excused) = _guests.GetValueOrDefault(guest, (Now, Now, null));
 
-        if (guest.Blocks.Disks.Any(disk => !disk.File.Content.BadPages.IsEmpty) && guest.Guest.HasReadBadSector)
+        if (HasFailedRequest(node, guest))
         {
             // The guest waits for its failover, where one without HA would get an error.
             _troubleAt = Now;

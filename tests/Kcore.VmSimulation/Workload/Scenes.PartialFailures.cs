@@ -24,12 +24,7 @@ internal sealed partial class Scenes
     /// <summary>The VM must fail over, whatever follows the read. <see cref="Availability"/> checks that the guest gets no error.</summary>
     private async Task ReadBadSectorAsync(Func<Task> afterRead)
     {
-        SimulatedQemu guest = owner.Machine.Hypervisors[0];
-        bool IsIdleWithData() => guest.Guest.WaitingSince is null
-            && guest.Blocks.Disks.Any(disk => disk.File.Content.Pages.Keys.Any(disk.File.Flushed.Pages.ContainsKey));
-        await Scheduler.UntilAsync(IsIdleWithData, 120);
-        await faults.CauseAsync(Fault.BadSector, owner, () => Scheduler.AtOnceWhenAsync(() => guest.Guest.HasReadBadSector, 120));
-        if (!guest.Guest.HasReadBadSector)
+        if (!await TryReadBadSectorAsync(owner))
         {
             return;
         }
@@ -42,6 +37,30 @@ internal sealed partial class Scenes
         bool isReadable = Promises.Store.Of(vm).All(disk => holder.Find(disk.Path)?.Content.BadPages.IsEmpty == true);
         await DemandAsync(() => isReadable, 0, "a disk with a known bad sector counts as a replica");
         cluster.Coverage.Note(Situation.VmLeavesBadSector);
+    }
+
+    /// <summary>The rule against flapping delays the second failover of a guest that runs, but not of one that waits for its start.</summary>
+    private async Task RestartAfterSecondBadSectorAsync()
+    {
+        await ReadBadSectorAsync(() => Task.CompletedTask);
+        if (RunsOn(peer) && await TryReadBadSectorAsync(peer))
+        {
+            SimulatedNode next = cluster[peer.Find(wish.Vm)!.Protection!.Peer!.Value];
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(20));
+            await DemandAsync(() => RunsOn(peer), 0, "a running guest leaves two disks within ten minutes");
+            await users.GiveAsync(Command.Restart, wish, peer);
+            await DemandAsync(() => RunsOn(next), 60, "a VM neither starts on a disk with a bad sector nor fails over");
+        }
+    }
+
+    private async Task<bool> TryReadBadSectorAsync(SimulatedNode node)
+    {
+        SimulatedQemu guest = node.Machine.Hypervisors[0];
+        bool IsIdleWithData() => guest.Guest.WaitingSince is null
+            && guest.Blocks.Disks.Any(disk => disk.File.Content.Pages.Keys.Any(disk.File.Flushed.Pages.ContainsKey));
+        await Scheduler.UntilAsync(IsIdleWithData, 120);
+        await faults.CauseAsync(Fault.BadSector, node, () => Scheduler.AtOnceWhenAsync(() => guest.Guest.HasReadBadSector, 120));
+        return guest.Guest.HasReadBadSector;
     }
 
     /// <summary>Each of these would make the VM go on without its replica, and then compare both by reading the whole disk.</summary>
