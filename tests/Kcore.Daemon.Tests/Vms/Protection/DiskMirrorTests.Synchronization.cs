@@ -112,4 +112,30 @@ public sealed partial class DiskMirrorTests
         Assert.InRange(atContinuation - atPause, 0, 511);
         AssertEqual(disk, "filled");
     }
+
+    [SkippableFact]
+    public async Task The_first_replica_completes_although_the_guest_rewrites_its_whole_disk_in_every_round()
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        int rewrites = 0;
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));
+
+        // Each round ends with a flush of the replica. It waits for a whole rewrite, so no round is smaller than the one before.
+        _copy.BeforeFlush = () =>
+        {
+            int seen = Volatile.Read(ref rewrites);
+            SpinWait.SpinUntil(() => Volatile.Read(ref rewrites) > seen + 1 || _mirror.IsConnected || limit.IsCancellationRequested);
+        };
+        Task synchronizing = Task.Run(() => _mirror.SynchronizeAsync(Bases, disk.PausedAsync, _ => { }, limit.Token));
+        while (!synchronizing.IsCompleted)
+        {
+            await disk.WriteAsync(0, (int)DiskBytes, (byte)(1 + (rewrites % byte.MaxValue)));
+            Interlocked.Increment(ref rewrites);
+        }
+
+        await synchronizing;
+        output.WriteLine($"the guest rewrote its disk {rewrites} times");
+        Assert.Equal(MirrorState.Whole, await _mirror.LookAsync(CancellationToken.None));
+        AssertEqual(disk, "synchronized");
+    }
 }
