@@ -2,7 +2,8 @@ using System.Collections.Immutable;
 
 namespace Kcore.Contracts;
 
-/// <summary>The disks of a VM at one moment, on the node of the VM.</summary>
+/// <summary>The disks of a VM at one moment.</summary>
+/// <param name="Node">The node of the VM, unless a failover has left the snapshot on a former one.</param>
 /// <param name="DiskBytes">Size of all disks together.</param>
 /// <param name="UsedBytes">Space that the files occupy on the host. On XFS and btrfs, this includes blocks that the disks and other snapshots use too.</param>
 public sealed record SnapshotInfo(string Vm, string Name, string Node, DateTimeOffset CreatedAt, long DiskBytes, long UsedBytes)

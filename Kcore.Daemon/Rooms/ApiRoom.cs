@@ -99,6 +99,7 @@ internal static class ApiRoom
             .AddSingleton<IVmMover>(p => p.GetRequiredService<MoveTasks>())
             .AddSingleton<VmCreation>()
             .AddSingleton<DiskLists>()
+            .AddSingleton<SnapshotPlaces>()
             .AddSingleton<NetworkChanges>()
             .AddSingleton<IVmReferences, VmReferences>()
             .AddSingleton<DrainTasks>()

@@ -111,6 +111,7 @@ internal static class VmRoom
             .AddSingleton<DeviceService>()
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<DeviceService>())
             .AddSingleton<SnapshotCopy>()
+            .AddSingleton<LeftSnapshots>()
             .AddSingleton(services =>
             {
                 // The endpoints need it before the first request, so no snapshot is being made yet.
@@ -118,6 +119,7 @@ internal static class VmRoom
                 snapshots.DeleteUnfinished();
                 return snapshots;
             })
+            .AddUpkeep<LeftSnapshotLoop>()
             .AddSingleton<VmMoves>()
             .AddSingleton<VmRestores>()
             .AddSingleton<BackupSchedules>()

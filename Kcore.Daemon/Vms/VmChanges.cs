@@ -293,5 +293,5 @@ internal sealed class VmChanges(
 
     private ImmutableArray<string> UncopiedSnapshots(VmRecord vm) => SnapshotFiles.Of(directories.Of(vm.Name)).Length == 0
         ? []
-        : [$"snapshots are not replicated: after a failover, VM '{vm.Name}' has none, and node {self.Name} keeps them as disks (kctl get disks)"];
+        : [$"snapshots are not replicated: after a failover, they stay on node {self.Name}, and a rollback needs VM '{vm.Name}' there"];
 }

@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Makes and deletes snapshots of this node's VMs, and rolls VMs back to them, at the request of users.</summary>
 internal sealed class VmSnapshots(
     LocalNode self, VmJobs jobs, VmTable table, LocalVms locals, VmPower vms, VmDirectories directories, SnapshotCopy copy,
-    NextStart nextStart, TimeProvider time)
+    NextStart nextStart, LeftSnapshots leftSnapshots, ICatalog catalog, TimeProvider time)
 {
     private readonly DiskStore _files = new(directories);
     private readonly VmDisks _disks = new(directories);
@@ -30,9 +30,31 @@ internal sealed class VmSnapshots(
         }
     }
 
-    /// <summary>Returns the snapshots of all VMs of this node.</summary>
-    public ImmutableArray<SnapshotInfo> List() =>
-        [.. table.Current.Current.Records.Values.Where(v => v.IsHere).SelectMany(v => SnapshotFiles.Of(directories.Of(v.Name)).Select(s => _snapshots.Describe(s, self.Name)))];
+    /// <summary>Returns the snapshots of all VMs of this node, and those that failovers have left here.</summary>
+    public ImmutableArray<SnapshotInfo> List()
+    {
+        IEnumerable<(string Vm, VmFiles Files)> left = LeftFolders().Select(l => (l.Vm, l.Folder.Files));
+        IEnumerable<(string Vm, VmFiles Files)> own =
+            table.Current.Current.Records.Values.Where(v => v.IsHere).Select(v => (v.Name, directories.Of(v.Name)));
+        return [.. left.Concat(own).SelectMany(d => SnapshotFiles.Of(d.Files).Select(s => DescribeOrNull(s, d.Vm))).OfType<SnapshotInfo>()];
+    }
+
+    /// <summary>Whether a snapshot is in the directories of a VM.</summary>
+    public bool Has(string vm, string name) => SnapshotFiles.Of(directories.Of(vm)).Any(s => s.Name == name);
+
+    /// <summary>Gives a VM the snapshots that a failover has left on this node. Does nothing unless the VM is ready.</summary>
+    /// <exception cref="RefusedException">Another command changes the snapshots.</exception>
+    public async Task ReturnLeftAsync(VmRecord vm, CancellationToken token)
+    {
+        LeftFolder? folder = leftSnapshots.FolderOf(vm.Id);
+        if (folder is null)
+        {
+            return;
+        }
+
+        using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Adopt, token);
+        locals.WhileReady(vm, () => leftSnapshots.Return(folder, vm));
+    }
 
     /// <exception cref="RefusedException">NotFound.</exception>
     public SnapshotFiles Find(VmRecord vm, string name) =>
@@ -72,6 +94,18 @@ internal sealed class VmSnapshots(
 
     public async Task DeleteAsync(string name, string snapshot, CancellationToken token)
     {
+        bool isHere = table.Current.Current.Find(name) is { IsHere: true };
+        bool isOwn = isHere && Has(name, snapshot);
+        if (!isOwn && LeftFolders().Any(l => l.Vm == name && leftSnapshots.Delete(l.Folder, name, snapshot)))
+        {
+            return;
+        }
+
+        if (!isHere)
+        {
+            throw Errors.NotFound($"node {self.Name} has no snapshot '{name}/{snapshot}'", Remedy.ListSnapshots(name));
+        }
+
         VmRecord vm = locals.FindReady(name);
         SnapshotFiles found = Find(vm, snapshot);
         await AloneAsync(vm, (local, _) =>
@@ -166,6 +200,34 @@ internal sealed class VmSnapshots(
         finally
         {
             Tidy(vm);
+        }
+    }
+
+    /// <summary>Returns the left snapshots of the VMs that exist, with the present name of each VM.</summary>
+    private IEnumerable<(string Vm, LeftFolder Folder)> LeftFolders()
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        foreach (LeftFolder folder in leftSnapshots.Folders())
+        {
+            VmRecord? own = table.Current.Current.Find(folder.Vm);
+            string? name = own is { IsHere: true } ? own.Name : now.View.Vms.FirstOrDefault(v => v.Fact.Id == folder.Vm)?.Fact.Name;
+            if (name is not null)
+            {
+                yield return (name, folder);
+            }
+        }
+    }
+
+    /// <returns>Null if the snapshot was deleted or has returned to its VM meanwhile.</returns>
+    private SnapshotInfo? DescribeOrNull(SnapshotFiles snapshot, string vm)
+    {
+        try
+        {
+            return _snapshots.Describe(snapshot, self.Name) with { Vm = vm };
+        }
+        catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return null;
         }
     }
 

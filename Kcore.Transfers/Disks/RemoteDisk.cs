@@ -74,7 +74,7 @@ public static class RemoteDisk
 
     /// <summary>Returns the data disks of a VM, or of a snapshot that is written as VM/SNAPSHOT.</summary>
     public static ImmutableArray<VmDiskRequest> FurtherOf(KcoreClient client, string source) => source.Split('/', 2) is [var vm, var snapshot]
-        ? client.ListSnapshots(vm).Value.Snapshots.OrEmpty().FirstOrDefault(s => s.Name == snapshot)?.Disks ?? []
+        ? SnapshotOf(client, vm, snapshot)?.Disks ?? []
         : Further(client.GetVm(source).Value.Spec);
 
     /// <summary>Returns the data disks in the request for a VM. Only these have names.</summary>
@@ -113,4 +113,17 @@ public static class RemoteDisk
     /// <param name="use">Receives the name of each disk.</param>
     internal static void UseAll(TransferContext context, string source, IReadOnlyCollection<string> dataDisks, Action<string, NbdClient> use) => AtOnce(
         context, new DiskRead(source), dataDisks, (disk, read) => Open(context, read, stream => Use(context, stream, nbd => use(disk, nbd), null, disk)));
+
+    private static SnapshotInfo? SnapshotOf(KcoreClient client, string vm, string name)
+    {
+        SnapshotInfo[] named = [.. client.ListSnapshots(vm).Value.Snapshots.OrEmpty().Where(s => s.Name == name)];
+        if (named.Length < 2)
+        {
+            return named.FirstOrDefault();
+        }
+
+        // A failover has left a snapshot of the same name behind. Only the one on the node of the VM can be read.
+        string node = client.GetVm(vm).Value.Summary.Node;
+        return Array.Find(named, s => s.Node == node);
+    }
 }

@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
@@ -12,7 +13,8 @@ namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes on which backups, clones and exports read the disks and the <see cref="FirmwareFiles"/> of VMs and of their snapshots.</summary>
 internal sealed class ExportEndpoints(
-    VmRoutes vmRoutes, LocalVms locals, VmSnapshots snapshots, DiskReader reader, VmDirectories directories, DiskTransfers transfers, TimeProvider time)
+    VmRoutes vmRoutes, LocalVms locals, VmSnapshots snapshots, DiskReader reader, VmDirectories directories, DiskTransfers transfers,
+    SnapshotPlaces places, TimeProvider time)
     : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
@@ -25,11 +27,11 @@ internal sealed class ExportEndpoints(
             .Writes(call => SendAsync(call, FirmwareOf(call).Tpm)).Through(vmRoutes.OwnerAsync),
         Upgrade(Operator, "/v1/vms/{name}/snapshots/{snapshot}/disk?moment&disks&disk&limit&sums&sumKey", "readSnapshotDisk",
             "Serves a disk of a snapshot by the protocol `nbd`.")
-            .Writes(ReadAsync).Through(vmRoutes.OwnerAsync).Through(transfers.ReadAsync).OnlyWith("sums", "sumKey"),
+            .Writes(ReadAsync).Through(places.OwnerAsync).Through(transfers.ReadAsync).OnlyWith("sums", "sumKey"),
         Get<Stream>(Operator, "/v1/vms/{name}/snapshots/{snapshot}/uefi-variables", "getSnapshotUefiVariables", "Returns the UEFI variables of a snapshot.")
-            .Writes(call => SendAsync(call, FirmwareOf(call).Variables)).Through(vmRoutes.OwnerAsync),
+            .Writes(call => SendAsync(call, FirmwareOf(call).Variables)).Through(places.OwnerAsync),
         Get<Stream>(Operator, "/v1/vms/{name}/snapshots/{snapshot}/tpm", "getSnapshotTpm", "Returns the state of the TPM in a snapshot.")
-            .Writes(call => SendAsync(call, FirmwareOf(call).Tpm)).Through(vmRoutes.OwnerAsync),
+            .Writes(call => SendAsync(call, FirmwareOf(call).Tpm)).Through(places.OwnerAsync),
     ];
 
     private SnapshotFiles? SnapshotOf(ApiCall call) => call.Value("snapshot") is { Length: > 0 } name ? snapshots.Find(locals.Find(call.Name), name) : null;

@@ -15,21 +15,22 @@ namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes of snapshots.</summary>
 internal sealed class SnapshotEndpoints(
-    VmRoutes vmRoutes, VmSnapshots snapshots, LocalVms locals, DiskLists lists, LocalNode self, TaskBoard tasks, IHostApplicationLifetime daemon)
+    VmRoutes vmRoutes, VmSnapshots snapshots, LocalVms locals, SnapshotPlaces places, LocalNode self, TaskBoard tasks,
+    IHostApplicationLifetime daemon)
     : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
         Get<SnapshotReport>(Viewer, "/v1/snapshots?vm&local!", "listSnapshots", "Lists snapshots.")
-            .Answers(call => lists.SnapshotsAsync(call.Text("vm"), call.Flag("local"), call.Caller, call.Token)).Shows(Shown.Snapshots),
+            .Answers(call => places.ListAsync(call.Text("vm"), call.Flag("local"), call.Caller, call.Token)).Shows(Shown.Snapshots),
         Post<SnapshotRequest, VmProgress>(Operator, "/v1/vms/{name}/snapshots", "createSnapshot", "Takes a snapshot of all disks.")
             .Writes((call, request) => call.FollowAsync(tasks.Start(CreationOf(call.Name, request)))).Through(vmRoutes.OwnerAsync),
         Delete<ChangeReceipt>(Operator, "/v1/vms/{name}/snapshots/{snapshot}", "deleteSnapshot", "Deletes a snapshot.")
-            .Answers(call => DeleteAsync(call.Name, call.Value("snapshot"), call.Token)).Through(vmRoutes.OwnerAsync),
+            .Answers(call => DeleteAsync(call.Name, call.Value("snapshot"), call.Token)).Through(places.HolderAsync),
         Post<RollbackRequest, VmProgress>(Operator, "/v1/vms/{name}/snapshots/{snapshot}/rollback", "rollBackVm",
             "Gives a VM the disks of a snapshot. `snapshot` in the receipt has the former disks. `force` shuts a running VM down, and starts it again.")
             .Writes((call, request) => call.FollowAsync(tasks.Start(RollbackOf(call.Name, call.Value("snapshot"), request.Force == true))))
-            .Through(vmRoutes.OwnerAsync),
+            .Through(places.OwnerAsync),
     ];
 
     private async Task<ChangeReceipt> DeleteAsync(string vm, string snapshot, CancellationToken token)

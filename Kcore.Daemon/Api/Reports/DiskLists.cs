@@ -8,8 +8,8 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Reports;
 
-/// <summary>Collects the disks and the snapshots of all nodes.</summary>
-internal sealed class DiskLists(DiskService disks, VmSnapshots snapshots, VmReports reports, CatalogHub catalog, NodeSurvey survey)
+/// <summary>Collects the disks of all nodes.</summary>
+internal sealed class DiskLists(DiskService disks, VmReports reports, CatalogHub catalog, NodeSurvey survey)
 {
     /// <param name="vm">Null for all VMs.</param>
     /// <param name="isLocal">Asks no other node.</param>
@@ -19,7 +19,7 @@ internal sealed class DiskLists(DiskService disks, VmSnapshots snapshots, VmRepo
         bool mayBeOlder = caller?.ForwardedBy is not null && catalog.Current.Current.AnyLacks(Feature.FormerVms);
         DiskReport Own() => new([.. disks.List().Select(d => mayBeOlder ? d with { FormerVm = null } : d)], []);
 
-        (string? name, DiskReport[] found, ImmutableArray<string> missing) = await AskAsync(Routes.Disks, vm, isLocal, Own, caller, token);
+        (string? name, DiskReport[] found, ImmutableArray<string> missing) = await AskAsync(vm, isLocal, Own, caller, token);
         IEnumerable<DiskInfo> shown = found.SelectMany(r => r.Disks).Where(d => name is null || d.Vm == name);
         return new DiskReport(
             [.. shown.OrderBy(d => d.Vm is null).ThenBy(d => d.Vm, StringComparer.Ordinal).ThenBy(d => d.Name, StringComparer.Ordinal)], missing);
@@ -29,18 +29,8 @@ internal sealed class DiskLists(DiskService disks, VmSnapshots snapshots, VmRepo
     public async Task<DiskInfo[]> KeptAsync(string name, ApiCaller? caller, CancellationToken token) =>
         [.. (await ListAsync(vm: null, isLocal: false, caller, token)).Disks.Where(d => d.Vm is null && d.Name == name.Trim())];
 
-    /// <inheritdoc cref="ListAsync"/>
-    public async Task<SnapshotReport> SnapshotsAsync(string? vm, bool isLocal, ApiCaller? caller, CancellationToken token)
-    {
-        (string? name, SnapshotReport[] found, ImmutableArray<string> missing) =
-            await AskAsync(Routes.Snapshots, vm, isLocal, () => new SnapshotReport(snapshots.List(), []), caller, token);
-        IEnumerable<SnapshotInfo> shown = found.SelectMany(r => r.Snapshots).Where(s => name is null || s.Vm == name);
-        return new SnapshotReport([.. shown.OrderBy(s => s.Vm, StringComparer.Ordinal).ThenBy(s => s.CreatedAt)], missing);
-    }
-
-    private async Task<(string? Vm, T[] Answers, ImmutableArray<string> Missing)> AskAsync<T>(
-        string path, string? vm, bool isLocal, Func<T> own, ApiCaller? caller, CancellationToken token)
-        where T : class
+    private async Task<(string? Vm, DiskReport[] Answers, ImmutableArray<string> Missing)> AskAsync(
+        string? vm, bool isLocal, Func<DiskReport> own, ApiCaller? caller, CancellationToken token)
     {
         (string Name, NodeId Node)? place = vm is null ? null : reports.Locate(vm);
         if (isLocal)
@@ -48,13 +38,13 @@ internal sealed class DiskLists(DiskService disks, VmSnapshots snapshots, VmRepo
             return (place?.Name, [own()], []);
         }
 
-        ImmutableArray<NodeReply<T>> replies = await survey.AskAsync(
+        ImmutableArray<NodeReply<DiskReport>> replies = await survey.AskAsync(
             catalog.Current.Current.Surveyed.Where(m => place is null || m.Id == place.Value.Node),
-            path + "?local=true",
-            ApiMessage.JsonOf<T>(),
+            Routes.Disks + "?local=true",
+            ApiMessage.JsonOf<DiskReport>(),
             _ => Task.FromResult(own()),
             caller,
             token);
-        return (place?.Name, [.. replies.Select(r => r.Answer).OfType<T>()], [.. replies.Select(r => r.Failure).OfType<string>()]);
+        return (place?.Name, [.. replies.Select(r => r.Answer).OfType<DiskReport>()], [.. replies.Select(r => r.Failure).OfType<string>()]);
     }
 }

@@ -93,6 +93,14 @@ internal sealed class SnapshotDisks(VmDirectories directories)
         }
     }
 
+    /// <summary>Deletes a snapshot. Call this only while no other snapshot of its VM is being changed.</summary>
+    public void Delete(SnapshotFiles snapshot)
+    {
+        Host.Files.Move(snapshot.Disk, snapshot.Unfinished);
+        Host.Files.FlushDirectory(snapshot.Vm.Directory);
+        DeleteUnfinished(snapshot.Vm);
+    }
+
     /// <summary>Deletes the data disks of all snapshots of a VM, because the VM is deleted with its snapshots.</summary>
     public void DeleteAll(VmFiles files)
     {
@@ -103,12 +111,13 @@ internal sealed class SnapshotDisks(VmDirectories directories)
     }
 
     /// <summary>Makes the data disks of a snapshot kept disks.</summary>
+    /// <param name="vm">The name of the VM.</param>
     /// <param name="name">The beginning of their names.</param>
-    public void Keep(SnapshotFiles snapshot, string name)
+    public void Keep(SnapshotFiles snapshot, string vm, string name)
     {
         foreach (VmDisk disk in Readable(snapshot).Where(d => Host.Files.Exists(PathOf(snapshot, d))))
         {
-            _files.Kept.Keep(new DiskFile(disk.Name, disk.Storage, PathOf(snapshot, disk)), snapshot.Vm.Name, $"{name}-{disk.Name}");
+            _files.Kept.Keep(new DiskFile(disk.Name, disk.Storage, PathOf(snapshot, disk)), vm, $"{name}-{disk.Name}");
         }
     }
 

@@ -303,16 +303,19 @@ internal sealed partial class VmDisks(VmDirectories directories)
         OwnFiles.Delete(files, vm.Id, warrant);
     }
 
-    /// <summary>Moves the snapshots of a VM that runs on another node to the kept disks. The rest of its files is only a copy, which Kcore may delete.</summary>
+    /// <summary>Moves the snapshots in a directory to the kept disks, under the name and the id of their VM.</summary>
     /// <returns>The new paths.</returns>
-    public ImmutableArray<string> KeepSnapshots(VmRecord vm) => Owns(vm) ? KeepSnapshots(directories.Of(vm.Name), KeptPathOf(vm)) : [];
+    public ImmutableArray<string> KeepSnapshots(VmFiles files, string vm, UInt128 id) =>
+        KeepSnapshots(files, vm, Unused(Path.Combine(directories.Kept, $"{vm}-{DiskLabel.ShortIdOf(id)}")));
+
+    public ImmutableArray<string> KeepSnapshots(VmRecord vm) => Owns(vm) ? KeepSnapshots(directories.Of(vm.Name), vm.Name, vm.Id) : [];
 
     /// <summary>Moves a disk with its snapshots, its UEFI variables and its TPM to the directory of kept disks, which Kcore never deletes.</summary>
     private void Keep(string name, VmFiles files, DiskLabel label)
     {
         string kept = KeptPath(name, label);
         Host.Files.CreateDirectory(directories.Kept, Owner);
-        KeepSnapshots(files, kept);
+        KeepSnapshots(files, name, kept);
 
         // The disk is last. After a crash in between, it gets the same path again.
         files.Firmware.MoveTo(FirmwareFiles.Beside(kept));
@@ -327,14 +330,14 @@ internal sealed partial class VmDisks(VmDirectories directories)
     }
 
     /// <param name="disk">The path of the kept disk. Those of the snapshots begin like it.</param>
-    private ImmutableArray<string> KeepSnapshots(VmFiles files, string disk)
+    private ImmutableArray<string> KeepSnapshots(VmFiles files, string vm, string disk)
     {
         var kept = ImmutableArray.CreateBuilder<string>();
         foreach (SnapshotFiles snapshot in SnapshotFiles.Of(files))
         {
             Host.Files.CreateDirectory(directories.Kept, Owner);
             string path = Unused(Path.ChangeExtension(disk, null) + "-" + snapshot.Name);
-            _snapshots.Keep(snapshot, Path.GetFileNameWithoutExtension(path));
+            _snapshots.Keep(snapshot, vm, Path.GetFileNameWithoutExtension(path));
             snapshot.Firmware.MoveTo(FirmwareFiles.Beside(path));
             Host.Files.Move(snapshot.Disk, path);
             kept.Add(path);

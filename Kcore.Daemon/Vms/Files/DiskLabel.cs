@@ -80,6 +80,9 @@ internal sealed record DiskLabel(
     /// <summary>The part of the id that names of kept disks contain.</summary>
     public string ShortId => Vm[..ShownDigits];
 
+    /// <inheritdoc cref="ShortId"/>
+    public static string ShortIdOf(UInt128 vm) => IdOf(vm)[..ShownDigits];
+
     public static DiskLabel Of(VmRecord vm) => new(IdOf(vm.Id), vm.CreatedAt, vm.Image.Asked, vm.Image.Sha256, vm.Image.Source) { Uuid = vm.Identity?.Uuid };
 
     /// <summary>Returns the label, or null if there is none that can be read.</summary>

@@ -13,6 +13,8 @@ namespace Kcore.Daemon.Vms.Files;
 /// </summary>
 internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
 {
+    private const int NameMax = 63;
+
     public string Disk => Path.Combine(Vm.Directory, $"snapshot-{Name}.raw");
 
     public string Unfinished => Disk + ".part";
@@ -34,6 +36,13 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
     {
         string name = prefix + now.UtcDateTime.ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture);
         return Enumerable.Range(1, int.MaxValue).Select(i => new SnapshotFiles(vm, i == 1 ? name : $"{name}-{i}")).First(s => !Host.Files.Exists(s.Disk));
+    }
+
+    /// <summary>Returns a snapshot of this name in other directories. From the second one on, the name ends with the number.</summary>
+    public SnapshotFiles Numbered(VmFiles vm, int number)
+    {
+        string suffix = number == 1 ? "" : string.Create(CultureInfo.InvariantCulture, $"-{number}");
+        return new SnapshotFiles(vm, Name[..Math.Min(Name.Length, NameMax - suffix.Length)] + suffix);
     }
 
     /// <summary>Sets the time of the last write of a disk, which is the time of a snapshot, and flushes the disk.</summary>

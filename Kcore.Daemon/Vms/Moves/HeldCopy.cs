@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Vms.Moves;
 /// The copy of a protected VM that moves to the node of this copy. The move needs the names of the files, and it can still fail. So the copy waits in
 /// directories beside those of the VM until the move is decided. All methods are idempotent.
 /// </summary>
-internal sealed class HeldCopy(VmDirectories directories, VmDisks disks, DiskDisposal disposal)
+internal sealed class HeldCopy(VmDirectories directories, DiskDisposal disposal, LeftSnapshots snapshots)
 {
     private readonly DiskStore _store = new(directories);
 
@@ -19,7 +19,7 @@ internal sealed class HeldCopy(VmDirectories directories, VmDisks disks, DiskDis
     public void Hold(VmRecord copy)
     {
         Restore(copy);
-        disks.KeepSnapshots(copy);
+        snapshots.Leave(copy);
         Move(copy.Name, Aside(copy).Name);
     }
 

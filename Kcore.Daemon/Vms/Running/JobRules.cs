@@ -38,6 +38,9 @@ internal enum Job
 
     /// <summary>Receives disks or a snapshot from another node.</summary>
     Receive,
+
+    /// <summary>Takes back the snapshots that a failover has left on this node.</summary>
+    Adopt,
 }
 
 /// <summary>What happens if a job begins while another one runs for the same VM.</summary>
@@ -75,6 +78,9 @@ internal static class JobRules
 
         // A snapshot gives its files their sizes before it reads the disks.
         (Job.Snapshot, Job.Resize) or (Job.Resize, Job.Snapshot) => Overlap.Wait,
+
+        // The end of a snapshot deletes all unfinished ones.
+        (Job.Adopt, Job.Adopt or Job.Snapshot) or (Job.Snapshot, Job.Adopt) => Overlap.Wait,
         (Job.ServeFile, Job.ServeFile) or (Job.Change, Job.Change) => Overlap.Queue,
         (Job.Snapshot, Job.Snapshot) or (Job.Restore, Job.Restore) => Overlap.Refuse,
 
@@ -94,7 +100,7 @@ internal static class JobRules
             (Job.Resize, _) => $"a disk of VM '{vm}' is being resized",
             (Job.Read, Job.Resize) => $"the disks of VM '{vm}' cannot be resized while they are read for a backup, an export or a snapshot",
             (Job.Read, _) => $"the disk of VM '{vm}' is being read already",
-            (Job.Snapshot, _) => $"another command changes the snapshots of VM '{vm}'",
+            (Job.Snapshot or Job.Adopt, _) => $"another command changes the snapshots of VM '{vm}'",
             (Job.Restore, _) => $"VM '{vm}' is being restored already",
             _ => $"another command is changing the disks or the node of VM '{vm}'",
         },

@@ -50,6 +50,18 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
     /// <inheritdoc cref="FindReady"/>
     public VmRecord Edit(VmRecord vm, Func<VmRecord, VmRecord> change) => table.Change(vm, v => change(CheckReady(v))) ?? throw Gone(vm.Name);
 
+    /// <summary>Changes the files of a VM while no move, rename or deletion can begin. Does nothing unless the VM is ready.</summary>
+    public void WhileReady(VmRecord vm, Action change) => table.Change(now =>
+    {
+        VmRecord? present = now.Find(vm.Name);
+        if (present?.Phase == VmPhase.Ready && present.Id == vm.Id)
+        {
+            change();
+        }
+
+        return null;
+    });
+
     /// <summary>For a deletion and for <c>--protect</c>, which are also possible while the VM is created.</summary>
     /// <exception cref="RefusedException">The VM does not exist, or is being moved.</exception>
     public VmRecord EditUnlessLeaving(VmRecord vm, Func<VmRecord, VmRecord> change) => table.Change(vm, v => change(CheckStays(v))) ?? throw Gone(vm.Name);

@@ -253,16 +253,16 @@ public sealed class VmDisksTests : IDisposable
     }
 
     [Fact]
-    public void Snapshots_of_a_VM_that_another_node_has_taken_over_are_kept_each_time()
+    public void Snapshots_of_one_name_become_another_detached_disk_each_time()
     {
         for (int times = 1; times <= 2; times++)
         {
             Make(_db);
             File.WriteAllText(new SnapshotFiles(Files, "before-upgrade").Disk, Old + times);
 
-            string kept = Assert.Single(_disks.KeepSnapshots(_db));
+            string kept = Assert.Single(_disks.KeepSnapshots(Files, _db.Name, _db.Id));
 
-            Assert.Empty(_disks.KeepSnapshots(_db));
+            Assert.Empty(_disks.KeepSnapshots(Files, _db.Name, _db.Id));
             Assert.Equal(Old + times, File.ReadAllText(kept));
             Assert.Equal(Old, Content(Files.Disk));
             _disks.Remove(_db);

@@ -22,7 +22,12 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>Replies of hypervisors, user data for guests, and disks from other nodes.</summary>
 internal static class VmTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Qmp, Keys, Labels, UserDataText, Disk, Copy, Requests, Replica, Snapshot];
+    public static readonly Func<FuzzTarget>[] All = [Qmp, Keys, Labels, UserDataText, Disk, Copy, Requests, Replica, Snapshot, Folder];
+
+    private static FuzzTarget Folder() => Text(
+        "left-snapshot-folder",
+        ["db.0123456789abcdef0123456789abcdef.snapshots", "db.copy"],
+        name => LeftFolder.Parse(new VmFiles("/vms/" + name, "")));
 
     private static FuzzTarget Snapshot() => new(
         "snapshot-list",

@@ -107,6 +107,21 @@ public sealed class VmPageTests : PageTest
     }
 
     [SkippableFact]
+    public async Task A_snapshot_that_a_failover_has_left_is_listed_with_its_node_and_deleted_there()
+    {
+        await OpenAsync("vms/web-01/snapshots", cluster =>
+        {
+            MadeUpData.Office(cluster);
+            cluster.Answer(Routes.Snapshots, new SnapshotReport([new("web-01", "old", "node-b", DateTimeOffset.UnixEpoch, 1 << 20, 1 << 20)], []));
+        });
+        await Page.SeesAsync("node-b", "#snapshots");
+        await Page.SeesAsync("first migrate web-01 to its node", "#snapshots");
+        await Page.PressAsync("Delete old");
+        await Page.FinishAsync("Delete");
+        await Cluster.ChangedAsync("DELETE /v1/vms/web-01@node-b/snapshots/old");
+    }
+
+    [SkippableFact]
     public async Task Each_loss_is_named_before_it_happens_and_all_failures_afterwards()
     {
         await OpenAsync("vms/web-01/snapshots", cluster =>

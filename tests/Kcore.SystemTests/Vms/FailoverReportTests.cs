@@ -27,7 +27,7 @@ public sealed class FailoverReportTests(ITestOutputHelper output)
         c.A.Start();
         await c.A.AnswersAsync(Patience);
         await Until.SeenAsync(Patience, "the first node has kept the snapshot", async () =>
-            (await c.A.EventsAsync()).Any(e => e.Type == "VmSnapshotsKept") ? null : "not yet");
+            (await c.A.EventsAsync()).Any(e => e.Type == "VmSnapshotsLeft") ? null : "not yet");
 
         Assert.Empty((await c.A.EventsAsync()).Where(e => e.Type == "VmFailed").Select(e => e.Message));
         Assert.Contains("snapshots are not replicated", protecting.Stderr, StringComparison.Ordinal);

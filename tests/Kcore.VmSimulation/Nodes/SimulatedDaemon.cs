@@ -96,7 +96,7 @@ internal sealed class SimulatedDaemon : ILogger
         IUpkeep[] upkeeps =
         [
             Get<StartGate>(), Get<SimulatedNics>(), Get<NicLoop>(), Get<VmLoop>(), Get<ProtectionLoop>(), Get<ComparisonLoop>(),
-            Get<VmFacts>(), Get<DriveWatch>(), Get<DriveFacts>(), Get<RootWatch>(),
+            Get<VmFacts>(), Get<DriveWatch>(), Get<DriveFacts>(), Get<RootWatch>(), Get<LeftSnapshotLoop>(),
         ];
         Task[] loops = [NoteRecordsAsync(), .. upkeeps.Select(upkeep => upkeep.RunAsync(_stopping.Token))];
         _loops = Task.WhenAll(loops);

@@ -17,7 +17,9 @@ export function DeleteVms({ vms }: { vms: Vm[] }) {
   const missing = [disks, snapshots].flatMap(({ value, error }) => value?.missing ?? error?.message ?? []);
 
   function lossOf(vm: Vm) {
-    const taken = snapshots.value?.snapshots.filter(isOf(vm)).length;
+    // A failover may have left snapshots on other nodes. The node matters only if several VMs have this name.
+    const isUnique = addressOf(vm) === vm.name;
+    const taken = snapshots.value?.snapshots.filter(snapshot => isUnique ? snapshot.vm === vm.name : isOf(vm)(snapshot)).length;
     return `${vm.name}: ${listOf([
       `its disk of ${size(vm.diskBytes)} with everything on it`, ...taken ? [count(taken, "snapshot")] : [],
       ...vm.address && !vm.addressLearnt ? [`the address ${vm.address}`] : [],

@@ -49,10 +49,10 @@ function RollBack({ vm, detail, snapshot }: { vm: Vm; detail: Detail; snapshot: 
   );
 }
 
-/** Names what a failover has left on the former node. The names of these detached disks contain the id of the VM. */
-function LeftBehind({ vm }: { vm: Vm }) {
+/** Names the disks that a failover has detached. Their names contain the id of the VM. */
+function Detached({ vm }: { vm: Vm }) {
   const kept = useQuery("listDisks", {}).value?.disks.filter(disk => !disk.vm && disk.name.split("-").some(part => `vm-${part}` === vm.id)) ?? [];
-  return kept.length === 0 ? <p>Snapshots have no replica. After a failover, they stay on the former node as detached disks.</p> : (
+  return kept.length === 0 ? <p>Snapshots have no replica. After a failover, they stay on the former node.</p> : (
     <p>
       Earlier snapshots and disks of this VM are now <a href="#/disks">detached disks</a>. You can attach them, but cannot roll back to
       them: {listOf(kept.map(disk => `${disk.name} on ${disk.node}`))}.
@@ -61,27 +61,37 @@ function LeftBehind({ vm }: { vm: Vm }) {
 }
 
 export function Snapshots({ vm, detail }: { vm: Vm; detail: Detail }) {
-  const remove = ({ name }: Snapshot) => openDialog(
+  const report = useQuery("listSnapshots", { vm: addressOf(vm) }).value;
+  const left = report?.snapshots.filter(snapshot => snapshot.vm === vm.name && snapshot.node !== vm.node) ?? [];
+
+  // Two nodes can have a snapshot of one name.
+  const holderOf = (node: string) => left.length > 0 ? `${vm.name}@${node}` : addressOf(vm);
+  const remove = ({ name, node }: Snapshot) => openDialog(
     <ConfirmLoss title={`Delete the snapshot ${name}?`} submit="Delete" losses={["the state of the disks at that time. The VM stays as it is"]}
-      onSubmit={async () => { await call("deleteSnapshot", { name: addressOf(vm), snapshot: name }); }} />);
+      onSubmit={async () => { await call("deleteSnapshot", { name: holderOf(node), snapshot: name }); }} />);
   return (
     <Card id="snapshots" title="Snapshots" icon={Camera}
       actions={<Button needs="createSnapshot" onClick={() => openDialog(<TakeSnapshot vm={vm} />)}>Take a snapshot</Button>}>
-      <Table label="Snapshots" rows={detail.snapshots ?? []} keyOf={snapshot => snapshot.name}
+      <Table label="Snapshots" rows={[...left, ...detail.snapshots ?? []]} keyOf={snapshot => `${snapshot.node}/${snapshot.name}`}
         columns={[
           { title: "Name", value: snapshot => snapshot.name },
           { title: "Taken", cell: snapshot => <Time of={snapshot.createdAt} /> },
+          { title: "Node", value: snapshot => snapshot.node },
           { title: "Size", kind: "number", cell: snapshot => size(snapshot.usedBytes) },
         ]}
         actions={snapshot => <>
-          <Button needs="rollBackVm" label={`Roll back to ${snapshot.name}`}
-            onClick={() => openDialog(<RollBack vm={vm} detail={detail} snapshot={snapshot} />)}>
-            Roll back
-          </Button>
+          {!left.includes(snapshot) && (
+            <Button needs="rollBackVm" label={`Roll back to ${snapshot.name}`}
+              onClick={() => openDialog(<RollBack vm={vm} detail={detail} snapshot={snapshot} />)}>
+              Roll back
+            </Button>
+          )}
           <Button needs="deleteSnapshot" kind="danger" label={`Delete ${snapshot.name}`} onClick={() => remove(snapshot)}>Delete</Button>
         </>}
         empty={<Empty title="No snapshots">A snapshot keeps the disks as they are now, on the same node. It does not replace a backup.</Empty>} />
-      {detail.copy && <LeftBehind vm={vm} />}
+      {left.length > 0 && <p>A failover has left snapshots on another node. To roll back to one, first migrate {vm.name} to its node.</p>}
+      {report?.missing.map(reason => <Warning key={reason}>The list may be incomplete: {reason}.</Warning>)}
+      {detail.copy && <Detached vm={vm} />}
     </Card>
   );
 }

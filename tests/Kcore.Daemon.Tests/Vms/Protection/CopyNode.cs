@@ -57,7 +57,8 @@ internal sealed class CopyNode : IAsyncDisposable
             new ChildSupervisor(new HomeNamespace(null), time), new VmUnits("/usr/sbin/kcored", Directories), time);
         Disposal = new DiskDisposal(_node.Self, Directories, Disks, _node.Events);
         Store = new ReplicaStore(_node.Self, _node.Catalog, Table, Directories, time);
-        Held = new HeldCopy(Directories, Disks, Disposal);
+        Snapshots = new LeftSnapshots(_node.Self, Directories, Disks, _node.Events);
+        Held = new HeldCopy(Directories, Disposal, Snapshots);
         Ownership = new VmOwnership(_node.Self, _node.Catalog, Table, Directories, Disks, null!, null!, null!, Store, time);
         Arrivals = new VmArrivals(
             _node.Self, _node.Identity, _node.Catalog, Table, new VmJobs(time), Directories, Disks, Disposal, Held, Store,
@@ -92,6 +93,8 @@ internal sealed class CopyNode : IAsyncDisposable
     public VmOwnership Ownership { get; }
 
     public HeldCopy Held { get; }
+
+    public LeftSnapshots Snapshots { get; }
 
     public VmArrivals Arrivals { get; }
 

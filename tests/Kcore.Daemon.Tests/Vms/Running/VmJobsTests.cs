@@ -11,17 +11,18 @@ public sealed class VmJobsTests
     /// <c>c</c> cancels the running job and begins at once, and <c>r</c> cancels it and waits for its end.
     /// </summary>
     private const string Expected = """
-        Read       w.w.....x..
-        ServeFile  .w......x..
-        Resize     w.ww....x..
-        Snapshot   ..wx....x..
-        Change     ....wxxxx..
-        Replicate  ....c.c.x..
-        Failover   ....xxxxx..
-        BeginPhase ........x..
-        Rename     xxxxxxxxxxx
-        Restore    ........xx.
-        Receive    ........x.r
+        Read       w.w.....x...
+        ServeFile  .w......x...
+        Resize     w.ww....x...
+        Snapshot   ..wx....x..w
+        Change     ....wxxxx...
+        Replicate  ....c.c.x...
+        Failover   ....xxxxx...
+        BeginPhase ........x...
+        Rename     xxxxxxxxxxxx
+        Restore    ........xx..
+        Receive    ........x.r.
+        Adopt      ...w....x..w
         """;
 
     [Fact]

@@ -1,0 +1,187 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Disks;
+
+/// <summary>The directory with the left snapshots of one VM. Its name is <c>NAME.ID.snapshots</c>, and no name of a VM has a dot.</summary>
+/// <param name="FormerName">The name that the VM had at the failover.</param>
+internal sealed record LeftFolder(UInt128 Vm, string FormerName, VmFiles Files)
+{
+    private const string Suffix = "snapshots";
+
+    public static LeftFolder Of(VmRecord vm, VmDirectories directories) =>
+        new(vm.Id, vm.Name, directories.Of(string.Create(CultureInfo.InvariantCulture, $"{vm.Name}.{vm.Id:x32}.{Suffix}")));
+
+    /// <returns>Null for any other directory.</returns>
+    public static LeftFolder? Parse(VmFiles files)
+    {
+        string[] parts = files.Name.Split('.');
+        if (parts is not [{ Length: > 0 }, { Length: 32 }, Suffix])
+        {
+            return null;
+        }
+
+        bool isId = UInt128.TryParse(parts[1], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 id);
+        return isId ? new LeftFolder(id, parts[0], files) : null;
+    }
+}
+
+/// <summary>
+/// The snapshots that failovers have left on this node. They wait beside the directories of their VM until the VM returns or is deleted.
+/// So replicas, migrations and renames do not affect them, and they need no record in the database. Thread-safe.
+/// </summary>
+internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, VmDisks disks, EventLog events)
+{
+    private readonly Lock _turn = new();
+    private readonly DiskStore _store = new(directories);
+    private readonly SnapshotDisks _snapshots = new(directories);
+    private readonly SnapshotMove _move = new(directories);
+
+    /// <summary>Replaced whenever a VM has left snapshots.</summary>
+    public Published<object> Additions { get; } = new(new object());
+
+    public ImmutableArray<LeftFolder> Folders() =>
+    [
+        .. Host.Files.DirectoriesIn(directories.OfVms)
+            .Select(path => LeftFolder.Parse(directories.Of(Path.GetFileName(path))))
+            .OfType<LeftFolder>()
+            .Where(folder => !disks.IsForeign(folder.Files.Name)),
+    ];
+
+    public LeftFolder? FolderOf(UInt128 vm) => Folders().FirstOrDefault(folder => folder.Vm == vm);
+
+    /// <summary>
+    /// Takes the snapshots out of the directories of a VM that another node has now, because these directories become its replica.
+    /// A snapshot that cannot be moved whole becomes detached disks. Idempotent.
+    /// </summary>
+    public void Leave(VmRecord vm)
+    {
+        VmFiles files = directories.Of(vm.Name);
+        _snapshots.DeleteUnfinished(files);
+        if (SnapshotFiles.Of(files).IsEmpty || !disks.Owns(vm))
+        {
+            return;
+        }
+
+        lock (_turn)
+        {
+            LeftFolder folder = FolderOf(vm.Id) ?? LeftFolder.Of(vm, directories);
+            _snapshots.DeleteUnfinished(folder.Files);
+            string[] moved = MoveAll(files, folder.Files);
+            Additions.Replace(new object());
+            Report("VmSnapshotsLeft", vm.Name, $"is on another node now, and its snapshots stay on node {self.Name}", moved);
+            Detach(files, vm.Name, vm.Id, "they could not be moved out of its replica");
+            Tidy(folder);
+        }
+    }
+
+    /// <summary>Gives the snapshots back to a VM of this node. A snapshot with a missing disk stays. Idempotent.</summary>
+    public void Return(LeftFolder folder, VmRecord vm)
+    {
+        VmFiles files = directories.Of(vm.Name);
+        lock (_turn)
+        {
+            // Without the label, the file system may not be mounted, or the snapshots would pass to an earlier VM of this name.
+            if (_store.IsClaimed(vm, VmDisk.ForBoot(0)) && disks.Owns(vm))
+            {
+                Report("VmSnapshotsReturned", vm.Name, $"has its snapshots on node {self.Name} again", MoveAll(folder.Files, files));
+                Tidy(folder);
+            }
+        }
+    }
+
+    /// <summary>Deletes a snapshot that a user has named.</summary>
+    /// <param name="vm">The present name of the VM.</param>
+    /// <returns>False if the folder does not have the snapshot.</returns>
+    public bool Delete(LeftFolder folder, string vm, string name)
+    {
+        lock (_turn)
+        {
+            SnapshotFiles? snapshot = SnapshotFiles.Of(folder.Files).FirstOrDefault(s => s.Name == name);
+            if (snapshot is null)
+            {
+                return false;
+            }
+
+            _snapshots.Delete(snapshot);
+            events.Add("VmSnapshotDeleted", $"VM {vm} no longer has the snapshot {name}", self.Id.ToString(), null, ("vm", vm));
+            Tidy(folder);
+            return true;
+        }
+    }
+
+    /// <summary>Deletes the snapshots of a VM that a user has deleted with its snapshots.</summary>
+    public void DeleteAll(LeftFolder folder, string vm)
+    {
+        lock (_turn)
+        {
+            foreach (SnapshotFiles snapshot in SnapshotFiles.Of(folder.Files))
+            {
+                Delete(folder, vm, snapshot.Name);
+            }
+
+            Tidy(folder);
+        }
+    }
+
+    /// <summary>Turns the snapshots of a VM that no longer exists into detached disks.</summary>
+    public void DetachAll(LeftFolder folder, string vm)
+    {
+        lock (_turn)
+        {
+            Detach(folder.Files, vm, folder.Vm, "the VM no longer exists");
+            Tidy(folder);
+        }
+    }
+
+    /// <summary>Deletes what an interrupted change has left in a folder, and the folder itself if it is empty.</summary>
+    public void Tidy(LeftFolder folder)
+    {
+        lock (_turn)
+        {
+            _snapshots.DeleteUnfinished(folder.Files);
+
+            // The usual directory is last, because the others are found by it.
+            foreach (string? storage in _store.OwnStorages(folder.Files.Name).Reverse())
+            {
+                OwnFiles.DeleteEmpty(_store.FolderOf(folder.Files.Name, storage));
+            }
+        }
+    }
+
+    /// <returns>For each moved snapshot, its name for an event.</returns>
+    private string[] MoveAll(VmFiles from, VmFiles to)
+    {
+        List<string> names = [];
+        foreach (SnapshotFiles source in SnapshotFiles.Of(from))
+        {
+            SnapshotFiles? target = _move.TryMove(source, to);
+            if (target is not null)
+            {
+                names.Add(target.Name == source.Name ? source.Name : $"{source.Name} (now {target.Name}, because its name was taken)");
+            }
+        }
+
+        return [.. names];
+    }
+
+    private void Detach(VmFiles files, string vm, UInt128 id, string reason) => Report(
+        "VmSnapshotsKept",
+        vm,
+        $"has snapshots that are detached disks on node {self.Name} now, because {reason}",
+        [.. disks.KeepSnapshots(files, vm, id)]);
+
+    private void Report(string type, string vm, string what, string[] snapshots)
+    {
+        if (snapshots.Length > 0)
+        {
+            events.Add(type, $"VM {vm} {what}: {string.Join(", ", snapshots)}", self.Id.ToString(), null, ("vm", vm));
+        }
+    }
+}
