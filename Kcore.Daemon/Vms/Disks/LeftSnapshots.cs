@@ -58,7 +58,7 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
 
     /// <summary>
     /// Takes the snapshots out of the directories of a VM that another node has now, because these directories become its replica.
-    /// A snapshot that cannot be moved whole becomes detached disks. Idempotent.
+    /// A snapshot that cannot be moved whole becomes detached disks. Unfinished snapshots and rollbacks are deleted. Idempotent.
     /// </summary>
     public void Leave(VmRecord vm)
     {

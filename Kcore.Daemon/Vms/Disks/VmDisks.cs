@@ -308,8 +308,6 @@ internal sealed partial class VmDisks(VmDirectories directories)
     public ImmutableArray<string> KeepSnapshots(VmFiles files, string vm, UInt128 id) =>
         KeepSnapshots(files, vm, Unused(Path.Combine(directories.Kept, $"{vm}-{DiskLabel.ShortIdOf(id)}")));
 
-    public ImmutableArray<string> KeepSnapshots(VmRecord vm) => Owns(vm) ? KeepSnapshots(directories.Of(vm.Name), vm.Name, vm.Id) : [];
-
     /// <summary>Moves a disk with its snapshots, its UEFI variables and its TPM to the directory of kept disks, which Kcore never deletes.</summary>
     private void Keep(string name, VmFiles files, DiskLabel label)
     {

@@ -26,7 +26,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class VmStandby(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, ReplicaStore store,
-    HeldCopy held,
+    HeldCopy held, LeftSnapshots snapshots,
     VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, IConfirmedCatalog log, IProposals proposals, VmOwnership ownership,
     StoppingNodes stopping, DriveFailover failover, ProtectedVms vms)
 {
@@ -168,19 +168,8 @@ internal sealed class VmStandby(
         table.Change(vm, v => v.Phase == VmPhase.Standby ? disks.KeepReadOnly(v) : v);
         WhileStandby(vm, () =>
         {
-            if (!disks.IsForeign(vm.Name))
-            {
-                OwnFiles.DeleteUnfinished(files);
-            }
-
+            snapshots.Leave(vm);
             held.Restore(vm);
-
-            // The other node does not have them, and this one deletes its files when the replica is of no use any more.
-            if (disks.KeepSnapshots(vm) is { IsEmpty: false } kept)
-            {
-                local.Event("VmSnapshotsKept", $" is on another node now, and node {self.Name} has kept its snapshots as files: {string.Join(", ", kept)}");
-            }
-
             store.Open(vm.Id);
         });
         local.Report(s => new VmStatus(VmState.Moving) { MoveEnd = s.MoveEnd });

@@ -27,7 +27,7 @@ internal static class VmTargets
     private static FuzzTarget Folder() => Text(
         "left-snapshot-folder",
         ["db.0123456789abcdef0123456789abcdef.snapshots", "db.copy"],
-        name => LeftFolder.Parse(new VmFiles("/vms/" + name, "")));
+        name => LeftFolder.Parse(new VmFiles("/vms/" + name, ""))?.FormerName ?? "");
 
     private static FuzzTarget Snapshot() => new(
         "snapshot-list",
