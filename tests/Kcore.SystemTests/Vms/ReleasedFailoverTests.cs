@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.SystemTests.Systemd;
 using Kcore.TestKit;
@@ -32,6 +33,13 @@ public sealed class ReleasedFailoverTests(ITestOutputHelper output)
             output.WriteLine($"{there}");
             Assert.Equal((old.Name, upgraded.Name), (there.From, there.To));
 
+            // While the old node was dead, a third one may have got the replica.
+            (await observer.KctlAsync("set", "vm", "protected", "--copy-on", old.Name)).OrThrow();
+            await Until.SeenAsync(ProtectedCluster.Patience, "the old node has the replica", async () =>
+            {
+                VmCopyInfo? replica = (await observer.VmAsync("protected")).Copy;
+                return replica is { IsComplete: true } && replica.Node == old.Name ? null : $"{replica}";
+            });
             (await observer.KctlAsync("snapshot", "vm", "protected", "--name", "between")).OrThrow();
             TakeOver back = await course.CutAsync(hasPower: false);
             output.WriteLine($"{back}");
