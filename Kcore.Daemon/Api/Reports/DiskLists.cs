@@ -45,6 +45,7 @@ internal sealed class DiskLists(DiskService disks, VmReports reports, CatalogHub
             _ => Task.FromResult(own()),
             caller,
             token);
-        return (place?.Name, [.. replies.Select(r => r.Answer).OfType<DiskReport>()], [.. replies.Select(r => r.Failure).OfType<string>()]);
+        DiskReport[] answers = [.. replies.Select(r => r.Answer).OfType<DiskReport>()];
+        return (place?.Name, answers, [.. replies.Select(r => r.Failure).OfType<string>()]);
     }
 }

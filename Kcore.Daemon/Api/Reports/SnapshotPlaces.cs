@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
@@ -10,7 +11,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kcore.Daemon.Api.Reports;
 
-/// <summary>Finds snapshots, and leads requests to them. A snapshot is on the node of its VM, unless a failover has left it behind.</summary>
+/// <summary>Leads requests to snapshots. A snapshot is on the node of its VM, unless a failover has left it behind.</summary>
 internal sealed class SnapshotPlaces(
     LocalNode self, CatalogHub catalog, VmSnapshots snapshots, LocalVms locals, VmReports reports, VmRoutes vmRoutes, NodeSurvey survey)
 {
@@ -33,7 +34,7 @@ internal sealed class SnapshotPlaces(
         await serve(local);
     });
 
-    /// <summary>A step for <see cref="ApiRoute.Through"/> that leads to the node of the snapshot. <c>VM@NODE</c> names this node.</summary>
+    /// <summary>A step for <see cref="ApiRoute.Through"/> that leads to the node of the snapshot. <c>VM@NODE</c> names it.</summary>
     public async Task HolderAsync(HttpContext context, RequestDelegate serve)
     {
         var call = new ApiCall(context);
@@ -48,7 +49,7 @@ internal sealed class SnapshotPlaces(
     private static string[] NodesWith(ApiCall call, IEnumerable<NodeReply<SnapshotReport>> replies) =>
         [.. SnapshotsIn(replies).Where(s => s.Vm == call.Name && s.Name == call.Value("snapshot")).Select(s => s.Node).Distinct()];
 
-    /// <exception cref="RefusedException">FailedPrecondition: a failover has left the snapshot behind, and the VM cannot use it.</exception>
+    /// <exception cref="RefusedException">FailedPrecondition: a failover has left the snapshot behind.</exception>
     private async Task CheckHereAsync(ApiCall call)
     {
         (string vm, string snapshot) = (call.Name, call.Value("snapshot"));
@@ -118,7 +119,7 @@ internal sealed class SnapshotPlaces(
     /// <summary>Returns the nodes that may have snapshots of a VM. Only a VM with a row in the Raft log can have failed over.</summary>
     private static IEnumerable<Member> NodesOf((string Name, NodeId Node) place, CatalogSnapshot now)
     {
-        var named = now.View.Vms.Where(v => v.Fact.Name == place.Name).OrderBy(v => v.Node != place.Node).ToArray();
+        HostedVm[] named = [.. now.View.Vms.Where(v => v.Fact.Name == place.Name).OrderBy(v => v.Node != place.Node)];
         bool hasRow = named.Length > 0 && now.View.Protections.ContainsKey(named[0].Fact.Id);
         bool HasNamesake(NodeId node) => named.Any(v => v.Node == node && v.Fact.Id != named[0].Fact.Id);
         return now.Surveyed.Where(m => m.Id == place.Node || (hasRow && !HasNamesake(m.Id) && !now.IsWitness(m.Id)));

@@ -9,7 +9,7 @@ using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Disks;
 
-/// <summary>The directory with the left snapshots of one VM. Its name is <c>NAME.ID.snapshots</c>, and no name of a VM has a dot.</summary>
+/// <summary>The directory with the left snapshots of one VM. Its name is <c>NAME.ID.snapshots</c>. Names of VMs have no dots.</summary>
 /// <param name="FormerName">The name that the VM had at the failover.</param>
 internal sealed record LeftFolder(UInt128 Vm, string FormerName, VmFiles Files)
 {

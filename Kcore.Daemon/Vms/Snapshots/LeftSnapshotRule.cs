@@ -21,7 +21,7 @@ internal enum LeftSnapshotFate
     DetachIfLost,
 }
 
-/// <summary>Decides what happens to the snapshots that a failover has left on this node (<see cref="Disks.LeftSnapshots"/>). Pure.</summary>
+/// <summary>Decides what happens to the <see cref="Disks.LeftSnapshots"/> of a VM. Pure.</summary>
 internal static class LeftSnapshotRule
 {
     /// <param name="row">The row of the VM in the Raft log. Null if there is none.</param>

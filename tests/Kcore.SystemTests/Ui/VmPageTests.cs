@@ -112,7 +112,8 @@ public sealed class VmPageTests : PageTest
         await OpenAsync("vms/web-01/snapshots", cluster =>
         {
             MadeUpData.Office(cluster);
-            cluster.Answer(Routes.Snapshots, new SnapshotReport([new("web-01", "old", "node-b", DateTimeOffset.UnixEpoch, 1 << 20, 1 << 20)], []));
+            SnapshotInfo left = new("web-01", "old", "node-b", DateTimeOffset.UnixEpoch, 1 << 20, 1 << 20);
+            cluster.Answer(Routes.Snapshots, new SnapshotReport([left], []));
         });
         await Page.SeesAsync("node-b", "#snapshots");
         await Page.SeesAsync("first migrate web-01 to its node", "#snapshots");

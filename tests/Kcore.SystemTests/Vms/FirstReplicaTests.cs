@@ -40,7 +40,7 @@ public sealed class FirstReplicaTests(ITestOutputHelper output)
             });
 
             long flushed = watch.Record;
-            output.WriteLine($"the first replica took {took.TotalSeconds:0.0} s, and the guest flushed {flushed - before} records meanwhile");
+            output.WriteLine($"the first replica took {took.TotalSeconds:0.0} s, and the guest flushed {flushed - before} records");
             Assert.True(flushed > before);
             Assert.Equal(0, watch.FailedWrites);
             await watch.ReportsAsync(Patience);
@@ -52,7 +52,7 @@ public sealed class FirstReplicaTests(ITestOutputHelper output)
 
     private static string FolderOn(LanNode node) => Path.GetDirectoryName(DiskOf(node, "db"))!;
 
-    /// <summary>Writes every second block. The transfer needs requests of its own for each extent and each hole, so this is its worst case.</summary>
+    /// <summary>Writes every second block. This is the worst case, because each extent and each hole needs requests of its own.</summary>
     private static void Fragment(string disk)
     {
         byte[] block = new byte[BlockBytes];

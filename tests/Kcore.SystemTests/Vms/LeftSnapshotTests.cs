@@ -6,7 +6,7 @@ using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
 
-/// <summary>A failover leaves snapshots on the former node. The VMs are off, so that the text in a disk shows which state it has.</summary>
+/// <summary>A failover leaves snapshots on the former node. The VMs are off, so that a text in a disk shows its state.</summary>
 public sealed class LeftSnapshotTests(ITestOutputHelper output)
 {
     [SkippableFact]

@@ -259,7 +259,8 @@ public sealed class VmMoveTests : IAsyncLifetime
 
     private VmArrivals Arrivals(HypervisorHost hypervisors) => new(
         _node.Self, _node.Identity, _node.Catalog, _table, new VmJobs(TimeProvider.System),
-        _directories, _disks, Disposal, new HeldCopy(_directories, Disposal, new LeftSnapshots(_node.Self, _directories, _disks, _node.Events)),
+        _directories, _disks, Disposal,
+        new HeldCopy(_directories, Disposal, new LeftSnapshots(_node.Self, _directories, _disks, _node.Events)),
         new ReplicaStore(_node.Self, _node.Catalog, _table, _directories, TimeProvider.System), Ownership, _runner, hypervisors,
         new GuestReceiver(_node.Self, VmSample.OwnerOf(_table), _directories, _runner, hypervisors, null!, null!, TimeProvider.System),
         new AttachmentTable(_database.Database), null!,
