@@ -15,5 +15,5 @@ internal static class VoterFaults
         _ => null,
     };
 
-    private static bool HasFailedDrive(NodeId node, CatalogSnapshot now) => FailedDrives.FaultOf(node, now) is not null;
+    private static bool HasFailedDrive(NodeId node, CatalogSnapshot now) => FailedDrives.FaultOf(node, storages: [], now) is not null;
 }

@@ -150,6 +150,7 @@ internal static class VmRoom
             .AddUpkeep<RootWatch>()
             .AddUpkeep<RaidWatch>()
             .AddUpkeep<DriveFacts>()
+            .AddUpkeep<DiskErrorLoop>()
             .AddUpkeep<VmFacts>();
     }
 

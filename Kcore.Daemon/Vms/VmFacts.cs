@@ -49,7 +49,7 @@ internal sealed class VmFacts(
         read.Within(Look);
         read.Read(drives.Failed);
         IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere)
-            .Select(v => FactOf(v, read.Read(locals.Of(v).Status), HaStatusOf(v, read)));
+            .Select(v => FactOf(v, read.Read(locals.Of(v).Status), HaStatusOf(v, read), FailoverCauseOf(v, read)));
         ImmutableArray<LocalWrite> writes = Difference(self.Id, read.Read(catalog.Current, s => s.View.Vms).View, wanted);
         return writes.IsEmpty ? [] : [writes];
     }
@@ -63,7 +63,7 @@ internal sealed class VmFacts(
         return null;
     }
 
-    private VmFact FactOf(VmRecord vm, VmStatus status, HaStatus? ha) => new(
+    private VmFact FactOf(VmRecord vm, VmStatus status, HaStatus? ha, string? failoverCause) => new(
         vm.Id, vm.Name, vm.Spec.Cpus, vm.Spec.MemoryBytes, vm.DiskBytes ?? 0, status.State, status.Reason, nics.AttachmentsOf(vm),
         vm.CreatedAt.ToUnixTimeMilliseconds())
     {
@@ -75,12 +75,19 @@ internal sealed class VmFacts(
         Destination = vm.Phase == VmPhase.Leaving ? vm.Move?.Peer : null,
         After = vm.Spec.After?.Vm,
         Instance = FactText.Shortened(nics.InstanceOf(vm)),
-        SeeksFailover = failover.IsSought(vm),
+        SeeksFailover = failoverCause is not null,
+        FailoverCause = FactText.Shortened(failoverCause),
         StartedAt = Math.Max(0, status.StartedAt?.ToUnixTimeSeconds() ?? 0),
         Cover = ha switch { null => VmCover.None, { State: HaState.Protected } => VmCover.Complete, _ => VmCover.Incomplete },
         HaState = ha?.State ?? HaState.Unknown,
         HaCause = FactText.Shortened(ha?.Cause?.Text),
     };
+
+    private string? FailoverCauseOf(VmRecord vm, Watch read)
+    {
+        read.Read(locals.Of(vm).DiskMark.Evidence);
+        return failover.SoughtFor(vm);
+    }
 
     /// <summary>Prefers the text of the last event. A number in the present text would change the fact again and again.</summary>
     private HaStatus? HaStatusOf(VmRecord vm, Watch read)

@@ -61,6 +61,9 @@ internal sealed record OwnerInputs(NodeId Self, ProtectionFact? Row, GuestPresen
     /// <summary>A disk is missing on this node, so the replica may be the only one with its data.</summary>
     public bool IsDiskLost { get; init; }
 
+    /// <summary>A disk has failed a request (<see cref="Running.DiskErrorMark"/>), so it can give no node a new replica.</summary>
+    public bool IsDiskMarked { get; init; }
+
     /// <summary>Why this node leaves the VM to the node of its replica. Null if it keeps the VM.</summary>
     public HaCause? Failover { get; init; }
 

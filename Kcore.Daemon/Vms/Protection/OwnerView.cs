@@ -42,7 +42,7 @@ internal sealed class OwnerView(
         RunningProcess? hypervisor = inputs.Guest == GuestPresence.Present ? locals.Of(vm).Status.Current.Process : null;
         var evidence = new ProtectionEvidence(
             peer is null || inputs.IsReplicaNodeRemoved ? null : now.Gossip.Members.Find(peer.Value),
-            peer is null ? null : ReplicaMoves.DriveFaultOf(peer.Value, now) ?? NetworkFaults.Of(vm, peer.Value, now),
+            peer is null ? null : ReplicaMoves.DriveFaultOf(vm, peer.Value, now) ?? NetworkFaults.Of(vm, peer.Value, now),
             known.Confirmation,
             IsMirrored: hypervisor is null || (known.MirrorOf(hypervisor) == MirrorState.Whole && known.Disk is { IsConnected: true }),
             HasWatchdog: hypervisor is null || hypervisor == known.Guarded,
@@ -67,7 +67,8 @@ internal sealed class OwnerView(
             IsChangingDisks = jobs.Has(vm.Name, Job.Change),
             IsDaemonStopping = vms.DaemonStop.IsCompleted,
             IsDiskLost = known.DiskFault is not null,
-            Failover = FailoverOf(vm, row, now),
+            IsDiskMarked = locals.Of(vm).DiskMark.Error is not null,
+            Failover = FailoverOf(vm, row),
             ReplicaNode = peer is null ? "" : now.NameOf(peer.Value),
             Unconfirmed = peer is null ? TimeSpan.Zero : Host.Uptime - known.Confirmation.At,
             IsReplicaNodeRemoved = peer is not null && now.View.Removals.ContainsKey(peer.Value),
@@ -77,15 +78,14 @@ internal sealed class OwnerView(
         };
     }
 
-    private HaCause? FailoverOf(VmRecord vm, ProtectionFact? row, CatalogSnapshot now)
+    private HaCause? FailoverOf(VmRecord vm, ProtectionFact? row)
     {
         if (jobs.Has(vm.Name, Job.Failover))
         {
             return HaCause.FailoverRequested;
         }
 
-        return row is { IsClaimed: true } && failover.IsSought(vm)
-            ? HaCause.OwnerFault(DriveFailover.CauseOf(vm, now) ?? "a drive of its node fails")
-            : null;
+        string? fault = row is { IsClaimed: true } ? failover.SoughtFor(vm) : null;
+        return fault is null ? null : HaCause.OwnerFault(fault);
     }
 }

@@ -120,13 +120,20 @@ internal sealed class ReplicaChecks(
         try
         {
             VmStatus status = locals.Of(vm).Status.Current;
-            bool isOff = ReplicaSource.PresenceOf(status) == GuestPresence.Off && known.DiskFault is null;
-            bool hasStopped = isOff && !known.WasOff;
-            known.WasOff = isOff;
+
+            // Lost or marked disks are no measure for the replica. It counts if it has all flushed writes.
+            bool isTrusted = known.DiskFault is null && locals.Of(vm).DiskMark.Recall(vm, _labels) is null;
+            bool isDown = ReplicaSource.PresenceOf(status) == GuestPresence.Off;
+            bool isOff = isDown && isTrusted;
+            bool hasStopped = isDown && !known.WasOff;
+            known.WasOff = isDown && known.DiskFault is null;
             if (hasStopped)
             {
                 guard.Review(vm.Name);
+            }
 
+            if (hasStopped && isTrusted)
+            {
                 // A file system that goes back to a time before the stop then shows an older state than the replica.
                 _labels.Own(vm, h => h.NextFlush());
             }
@@ -144,7 +151,7 @@ internal sealed class ReplicaChecks(
                 return null;
             }
 
-            return ReplicaSource.ReportOf(vm, ReplicaNews.Unchanged, known.DiskFault is null ? disks.Claim(vm) : null, stamps) with
+            return ReplicaSource.ReportOf(vm, ReplicaNews.Unchanged, isTrusted ? disks.Claim(vm) : null, stamps) with
             {
                 IsEndUnseen = stamps is not null && status.StampsAtEnd is null,
             };

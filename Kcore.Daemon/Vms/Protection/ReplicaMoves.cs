@@ -75,7 +75,7 @@ internal sealed class ReplicaMoves(
             return HaCause.Maintenance(now.NameOf(peer));
         }
 
-        string? drive = DriveFaultOf(peer, now);
+        string? drive = DriveFaultOf(vm, peer, now);
         if (drive is not null)
         {
             return ObstacleOf(vm, now) is null ? HaCause.ReplicaNodeFault(drive) : null;
@@ -87,10 +87,10 @@ internal sealed class ReplicaMoves(
 
     /// <summary>Performs requests to a node. With a hanging drive, that node would neither answer them nor end them.</summary>
     /// <exception cref="IOException">A drive of the node has failed, and the requests have not ended in time.</exception>
-    public async Task<T> WhileDriveWorksAsync<T>(NodeId peer, Func<CancellationToken, Task<T>> work, CancellationToken token)
+    public async Task<T> WhileDriveWorksAsync<T>(VmRecord vm, NodeId peer, Func<CancellationToken, Task<T>> work, CancellationToken token)
     {
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(token);
-        Task<CatalogSnapshot> failed = catalog.Current.WhenAsync(now => DriveFaultOf(peer, now) is not null, over.Token);
+        Task<CatalogSnapshot> failed = catalog.Current.WhenAsync(now => DriveFaultOf(vm, peer, now) is not null, over.Token);
         Task<T> working = work(over.Token);
         await Task.WhenAny(failed, working);
         await ((Task)working).WaitAsync(Grace, time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -101,19 +101,22 @@ internal sealed class ReplicaMoves(
         }
         catch (OperationCanceledException e) when (failed.IsCompletedSuccessfully && !token.IsCancellationRequested)
         {
-            throw new IOException(DriveFaultOf(peer, await failed), e);
+            throw new IOException(DriveFaultOf(vm, peer, await failed), e);
         }
     }
 
-    /// <returns>Null if the drives of the node work.</returns>
-    public static string? DriveFaultOf(NodeId peer, CatalogSnapshot now) =>
-        FailedDrives.FaultOf(peer, now) is { } fault ? $"node {now.NameOf(peer)} reports that {fault}" : null;
+    /// <returns>Null if the drives work that the replica needs on the node.</returns>
+    public static string? DriveFaultOf(VmRecord vm, NodeId peer, CatalogSnapshot now)
+    {
+        string? fault = FailedDrives.FaultOf(peer, VmDisk.StoragesOf(vm.Replicated().Disks), now);
+        return fault is null ? null : $"node {now.NameOf(peer)} reports that {fault}";
+    }
 
     /// <summary>Returns why the next replica is not on the present node. Null if it stays there.</summary>
     /// <exception cref="RefusedException">The node cannot keep the replica, which may not move either.</exception>
     private string? WhyLeave(VmRecord vm, NodeId present, CatalogSnapshot now)
     {
-        string? failure = DriveFaultOf(present, now) ?? CutOf(present, now);
+        string? failure = DriveFaultOf(vm, present, now) ?? CutOf(present, now);
         if (failure is not null)
         {
             string? obstacle = ObstacleOf(vm, now);
