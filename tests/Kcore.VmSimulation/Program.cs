@@ -37,7 +37,8 @@ internal static class Program
             (steps, writes) = (steps + story.Scheduler.Steps, writes + story.Writes.FlushedWrites);
             story.Users.Done.ForEach(command => done[command]++);
             Array.ForEach([.. story.Coverage.Reached], situation => reached[situation]++);
-            if (story.Scheduler.Violation is { } violation)
+            string? violation = story.Scheduler.Violation ?? await LinkTwin.CompareAsync(first + seeds, journal);
+            if (violation is not null)
             {
                 violations++;
                 Console.WriteLine($"seed {first + seeds}: {violation.Split('\n')[0]}");

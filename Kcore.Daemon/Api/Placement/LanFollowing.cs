@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
@@ -11,8 +12,8 @@ namespace Kcore.Daemon.Api.Placement;
 
 /// <summary>Live-migrates the protected VMs that have lost their LAN, one at a time. <see cref="LanRule"/> decides.</summary>
 internal sealed class LanFollowing(
-    LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, AutomaticSteps steps, MoveTasks moves, TimeProvider time,
-    ILogger logger)
+    LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, AutomaticSteps steps, VmMoves moves, IVmMover mover,
+    TimeProvider time, ILogger logger)
     : Upkeep<LanMove>("the LANs of protected VMs", time, logger)
 {
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
@@ -41,8 +42,8 @@ internal sealed class LanFollowing(
         try
         {
             // A move interrupts the replica. So the dry run comes first, and the step counts from its first progress, also if it fails.
-            await moves.TryAsync(step.Vm.Name, request, caller: null, token);
-            await moves.MoveAsync(step.Vm.Name, request, caller: null, _ => recorded.Value, token);
+            await moves.TryAsync(step.Vm, step.To.Id, request, token);
+            await mover.MoveAsync(step.Vm.Name, request, caller: null, _ => recorded.Value, token);
             return null;
         }
         catch (RefusedException e)

@@ -13,7 +13,7 @@ internal sealed class SimulatedCluster : IDisposable
     public SimulatedCluster(Scheduler scheduler, IGuestObserver observer, bool hasWitness, bool comparesOften)
     {
         (Scheduler, Coverage, ComparesOften) = (scheduler, new Coverage(this), comparesOften);
-        Wiring = new Wiring(this);
+        (Wiring, Cabling) = (new Wiring(this), new Cabling(this));
         Version qemu = scheduler.Pick<Version>([new(7, 2, 0), new(10, 0, 0)]);
         Nodes =
         [
@@ -34,6 +34,8 @@ internal sealed class SimulatedCluster : IDisposable
     public List<SimulatedNode> Nodes { get; }
 
     public Wiring Wiring { get; }
+
+    public Cabling Cabling { get; }
 
     public SimulatedLog Log { get; }
 

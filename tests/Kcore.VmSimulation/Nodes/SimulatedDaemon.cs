@@ -1,3 +1,4 @@
+using Kcore.Daemon.Api.Placement;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
@@ -55,7 +56,7 @@ internal sealed class SimulatedDaemon : ILogger
             .AddSingleton(new VmUnits("/usr/sbin/kcored", Machine.Directories)).AddSingleton(HomeNamespace.OfProcess)
             .AddSingleton<ICatalog>(View).AddSingleton<IConfirmedCatalog>(View).AddSingleton<IProposals>(View).AddSingleton<IQuorum>(View)
             .AddSingleton<IOwnFacts>(View).AddSingleton<IVmDestination>(peers).AddSingleton<IReplicaHost>(peers)
-            .AddSingleton<IVmReferences, NoReferences>().AddSingleton(View.Detours)
+            .AddSingleton<IVmReferences, NoReferences>().AddSingleton(View.Detours).AddLinks()
             .AddSingleton<IDiskPrograms>(programs).AddSingleton<ICapabilityProbe>(programs)
             .AddSingleton((IProgramSupervisor?)node.Machine.Systemd ?? new SimulatedChildren(Process))
             .AddSingleton(node.Cluster.ComparesOften ? ComparisonRules.Usual with { Interval = TimeSpan.FromSeconds(30) } : ComparisonRules.Usual)
@@ -97,6 +98,7 @@ internal sealed class SimulatedDaemon : ILogger
         [
             Get<StartGate>(), Get<SimulatedNics>(), Get<NicLoop>(), Get<VmLoop>(), Get<ProtectionLoop>(), Get<ComparisonLoop>(),
             Get<VmFacts>(), Get<DriveWatch>(), Get<DriveFacts>(), Get<RootWatch>(),
+            Get<LanFollowing>(),
         ];
         Task[] loops = [NoteRecordsAsync(), .. upkeeps.Select(upkeep => upkeep.RunAsync(_stopping.Token))];
         _loops = Task.WhenAll(loops);

@@ -7,6 +7,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Dataplane.Links;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Reconciliation;
@@ -17,7 +18,9 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.VmSimulation.Nodes;
 
 /// <summary>The NICs of a node on one overlay, without a kernel. Their records, their rules and their moves are the real ones.</summary>
-internal sealed class SimulatedNics(SimulatedNode node, ClusterView view, AttachmentTable table, NodeIdentity identity, TimeProvider time, ILogger logger)
+internal sealed class SimulatedNics(
+    SimulatedNode node, ClusterView view, AttachmentTable table, NodeIdentity identity, Published<LinkStatus> links, TimeProvider time,
+    ILogger logger)
     : Upkeep<NicStep.OfLease>("the leases", time, logger), INics
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
@@ -85,9 +88,12 @@ internal sealed class SimulatedNics(SimulatedNode node, ClusterView view, Attach
         ((Actor)Time).Deliver(() => (node.Machine.Devices, node.IsDrained) = (["bridge", .. here.Select(nic => nic.Device)], isDrained));
         var self = new NodeFact(node.Name, new IPAddress([192, 0, 2, (byte)node.Id.Value]), false, "0.1.0", 1500, "eth0", true, Drained: isDrained);
         self = self with { Level = FeatureLevel.Current, IsWitness = node.IsWitness, VxlanDisabled = node.IsWitness };
+        IEnumerable<LinkPath> paths = read.Read(links, status => status.Sights.Count).Sights.Select(sight => sight.Path);
+        self = self with { Links = [.. paths.Where(path => !path.IsAdvertised).Select(path => path.Own)] };
         object[] facts = node.IsWitness ? [self] : [self, Claim, new ParticipationFact(Claim.Uid, ObjectState.Ready, null), .. here.Select(FactOf)];
         view.Publish(
-            entry => (FactKind)entry.Kind is not (FactKind.Vm or FactKind.Drive or FactKind.Step), facts.Select(FactCodec.Publish));
+            entry => (FactKind)entry.Kind is not (FactKind.Vm or FactKind.Drive or FactKind.Step or FactKind.Advertised),
+            facts.Select(FactCodec.Publish));
         return NicRules.Due(node.Id, catalog, set, new NicObservations()).OfType<NicStep.OfLease>();
     }
 

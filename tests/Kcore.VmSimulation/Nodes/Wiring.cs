@@ -11,7 +11,10 @@ internal sealed class Wiring(SimulatedCluster cluster)
 
     private readonly Dictionary<(SimulatedNode From, SimulatedNode To), TimeSpan> _cutAt = [];
 
-    public bool HasCuts => _cutAt.Count > 0;
+    /// <summary>The cuts that follow from the <see cref="Cabling"/>.</summary>
+    private Dictionary<(SimulatedNode From, SimulatedNode To), TimeSpan> _deadAt = [];
+
+    public bool HasCuts => _cutAt.Count > 0 || cluster.Cabling.HasFault;
 
     public void Cut(SimulatedNode from, SimulatedNode to)
     {
@@ -24,6 +27,11 @@ internal sealed class Wiring(SimulatedCluster cluster)
         cluster.Scheduler.Note("! the cuts are over");
         _cutAt.Clear();
     }
+
+    public void SetDeadRoutes((SimulatedNode From, SimulatedNode To)[] routes) =>
+        _deadAt = routes.ToDictionary(route => route, route => _deadAt.GetValueOrDefault(route, cluster.Scheduler.Now));
+
+    public bool IsCutOnAllLinks(SimulatedNode from, SimulatedNode to) => _cutAt.ContainsKey((from, to));
 
     public bool IsDirect(SimulatedNode one, SimulatedNode other) => AgeOf(one, other) is null;
 
@@ -43,11 +51,15 @@ internal sealed class Wiring(SimulatedCluster cluster)
         (SimulatedNode From, SimulatedNode To)[] legs = relay is null ? [(client, server)] : [(client, relay), (relay, server)];
         return link with
         {
-            IsCut = isForth => copier is { IsWorking: false } || legs.Any(leg => _cutAt.ContainsKey(isForth ? leg : (leg.To, leg.From))),
+            IsCut = isForth => copier is { IsWorking: false } || legs.Any(leg => isForth ? Drops(leg.From, leg.To) : Drops(leg.To, leg.From)),
             IsBroken = () => copier is { IsAlive: false } || legs.Any(leg => AgeOf(leg.From, leg.To) > ForwardedRequests.SilenceLimit),
         };
     }
 
-    private TimeSpan? AgeOf(SimulatedNode one, SimulatedNode other) =>
-        _cutAt.TryGetValue((one, other), out TimeSpan at) || _cutAt.TryGetValue((other, one), out at) ? cluster.Scheduler.Now - at : null;
+    private bool Drops(SimulatedNode from, SimulatedNode to) => CutAt(from, to) is not null || cluster.Cabling.Drops(from, to);
+
+    private TimeSpan? AgeOf(SimulatedNode one, SimulatedNode other) => cluster.Scheduler.Now - (CutAt(one, other) ?? CutAt(other, one));
+
+    private TimeSpan? CutAt(SimulatedNode from, SimulatedNode to) =>
+        _cutAt.TryGetValue((from, to), out TimeSpan at) || _deadAt.TryGetValue((from, to), out at) ? at : null;
 }

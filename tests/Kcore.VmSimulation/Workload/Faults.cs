@@ -30,6 +30,10 @@ internal enum Fault
     Recovery,
     Election,
     SlowLink,
+    PulledCable,
+    DeadNic,
+    LooseCable,
+    LossyLink,
     DiskStaysFull,
     ShortReplica,
     Repair,
@@ -177,6 +181,9 @@ internal sealed partial class Faults(SimulatedCluster cluster, Promises promises
                 break;
             case Fault.SlowLink:
                 await SlowDownAsync(node, daemon);
+                break;
+            case Fault.PulledCable or Fault.DeadNic or Fault.LooseCable or Fault.LossyLink:
+                await new LinkFaults(cluster, Scheduler.Random).LinkAndCauseAsync(fault, node, last);
                 break;
             case Fault.ShortReplica:
                 await CutReplicaAsync(node, daemon);
