@@ -82,6 +82,9 @@ public static class Reasons
 {
     public const string Undelivered = "undelivered", Busy = "busy", NoSuchRoute = "no-such-route", OlderNode = "older-node";
 
+    /// <summary>A user has cancelled the migration.</summary>
+    public const string Cancelled = "cancelled";
+
     /// <summary>The user may not open the Unix socket. Only clients create this reason.</summary>
     public const string NeedsRoot = "needs-root";
 

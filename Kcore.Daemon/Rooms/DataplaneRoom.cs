@@ -65,6 +65,8 @@ internal static class DataplaneRoom
         .AddLoop<LinkLoop>((links, token) => links.RunAsync(token))
         .AddSingleton(p => p.GetRequiredService<LinkLoop>().Status)
         .AddUpkeep<LinkFacts>()
+        .AddSingleton<IDirectProbe, DirectProbe>()
+        .AddUpkeep<AdvertisedWatch>()
         .AddUpkeep<FloatingLoop>()
         .AddUpkeep<TransitRangeLoop>()
         .AddUpkeep<VlanProber>()

@@ -14,7 +14,7 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>
-/// Makes the copy of a protected VM the VM at the request of a user, because the disk on this node is lost or unreadable. This node claims the VM in the
+/// Makes the copy of a protected VM the VM at the request of a user, or because this node has lost its LAN. This node claims the VM in the
 /// name of the other one, which then takes it over as after a failure. If the owner is silent, <see cref="ReplicaFailover"/> serves the request.
 /// </summary>
 internal sealed class VmFailover(
@@ -50,6 +50,11 @@ internal sealed class VmFailover(
     public Task<VmReceipt> RunAsync(string name, FailoverConsent consent) =>
         locals.Find(name) is { Phase: VmPhase.Standby } replica ? replicas.RunAsync(replica, consent) : RunAsync(locals.FindReady(name), consent);
 
+    /// <summary>Fails a VM of this node over as an automatic step, which accepts no risk.</summary>
+    /// <param name="record">Called when all checks have passed, before the guest ends.</param>
+    /// <exception cref="RefusedException">The VM is still on its node.</exception>
+    public Task RunAsStepAsync(VmRecord vm, Func<Task> record) => RunAsync(vm, new FailoverConsent(Force: false), record);
+
     /// <param name="reason">Why the node has not, if that is known.</param>
     public static RefusedException Late(VmRecord vm, string node, string? reason = null) => Errors.Unavailable(
         $"VM '{vm.Name}' has not failed over to node {node} within {Timeout.TotalSeconds:0} s",
@@ -70,7 +75,7 @@ internal sealed class VmFailover(
         Errors.Precondition(
             $"VM '{vm}' has no replica on another node", next ?? Remedy.Run("kctl restore vm --help"), "a backup can replace its disks");
 
-    private async Task<VmReceipt> RunAsync(VmRecord vm, FailoverConsent consent)
+    private async Task<VmReceipt> RunAsync(VmRecord vm, FailoverConsent consent, Func<Task>? recordStep = null)
     {
         if (consent.OwnerIsOff)
         {
@@ -90,7 +95,7 @@ internal sealed class VmFailover(
         string name = catalog.Current.Current.NameOf(peer);
         try
         {
-            ImmutableArray<string> warnings = await YieldAsync(vm, peer, consent, limit.Token);
+            ImmutableArray<string> warnings = await YieldAsync(vm, peer, consent, recordStep, limit.Token);
             await table.Current.WhenAsync(s => s.Find(vm.Name) is not { IsHere: true }, limit.Token);
             HostedVm? There(CatalogSnapshot s) =>
                 s.View.Vms.FirstOrDefault(v => v.Node == peer && v.Fact.Id == vm.Id && v.Fact.State is VmState.Running or VmState.Stopped or VmState.Failed);
@@ -104,7 +109,8 @@ internal sealed class VmFailover(
     }
 
     /// <returns>What the user should know.</returns>
-    private async Task<ImmutableArray<string>> YieldAsync(VmRecord vm, NodeId peer, FailoverConsent consent, CancellationToken token)
+    private async Task<ImmutableArray<string>> YieldAsync(
+        VmRecord vm, NodeId peer, FailoverConsent consent, Func<Task>? recordStep, CancellationToken token)
     {
         CatalogSnapshot now = await ownership.ReadAsync(token);
         if (now.View.Protections.GetValueOrDefault(vm.Id) is not { Ending: CopyEnding.None } row || (row.Owner, row.Copy) != (self.Id, peer))
@@ -133,6 +139,11 @@ internal sealed class VmFailover(
             consent.CheckObstacle(vm.Name, obstacle, isRunning: locals.Of(vm).Status.Current.Process is not null);
         }
 
+        if (recordStep is not null)
+        {
+            await recordStep();
+        }
+
         if (locals.Edit(vm, v => v.Protection is { } p ? v with { Protection = p with { IsAlone = false } } : v).Protection is null)
         {
             throw Errors.Precondition(
@@ -142,7 +153,8 @@ internal sealed class VmFailover(
         LocalVm local = locals.Of(vm);
         local.Status.Current.Process?.EndAtOnce();
         await ownership.ProposeAsync(new LedgerCommand.PutProtection(row with { IsComplete = true, IsClaimed = true }, row.ChangedIndex), token);
-        local.Event("VmClaimed", $" is about to go to node {now.NameOf(peer)} with its replica, on request");
+        string cause = recordStep is null ? "on request" : "as an automatic step";
+        local.Event("VmClaimed", $" is about to go to node {now.NameOf(peer)} with its replica, {cause}");
         return warnings;
     }
 

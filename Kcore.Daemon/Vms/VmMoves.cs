@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -40,8 +41,10 @@ internal sealed class VmMoves(
         VmMoveEnd end = status.MoveEnd!;
         if (end.Problem is { } problem)
         {
-            throw new RefusedException(
-                problem.Code, problem.Message, [.. problem.Details, $"VM '{vm.Name}' is still on node {self.Name}"], problem.Remedy);
+            // Any other reason is that of one request of the move.
+            string? reason = problem.Reason == Reasons.Cancelled ? Reasons.Cancelled : null;
+            ImmutableArray<string> details = [.. problem.Details, $"VM '{vm.Name}' is still on node {self.Name}"];
+            throw new RefusedException(new Problem(problem.Code, problem.Message, details, problem.Remedy) { Reason = reason });
         }
 
         await report(new VmProgress

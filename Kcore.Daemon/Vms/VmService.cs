@@ -38,6 +38,7 @@ internal sealed class VmService(
         await admission.AwaitElectionAsync(token);
         await admission.RefreshAsync(request.Name, token);
         admission.Check(request);
+        AdvertisedNetwork.Exclude(self.Id, catalog.Current.Current);
         disks.CheckMounted(table.Current.Current);
         VmLayout? layout = choice.Kind == HypervisorKind.CloudHypervisor ? null : RestoredLayout(request);
         string? machine = request.Hardware?.Machine ?? layout?.Machine;

@@ -75,6 +75,7 @@ internal static class FindingKinds
         new("log", "diverged", "the Raft log has diverged on {peers}"),
         new("log", "disk-stalled", "the disk of the Raft log hangs", Drive),
         new("log", "recovered", "the recovery of the cluster is not finished"),
+        new("links", "advertised-lost", "{peers} has lost the advertised network", Link),
         new("vms", "disk-failing", "a disk of VM {name} fails", Drive),
         new("vms", "stranded", "VM {name} waits for a failover to {nodes}", Quorum),
         new("vms", "replica-unusable", "VM {name} has no usable replica on {nodes}", Quorum),

@@ -334,7 +334,10 @@ internal sealed class VmDeparture(
         // A new start ends a shutdown for the move. It also counts if systemd has given up, because kcored held the VM back.
         table.Change(vm, v => (v.IsWanted ? v.Started() : v) with { Phase = VmPhase.Ready, Move = null, IsRestarting = v.IsWanted && move.IsShutDown });
         Problem reason = local.Status.Current.MoveProblem
-            ?? new Problem(ErrorCode.FailedPrecondition, $"the move of VM '{vm.Name}' was cancelled", [], Remedy.ListVms);
+            ?? new Problem(ErrorCode.FailedPrecondition, $"the move of VM '{vm.Name}' was cancelled", [], Remedy.ListVms)
+            {
+                Reason = Reasons.Cancelled,
+            };
         local.Event("VmMoveFailed", $" stays on node {self.Name}: {reason.Message}");
         await local.CloseMonitorAsync();
 

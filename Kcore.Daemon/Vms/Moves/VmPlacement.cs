@@ -70,6 +70,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         VmDisk.CheckWritable(vm);
         VmDevice.CheckNone(vm, "move");
         Witnesses.Exclude(to, now, "VMs", "--to");
+        AdvertisedNetwork.Exclude(to, now);
         MoveCheck.CheckPresence(to, now);
         FailedDrives.Exclude(to, now);
         foreach (Feature feature in FeaturesOf(vm).OfType<Feature>())

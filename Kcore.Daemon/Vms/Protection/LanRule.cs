@@ -1,66 +1,93 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>A live migration that gives a VM its LAN back.</summary>
-internal sealed record LanMove(VmRecord Vm, Member To, string Cause)
-{
-    /// <summary>It includes the epoch, because a daemon that has just started still has the facts of its last run.</summary>
-    public object Key => (Vm.Id, To.Id, To.Epoch);
-}
+/// <summary>A change of the node that gives a VM its LAN back.</summary>
+internal sealed record LanMove(VmRecord Vm, Member To, string Cause);
 
 /// <summary>Decides when a protected VM follows its LAN to the node of its replica. Pure: the caller passes the time.</summary>
-internal sealed class LanRule(NodeId self)
+/// <param name="isCut">Whether this node reaches another one only through a relay.</param>
+internal sealed class LanRule(NodeId self, Func<NodeId, bool> isCut)
 {
-    /// <summary>
-    /// How long the LAN must be lost here and work there. The ports of a switch return seconds apart, so an outage of both nodes does
-    /// not count.
-    /// </summary>
-    public static readonly TimeSpan Lasting = TimeSpan.FromSeconds(30);
+    /// <summary>How long the networks must have worked on the other node without a break. Its cable may be loose too.</summary>
+    private static readonly TimeSpan Steady = TimeSpan.FromSeconds(30);
 
-    private readonly HoldingSince<object> _better = new();
+    private readonly HoldingSince<Target> _working = new();
+    private Dictionary<UInt128, Downtime> _uplinks = [];
+    private TimeSpan? _faultAt;
 
-    /// <summary>While this is false, no move can become due.</summary>
-    public bool HasFailedNetwork(CatalogSnapshot now) =>
-        now.View.Origins.GetValueOrDefault(self)?.Participations.Any(part => part.State == ObjectState.Failed) == true;
+    /// <summary>Whether this node has had a fault recently. Only then must <see cref="Next"/> be called regularly.</summary>
+    public bool IsWatching => _faultAt is not null;
+
+    /// <summary>While this is false, no move is due.</summary>
+    public bool HasFault(CatalogSnapshot now) => AdvertisedNetwork.IsIsolated(self, now)
+        || now.View.Origins.GetValueOrDefault(self)?.Participations.Any(part => part.State == ObjectState.Failed) == true;
 
     /// <param name="time">Monotonic time.</param>
     public LanMove[] Next(IEnumerable<VmRecord> vms, CatalogSnapshot now, TimeSpan time)
     {
-        LanMove[] moves = [.. vms.Select(vm => MoveOf(vm, now)).OfType<LanMove>()];
-        _better.Update(moves.Select(move => move.Key), time);
-        return [.. moves.Where(move => _better.IsFor(move.Key, Lasting, time) && now.View.Protections[move.Vm.Id].IsComplete)];
+        if (HasFault(now))
+        {
+            _faultAt = time;
+        }
+        else if (time - _faultAt > Downtime.Window)
+        {
+            _faultAt = null;
+        }
+
+        (VmRecord Vm, Member? To)[] watched = IsWatching ? [.. vms.Select(vm => (vm, WorkingPeerOf(vm, now)))] : [];
+        _working.Update(watched.Where(next => next.To is not null).Select(next => Target.Of(next.Vm, next.To!)), time);
+        _uplinks = watched.ToDictionary(next => next.Vm.Id, next => _uplinks.GetValueOrDefault(next.Vm.Id) ?? new Downtime());
+
+        List<LanMove> moves = [];
+        string? lostNetwork = AdvertisedNetwork.IsIsolated(self, now) ? AdvertisedNetwork.FaultOf(self, now) : null;
+        foreach ((VmRecord vm, Member? to) in watched)
+        {
+            string? uplinkFailure = to is null ? null : UplinkFailureOf(vm, to.Id, now);
+            bool hasLasted = _uplinks[vm.Id].Note(isDown: uplinkFailure is not null, time);
+            string? cause = hasLasted ? uplinkFailure : lostNetwork;
+            if (cause is not null && to is not null && _working.IsFor(Target.Of(vm, to), Steady, time) && !AwaitsReplica(vm, now))
+            {
+                moves.Add(new LanMove(vm, to, cause));
+            }
+        }
+
+        return [.. moves];
     }
 
-    private static ParticipationFact? PartOf(VmNic nic, NodeId node, CatalogView view) =>
-        view.AllNetworks.FirstOrDefault(n => n.Name == nic.Network && (n.Home ?? node) == node) is { } network
-            ? view.PartOf(network.Uid, node)
-            : null;
-
-    private LanMove? MoveOf(VmRecord vm, CatalogSnapshot now)
+    /// <summary>Returns the node of the replica, if all networks of the VM work there. The VM must not trade one network for another.</summary>
+    private Member? WorkingPeerOf(VmRecord vm, CatalogSnapshot now)
     {
-        if (vm is not { Phase: VmPhase.Ready, IsWanted: true, Protection: not null }
-            || now.View.Protections.GetValueOrDefault(vm.Id) is not { IsClaimed: false } row || row.Owner != self
-            || now.MemberOf(row.Copy) is not { Status: MemberStatus.Alive } peer
-
-            // The VM must not trade one network for another.
-            || vm.Nics.Any(nic => PartOf(nic, peer.Id, now.View) is not { State: ObjectState.Ready }))
+        ProtectionFact? row = now.View.Protections.GetValueOrDefault(vm.Id);
+        if (vm is not { Phase: VmPhase.Ready, IsWanted: true, Protection: not null } || row is not { IsClaimed: false } || row.Owner != self)
         {
             return null;
         }
 
-        // Only a network with an uplink has a connection. This node has none if its NIC has vanished.
-        IEnumerable<LanMove> moves =
-            from nic in vm.Nics
-            where nic.IsLinkDown != true && PartOf(nic, peer.Id, now.View)?.Connection is not null
-            let here = PartOf(nic, self, now.View)
-            where here is { State: ObjectState.Failed }
-            select new LanMove(vm, peer, $"network {nic.Network} has failed on node {now.NameOf(self)}: {here.Reason}");
-        return moves.FirstOrDefault();
+        Member? peer = now.MemberOf(row.Copy);
+        bool works = peer is { Status: MemberStatus.Alive } && AdvertisedNetwork.FactOf(row.Copy, now) is null
+            && vm.Nics.All(nic => NetworkFaults.PartOf(nic, row.Copy, now.View) is { State: ObjectState.Ready });
+        return works ? peer : null;
+    }
+
+    /// <summary>Only a network with an uplink has a connection. The other node is asked, because this one has none if its NIC has vanished.</summary>
+    private string? UplinkFailureOf(VmRecord vm, NodeId peer, CatalogSnapshot now) =>
+        NetworkFaults.FailureOf(vm.Nics.Where(nic => NetworkFaults.PartOf(nic, peer, now.View)?.Connection is not null), self, now);
+
+    /// <summary>Replicas use no relay, so behind a cut the wait would never end. A migration passes through the relay.</summary>
+    private bool AwaitsReplica(VmRecord vm, CatalogSnapshot now)
+    {
+        ProtectionFact row = now.View.Protections[vm.Id];
+        return !row.IsComplete && !isCut(row.Copy);
+    }
+
+    /// <summary>It includes the epoch, because a daemon that has just started still has the facts of its last run.</summary>
+    private sealed record Target(UInt128 Vm, NodeId Node, uint Epoch)
+    {
+        public static Target Of(VmRecord vm, Member node) => new(vm.Id, node.Id, node.Epoch);
     }
 }

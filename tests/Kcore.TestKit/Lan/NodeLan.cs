@@ -204,8 +204,10 @@ public sealed class NodeLan : IAsyncDisposable
     public Task FailAsync() => FaultAsync("drop");
 
     /// <summary>Switches all ports of the switch off or on, which the nodes see as their carrier.</summary>
-    public Task PowerSwitchAsync(bool isOn) => Task.WhenAll(_nodes.Select(async node =>
-        (await Command.RunAsync("ip", ["-n", Switch, "link", "set", Port(node), isOn ? "up" : "down"])).OrThrow()));
+    public Task PowerSwitchAsync(bool isOn) => Task.WhenAll(_nodes.Select(node => SetCableAsync(node, isOn)));
+
+    public Task SetCableAsync(LanNode node, bool isPluggedIn) =>
+        Netns.IpAsync(Switch, "link", "set", Port(node), isPluggedIn ? "up" : "down");
 
     public Task HealAsync() => NftAsync("add table bridge fault\ndelete table bridge fault\n");
 

@@ -63,11 +63,7 @@ internal sealed class LinkTwin : IDisposable
             return null;
         }
 
-        // The seeds go through all combinations in turn.
-        (int rest, int fault) = Math.DivRem(seed / SeedsPerCase, LinkFaults.All.Length);
-        (int layout, int role) = Math.DivRem(rest, Enum.GetValues<Role>().Length);
-        var given = new Case(LinkFaults.All[fault], (Role)role, (Layout)(layout % Enum.GetValues<Layout>().Length));
-
+        var given = Case.Of(seed / SeedsPerCase);
         using var plain = new LinkTwin(seed, journal);
         await plain.RunAsync(given, hasLinks: false);
         using var linked = new LinkTwin(seed, journal);
@@ -90,6 +86,7 @@ internal sealed class LinkTwin : IDisposable
     private async Task TellAsync(Case given, bool hasLinks)
     {
         _scheduler.Note($"twin {(hasLinks ? "with" : "without")} links: {given}");
+        _cluster.AutomaticMigration = given.Migration;
         Dictionary<Role, SimulatedNode> nodes = await ProtectAsync();
         var faults = new LinkFaults(_cluster, new Random(_scheduler.Random.Next()));
         if (hasLinks)
@@ -141,8 +138,21 @@ internal sealed class LinkTwin : IDisposable
     private bool IsAvailableOn(SimulatedNode node) => _cluster.Cabling.HasLan(node)
         && node.Machine.Hypervisors.Exists(qemu => qemu.Runs && !(_scheduler.Now - qemu.Guest.WaitingSince > LongestWrite));
 
-    private sealed record Case(Fault Fault, Role Victim, Layout Layout)
+    private sealed record Case(Fault Fault, Role Victim, Layout Layout, AutomaticMigration Migration)
     {
-        public override string ToString() => $"{Fault} of the {Victim}, links {Layout}";
+        /// <summary>Consecutive numbers go through all combinations.</summary>
+        public static Case Of(int number)
+        {
+            (int rest, int fault) = Math.DivRem(number, LinkFaults.All.Length);
+            (int round, int role) = Math.DivRem(rest, Enum.GetValues<Role>().Length);
+            var layout = (Layout)(round % Enum.GetValues<Layout>().Length);
+            var migration = (AutomaticMigration)((fault + round) % Enum.GetValues<AutomaticMigration>().Length);
+
+            // Without a link to the replica, the guest goes on degraded. Only a migration can move it then (docs/reference/lan.md).
+            bool needsMigration = layout == Layout.OwnerToThird;
+            return new Case(LinkFaults.All[fault], (Role)role, layout, needsMigration ? AutomaticMigration.Works : migration);
+        }
+
+        public override string ToString() => $"{Fault} of the {Victim}, links {Layout}, migration {Migration}";
     }
 }

@@ -37,6 +37,8 @@ internal sealed class SimulatedCluster : IDisposable
 
     public Cabling Cabling { get; }
 
+    public AutomaticMigration AutomaticMigration { get; set; }
+
     public SimulatedLog Log { get; }
 
     public Coverage Coverage { get; }

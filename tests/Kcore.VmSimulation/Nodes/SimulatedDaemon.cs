@@ -5,6 +5,7 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Hosts;
+using Kcore.Daemon.Dataplane.Links;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Requests;
@@ -98,7 +99,7 @@ internal sealed class SimulatedDaemon : ILogger
         [
             Get<StartGate>(), Get<SimulatedNics>(), Get<NicLoop>(), Get<VmLoop>(), Get<ProtectionLoop>(), Get<ComparisonLoop>(),
             Get<VmFacts>(), Get<DriveWatch>(), Get<DriveFacts>(), Get<RootWatch>(),
-            Get<LanFollowing>(),
+            Get<AdvertisedWatch>(), Get<LanFollowing>(),
         ];
         Task[] loops = [NoteRecordsAsync(), .. upkeeps.Select(upkeep => upkeep.RunAsync(_stopping.Token))];
         _loops = Task.WhenAll(loops);

@@ -34,6 +34,7 @@ internal sealed class Story : IDisposable
         ([Command.Restart, Command.Move, Command.Start], [Fault.DiskStaysFull, Fault.RestartDaemon, Fault.Crash]),
         ([Command.Stop, Command.Start, Command.Move, Command.Failover], [Fault.ShortReplica, Fault.ShortReplica, Fault.Repair]),
         ([Command.Move, Command.Backup, Command.Start], [Fault.SlowLink]),
+        ([Command.Start, Command.Backup, Command.Move], [Fault.PulledCable, Fault.DeadNic, Fault.LooseCable, Fault.LossyLink]),
         ([Command.Start, Command.Backup, Command.Move], [Fault.HangingDrive, Fault.HangingDrive, Fault.Crash]),
     ];
 

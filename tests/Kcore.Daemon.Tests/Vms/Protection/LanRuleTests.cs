@@ -12,7 +12,11 @@ public sealed class LanRuleTests
 {
     private const uint Lan = 1, Storage = 2, Private = 3;
 
-    private readonly LanRule _rule = new(A);
+    private static readonly AdvertisedFact Isolated = new(IsIsolated: true, IsLost: false), Lost = new(IsIsolated: true, IsLost: true);
+
+    private readonly Dictionary<NodeId, AdvertisedFact> _advertised = [];
+    private readonly LanRule _rule;
+    private bool _isCut;
     private VmRecord _vm = VmSample.Record with
     {
         Phase = VmPhase.Ready,
@@ -23,6 +27,8 @@ public sealed class LanRuleTests
 
     private ProtectionFact _row = new(VmSample.Record.Id, "web-01", A, B, IsComplete: true, IsClaimed: false);
     private Member _peer = Member(B);
+
+    public LanRuleTests() => _rule = new LanRule(A, _ => _isCut);
 
     [Fact]
     public void A_VM_follows_any_of_its_LANs_after_30_seconds()
@@ -90,6 +96,73 @@ public sealed class LanRuleTests
         Assert.Single(At(61, (A, Lan)));
     }
 
+    [Fact]
+    public void A_VM_does_not_wait_for_a_replica_behind_a_cut()
+    {
+        (_row, _isCut) = (_row with { IsComplete = false }, true);
+        Assert.Empty(At(0, (A, Lan)));
+        Assert.Single(At(30, (A, Lan)));
+    }
+
+    [Fact]
+    public void The_outages_of_a_loose_cable_add_up()
+    {
+        int due = Enumerable.Range(0, 100).First(second => At(second, LooseCable(second, A)).Length > 0);
+
+        Assert.Equal(60, due);
+    }
+
+    [Fact]
+    public void A_VM_stays_if_both_cables_are_loose() =>
+        Assert.Empty(Enumerable.Range(0, 600).SelectMany(second => At(second, [.. LooseCable(second, A), .. LooseCable(second + 10, B)])));
+
+    [Fact]
+    public void A_VM_leaves_a_node_that_has_lost_the_advertised_network_although_its_networks_are_ready()
+    {
+        _advertised[A] = Isolated;
+        Stays();
+        _advertised[A] = Lost;
+        Assert.Equal("node node-a has lost the advertised network", Assert.Single(At(61)).Cause);
+
+        // The verdict outlasts the repair.
+        _advertised[A] = Lost with { IsIsolated = false };
+        Assert.Empty(At(62));
+    }
+
+    [Theory]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public void A_VM_stays_if_the_other_node_lacks_the_advertised_network_too(bool isIsolated, bool isLost)
+    {
+        (_advertised[A], _advertised[B]) = (Lost, new AdvertisedFact(isIsolated, isLost));
+        Stays((A, Lan));
+    }
+
+    [Fact]
+    public void The_rule_needs_no_polling_five_minutes_after_the_last_fault()
+    {
+        At(0);
+        Assert.False(_rule.IsWatching);
+        At(1, (A, Lan));
+        At(301);
+        Assert.True(_rule.IsWatching);
+        At(302);
+        Assert.False(_rule.IsWatching);
+    }
+
+    [Fact]
+    public void A_VM_could_not_work_where_one_of_its_networks_has_failed_or_the_advertised_one_is_lost()
+    {
+        _advertised[B] = Isolated;
+        Assert.Null(NetworkFaults.Of(_vm, B, Facts((A, Lan))));
+        Assert.Equal("network private has failed on node node-b: no carrier", NetworkFaults.Of(_vm, B, Facts((B, Private))));
+        _advertised[B] = Lost;
+        Assert.Equal("node node-b has lost the advertised network", NetworkFaults.Of(_vm, B, Facts()));
+    }
+
+    /// <summary>A loose cable has no contact in the first half of every 20 s.</summary>
+    private static (NodeId, uint)[] LooseCable(int second, NodeId node) => second % 20 < 10 ? [(node, Lan)] : [];
+
     private static CatalogEntry Part(NodeId node, uint network, bool isFailed)
     {
         var part = new ParticipationFact(new NetworkUid(network), isFailed ? ObjectState.Failed : ObjectState.Ready, "no carrier")
@@ -104,18 +177,17 @@ public sealed class LanRuleTests
 
     private void Stays(params (NodeId, uint)[] failed) => Assert.Empty(At(0, failed).Concat(At(60, failed)));
 
-    private LanMove[] At(int second, params (NodeId, uint)[] failed)
-    {
-        CatalogSnapshot now = Snapshot(
-            [
-                CurrentNode(A), CurrentNode(B), Row(_row), Claim(Created(A, "private", 1, Private)),
-                Claim(Created(A, "lan", 2, Lan, Bridge("10.1.0.1"))), Claim(Created(A, "storage", 3, Storage, Bridge("10.2.0.1"))),
-                .. from node in new[] { A, B }
-                   from network in new[] { Lan, Storage, Private }
-                   select Part(node, network, failed.Contains((node, network))),
-            ],
-            Member(A),
-            _peer);
-        return _rule.Next([_vm], now, TimeSpan.FromSeconds(second));
-    }
+    private LanMove[] At(int second, params (NodeId, uint)[] failed) => _rule.Next([_vm], Facts(failed), TimeSpan.FromSeconds(second));
+
+    private CatalogSnapshot Facts(params (NodeId, uint)[] failed) => Snapshot(
+        [
+            CurrentNode(A), CurrentNode(B), Row(_row), Claim(Created(A, "private", 1, Private)),
+            Claim(Created(A, "lan", 2, Lan, Bridge("10.1.0.1"))), Claim(Created(A, "storage", 3, Storage, Bridge("10.2.0.1"))),
+            .. from node in new[] { A, B }
+               from network in new[] { Lan, Storage, Private }
+               select Part(node, network, failed.Contains((node, network))),
+            .. _advertised.Select(own => Entry(own.Key, FactKeys.Advertised, FactKind.Advertised, FactCodec.Encode(own.Value))),
+        ],
+        Member(A),
+        _peer);
 }
