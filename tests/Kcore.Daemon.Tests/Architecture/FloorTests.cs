@@ -38,8 +38,8 @@ public sealed class FloorTests
 
         // Commands call LocalVms, which checks the phase.
         {
-            "VmTable.Change VmTable.Remove",
-            "Records Running VmRollback Moves ProtectionLoop ReplicaSource ReplicaStore ReplicaIntake VmOwnership VmStandby"
+            "VmTable.Change VmTable.ChangeEvenIfFull VmTable.Remove",
+            "Records Running VmRollback Moves OwnerSteps ReplicaSource ReplicaStore ReplicaIntake VmOwnership VmStandby"
         },
     };
 
