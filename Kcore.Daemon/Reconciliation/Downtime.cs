@@ -1,6 +1,6 @@
 namespace Kcore.Daemon.Reconciliation;
 
-/// <summary>Adds up the recent outages of something, so that many short ones count like a long one. Pure: the caller passes the time.</summary>
+/// <summary>Adds up recent outages, so that many short ones count like a long one. Pure: the caller passes the time.</summary>
 internal sealed class Downtime
 {
     /// <summary>Older outages are forgotten.</summary>

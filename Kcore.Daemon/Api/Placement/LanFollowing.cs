@@ -65,9 +65,8 @@ internal sealed class LanFollowing(
         }
 
         string? refusal = await TryFailOverAsync(step, obstacle, token);
-        return refusal is null
-            ? null
-            : new StepFailure($"VM {step.Vm.Name} cannot follow its LAN to node {step.To.Name}: {obstacle}; it cannot fail over: {refusal}");
+        string stays = $"VM {step.Vm.Name} cannot follow its LAN to node {step.To.Name}";
+        return refusal is null ? null : new StepFailure($"{stays}: {obstacle}; it cannot fail over: {refusal}");
     }
 
     private bool MayMove(VmRecord vm) => locals.Of(vm).Status.Current.State == VmState.Running

@@ -59,11 +59,12 @@ internal sealed class LanRule(NodeId self, Func<NodeId, bool> isCut)
         return [.. moves];
     }
 
-    /// <summary>Returns the node of the replica, if all networks of the VM work there. The VM must not trade one network for another.</summary>
+    /// <summary>Returns the node of the replica, if all networks of the VM work there. It must not trade one for another.</summary>
     private Member? WorkingPeerOf(VmRecord vm, CatalogSnapshot now)
     {
         ProtectionFact? row = now.View.Protections.GetValueOrDefault(vm.Id);
-        if (vm is not { Phase: VmPhase.Ready, IsWanted: true, Protection: not null } || row is not { IsClaimed: false } || row.Owner != self)
+        bool shouldRun = vm is { Phase: VmPhase.Ready, IsWanted: true, Protection: not null };
+        if (!shouldRun || row is not { IsClaimed: false } || row.Owner != self)
         {
             return null;
         }
@@ -74,7 +75,7 @@ internal sealed class LanRule(NodeId self, Func<NodeId, bool> isCut)
         return works ? peer : null;
     }
 
-    /// <summary>Only a network with an uplink has a connection. The other node is asked, because this one has none if its NIC has vanished.</summary>
+    /// <summary>Only a network with an uplink has a connection. This node has none if its NIC has vanished, so the peer tells.</summary>
     private string? UplinkFailureOf(VmRecord vm, NodeId peer, CatalogSnapshot now) =>
         NetworkFaults.FailureOf(vm.Nics.Where(nic => NetworkFaults.PartOf(nic, peer, now.View)?.Connection is not null), self, now);
 

@@ -30,17 +30,20 @@ public sealed class LostLanTests(ITestOutputHelper output)
         await StatusSaysAsync(c.B, $"node {c.A.Name} has lost the advertised network");
         await IsAsync(c.B, "office", "Running");
         await IsAsync(c.B, "stuck", "Running");
-        string[] steps = await StepsAsync(c.A);
+        string cause = $"to node {c.B.Name}, because node {c.A.Name} has lost the advertised network";
         Assert.Collection(
-            steps,
-            step => Assert.StartsWith($"VM office migrates to node {c.B.Name}, because node {c.A.Name} has lost", step, StringComparison.Ordinal),
-            step => Assert.StartsWith($"VM stuck fails over to node {c.B.Name}, because node {c.A.Name} has lost", step, StringComparison.Ordinal));
+            await StepsAsync(c.A),
+            step => Assert.Equal($"VM office migrates {cause}", step),
+            step => Assert.StartsWith($"VM stuck fails over {cause}", step, StringComparison.Ordinal));
         KctlResult back = await c.B.KctlAsync("migrate", "vm", "office", "--to", c.A.Name);
         Assert.Contains("has lost the advertised network", back.Stderr, StringComparison.Ordinal);
 
         await c.Lan.HealAsync();
         await Until.SeenAsync(Patience, "the node takes VMs again", async () =>
-            (await c.B.KctlAsync(["migrate", "vm", "office", "--to", c.A.Name], Patience)) is { ExitCode: not 0 } refused ? refused.Stderr : null);
+        {
+            KctlResult result = await c.B.KctlAsync(["migrate", "vm", "office", "--to", c.A.Name], Patience);
+            return result.ExitCode == 0 ? null : result.Stderr;
+        });
     });
 
     [SkippableFact]

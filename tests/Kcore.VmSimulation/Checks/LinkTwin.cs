@@ -11,7 +11,7 @@ namespace Kcore.VmSimulation.Checks;
 internal sealed class LinkTwin : IDisposable
 {
     /// <summary>One of this many seeds has twins.</summary>
-    private const int SeedsPerCase = 5;
+    private const int SeedsPerCase = 8;
 
     private const int SecondsCompared = 60;
 

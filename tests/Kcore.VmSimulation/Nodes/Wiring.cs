@@ -51,7 +51,8 @@ internal sealed class Wiring(SimulatedCluster cluster)
         (SimulatedNode From, SimulatedNode To)[] legs = relay is null ? [(client, server)] : [(client, relay), (relay, server)];
         return link with
         {
-            IsCut = isForth => copier is { IsWorking: false } || legs.Any(leg => isForth ? Drops(leg.From, leg.To) : Drops(leg.To, leg.From)),
+            IsCut = isForth => copier is { IsWorking: false }
+                || legs.Any(leg => isForth ? Drops(leg.From, leg.To) : Drops(leg.To, leg.From)),
             IsBroken = () => copier is { IsAlive: false } || legs.Any(leg => AgeOf(leg.From, leg.To) > ForwardedRequests.SilenceLimit),
         };
     }
