@@ -58,6 +58,8 @@ internal static class LinkServices
 
             if (self.Cluster.AutomaticMigration == AutomaticMigration.Fails)
             {
+                // The other node would start the hypervisor again, a few seconds later.
+                request = request with { TimeoutSeconds = 2 };
                 self.Cluster.Scheduler.Observe(KillArrivingHypervisorAsync());
             }
 
