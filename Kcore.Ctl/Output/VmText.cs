@@ -197,7 +197,7 @@ internal static class VmText
 
         if (summary.Ha is { } ha)
         {
-            labels.Add("HA state", ha.Cause is null ? ha.State : $"{ha.State}, because {ha.Cause}");
+            labels.Add("HA state", ha.Cause is null ? ha.State : $"{ha.State} (first cause: {ha.Cause})");
         }
 
         if (vm.Snapshots is { IsDefaultOrEmpty: false } snapshots)

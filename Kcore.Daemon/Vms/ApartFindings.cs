@@ -47,7 +47,7 @@ internal sealed class ApartFindings(LocalNode self, VmTable table, ICatalog cata
                 Severity.Warning,
                 $"after a failover, {SharingOf(vm, peer, now)}; "
                     + "turning its high availability off and on moves the replica to a better node",
-                Remedy.Run($"kctl set vm {vm.Name} --copy-on {target}").Anywhere())
+                Remedy.Run($"kctl set vm {vm.Name} --replica-on {target}").Anywhere())
             : null;
 
     private static string? BetterThan(NodeId node, VmRecord vm, NodeId self, CatalogSnapshot now)

@@ -181,7 +181,7 @@ internal sealed class VmAdmission(
         {
             throw Errors.Precondition(
                 $"VM '{vm.Name}' is protected, and node {now.NameOf(peer)} with its replica has no network '{network}'",
-                Remedy.ShowNetwork(network), "kctl set vm --copy-on chooses another node");
+                Remedy.ShowNetwork(network), "kctl set vm --replica-on chooses another node");
         }
     }
 

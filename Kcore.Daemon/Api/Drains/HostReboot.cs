@@ -86,7 +86,7 @@ internal sealed class HostReboot(
             // A replica whose node the user has named does not leave a node in maintenance mode.
             foreach (VmSummary vm in vms.List().Where(vm => vm.ReplicaNode == self.Name && client.DetailOf(vm).Spec?.CopyOn is not null))
             {
-                yield return $"VM '{vm.Name}' has no replica while the host is down, because --copy-on has named this node";
+                yield return $"VM '{vm.Name}' has no replica while the host is down, because --replica-on has named this node";
             }
         }
 

@@ -2,7 +2,7 @@ namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>Why a protected VM is in its state, or why a node takes a step for it. Every cause is declared here.</summary>
 /// <param name="Reason">The name in events and metrics. Scripts use it, so it must not change.</param>
-/// <param name="Text">Continues the sentence "The VM is not protected, because".</param>
+/// <param name="Text">A sentence about the VM, without a capital letter or a full stop.</param>
 internal sealed record HaCause(string Reason, string Text)
 {
     // The owner and its VM.

@@ -39,7 +39,12 @@ internal sealed partial class HaEvents(LocalVms locals, ProtectedVms vms, ILogge
             HaState.FailingOver => "is failing over",
             _ => "is protected",
         };
-        return status.Cause is null ? state : $"{state}, because {status.Cause.Text}";
+        return status switch
+        {
+            { Cause: null } => state,
+            { State: HaState.Syncing } => $"{state} (first cause: {status.Cause.Text})",
+            _ => $"{state}: {status.Cause.Text}",
+        };
     }
 
     private static partial class Log

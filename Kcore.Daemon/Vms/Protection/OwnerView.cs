@@ -41,7 +41,7 @@ internal sealed class OwnerView(
         NodeId? peer = vm.Protection!.Peer;
         RunningProcess? hypervisor = inputs.Guest == GuestPresence.Present ? locals.Of(vm).Status.Current.Process : null;
         var evidence = new ProtectionEvidence(
-            peer is null || inputs.IsReplicaNodeRemoved ? null : now.Gossip.Members.Find(peer.Value),
+            peer is null ? null : now.Gossip.Members.Find(peer.Value),
             peer is null ? null : ReplicaMoves.DriveFaultOf(vm, peer.Value, now) ?? NetworkFaults.Of(vm, peer.Value, now),
             known.Confirmation,
             IsMirrored: hypervisor is null || (known.MirrorOf(hypervisor) == MirrorState.Whole && known.Disk is { IsConnected: true }),

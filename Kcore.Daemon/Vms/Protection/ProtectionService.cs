@@ -182,10 +182,10 @@ internal sealed class ProtectionService(
     private NodeId NodeFor(string vm, IEnumerable<VmDisk> disks, string copyOn, CatalogSnapshot now)
     {
         NodeId node = MoveCheck.FindNode(copyOn, now);
-        Witnesses.Exclude(node, now, "replicas", "--copy-on");
+        Witnesses.Exclude(node, now, "replicas", "--replica-on");
         FailedDrives.Exclude(node, VmDisk.StoragesOf(disks), now);
         return node != self.Id ? node : throw Errors.Invalid(
             $"VM '{vm}' is on node {self.Name} itself, so its replica has to be on another one",
-            Remedy.ListNodes, "without --copy-on, Kcore chooses the node");
+            Remedy.ListNodes, "without --replica-on, Kcore chooses the node");
     }
 }

@@ -3,7 +3,7 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>What decides whether a replica that counts would let its VM survive the loss of the owner now.</summary>
-/// <param name="Peer">The node with the replica. Null if it was removed, or if gossip does not know it.</param>
+/// <param name="Peer">The node with the replica. Null if gossip does not know it.</param>
 /// <param name="PeerFault">What that node reports about a part that the VM would need there. Null if all work.</param>
 /// <param name="IsMirrored">Whether no guest runs, or its mirrors are connected with the replica.</param>
 /// <param name="HasWatchdog">Whether no guest runs, or its watchdog is armed.</param>
@@ -14,6 +14,8 @@ internal sealed record ProtectionEvidence(
 /// <summary>Decides whether a VM is protected: if its node lost power now, it would start elsewhere with every flushed write. Pure.</summary>
 internal static class ProtectionVerdict
 {
+    private const string SinceStart = "since the last start of a daemon";
+
     /// <summary>Interval between two requests for a confirmation.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
@@ -25,9 +27,12 @@ internal static class ProtectionVerdict
     {
         _ when s.ReplicaLoss is not null => HaCause.ReplicaLost(s.ReplicaLoss),
         { PeerFault: { } fault } => HaCause.ReplicaNodeFault(fault),
-        { Peer: null } => HaCause.ReplicaNodeRemoved,
-        { Peer.Status: not MemberStatus.Alive } => HaCause.ReplicaSilent(s.ReplicaNode),
-        _ when e.Confirmation.PeerEpoch != e.Peer.Epoch => HaCause.Unconfirmed(s.ReplicaNode, "since the last start of a daemon"),
+        _ when s.IsReplicaNodeRemoved => HaCause.ReplicaNodeRemoved,
+
+        // A daemon that has just started has heard no other node yet.
+        { Confirmation.PeerEpoch: null } => HaCause.Unconfirmed(s.ReplicaNode, SinceStart),
+        { Peer: null } or { Peer.Status: not MemberStatus.Alive } => HaCause.ReplicaSilent(s.ReplicaNode),
+        _ when e.Confirmation.PeerEpoch != e.Peer.Epoch => HaCause.Unconfirmed(s.ReplicaNode, SinceStart),
         _ when s.Unconfirmed >= Recent => HaCause.Unconfirmed(s.ReplicaNode, $"in the last {Recent.TotalSeconds:0} s"),
         { Confirmation.Obstacle: { } obstacle } => HaCause.DryRunFailed(obstacle),
         { Confirmation.CommonServer: { } server } => HaCause.DryRunFailed(server),

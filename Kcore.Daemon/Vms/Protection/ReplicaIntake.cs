@@ -87,7 +87,7 @@ internal sealed class ReplicaIntake(
         {
             throw Errors.Exists(
                 $"node {self.Name} has another VM '{copy.Name}'",
-                Remedy.ShowVm($"{copy.Name}@{self.Name}"), "--copy-on can name another node");
+                Remedy.ShowVm($"{copy.Name}@{self.Name}"), "--replica-on can name another node");
         }
 
         CheckConnections(now, present, copy);
@@ -155,7 +155,7 @@ internal sealed class ReplicaIntake(
             throw Errors.Exhausted(
                 $"node {self.Name} cannot replicate the {copy.AllDisks.Length} disks of VM '{copy.Name}': "
                     + $"it has replicas of {others} other disks of node {catalog.Current.Current.NameOf(from)}, and the limit is {limit}",
-                Remedy.ShowVm(copy.Name), "--copy-on can name another node");
+                Remedy.ShowVm(copy.Name), "--replica-on can name another node");
         }
     }
 

@@ -74,6 +74,11 @@ internal static class ReplicaPlacement
         CheckVersions(vm.Name, now);
         if (vm.Protection is { IsChosen: true, Peer: { } chosen })
         {
+            if (now.MemberOf(chosen) is not { Status: MemberStatus.Alive })
+            {
+                throw Errors.Unavailable($"node {now.NameOf(chosen)}, which was chosen for the replica, does not answer", Remedy.ListNodes);
+            }
+
             CheckNode(vm, self, chosen, now);
             return chosen;
         }

@@ -89,7 +89,7 @@ export function HighAvailability({ vm, copy }: { vm: Vm; copy: Schema<"VmCopyInf
         <div class={`line ${tone}`}><Badge tone={tone} icon={tone === "good" ? Check : undefined}>{word}</Badge><ChevronRight /></div>
         <End node={copy?.node} role="Holds the replica" look={copy?.node ? "" : "absent"} />
       </div>
-      {state && vm.ha?.cause && <p><b>{state}</b>, because {vm.ha.cause}.</p>}
+      {state && vm.ha?.cause && <p><b>{state}.</b> First cause: {vm.ha.cause}.</p>}
       <p>{{
         good: `If ${vm.node} fails, ${vm.name} restarts on ${copy?.node} with every flushed write.`,
         busy: "The VM is protected when its replica is complete.",
