@@ -117,6 +117,7 @@ internal static class VmRoom
             .AddSingleton<DeviceService>()
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<DeviceService>())
             .AddSingleton<SnapshotCopy>()
+            .AddSingleton<LeftSnapshots>()
             .AddSingleton(services =>
             {
                 // The endpoints need it before the first request, so no snapshot is being made yet.
@@ -124,6 +125,7 @@ internal static class VmRoom
                 snapshots.DeleteUnfinished();
                 return snapshots;
             })
+            .AddUpkeep<LeftSnapshotLoop>()
             .AddSingleton<VmMoves>()
             .AddSingleton<VmRestores>()
             .AddSingleton<BackupSchedules>()

@@ -77,6 +77,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         VmDisk.CheckWritable(vm);
         VmDevice.CheckNone(vm, "move");
         Witnesses.Exclude(to, now, "VMs", "--to");
+        AdvertisedNetwork.Exclude(to, now);
         MoveCheck.CheckPresence(to, now);
         FailedDrives.Exclude(to, VmDisk.StoragesOf(vm.Disks), now);
         foreach (Feature feature in FeaturesOf(vm).OfType<Feature>())
