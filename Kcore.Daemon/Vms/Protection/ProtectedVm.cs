@@ -6,7 +6,6 @@ using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
-using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
