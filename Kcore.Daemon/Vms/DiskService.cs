@@ -260,7 +260,8 @@ internal sealed class DiskService(
         }
     }
 
-    private DiskInfo Describe(VmRecord vm, string disk) => reports.DisksOf(locals.Find(vm.Name)).First(d => d.Name == disk);
+    private DiskInfo Describe(VmRecord vm, string disk) => reports.DisksOf(locals.Find(vm.Name)).FirstOrDefault(d => d.Name == disk)
+        ?? throw Errors.NotFound($"another command has detached the disk '{disk}' of VM '{vm.Name}'", Remedy.ListDisks);
 
     private DiskInfo Describe(DiskFile kept) => new(kept.Name, null, self.Name, "Kept", Host.Files.LengthOf(kept.Path), Host.Files.UsedBytes(kept.Path), kept.Path) { StorageName = kept.Storage };
 }

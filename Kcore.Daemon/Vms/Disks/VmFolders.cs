@@ -27,28 +27,44 @@ internal sealed class VmFolders(VmDirectories directories)
     /// <exception cref="RefusedException">FailedPrecondition: a file system is not mounted, so the call must be repeated.</exception>
     public void Rename(VmRecord vm, string name)
     {
+        VmRecord renamed = vm with { Name = name };
+        HashSet<string?> needed = [null, .. DisksOf(vm).Concat(DisksOf(renamed)).Select(disk => disk.Spec.Storage)];
         foreach (string? storage in _store.Storages)
         {
-            (string from, string to) = (_store.FolderOf(vm.Name, storage), _store.FolderOf(name, storage));
-            if (Host.Files.DirectoryExists(from) && !directories.Sharing.IsForeign(vm.Name, storage))
+            try
             {
-                OwnFiles.DeleteEmpty(to);
-                Host.Files.MoveDirectory(from, to);
+                RenameIn(storage, vm, name);
             }
-
-            if (Host.Files.DirectoryExists(to))
+            catch (IOException) when (!needed.Contains(storage))
             {
-                Host.Files.FlushDirectory(Path.GetDirectoryName(to)!);
+                // A VM has a directory in each storage. A failed storage without its disks must not keep it from starting.
             }
         }
 
-        CheckComplete(vm with { Name = name });
+        CheckComplete(renamed);
     }
+
+    private void RenameIn(string? storage, VmRecord vm, string name)
+    {
+        (string from, string to) = (_store.FolderOf(vm.Name, storage), _store.FolderOf(name, storage));
+        if (Host.Files.DirectoryExists(from) && !directories.Sharing.IsForeign(vm.Name, storage))
+        {
+            OwnFiles.DeleteEmpty(to);
+            Host.Files.MoveDirectory(from, to);
+        }
+
+        if (Host.Files.DirectoryExists(to))
+        {
+            Host.Files.FlushDirectory(Path.GetDirectoryName(to)!);
+        }
+    }
+
+    private IEnumerable<Disk> DisksOf(VmRecord vm) =>
+        _store.AttachedOf(vm).Concat(SnapshotFiles.Of(directories.Of(vm.Name)).SelectMany(_snapshots.SetOf));
 
     private void CheckComplete(VmRecord vm)
     {
-        IEnumerable<Disk> all = _store.AttachedOf(vm).Concat(SnapshotFiles.Of(directories.Of(vm.Name)).SelectMany(_snapshots.SetOf));
-        if (all.FirstOrDefault(disk => !disk.Exists) is { } missing)
+        if (DisksOf(vm).FirstOrDefault(disk => !disk.Exists) is { } missing)
         {
             throw Errors.Precondition(
                 $"{missing.Path} is missing, so its file system is probably not mounted",

@@ -342,9 +342,10 @@ internal sealed class VmDeparture(
         local.Event("VmMoveFailed", $" stays on node {self.Name}: {reason.Message}");
         await local.CloseMonitorAsync();
 
-        // With its process, so that a move that follows at once does not take the VM for one that is off.
+        // The shutdown may have failed too. Without the process, a further move or the mirror would take the VM for one that is off.
         VmMoveEnd end = new(move.Attempt, reason, null);
-        local.Report(_ => process is null || move.IsShutDown ? new VmStatus(VmState.Stopped) { MoveEnd = end } : new VmStatus(VmState.Running) { MoveEnd = end, Process = process });
+        VmState ofGuest = move.IsShutDown ? VmState.Stopping : VmState.Running;
+        local.Report(_ => new VmStatus(process is null ? VmState.Stopped : ofGuest) { MoveEnd = end, Process = process });
     }
 
     private async Task ReturnNicsAsync(VmRecord vm, VmMove move, CancellationToken token)

@@ -1,3 +1,4 @@
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Protection;
@@ -45,10 +46,13 @@ internal sealed class DriveScenes(SimulatedCluster cluster, Wish wish, Simulated
         {
             SimulatedNode replica = cluster[protection.Peer!.Value];
             replica.Machine.Data.IsHanging = true;
+
+            // If the node is one of three voters, the VM is at risk until the drive returns.
             await DemandAsync(
-                () => IsProtectedOn(owner) && owner.Find(wish.Vm)!.Protection!.Peer != replica.Id, 180,
+                () => owner.Find(wish.Vm)!.Protection is { IsAlone: false } now && now.Peer != replica.Id, 180,
                 "a replica stays on a hanging drive");
             replica.Machine.Data.IsHanging = false;
+            await DemandAsync(() => IsProtectedOn(owner), 120, "a VM is not protected by its new replica");
             cluster.Coverage.Note(Situation.ReplicaLeavesHangingDrive);
         }
     }
@@ -66,9 +70,10 @@ internal sealed class DriveScenes(SimulatedCluster cluster, Wish wish, Simulated
                 "a replica that counts has an old configuration");
         });
 
-        List<string> events = EventsOf(peer);
         await WithFailedDriveAsync(owner, () => users.GiveAsync(Command.Failover, wish, owner));
-        await DemandAsync(() => !events.Contains(AutomaticSteps.Taken), 1, "a failover on request is an automatic step");
+        AutomaticSteps steps = peer.Daemon!.Get<AutomaticSteps>();
+        UInt128 id = peer.Find(wish.Vm)!.Id;
+        await DemandAsync(() => steps.WaitOf(id, StepReason.DriveFailed) == TimeSpan.Zero, 1, "a failover on request is an automatic step");
     }
 
     /// <returns>A list that receives the type of each further event.</returns>

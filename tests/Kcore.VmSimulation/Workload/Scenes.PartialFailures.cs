@@ -102,6 +102,14 @@ internal sealed partial class Scenes
         await check.TryAsync();
     }
 
+    /// <summary>The VM has an empty directory in the dead storage.</summary>
+    private async Task RenameBesideDeadStorageAsync()
+    {
+        await faults.CauseAsync(Fault.DeadArchive, owner);
+        await users.GiveAsync(Command.Rename, wish, owner);
+        await DemandAsync(() => owner.Records.All(vm => vm.Phase != VmPhase.Renaming), 60, "a dead storage keeps a VM from its new name");
+    }
+
     /// <summary><see cref="Availability"/> checks that the guest goes on.</summary>
     private Task LoseReplicaWhileFullAsync() => faults.CauseAsync(Fault.FullSystemDrive, owner, async () =>
     {

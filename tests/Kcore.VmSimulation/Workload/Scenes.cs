@@ -46,6 +46,7 @@ internal enum Scene
     ReplicaLacksWitness,
     DiskIsAddedToFullStorage,
     DiskGrowsOnFullSystemDrive,
+    RenameBesideDeadStorage,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -126,6 +127,7 @@ internal sealed partial class Scenes(
         Scene.ReplicaLacksWitness => CutWitnessAsync(),
         Scene.DiskIsAddedToFullStorage => AddDiskWhileFullAsync(),
         Scene.DiskGrowsOnFullSystemDrive => GrowDiskWhileFullAsync(),
+        Scene.RenameBesideDeadStorage => RenameBesideDeadStorageAsync(),
         _ => CutReplicaAsync(),
     };
 
