@@ -118,16 +118,16 @@ internal sealed partial class DiskStore(VmDirectories directories)
     /// <remarks>Only the labels of boot disks count, because <see cref="MakeFolders"/> lets others get below a mount point.</remarks>
     public bool SeemsUnmounted(string? storage, VmSet known)
     {
-        (VmRecord Vm, VmDisk Disk)[] expected =
-        [
-            .. from vm in known.Records.Values
-               where storage is null ? vm.Phase is VmPhase.Ready or VmPhase.Leaving : vm.IsHere
-               from disk in vm.AllDisks
-               where disk.Storage == storage && !disk.IsLeaving
-               select (vm, disk),
-        ];
         try
         {
+            (VmRecord Vm, VmDisk Disk)[] expected =
+            [
+                .. from vm in known.Records.Values
+                   from disk in vm.AllDisks
+                   where disk.Storage == storage && !disk.IsLeaving
+                   where storage is null ? vm.Phase is VmPhase.Ready or VmPhase.Leaving : vm.IsHere || HasFormerDisks(vm)
+                   select (vm, disk),
+            ];
             return expected.Length > 0
                 && !Array.Exists(expected, e => Of(e.Vm.Name, e.Disk).Exists || (e.Disk.IsBoot && IsClaimed(e.Vm, e.Disk)))
                 && !IsMountPoint(RootOf(storage));
@@ -138,6 +138,14 @@ internal sealed partial class DiskStore(VmDirectories directories)
             return true;
         }
     }
+
+    /// <summary>As <see cref="SeemsUnmounted"/>, for the usual directory of a node that may have only replicas.</summary>
+    public bool SeemsUnmountedForReplicas(VmSet known) => known.Records.Values.Any(v => v.Phase == VmPhase.Standby)
+        && !Host.Files.DirectoryExists(directories.OfVms) && !IsMountPoint(directories.Data);
+
+    /// <summary>Whether this node has given a VM up, and its disks have not become a replica yet.</summary>
+    public bool HasFormerDisks(VmRecord vm) =>
+        vm.Phase == VmPhase.Standby && DiskLabel.Read(LabelOf(vm.Name, storage: null))?.Role == DiskRole.Disk;
 
     public static bool IsMountPoint(string directory) => Host.Files.DirectoryExists(directory)
         && Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(directory)) is { } parent

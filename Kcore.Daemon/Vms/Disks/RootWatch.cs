@@ -75,7 +75,12 @@ internal sealed class RootWatch(
     }
 
     /// <summary>Kcore writes nothing into a mount point that still waits for its file system.</summary>
-    private NodeId[] InspectIfMounted(string? storage) => _store.SeemsUnmounted(storage, table.Current.Current) ? [] : roots.Inspect(storage);
+    private NodeId[] InspectIfMounted(string? storage)
+    {
+        VmSet known = table.Current.Current;
+        bool waits = _store.SeemsUnmounted(storage, known) || (storage is null && _store.SeemsUnmountedForReplicas(known));
+        return waits ? [] : roots.Inspect(storage);
+    }
 
     private uint? EpochIn(CatalogSnapshot now) => now.Gossip.Members.Find(self.Id)?.Epoch;
 }

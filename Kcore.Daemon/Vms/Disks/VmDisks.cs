@@ -51,8 +51,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public void CheckReplicasMounted(VmSet known)
     {
-        if (known.Records.Values.Any(v => v.Phase == VmPhase.Standby) && !Host.Files.DirectoryExists(directories.OfVms)
-            && !DiskStore.IsMountPoint(directories.Data))
+        if (_store.SeemsUnmountedForReplicas(known))
         {
             throw Errors.Precondition(
                 $"{directories.Data} has none of this node's replicas, so its file system is probably not mounted",
@@ -68,8 +67,14 @@ internal sealed partial class VmDisks(VmDirectories directories)
         select Errors.Precondition(
             $"the file system of {root} is probably not mounted",
             Remedy.Run($"df {ShellWord.Of(root)}"),
-            "if it is lost for good, mount a new one there, or allow a restore into the present directory: "
+            "if it is lost for good, mount a new one there, or allow a new disk in the present directory: "
                 + $"mkdir -p {ShellWord.Of(disk.Folder)} && touch {ShellWord.Of(disk.Path)}")).FirstOrDefault();
+
+    /// <summary>
+    /// As <see cref="UnmountedOf"/>, for a VM that this node has given up. Its files must wait for the mount, which would otherwise put an
+    /// old data disk in place of a newer one.
+    /// </summary>
+    public RefusedException? UnmountedOfFormer(VmRecord vm, VmSet known) => _store.HasFormerDisks(vm) ? UnmountedOf(vm, known) : null;
 
     /// <summary>Whether the disk in the directory of the VM is its own, and not that of another node. True if there is none.</summary>
     public bool Owns(VmRecord vm) => OwnFiles.Owns(directories.Of(vm.Name), vm.Id) && !IsForeign(vm.Name);

@@ -49,6 +49,11 @@ internal sealed class VmStandby(
         {
             await BeginAsync(vm, local, token);
         }
+        else if (!SnapshotFiles.Of(directories.Of(vm.Name)).IsEmpty)
+        {
+            // A file system was mounted after the failover.
+            WhileStandby(vm, () => LeaveSnapshots(vm));
+        }
 
         TimeSpan wait = PollInterval;
         try
@@ -169,11 +174,30 @@ internal sealed class VmStandby(
         table.Change(vm, v => v.Phase == VmPhase.Standby ? disks.KeepReadOnly(v) : v);
         WhileStandby(vm, () =>
         {
-            snapshots.Leave(vm);
+            LeaveSnapshots(vm);
             held.Restore(vm);
             store.Open(vm.Id);
         });
         local.Report(s => new VmStatus(VmState.Moving) { MoveEnd = s.MoveEnd });
+    }
+
+    /// <summary>The snapshots wait for a storage that is not mounted, because they can only move with all their disks.</summary>
+    private void LeaveSnapshots(VmRecord vm)
+    {
+        if (disks.UnmountedOfFormer(vm, table.Current.Current) is null)
+        {
+            snapshots.Leave(vm);
+        }
+    }
+
+    /// <exception cref="RefusedException">FailedPrecondition: a file system with files of the VM is probably not mounted.</exception>
+    private void CheckMounted(VmRecord vm)
+    {
+        disks.CheckReplicasMounted(table.Current.Current);
+        if (disks.UnmountedOfFormer(vm, table.Current.Current) is { } refusal)
+        {
+            throw refusal;
+        }
     }
 
     /// <summary>Lets the devices exist by the time when the log gives the VM to this node.</summary>
@@ -316,6 +340,7 @@ internal sealed class VmStandby(
     {
         if (_labels.Of(vm) is { Role: DiskRole.Disk } label)
         {
+            CheckMounted(vm);
             _labels.Write(vm, label with { Role = DiskRole.OutdatedCopy, Error = null });
         }
     }
@@ -324,7 +349,7 @@ internal sealed class VmStandby(
     private async Task<TimeSpan> RemoveAsync(VmRecord vm, DiskWarrant? warrant, string reason)
     {
         // The record is all that tells of the files that a later mount shows.
-        disks.CheckReplicasMounted(table.Current.Current);
+        CheckMounted(vm);
         NodeId? owner = vm.Protection?.Peer;
         if (owner is not null && catalog.Current.Current.MemberOf(owner.Value) is { IsActive: true })
         {
@@ -333,7 +358,12 @@ internal sealed class VmStandby(
         }
 
         await store.CloseAsync(vm.Id);
-        WhileStandby(vm, () => disposal.Discard(vm, warrant, reason));
+        WhileStandby(vm, () =>
+        {
+            // The file system may have been mounted during this turn, and the warrant does not cover snapshots.
+            snapshots.Leave(vm);
+            disposal.Discard(vm, warrant, reason);
+        });
         table.Remove(vm, VmPhase.Standby);
         return TimeSpan.Zero;
     }

@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
 using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
@@ -76,6 +77,62 @@ public sealed class LeftSnapshotTests(ITestOutputHelper output)
         (await c.C.KctlAsync("rollback", "vm", "store/one")).OrThrow();
         Assert.Equal("second", TextIn(DiskOf(c.C, "store")));
     });
+
+    [SkippableFact]
+    public Task Snapshots_survive_if_their_host_returns_before_its_file_system() => RunAsync(output, async c =>
+    {
+        await CreateAsync(c, "db", "old");
+        await FailOverAsync(c, c.A.VmDirectory);
+        await ReturnAsync(c);
+        await StatusSaysAsync(c.A, "none of this node's replicas");
+
+        Mount(c.A.VmDirectory);
+
+        await ListsAsync(c.C, "db", $"old {c.A.Name}");
+    });
+
+    [SkippableFact]
+    public Task A_storage_that_is_mounted_after_the_failover_keeps_its_snapshots_and_gets_no_disk_before() => RunAsync(output, async c =>
+    {
+        string storage = Directory.CreateDirectory(Path.Combine(c.A.Directory, "fast")).FullName;
+        DaemonSettings settings = VmNodes.BiosSettings with { Program = Path.Combine(c.A.Directory, "kcored-with-storage") };
+        Executable.Write(settings.Program, $"#!/bin/sh\nexport KCORE_STORAGE__FAST={storage}\nexec {Binaries.Daemon} \"$@\"\n");
+        await c.A.TerminateAsync();
+        c.A.Start(settings);
+        await NodeLan.OneClusterAsync(c.Lan.Nodes, Patience);
+        await c.CreateAsync("db", "--stopped");
+        (await c.A.KctlAsync("attach", "disk", "db", "--size", "1G", "--storage", "fast")).OrThrow();
+        (await c.A.KctlAsync("snapshot", "vm", "db", "--name", "old")).OrThrow();
+        await ProtectedAsync(c.A, "db");
+        await FailOverAsync(c, storage);
+        await c.Lan.HealAsync();
+        c.A.Start(settings);
+        await c.A.AnswersAsync(Patience);
+        await StatusSaysAsync(c.A, $"{storage} is probably not mounted");
+
+        KctlResult refused = await c.B.KctlAsync("move", "vm", "db", "--to", c.A.Name);
+        Assert.Contains("not mounted", refused.Stderr, StringComparison.Ordinal);
+        Assert.Empty(Directory.GetFiles(storage, "*.raw", SearchOption.AllDirectories));
+        Mount(storage);
+
+        await ListsAsync(c.C, "db", $"old {c.A.Name}");
+        Assert.Empty(KeptOn(c.A));
+    });
+
+    /// <summary>Turns the first node off, and leaves an empty mount point in place of one of its directories.</summary>
+    private static async Task FailOverAsync(ProtectedCluster c, string unmounted)
+    {
+        await c.PowerOffAsync(c.A);
+        Directory.Move(unmounted, unmounted + "-drive");
+        Directory.CreateDirectory(unmounted);
+        await IsAsync(c.B, "db", "Stopped");
+    }
+
+    private static void Mount(string directory)
+    {
+        Directory.Move(directory, directory + "-hidden");
+        Directory.Move(directory + "-drive", directory);
+    }
 
     private static async Task CreateAsync(ProtectedCluster c, string vm, params string[] snapshots)
     {
