@@ -29,6 +29,9 @@ internal static class DriveErrors
     /// <param name="text">From strerror. The events of QEMU have no number.</param>
     public static bool IsFault(string text) => Array.Exists(Faults, fault => fault.Text == text);
 
+    /// <summary>Whether a message ends with the text of such an error. It does not tell whose drive has failed.</summary>
+    public static bool IsNamedIn(string message) => Array.Exists(Faults, fault => message.EndsWith(fault.Text, StringComparison.Ordinal));
+
     /// <summary>Returns the fault of a drive that has caused an exception. Null if it has another cause.</summary>
     public static string? FaultIn(Exception? e)
     {

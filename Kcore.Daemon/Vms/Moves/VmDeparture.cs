@@ -157,7 +157,6 @@ internal sealed class VmDeparture(
         }
         catch (Exception e) when (IsTemporary(e, token))
         {
-            local.DiskMark.Note(e, "a migration");
             string cause = e is OperationCanceledException ? $"node {NameOf(move)} or the hypervisor did not answer in time" : e.Message;
             Problem problem = limit.IsOver ? TimedOut(vm, move, local.Status.Current.Progress) : (e as RefusedException)?.Problem
                 ?? new Problem(
@@ -165,8 +164,27 @@ internal sealed class VmDeparture(
                     $"VM '{vm.Name}' could not be transferred to node {NameOf(move)}",
                     [cause],
                     Remedy.Migrate(vm.Name, NameOf(move)));
+            if (DriveErrors.FaultIn(e) is not null || problem.Details.Any(DriveErrors.IsNamedIn))
+            {
+                // The error may also be that of a snapshot, or of the other node.
+                local.DiskMark.Suspect();
+            }
+
             local.Report(s => s with { Progress = null, MoveProblem = problem });
             Advance(vm, MoveNews.Failed);
+        }
+    }
+
+    /// <summary>Names an unreadable file as the cause. The request would report its error as a lost connection.</summary>
+    private async Task ReadingAsync(VmRecord vm, string what, Remedy next, Task sending)
+    {
+        try
+        {
+            await sending;
+        }
+        catch (IOException e) when (DriveErrors.FaultIn(e) is { } fault)
+        {
+            throw Errors.Precondition($"VM '{vm.Name}' cannot move, because node {self.Name} cannot read {what}", next, fault);
         }
     }
 
@@ -196,9 +214,9 @@ internal sealed class VmDeparture(
             move.Peer,
             vm.Id,
             copy,
-            (to, t) => DiskStream.SendAsync(
+            (to, t) => ReadingAsync(vm, "its disks", Remedy.ShowStatus, DiskStream.SendAsync(
                 set, files.FirmwareVariables, to, sent => Report(local, GuestTransfer.ProgressOf(vm, sent, total)), t, others,
-                isEmpty: copy is not null, move.Limits?.Pace(time)),
+                isEmpty: copy is not null, move.Limits?.Pace(time))),
             token);
 
         await SendFixedFilesAsync(vm, local, move, token);
@@ -230,7 +248,10 @@ internal sealed class VmDeparture(
         {
             await destination.SendSnapshotAsync(
                 move.Peer, vm.Id, _snapshots.Describe(snapshot),
-                (to, t) => _snapshots.SendAsync(snapshot, to, p => Report(local, p), t, move.Limits?.Pace(time)), token);
+                (to, t) => ReadingAsync(
+                    vm, $"its snapshot '{snapshot.Name}'", Remedy.ListSnapshots(vm.Name),
+                    _snapshots.SendAsync(snapshot, to, p => Report(local, p), t, move.Limits?.Pace(time))),
+                token);
         }
     }
 

@@ -89,7 +89,8 @@ internal sealed class DiskErrorLoop(
 
     private static bool IsScrubDue(VmRecord vm, DiskEvidence evidence, Watch read)
     {
-        if (evidence.Error is null)
+        // A degraded VM first gets time to update its replica, which needs only the changes. A mark would prevent this.
+        if (evidence.Error is null && (!evidence.IsSuspect || vm.Protection is not { IsAlone: true }))
         {
             return evidence.IsSuspect;
         }
@@ -131,7 +132,7 @@ internal sealed class DiskErrorLoop(
         }
         catch (IOException e) when (evidence.Error is null)
         {
-            local.DiskMark.Note(e, "a backup or a snapshot");
+            local.DiskMark.Note(e, "a check after a failed backup, snapshot or migration");
             throw;
         }
 

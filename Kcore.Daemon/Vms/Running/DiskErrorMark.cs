@@ -17,7 +17,7 @@ internal sealed record DiskEvidence
     /// <summary>The first request that has failed, as a clause such as "its disk has failed a read". Null without a mark.</summary>
     public string? Error { get; init; }
 
-    /// <summary>Whether a backup has ended in a way that an unreadable block can cause.</summary>
+    /// <summary>Whether a backup or a migration has ended in a way that an unreadable block can cause.</summary>
     public bool IsSuspect { get; init; }
 
     /// <summary>When the last error or suspicion was noted (<see cref="Host.Uptime"/>).</summary>
@@ -58,7 +58,7 @@ internal sealed class DiskErrorMark(Action<string> marked)
     }
 
     /// <summary>Notes the failure of work that reads the disks, if a drive has caused it.</summary>
-    /// <param name="work">Such as <c>a migration</c>.</param>
+    /// <param name="work">Such as <c>an update of its replica</c>.</param>
     public void Note(Exception failure, string work)
     {
         string? fault = DriveErrors.FaultIn(failure);

@@ -21,6 +21,7 @@ public sealed class DriveErrorsTests
         FailedRequest? found = RequestOf($$"""{"device": "", "node-name": "disk0", "reason": "{{reason}}", "operation": "read"}""");
 
         Assert.Equal(isFault ? new FailedRequest("disk0", IsRead: true, reason) : null, found);
+        Assert.Equal(isFault, DriveErrors.IsNamedIn($"a disk was not transferred: {reason}"));
     }
 
     [Theory]
