@@ -139,8 +139,8 @@ internal sealed partial class DiskStore(VmDirectories directories)
         }
     }
 
-    /// <summary>As <see cref="SeemsUnmounted"/>, for the usual directory of a node that may have only replicas.</summary>
-    public bool SeemsUnmountedForReplicas(VmSet known) => known.Records.Values.Any(v => v.Phase == VmPhase.Standby)
+    /// <summary>As <see cref="SeemsUnmounted"/>, for the usual directory of a node that may have only replicas and arriving VMs.</summary>
+    public bool SeemsUnmountedForReplicas(VmSet known) => known.Records.Values.Any(v => !v.IsHere)
         && !Host.Files.DirectoryExists(directories.OfVms) && !IsMountPoint(directories.Data);
 
     /// <summary>Whether this node has given a VM up, and its disks have not become a replica yet.</summary>

@@ -117,6 +117,10 @@ internal sealed class VmArrivals(
         ImmutableArray<VmDisk> placed = [.. vm.Disks.Select(_store.Place)];
         Files.CheckSpace(vm, placed, dataBytes);
         _heardAt[vm.Id] = time.GetTimestamp();
+
+        // A record without this directory means that its file system is not mounted.
+        Host.Files.CreateDirectory(directories.OfVms);
+        Host.Files.FlushDirectory(directories.Data);
         VmRecord? arriving = table.Change(now =>
         {
             if (now.Find(vm.Name) is not { } present)
@@ -329,19 +333,29 @@ internal sealed class VmArrivals(
             }
 
             ImmutableArray<MoveId> prepared = PreparedFor(vm);
-            Files.DiscardReceived(vm);
-            if (held.Exists(vm))
-            {
-                var protection = new VmProtection(vm.Move?.Peer, vm.Protection?.Copy ?? 0);
-                table.Change(vm, v => v.AsReplica(protection));
-            }
 
-            table.Remove(vm, VmPhase.Arriving);
-            _heardAt.TryRemove(id, out _);
+            // The record is all that tells of the files that a later mount shows.
+            if (!_store.SeemsUnmountedForReplicas(table.Current.Current))
+            {
+                Remove(vm);
+            }
 
             // The other node cannot end the moves of the NICs while it is cut off from the log.
             await Task.WhenAll(prepared.Select(move => nics.TryAbortAsync(move)));
         }
+    }
+
+    private void Remove(VmRecord vm)
+    {
+        Files.DiscardReceived(vm);
+        if (held.Exists(vm))
+        {
+            var protection = new VmProtection(vm.Move?.Peer, vm.Protection?.Copy ?? 0);
+            table.Change(vm, v => v.AsReplica(protection));
+        }
+
+        table.Remove(vm, VmPhase.Arriving);
+        _heardAt.TryRemove(vm.Id, out _);
     }
 
     /// <summary>Decides what to do with a VM whose source node has stopped sending.</summary>
@@ -369,7 +383,7 @@ internal sealed class VmArrivals(
                 return TimeSpan.Zero;
             case ArrivalFate.Forget:
                 await DeleteAsync(vm.Id);
-                return TimeSpan.Zero;
+                return table.Current.Current.Find(vm.Id) is { Phase: VmPhase.Arriving } ? Recheck : TimeSpan.Zero;
             case ArrivalFate.Keep:
                 await MakeReadyAsync(vm, token);
                 return TimeSpan.Zero;

@@ -297,6 +297,7 @@ internal sealed class VmStandby(
     /// <param name="isNeeded">Whether the files are to stay as the replica if there is a proof.</param>
     private async Task<TimeSpan> ReviewAsync(VmRecord vm, ProtectionFact? row, bool isNeeded, CancellationToken token)
     {
+        DiskState? asked = StateOf(vm);
         CatalogView view = catalog.Current.Current.View;
         NodeId? holder = row?.Owner ?? view.Vms.FirstOrDefault(v => v.Fact.Id == vm.Id && v.Node != self.Id)?.Node ?? vm.Protection?.Peer;
         bool isRemoved = holder is not { } node || view.Removals.ContainsKey(node);
@@ -311,6 +312,12 @@ internal sealed class VmStandby(
         // The log is asked after the node, because a node passes the row on before it forgets the VM.
         ConfirmedView confirmed = await log.ReadAsync(ConfirmedCatalog.Patience, token);
         if (confirmed.Doubt is not null || confirmed.Snapshot.View.Protections.GetValueOrDefault(vm.Id) != row)
+        {
+            return PollInterval;
+        }
+
+        // If the owner has updated the replica meanwhile, its answer is older than these files.
+        if (StateOf(vm) != asked)
         {
             return PollInterval;
         }
@@ -335,6 +342,8 @@ internal sealed class VmStandby(
         }
     }
 
+    private DiskState? StateOf(VmRecord vm) => _labels.Of(vm)?.History?.Last;
+
     /// <summary>Labels a disk that this node has given up as a replica, because the new owner has all its writes.</summary>
     private void Demote(VmRecord vm)
     {
@@ -350,6 +359,7 @@ internal sealed class VmStandby(
     {
         // The record is all that tells of the files that a later mount shows.
         CheckMounted(vm);
+        DiskState? judged = StateOf(vm);
         NodeId? owner = vm.Protection?.Peer;
         if (owner is not null && catalog.Current.Current.MemberOf(owner.Value) is { IsActive: true })
         {
@@ -358,6 +368,11 @@ internal sealed class VmStandby(
         }
 
         await store.CloseAsync(vm.Id);
+        if (StateOf(vm) != judged)
+        {
+            return PollInterval;
+        }
+
         WhileStandby(vm, () =>
         {
             // The file system may have been mounted during this turn, and the warrant does not cover snapshots.
