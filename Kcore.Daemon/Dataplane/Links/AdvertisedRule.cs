@@ -45,7 +45,10 @@ internal sealed class AdvertisedRule(NodeId self)
         bool hasLasted = _downtime.Note(isOwnFault, time);
         _worksSince = isIsolated ? null : _worksSince ?? time;
         bool hasRecovered = time - _worksSince >= Recovery;
-        _isLost = hasLasted || (_isLost && !hasRecovered);
+
+        // The catalog has the verdict of the last daemon.
+        bool wasLost = _isLost || AdvertisedNetwork.FactOf(self, now) is { IsLost: true };
+        _isLost = hasLasted || (wasLost && !hasRecovered);
         return isIsolated || _isLost ? new AdvertisedFact(isIsolated, _isLost) : null;
     }
 }

@@ -15,7 +15,7 @@ public sealed class AdvertisedRuleTests
     private static readonly AdvertisedFact Isolated = new(IsIsolated: true, IsLost: false), Lost = new(IsIsolated: true, IsLost: true);
 
     private readonly AdvertisedRule _rule = new(A);
-    private AdvertisedFact? _ofPeer;
+    private AdvertisedFact? _own, _ofPeer;
     private MemberStatus _peerStatus = MemberStatus.Alive;
     private KcoreRelease _peerRelease = KcoreRelease.Unreleased;
 
@@ -52,6 +52,16 @@ public sealed class AdvertisedRuleTests
         _ofPeer = null;
         At(601, isIsolated: true);
         Assert.Equal(Isolated, At(625, isIsolated: true));
+    }
+
+    [Fact]
+    public void The_verdict_outlasts_a_restart_of_the_daemon()
+    {
+        _own = Lost;
+        Assert.Equal(Lost with { IsIsolated = false }, At(0, isIsolated: false));
+        Assert.Equal(Lost, At(2, isIsolated: true));
+        At(10, isIsolated: false);
+        Assert.Null(At(40, isIsolated: false));
     }
 
     [Fact]
@@ -122,6 +132,11 @@ public sealed class AdvertisedRuleTests
     private CatalogSnapshot Facts()
     {
         List<CatalogEntry> entries = [Linked(A, KcoreRelease.Unreleased), Linked(B, _peerRelease), CurrentNode(C)];
+        if (_own is not null)
+        {
+            entries.Add(Entry(A, FactKeys.Advertised, FactKind.Advertised, FactCodec.Encode(_own)));
+        }
+
         if (_ofPeer is not null)
         {
             entries.Add(Entry(B, FactKeys.Advertised, FactKind.Advertised, FactCodec.Encode(_ofPeer)));
