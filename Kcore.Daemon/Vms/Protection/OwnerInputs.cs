@@ -51,6 +51,9 @@ internal sealed record OwnerInputs(NodeId Self, ProtectionFact? Row, GuestPresen
     /// <summary>Whether an earlier daemon has made the mirror. That daemon may have let writes complete without the replica.</summary>
     public bool IsMirrorInherited { get; init; }
 
+    /// <summary>Whether the guest has booted before this daemon started. It only names a cause, so a wrong clock does no harm.</summary>
+    public bool IsGuestInherited { get; init; }
+
     /// <summary>The VM is being migrated, renamed, rolled back or deleted.</summary>
     public bool IsBusy { get; init; }
 

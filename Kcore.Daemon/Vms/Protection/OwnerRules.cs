@@ -103,6 +103,7 @@ internal static class OwnerRules
 
         // Without a mirror, the writes of the guest would complete on this node only.
         ({ Mirror: MirrorState.None, IsPaused: false }, _) => new(OwnerStep.Pause, HaCause.GuestStarts),
+        ({ Mirror: MirrorState.None, IsGuestInherited: true }, _) => new(OwnerStep.Degrade, HaCause.DaemonStarted),
         ({ Mirror: MirrorState.None }, _) => new(OwnerStep.Degrade, HaCause.GuestStarts),
         ({ HasLease: true, IsPaused: true }, _) => new(OwnerStep.Continue, HaCause.MayRun),
         ({ Mirror: not MirrorState.Whole }, _) => new(OwnerStep.Degrade, HaCause.ReplicaSilent(s.ReplicaNode)),

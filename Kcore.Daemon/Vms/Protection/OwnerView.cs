@@ -12,8 +12,10 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <summary>Collects what this node knows about its protected VMs, for the pure rules. It opens no disk, and changes nothing.</summary>
 internal sealed class OwnerView(
     LocalNode self, ICatalog catalog, IQuorum quorum, LocalVms locals, VmJobs jobs, ProtectedVms vms, StoppingNodes stopping,
-    ReplicaMoves moves, DriveFailover failover)
+    ReplicaMoves moves, DriveFailover failover, TimeProvider time)
 {
+    private readonly DateTimeOffset _daemonStartedAt = time.GetUtcNow();
+
     public OwnerInputs InputsOf(VmRecord vm, CatalogSnapshot now)
     {
         VmStatus status = locals.Of(vm).Status.Current;
@@ -63,6 +65,7 @@ internal sealed class OwnerView(
             HasLease = !vms.AreLeasesRevoked && Host.Uptime < known.LeaseEnd,
             Mirror = mirror == MirrorState.Whole && known.Disk is { IsSilent: true } ? MirrorState.Silent : mirror,
             IsMirrorInherited = !known.HasTransferred,
+            IsGuestInherited = locals.Of(vm).Status.Current.StartedAt < _daemonStartedAt,
             IsBusy = vm.Phase != VmPhase.Ready,
             IsChangingDisks = jobs.Has(vm.Name, Job.Change),
             IsDaemonStopping = vms.DaemonStop.IsCompleted,

@@ -66,6 +66,7 @@ public sealed class OwnerRulesTests
             (Running with { Mirror = MirrorState.Silent }, "ReplicaSilent"),
             (Running with { Unconfirmed = TimeSpan.FromMinutes(2) }, "ReplicaSilent"),
             (Running with { Mirror = MirrorState.None, IsPaused = true }, "GuestStarts"),
+            (Running with { Mirror = MirrorState.None, IsPaused = true, IsGuestInherited = true }, "DaemonStarted"),
             (Running with { ReplicaMove = HaCause.Maintenance("node-b") }, "Maintenance"),
             (Off with { IsReplicaNodeRemoved = true }, "ReplicaNodeRemoved"),
             (Off with { Unconfirmed = TimeSpan.FromMinutes(6) }, "ReplicaSilent"),
