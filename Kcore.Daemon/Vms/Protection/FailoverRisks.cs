@@ -25,11 +25,14 @@ internal sealed class FailoverRisks(LocalNode self, NodeOptions options, ICatalo
     {
         CatalogSnapshot now = catalog.Current.Current;
         ImmutableArray<VoterView> voters = quorum.Current.Voters;
-        if (now.View.Admissions.Length <= ProbingNodesMax)
-        {
-            // A follower has no connection with other followers, so it would learn of a cut only at the election.
-            detours.RequestProbes(voters.Where(v => v.IsSeen && v.Node != self.Id && v.Node != owner).Select(v => v.Node));
-        }
+        bool probesAll = now.View.Admissions.Length <= ProbingNodesMax;
+
+        // A follower has no connection with other followers, so it would learn of a cut only at the election. Only a probe ends
+        // the verdict that a node is unreachable, so a large cluster needs these probes too.
+        detours.RequestProbes(
+            from voter in voters
+            where voter.IsSeen && voter.Node != self.Id && voter.Node != owner && (probesAll || detours.IsUnreachable(voter.Node))
+            select voter.Node);
 
         return QuorumRule.LackWithout(owner, voters, voter => VoterFaults.Of(voter, now) ?? WayFaultOf(voter.Node, owner, now));
     }

@@ -49,6 +49,17 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_large_cluster_probes_only_the_voters_that_were_unreachable()
+    {
+        _node.Voters.Nodes = [TestFacts.B, TestFacts.C, new NodeId(13)];
+        _node.Know([.. Enumerable.Range(100, 17).Select(id => TestFacts.Admitted(new NodeId((ulong)id)))]);
+        _node.Detours.NoteProbe(TestFacts.C, relay: null, isUnreachable: true);
+
+        Assert.NotNull(await LackOfQuorumAsync());
+        Assert.Equal(TestFacts.C, Assert.Single(_node.Detours.Requested.Current));
+    }
+
+    [Fact]
     public async Task A_voter_whose_log_is_not_durable_does_not_count()
     {
         _node.Voters.Nodes = [TestFacts.C];
