@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Nics;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -43,7 +42,7 @@ internal sealed class ProtectionService(
         ReplicaPlacement.Check(vm, networks, self.Id, now);
 
         // The log has no row of this VM, or one whose copy does not count.
-        NodeId? chosen = copyOn is null ? null : NodeFor(vm, disks, copyOn, now);
+        NodeId? chosen = copyOn is null ? null : ReplicaPlacement.Named(copyOn, vm, disks, self.Id, now);
         return new VmProtection(chosen, Uid.NewRandom()) { IsAlone = true, IsChosen = copyOn is not null };
     }
 
@@ -178,14 +177,4 @@ internal sealed class ProtectionService(
             Severity.Warning,
             $"VM {vm.Name} is slowed down: its writes wait more than {Slow.TotalSeconds:0} s for the replica on node {catalog.Current.Current.NameOf(peer)}",
             Remedy.ShowNodeUsage);
-
-    private NodeId NodeFor(string vm, IEnumerable<VmDisk> disks, string copyOn, CatalogSnapshot now)
-    {
-        NodeId node = MoveCheck.FindNode(copyOn, now);
-        Witnesses.Exclude(node, now, "replicas", "--replica-on");
-        FailedDrives.Exclude(node, VmDisk.StoragesOf(disks), now);
-        return node != self.Id ? node : throw Errors.Invalid(
-            $"VM '{vm}' is on node {self.Name} itself, so its replica has to be on another one",
-            Remedy.ListNodes, "without --replica-on, Kcore chooses the node");
-    }
 }

@@ -23,8 +23,16 @@ internal sealed class ReplicaMoves(
     /// <exception cref="RefusedException">As for <see cref="VmOwnership.PlaceReplicaAsync"/>, or the replica may not move.</exception>
     public async Task<NodeId> PlaceAsync(VmRecord vm, ISet<NodeId> refused, CancellationToken token)
     {
+        ProtectedVm known = vms.Of(vm);
+        NodeId? former = known.Synchronization.LastPeer;
         string? fault = null;
         NodeId peer = await ownership.PlaceReplicaAsync(vm, Choose, token);
+        if (peer == former)
+        {
+            // Otherwise the VM would give up its replica for these nodes again after each pause.
+            known.ChangeReview(review => review.AfterRefusals(refused, Host.Uptime));
+        }
+
         if (fault is not null && peer != vm.Protection!.Peer)
         {
             string message = $"VM {vm.Name} gets a new replica on node {catalog.Current.Current.NameOf(peer)}, because {fault}";
@@ -37,6 +45,11 @@ internal sealed class ReplicaMoves(
         {
             NodeId? present = vm.Protection?.Peer;
             fault = present is null ? null : WhyLeave(vm, present.Value, now);
+            if (former is not null && ReplicaPlacement.FallsBackTo(former.Value, vm, self.Id, refused, now, detours.IsCut))
+            {
+                return former.Value;
+            }
+
             NodeId[] better = present is null || fault is not null ? [.. Better(vm, now)] : [];
             bool IsExcluded(NodeId node) => better is [] ? detours.IsCut(node) : !better.Contains(node);
             return ReplicaPlacement.Choose(vm, self.Id, refused, now, IsExcluded);
@@ -132,7 +145,7 @@ internal sealed class ReplicaMoves(
 
     /// <summary>Returns the other nodes that can keep the replica, and have no known fault.</summary>
     private IEnumerable<NodeId> Better(VmRecord vm, CatalogSnapshot now) => ReplicaPlacement.Able(vm, self.Id, now)
-        .Where(node => node != vm.Protection?.Peer && !detours.IsCut(node) && !vms.Of(vm).Review.Left.Contains(node))
+        .Where(node => node != vm.Protection?.Peer && !detours.IsCut(node) && !vms.Of(vm).Review.Avoids(node, Host.Uptime))
         .Where(node => NetworkFaults.Of(vm, node, now) is null);
 
     private string? CutOf(NodeId peer, CatalogSnapshot now) =>

@@ -3,6 +3,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Nics;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
@@ -64,6 +65,19 @@ internal static class ReplicaPlacement
     /// <exception cref="RefusedException">The error names the node.</exception>
     private static void CheckVersions(string vm, CatalogSnapshot now) => now.Require(Feature.DiskLabels, $"VM '{vm}' cannot be protected");
 
+    /// <summary>Returns the node that a user has named for the replica.</summary>
+    /// <exception cref="RefusedException">The node does not exist, or takes no replicas.</exception>
+    public static NodeId Named(string name, string vm, IEnumerable<VmDisk> disks, NodeId self, CatalogSnapshot now)
+    {
+        NodeId node = MoveCheck.FindNode(name, now);
+        Witnesses.Exclude(node, now, "replicas", "--replica-on");
+        FailedDrives.Exclude(node, VmDisk.StoragesOf(disks), now);
+        AdvertisedNetwork.Exclude(node, now);
+        return node != self ? node : throw Errors.Invalid(
+            $"VM '{vm}' is on node {now.NameOf(self)} itself, so its replica has to be on another one",
+            Remedy.ListNodes, "without --replica-on, Kcore chooses the node");
+    }
+
     /// <summary>Returns the node for the copy. It stays the same as long as this node can keep it.</summary>
     /// <param name="refused">Nodes that have refused the copy, for example for lack of space. They are asked again when all have refused.</param>
     /// <param name="isExcluded">Whether a node is no choice, for a reason that the catalog does not show.</param>
@@ -99,6 +113,26 @@ internal static class ReplicaPlacement
                     $"no node can keep a replica of the disk of VM '{vm.Name}'",
                     Remedy.ListNodes,
                     "a node for it has the networks of the VM, answers, and is neither in maintenance mode nor a witness");
+    }
+
+    /// <summary>
+    /// Whether the replica returns to a node that it has left for a failed network, because all better nodes have refused it. It cannot
+    /// protect the VM there, but it keeps the data.
+    /// </summary>
+    /// <param name="former">The node with the last complete replica.</param>
+    public static bool FallsBackTo(
+        NodeId former, VmRecord vm, NodeId self, ISet<NodeId> refused, CatalogSnapshot now, Func<NodeId, bool> isCut)
+    {
+        if (vm.Protection is not { IsChosen: false } || refused.Count == 0 || refused.Contains(former))
+        {
+            return false;
+        }
+
+        bool works = now.MemberOf(former) is { Status: MemberStatus.Alive } && !isCut(former)
+            && now.View.Nodes.GetValueOrDefault(former) is { Drained: false }
+            && FailedDrives.FaultOf(former, VmDisk.StoragesOf(vm.Replicated().Disks), now) is null;
+        return works && NetworkFaults.Of(vm, former, now) is not null
+            && Able(vm, self, now).All(node => refused.Contains(node) || isCut(node));
     }
 
     /// <summary>Whether the node with the copy is being emptied for maintenance, and another node can keep the copy.</summary>

@@ -12,6 +12,9 @@ internal sealed record ReplicaReview
     /// <summary>Checks are 5 s apart, but the stop of another VM causes an early one.</summary>
     private static readonly TimeSpan SampleGap = TimeSpan.FromSeconds(4);
 
+    /// <summary>Each attempt with a node that is still unfit degrades the VM, and may send all its data.</summary>
+    private static readonly TimeSpan AvoidedFor = TimeSpan.FromDays(1);
+
     private NodeId? Peer { get; init; }
 
     private TimeSpan? SampledAt { get; init; }
@@ -27,10 +30,16 @@ internal sealed record ReplicaReview
     private string? LastingFault { get; init; }
 
     /// <summary>
-    /// The nodes that the replica has left after failed dry runs or losses. The catalog does not show these faults, so the replica would
-    /// otherwise go back and forth between two such nodes.
+    /// When the replica has left each node after failed dry runs, losses or a refusal. The catalog does not show these faults, so the
+    /// replica would otherwise go back and forth between two such nodes.
     /// </summary>
-    public ImmutableHashSet<NodeId> Left { get; private init; } = [];
+    private ImmutableDictionary<NodeId, TimeSpan> LeftAt { get; init; } = ImmutableDictionary<NodeId, TimeSpan>.Empty;
+
+    /// <summary>Whether a node has had a fault so recently that it is no improvement.</summary>
+    public bool Avoids(NodeId node, TimeSpan now) => LeftAt.TryGetValue(node, out TimeSpan at) && now - at < AvoidedFor;
+
+    public ReplicaReview AfterRefusals(IEnumerable<NodeId> nodes, TimeSpan now) =>
+        this with { LeftAt = LeftAt.SetItems(nodes.Select(node => KeyValuePair.Create(node, now))) };
 
     /// <param name="networkFault">As from <see cref="Protection.NetworkFaults.Of"/>.</param>
     /// <param name="obstacle">Why the last dry run has failed.</param>
@@ -71,7 +80,7 @@ internal sealed record ReplicaReview
         }
 
         bool hasFailed = Peer is not null && (Obstacles.IsReached(now) || Losses.IsReached(now));
-        return new ReplicaReview { Peer = peer, Left = (hasFailed ? Left.Add(Peer!.Value) : Left).Remove(peer) };
+        return new ReplicaReview { Peer = peer, LeftAt = (hasFailed ? LeftAt.SetItem(Peer!.Value, now) : LeftAt).Remove(peer) };
     }
 
     /// <summary>Says whether something has happened <paramref name="Limit"/> times within the last <paramref name="Window"/>.</summary>

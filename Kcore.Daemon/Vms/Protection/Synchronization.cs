@@ -26,6 +26,9 @@ internal sealed class Synchronization
     /// <summary>The nodes that have refused the replica, or failed with it, since it was last complete.</summary>
     public HashSet<NodeId> Refused { get; } = [];
 
+    /// <summary>The node with the last replica that this daemon has completed.</summary>
+    public NodeId? LastPeer { get; private set; }
+
     /// <summary>Why the replica does not count at present. Null while it is being made.</summary>
     public string? Problem => (_phase as Waiting)?.Problem;
 
@@ -78,6 +81,7 @@ internal sealed class Synchronization
 
     public void Succeed()
     {
+        LastPeer = (_phase as Transferring)?.Peer;
         _phase = new Transferred();
         _failures = 0;
         _hasFailed = false;

@@ -28,6 +28,29 @@ public sealed class ReplicaPlacementTests
     }
 
     [Fact]
+    public void A_replica_returns_to_a_node_with_a_failed_network_only_after_the_others_have_refused_it()
+    {
+        CatalogSnapshot now = Now(Participation(B, 5, ObjectState.Failed));
+
+        Assert.True(FallsBack(C));
+        Assert.False(FallsBack());
+        Assert.False(FallsBack(B, C));
+
+        bool FallsBack(params NodeId[] refused) => ReplicaPlacement.FallsBackTo(B, Vm, A, refused.ToHashSet(), now, isCut: _ => false);
+    }
+
+    [Fact]
+    public void A_user_cannot_name_a_node_that_has_lost_the_advertised_network()
+    {
+        var lost = new AdvertisedFact(IsIsolated: true, IsLost: true);
+        CatalogSnapshot now = Now(Entry(B, FactKeys.Advertised, FactKind.Advertised, FactCodec.Encode(lost)));
+
+        Assert.Equal(C, ReplicaPlacement.Named("node-c", Vm.Name, [], A, now));
+        RefusedException refusal = Assert.Throws<RefusedException>(() => ReplicaPlacement.Named("node-b", Vm.Name, [], A, now));
+        Assert.StartsWith("node node-b has lost the advertised network", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_new_replica_avoids_the_node_of_a_companion_and_an_existing_one_gets_a_warning()
     {
         CatalogSnapshot now = Now(Catalog.TestFacts.Vm(B, VmFact(7, "web-02") with { Apart = "web" }));

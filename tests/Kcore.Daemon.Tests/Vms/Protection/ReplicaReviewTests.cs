@@ -55,7 +55,17 @@ public sealed class ReplicaReviewTests
         Assert.Equal("no memory", _review.LastingFaultOf(B));
         Check(C, 1, obstacle: "no memory");
         Assert.Null(_review.LastingFaultOf(C));
-        Assert.Equal(B, Assert.Single(_review.Left));
+        Assert.Equal((true, false), (_review.Avoids(B, _now), _review.Avoids(C, _now)));
+    }
+
+    [Fact]
+    public void A_node_that_has_refused_the_replica_is_avoided_for_a_day()
+    {
+        Check(C, 1);
+        _review = _review.AfterRefusals([C], _now);
+        Check(B, 1);
+        Assert.True(_review.Avoids(C, _now + TimeSpan.FromHours(23)));
+        Assert.False(_review.Avoids(C, _now + TimeSpan.FromHours(25)));
     }
 
     [Theory]
