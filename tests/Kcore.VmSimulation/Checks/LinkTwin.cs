@@ -107,7 +107,14 @@ internal sealed class LinkTwin : IDisposable
     private async Task<Dictionary<Role, SimulatedNode>> ProtectAsync()
     {
         await _scheduler.DelayAsync(TimeSpan.FromSeconds(1.5));
-        _users.Create(isProtected: true);
+        do
+        {
+            // A user sometimes cancels a command.
+            _users.Create(isProtected: true);
+            await _scheduler.DelayAsync(TimeSpan.FromSeconds(5));
+        }
+        while (!_cluster.Nodes.Exists(node => node.Records.Any()));
+
         if (!await _scheduler.UntilAsync(() => Protected().Any(), 60))
         {
             throw new TimeoutException("the VM of a twin is never protected");
