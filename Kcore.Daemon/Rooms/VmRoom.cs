@@ -61,7 +61,7 @@ internal static class VmRoom
             .AddSingleton<IReplicaHost, ReplicaHost>()
             .AddSingleton<VmOwnership>()
             .AddSingleton<IOwnerRows>(p => p.GetRequiredService<VmOwnership>())
-            .AddSingleton<VmGuard>()
+            .AddSingleton<VmWatchdog>()
             .AddSingleton<AutomaticSteps>()
             .AddSingleton<ReplicaMoves>()
             .AddSingleton<ReplicaSource>()

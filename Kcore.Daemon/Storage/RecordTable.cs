@@ -3,7 +3,9 @@ using Microsoft.Data.Sqlite;
 
 namespace Kcore.Daemon.Storage;
 
-/// <summary>Records of this node in the state database, with a snapshot of all of them. A change is stored durably before it is published.</summary>
+/// <summary>
+/// Records of this node in the state database, with a snapshot of all of them. A change is stored durably before it is published.
+/// </summary>
 /// <typeparam name="TSet">The snapshot. A change that leaves it equal is not stored.</typeparam>
 internal abstract class RecordTable<TSet>(StateDatabase database, TSet stored)
     where TSet : class

@@ -24,7 +24,9 @@ internal sealed record DiskAdvice(string Text, Remedy? Next)
         return new DiskAdvice($"{text} ({failover.Command})", failover);
     }
 
-    /// <summary>For disks that have failed a request, and have no current replica. Most of their data is probably still readable.</summary>
+    /// <summary>
+    /// For disks that have failed a request, and have no current replica. Most of their data is probably still readable.
+    /// </summary>
     public static DiskAdvice AfterError(CatalogSnapshot now)
     {
         Member? self = now.Gossip.Members.Find(now.Gossip.Members.Self);

@@ -67,7 +67,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
                     await programs.ShutdownAsync(request.Name, int.TryParse(main, NumberStyles.None, CultureInfo.InvariantCulture, out int pid) && pid > 0 ? pid : null, token);
                     break;
                 case UnitCommandLine.Guard:
-                    await VmGuard.RunAsync(directories, request.Name, TimeProvider.System, token);
+                    await VmWatchdog.RunAsync(directories, request.Name, TimeProvider.System, token);
                     break;
                 default:
                     throw new VmStartException($"there is no '{request.Verb} {request.Kind}'");

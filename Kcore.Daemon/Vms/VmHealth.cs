@@ -78,6 +78,12 @@ internal sealed class VmHealth(
     /// <summary>Returns why a VM does not run as wanted, or may not do so after a reboot. Null if all is well, or if it is being created, started, stopped or moved.</summary>
     internal static Finding? Trouble(VmRecord vm, VmStatus status, DateTimeOffset now)
     {
+        if (vm.Phase == VmPhase.Standby && status.State == VmState.Failed)
+        {
+            string cause = $"the replica of VM {vm.Name} cannot be kept here: {status.Reason}";
+            return new Finding(FindingKey.OfVm("replica-failed", vm.Name), Severity.Failure, cause);
+        }
+
         bool isLate = vm is { IsWanted: true, IsRestarting: false, Phase: VmPhase.Ready }
             && status.State is VmState.Starting or VmState.Stopped
             && now - status.Since >= _usualStart;

@@ -36,7 +36,8 @@ internal sealed class VmSnapshots(
         IEnumerable<(string Vm, VmFiles Files)> left = LeftFolders().Select(l => (l.Vm, l.Folder.Files));
         IEnumerable<(string Vm, VmFiles Files)> own =
             table.Current.Current.Records.Values.Where(v => v.IsHere).Select(v => (v.Name, directories.Of(v.Name)));
-        IEnumerable<SnapshotInfo?> found = left.Concat(own).SelectMany(d => SnapshotFiles.Of(d.Files).Select(s => DescribeOrNull(s, d.Vm)));
+        IEnumerable<SnapshotInfo?> found = left.Concat(own)
+            .SelectMany(d => SnapshotFiles.Of(d.Files).Select(s => DescribeOrNull(s, d.Vm)));
         return [.. found.OfType<SnapshotInfo>()];
     }
 

@@ -87,6 +87,7 @@ internal static class FindingKinds
         new("networks", "not-restored", "NIC {name} has not got its configuration back"),
         new("networks", "not-working", "a network does not work", Uplink),
         new("vms", "not-running", "VM {name} does not run as it should", Quorum | Drive),
+        new("vms", "replica-failed", "{nodes} cannot keep the replica of VM {name}", Drive),
         new("vms", "unknown", "VM {name} has no record"),
         new("cluster-address", "cluster-address-vacant", "no node has the address of the cluster", Link | Quorum),
         new("cluster-address", "cluster-address-in-use", "{nodes} found another machine at the address of the cluster"),

@@ -26,7 +26,9 @@ internal sealed class LanFollowing(
     private readonly LanRule _rule = new(self.Id, detours.IsCut);
     private readonly SemaphoreSlim _migrating = new(1);
 
-    /// <summary>The migrations that have begun and failed. The failover completes such a step, so it does not wait for the pause.</summary>
+    /// <summary>
+    /// The migrations that have begun and failed. The failover completes such a step, so it does not wait for the pause.
+    /// </summary>
     private readonly ConcurrentDictionary<UInt128, (string Cause, TimeSpan At)> _failed = [];
 
     /// <summary>The result of the last turn.</summary>
@@ -135,7 +137,8 @@ internal sealed class LanFollowing(
         Task RecordAsync()
         {
             _failed.TryRemove(step.Vm.Id, out _);
-            string message = $"VM {step.Vm.Name} fails over to node {step.To.Name}, because {step.Cause}. It could not migrate: {obstacle}";
+            string message =
+                $"VM {step.Vm.Name} fails over to node {step.To.Name}, because {step.Cause}. It could not migrate: {obstacle}";
             return steps.RecordAsync(step.Vm, StepReason.LanLost, message, token);
         }
     }

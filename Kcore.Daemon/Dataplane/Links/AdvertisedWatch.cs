@@ -13,7 +13,8 @@ namespace Kcore.Daemon.Dataplane.Links;
 /// advertised network, and on nodes without links.
 /// </summary>
 internal sealed class AdvertisedWatch(
-    LocalNode self, Published<LinkStatus> links, IDirectProbe probe, ICatalog catalog, IOwnFacts cluster, TimeProvider time, ILogger logger)
+    LocalNode self, Published<LinkStatus> links, IDirectProbe probe, ICatalog catalog, IOwnFacts cluster, TimeProvider time,
+    ILogger logger)
     : HostUpkeep("the verdict about the advertised network", time, logger)
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);

@@ -106,7 +106,8 @@ internal sealed class LinkWatch(long round)
 
         // Hosts that are too busy to answer must not get ever more questions.
         _asked = [.. _doubted.Except(_doubted.Where(peer => peer.IsLate).OrderBy(peer => peer.LastAsked).Skip(Few)).Union(sample)];
-        List<LinkProbe> questions = [.. _asked.SelectMany(peer => peer.Ask(_round, onAllLinks: _doubted.Contains(peer), BusyDevices, now))];
+        List<LinkProbe> questions =
+            [.. _asked.SelectMany(peer => peer.Ask(_round, onAllLinks: _doubted.Contains(peer), BusyDevices, now))];
         _doubted.ExceptWith(_asked);
         NextRound = isUrgent || _nextBeat < now + _hurry ? now + _hurry : _nextBeat;
         return questions;

@@ -16,7 +16,9 @@ internal sealed record RelayTarget(
     PeerConnection? First, Func<CancellationToken, Task<PeerConnection>>? Reconnect = null,
     Func<CancellationToken, Task>? BeforeWrite = null)
 {
-    /// <summary>Called when the disk of this node has failed a read. The error, and all later requests of the guest, wait for it.</summary>
+    /// <summary>
+    /// Called when the disk of this node has failed a read. The error, and all later requests of the guest, wait for it.
+    /// </summary>
     public Func<CancellationToken, Task>? AfterFailedRead { get; init; }
 }
 

@@ -81,7 +81,8 @@ internal sealed class DiskLabels(VmDirectories directories)
     }
 
     /// <summary>
-    /// Stores <see cref="DiskLabel.Error"/>. Only the label of the boot disk changes, because the drive of a storage may be the failed one.
+    /// Stores <see cref="DiskLabel.Error"/>. Only the label of the boot disk changes, because the drive of a storage may be the failed
+    /// one.
     /// </summary>
     /// <exception cref="IOException">The label is missing, or cannot be written.</exception>
     public void Mark(VmRecord vm, string? error)

@@ -65,7 +65,7 @@ internal sealed class ComparisonLoop(
     {
         (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
         VmStatus status = local.Status.Current;
-        DiskMirror? mirror = known.MirrorOf(status.Process) == MirrorState.Whole ? known.Disk : null;
+        DiskMirror? mirror = known.MirrorOf(status.Process) == MirrorState.InSync ? known.Disk : null;
         if (mirror is null && ReplicaSource.PresenceOf(status) != GuestPresence.Off)
         {
             return;

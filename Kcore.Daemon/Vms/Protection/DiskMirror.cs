@@ -11,12 +11,12 @@ using Kcore.Transfers.Formats;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Keeps copies of all disks of a running guest on another node. While they are whole, each write and each flush completes on both nodes, so the copies
-/// have the disks of one moment. If the other node is silent, the writes wait until it is back or until <see cref="ReleaseAsync"/>. The guest never
-/// receives an error of a copy. Only <see cref="LookAsync"/> may run beside another call.
+/// Keeps replicas of all disks of a running guest on another node. While they are in sync, each write and each flush completes on both
+/// nodes, so the replicas have the disks of one moment. If the other node is silent, the writes wait until it is back or until
+/// <see cref="ReleaseAsync"/>. The guest never receives an error of a replica. Only <see cref="LookAsync"/> may run beside another call.
 /// </summary>
 /// <param name="guest">The hypervisor of the guest.</param>
-/// <param name="copy">Names the copies. QEMU tracks the changes since they were last flushed.</param>
+/// <param name="copy">Names the replicas. QEMU tracks the changes since they were last flushed.</param>
 /// <param name="disks">All disks of the VM.</param>
 internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<MirroredDisk> disks, TimeProvider time) : IAsyncDisposable
 {
@@ -26,7 +26,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     /// <summary>How long the guest may stand still before the synchronization is undone.</summary>
     private static readonly TimeSpan PauseTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a synchronization may make no progress. Flushing a new copy takes longest.</summary>
+    /// <summary>How long a synchronization may make no progress. Flushing a new replica takes longest.</summary>
     private static readonly TimeSpan CopyTimeout = TimeSpan.FromMinutes(5);
 
     private static readonly TimeSpan SilenceLook = TimeSpan.FromMilliseconds(250);
@@ -37,7 +37,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
 
     public UInt128 Copy => copy;
 
-    /// <summary>Whether the mirrors of all disks are connected with their copies.</summary>
+    /// <summary>Whether the mirrors of all disks are connected with their replicas.</summary>
     public bool IsConnected => disks.All(d => d.Relay is { IsConnected: true });
 
     /// <inheritdoc cref="LinkWatch.IsSilent"/>
@@ -56,7 +56,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     public ImmutableArray<VmDisk> DataDisks { get; init; } = [];
 
     /// <summary>Returns the control of the disks that a protected VM has now.</summary>
-    /// <param name="connect">Opens a connection to the copy of the disk with this name.</param>
+    /// <param name="connect">Opens a connection to the replica of the disk with this name.</param>
     /// <param name="beforeWrite">As <see cref="RelayTarget.BeforeWrite"/>.</param>
     /// <param name="afterFailedRead">As <see cref="RelayTarget.AfterFailedRead"/>, with the name of the disk.</param>
     public static DiskMirror Of(
@@ -78,12 +78,12 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     public MirrorRelay? RelayOf(string disk) => disks.FirstOrDefault(d => d.Disk.Name == disk)?.Relay;
 
     /// <summary>
-    /// Makes the copies equal to the disks, and mirrors each later write. Copies only what has changed since they were last flushed, if QEMU has recorded it. Otherwise it
-    /// compares checksums. The guest is paused once, for some milliseconds.
+    /// Makes the replicas equal to the disks, and mirrors each later write. Sends only what has changed since they were last flushed, if
+    /// QEMU has recorded it. Otherwise it compares checksums. The guest is paused once, for some milliseconds.
     /// </summary>
     /// <param name="bases">As for <see cref="GuestCopy.CatchUpAsync"/>.</param>
     /// <param name="pause">Runs a step during which nobody else may continue the paused guest.</param>
-    /// <exception cref="IOException">The disks were not copied. The guest goes on without a copy.</exception>
+    /// <exception cref="IOException">The disks were not replicated. The guest goes on without a replica.</exception>
     /// <exception cref="Catalog.RefusedException">As from the connections of the disks.</exception>
     public async Task SynchronizeAsync(
         IReadOnlyDictionary<string, string> bases, Func<Func<Task>, Task> pause, Action<TransferProgress> report, CancellationToken token,
@@ -104,7 +104,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
             {
                 using var standstill = new TimeLimit(PauseTimeout, time, limit.Token);
 
-                // The pause flushes the copies too. If their node is silent, QEMU cannot continue the guest until the relays answer.
+                // The pause flushes the replicas too. If their node is silent, QEMU cannot continue the guest until the relays answer.
                 await using (standstill.Token.Register(() => _ = DiscardWritesAsync()))
                 {
                     await copying.SwitchAsync(relays, () => guest.Graph.UseQuorumsAsync(disks.Select(d => d.Disk), standstill.Token), standstill.Token);
@@ -145,7 +145,9 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         }
     }
 
-    /// <summary>Returns the present state. On a new control connection, this connects the mirrors that QEMU still has with their copies.</summary>
+    /// <summary>
+    /// Returns the present state. On a new control connection, this connects the mirrors that QEMU still has with their replicas.
+    /// </summary>
     /// <exception cref="IOException">The hypervisor has ended or does not answer.</exception>
     public async Task<MirrorState> LookAsync(CancellationToken token)
     {
@@ -160,7 +162,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
             return MirrorState.Silent;
         }
 
-        // The copy is of no use if it lacks the writes to one of the disks, or the flushes.
+        // The replica is of no use if it lacks the writes to one of the disks, or the flushes.
         if (!await guest.Graph.HaveQuorumsAsync(disks.Select(d => d.Disk), token))
         {
             HasRemains = (await guest.Blocks.NodesAsync(token)).Any(n => DiskGraph.IsOfQuorum(n.Name) || IsJobTarget(n.Name));
@@ -168,7 +170,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         }
 
         Array.ForEach([.. disks], d => d.Resume());
-        return MirrorState.Whole;
+        return MirrorState.InSync;
     }
 
     /// <summary>Performs work, and cancels it if the other node becomes silent. QEMU may then answer nothing until <see cref="ReleaseAsync"/>.</summary>
@@ -230,17 +232,20 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         HasRemains = false;
     }
 
-    /// <summary>Lets the writes of the guest complete without the copies. This needs no answer of QEMU.</summary>
+    /// <summary>Lets the writes of the guest complete without the replicas. This needs no answer of QEMU.</summary>
     public Task DiscardWritesAsync() => EachAsync(d => d.ReleaseAsync());
 
     /// <summary>
-    /// Flushes the copies, and forgets the changes before the previous call. Call this once a minute while <see cref="HasChanges"/>: after an interruption,
-    /// everything since then is copied again.
+    /// Flushes the replicas, and forgets the changes before the previous call. Call this once a minute while <see cref="HasChanges"/>:
+    /// after an interruption, everything since then is copied again.
     /// </summary>
-    /// <exception cref="IOException">A copy does not answer. Nothing that it lacks is forgotten.</exception>
+    /// <exception cref="IOException">A replica does not answer. Nothing that it lacks is forgotten.</exception>
     public Task CheckpointAsync(CancellationToken token) => EachAsync(d => d.CheckpointAsync(token));
 
-    /// <summary>Ends the connections with the copies. The mirrors stay in QEMU, and the writes of the guest wait for the next object of this class.</summary>
+    /// <summary>
+    /// Ends the connections with the replicas. The mirrors stay in QEMU, and the writes of the guest wait for the next object of this
+    /// class.
+    /// </summary>
     public async ValueTask DisposeAsync() => await EachAsync(async d => await d.DisposeAsync());
 
     private static bool IsJobTarget(string node) => node.Split('-')[0] == JobTarget;

@@ -20,7 +20,9 @@ internal sealed class FailoverRisks(LocalNode self, NodeOptions options, ICatalo
     /// <summary>A failover adds some pages to the database.</summary>
     private const long StateBytes = 1 << 20;
 
-    /// <summary>Returns why no quorum would be left, as from <see cref="QuorumRule"/>. It also begins the probes for the next call.</summary>
+    /// <summary>
+    /// Returns why no quorum would be left, as from <see cref="QuorumRule"/>. It also begins the probes for the next call.
+    /// </summary>
     public string? LackOfQuorum(NodeId owner)
     {
         CatalogSnapshot now = catalog.Current.Current;

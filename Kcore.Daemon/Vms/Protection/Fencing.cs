@@ -12,14 +12,16 @@ namespace Kcore.Daemon.Vms.Protection;
 /// Otherwise its watchdog kills it.
 /// </summary>
 internal sealed class Fencing(
-    LocalNode self, VmTable table, LocalVms locals, ProtectedVms vms, VmOwnership ownership, VmGuard watchdog, TimeProvider time)
+    LocalNode self, VmTable table, LocalVms locals, ProtectedVms vms, VmOwnership ownership, VmWatchdog watchdog, TimeProvider time)
 {
     private static readonly TimeSpan SignalDelay = TimeSpan.FromMilliseconds(50);
 
     /// <summary>From the end of the lease until the watchdog kills the guest. It may be some tenths of a second late.</summary>
     private static readonly TimeSpan WatchdogDelay = ProtectionRules.Kill - TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Held while a watchdog is armed or a guest is continued, so that neither happens after <see cref="RevokeLeases"/>.</summary>
+    /// <summary>
+    /// Held while a watchdog is armed or a guest is continued, so that neither happens after <see cref="RevokeLeases"/>.
+    /// </summary>
     private readonly Lock _arming = new();
     private TimeSpan? _renewedAt;
 
@@ -65,7 +67,7 @@ internal sealed class Fencing(
         }
     }
 
-    /// <inheritdoc cref="VmGuard.Review"/>
+    /// <inheritdoc cref="VmWatchdog.Review"/>
     public void Review(VmRecord vm) => watchdog.Review(vm.Name);
 
     public async Task PauseAsync(VmRecord vm, CancellationToken token)
@@ -105,7 +107,7 @@ internal sealed class Fencing(
         }
 
         bool isArmed = watchdog.Feed(vm.Name, hypervisor, limit);
-        known.NoteGuard(hypervisor, isArmed);
+        known.NoteWatchdog(hypervisor, isArmed);
         if (isArmed && !NeedsLease(vm))
         {
             // Another step has just degraded the VM, and nothing would feed the watchdog any more.

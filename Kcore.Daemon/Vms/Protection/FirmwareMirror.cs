@@ -6,8 +6,8 @@ using Kcore.Daemon.Vms.Files;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Keeps the <see cref="FirmwareFiles"/> of a copy current. <see cref="Copies.MirrorRelay"/> waits for it before each write, so the disks are never newer than
-/// these files. A new object assumes that the copy has nothing.
+/// Keeps the <see cref="FirmwareFiles"/> of a replica current. <see cref="Copies.MirrorRelay"/> waits for it before each write, so the
+/// disks are never newer than these files. A new object assumes that the replica has nothing.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle to close.")]
 internal sealed class FirmwareMirror
@@ -19,16 +19,18 @@ internal sealed class FirmwareMirror
 
     private readonly SemaphoreSlim _sending = new(1);
 
-    /// <summary>What the copy has. Null if this is unknown.</summary>
+    /// <summary>What the replica has. Null if this is unknown.</summary>
     private (FirmwareContent Variables, FirmwareContent Tpm)? _sent;
 
-    /// <summary>The time of the file with the variables, when it was first seen, and whether the copy has every write with this time.</summary>
+    /// <summary>
+    /// The time of the file with the variables, when it was first seen, and whether the replica has every write with this time.
+    /// </summary>
     private (DateTime Written, long SeenAt, bool IsSettled)? _stamp;
 
     /// <summary>False if the last update has found neither variables nor a TPM. A running guest never gets them.</summary>
     public bool HasFiles { get; private set; } = true;
 
-    /// <summary>Returns when the copy durably has everything that the guest had written to the files before the call.</summary>
+    /// <summary>Returns when the replica durably has everything that the guest had written to the files before the call.</summary>
     /// <param name="send">Called only if something has changed.</param>
     /// <exception cref="IOException">A file cannot be read, or the other node does not answer.</exception>
     /// <exception cref="Catalog.RefusedException">As from <paramref name="send"/>.</exception>
@@ -44,7 +46,7 @@ internal sealed class FirmwareMirror
             return;
         }
 
-        // If the request fails, the copy may have the old content or the new one.
+        // If the request fails, the replica may have the old content or the new one.
         _sent = null;
         TimeSpan readAt = Host.Uptime;
         FirmwareContent nextVariables = variables ?? await FirmwareContent.CaptureAsync(files.Variables, time, token);

@@ -44,7 +44,8 @@ internal sealed record HaCause(string Reason, string Text)
 
     public static HaCause ReplicaNodeRemoved { get; } = new(nameof(ReplicaNodeRemoved), "the node with its replica is not in the cluster");
 
-    public static HaCause PeerStops { get; } = new(nameof(PeerStops), "kcored stops on the node of its replica, or on a voter that it needs");
+    public static HaCause PeerStops { get; } =
+        new(nameof(PeerStops), "kcored stops on the node of its replica, or on a voter that it needs");
 
     /// <summary>Whether the node of the replica has failed to keep it current.</summary>
     public bool IsFaultOfReplica => Reason is nameof(ReplicaSilent) or nameof(ReplicaLost);

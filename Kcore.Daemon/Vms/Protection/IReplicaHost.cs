@@ -10,22 +10,22 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Requests between the node of a protected VM and the node that keeps the copies of its disks. All of them are idempotent, and throw a
+/// Requests between the node of a protected VM and the node that keeps the replicas of its disks. All of them are idempotent, and throw a
 /// <see cref="RefusedException"/>
-/// if the node cannot be reached or refuses. NotFound means that the node does not have the copy that the request assumes.
+/// if the node cannot be reached or refuses. NotFound means that the node does not have the replica that the request assumes.
 /// </summary>
 internal interface IReplicaHost
 {
     /// <summary>Tells the node how the VM is configured at present, so that it can start it. With a history, it also prepares files for all disks.</summary>
-    /// <param name="vm">Its protection names the copy.</param>
+    /// <param name="vm">Its protection names the replica.</param>
     Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, ReplicaAnnouncement announcement, CancellationToken token);
 
-    /// <summary>Opens a connection on which the copy of a disk can be written (<see cref="CopyServer"/>).</summary>
+    /// <summary>Opens a connection on which the replica of a disk can be written (<see cref="CopyServer"/>).</summary>
     /// <param name="disk">As <see cref="Disks.Disk.Name"/>.</param>
     /// <param name="isComparison">As <see cref="ReplicaRequest.IsComparison"/>. Needs <see cref="Feature.ReplicaFlushes"/>.</param>
     Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token);
 
-    /// <summary>Tells the node what its copy is. It flushes the copy if necessary, and stores this in the labels.</summary>
+    /// <summary>Tells the node what its replica is. It flushes the replica if necessary, and stores this in the labels.</summary>
     Task<ReplicaAnswer> ReportAsync(NodeId node, VmRecord vm, ReplicaReport report, CancellationToken token);
 
     /// <summary>
@@ -39,7 +39,7 @@ internal interface IReplicaHost
     /// </summary>
     Task NoteStopAsync(NodeId node, CancellationToken token);
 
-    /// <summary>Replaces <see cref="FirmwareFiles"/> of the copy durably. Needs <see cref="Feature.FirmwareTransfers"/>.</summary>
+    /// <summary>Replaces <see cref="FirmwareFiles"/> of the replica durably. Needs <see cref="Feature.FirmwareTransfers"/>.</summary>
     Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token);
 
     /// <summary>Asks any node what it has of a VM.</summary>
@@ -54,24 +54,27 @@ internal sealed record ReplicaAnnouncement(
     byte[] Record, long[] DataBytes, byte[] UefiVariables, Architecture Architecture, DiskHistory? History = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool HasTpm = false);
 
-/// <summary>New <see cref="FirmwareFiles"/> for a copy, as from <see cref="FirmwareContent.Pack"/>. A file whose content is empty stays as it is.</summary>
+/// <summary>
+/// New <see cref="FirmwareFiles"/> for a replica, as from <see cref="FirmwareContent.Pack"/>. A file whose content is empty stays as it
+/// is.
+/// </summary>
 /// <param name="Boot">The id of the sender's boot.</param>
 /// <param name="ReadAt">The uptime of the sender. It puts the updates in order, also across restarts of the daemon.</param>
 internal sealed record FirmwareUpdate(byte[] Variables, byte[] Tpm, string Boot, TimeSpan ReadAt);
 
-/// <summary>What the node of a VM knows about the copy. The numbers are sent, so they must not change.</summary>
+/// <summary>What the node of a VM knows about the replica. The numbers are sent, so they must not change.</summary>
 internal enum ReplicaNews
 {
-    /// <summary>The copy has just become equal to the disks.</summary>
+    /// <summary>The replica has just become equal to the disks.</summary>
     Complete = 0,
 
-    /// <summary>The copy is still equal to the disks, if its node has lost nothing.</summary>
+    /// <summary>The replica is still equal to the disks, if its node has lost nothing.</summary>
     Unchanged = 1,
 
-    /// <summary>The copy is out of date, and a user wants to use it nevertheless.</summary>
+    /// <summary>The replica is out of date, and a user wants to use it nevertheless.</summary>
     Chosen = 2,
 
-    /// <summary>A comparison of all blocks has found the copy equal to the disks.</summary>
+    /// <summary>A comparison of all blocks has found the replica equal to the disks.</summary>
     Compared = 3,
 
     /// <summary>A comparison has found differences.</summary>
@@ -92,7 +95,7 @@ internal sealed record ReplicaReport(
     public bool IsEndUnseen { get; init; }
 }
 
-/// <summary>A <see cref="ReplicaReport"/> with the ids of its VM and its copy.</summary>
+/// <summary>A <see cref="ReplicaReport"/> with the ids of its VM and its replica.</summary>
 internal sealed record ConfirmationRequest(UInt128 Vm, UInt128 Copy, ReplicaReport Report);
 
 internal sealed record ReplicaRefusal(ErrorCode Code, string Message);
@@ -100,11 +103,11 @@ internal sealed record ReplicaRefusal(ErrorCode Code, string Message);
 /// <summary>The answer to one <see cref="ConfirmationRequest"/>. Exactly one of the two is null.</summary>
 internal sealed record ConfirmationResult(ReplicaAnswer? Answer, ReplicaRefusal? Refusal);
 
-/// <summary>Names the copy of a disk for a connection.</summary>
+/// <summary>Names the replica of a disk for a connection.</summary>
 /// <param name="IsComparison">Whether the connection is only for checksums. It can then exist beside the one of the mirror.</param>
 internal sealed record ReplicaRequest(UInt128 Vm, UInt128 Copy, string Disk, bool IsComparison = false);
 
-/// <param name="Obstacle">Why the node could not start the VM now, although its copy is good. Null if it could.</param>
+/// <param name="Obstacle">Why the node could not start the VM now, although its replica is good. Null if it could.</param>
 /// <param name="ComparedAt">As <see cref="DiskLabel.ComparedAt"/>. Null from older versions, which cannot compare.</param>
 /// <param name="FitsAlone">Whether the obstacle exists only if all VMs of the owner fail over. False from older versions.</param>
 internal sealed record ReplicaAnswer(string? Obstacle, DateTimeOffset? ComparedAt = null, bool FitsAlone = false)

@@ -6,9 +6,11 @@ using Kcore.Daemon.Vms.Monitors;
 
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>One disk of a running guest and its copy on another node. <see cref="DiskMirror"/> decides when the methods are called.</summary>
+/// <summary>
+/// One disk of a running guest and its replica on another node. <see cref="DiskMirror"/> decides when the methods are called.
+/// </summary>
 /// <param name="copy">As for <see cref="DiskMirror"/>.</param>
-/// <param name="connect">Opens a connection to the <see cref="CopyServer"/> of the copy. There is only one at a time.</param>
+/// <param name="connect">Opens a connection to the <see cref="CopyServer"/> of the replica. There is only one at a time.</param>
 /// <param name="beforeWrite">As <see cref="RelayTarget.BeforeWrite"/>.</param>
 internal sealed class MirroredDisk(
     QmpMonitor guest, VmFiles files, UInt128 copy, Disk disk, Func<CancellationToken, Task<PeerConnection>> connect,
@@ -19,7 +21,7 @@ internal sealed class MirroredDisk(
 
     private readonly DiskChanges _changes = new(guest, files, copy, disk);
 
-    /// <summary>The connection with the copy until the relay uses it.</summary>
+    /// <summary>The connection with the replica until the relay uses it.</summary>
     private PeerConnection? _connection;
 
     private long _bytes;
@@ -32,13 +34,15 @@ internal sealed class MirroredDisk(
     /// <inheritdoc cref="RelayTarget.AfterFailedRead"/>
     public Func<CancellationToken, Task>? AfterFailedRead { get; init; }
 
-    /// <summary>Null unless this object connects QEMU with the copy.</summary>
+    /// <summary>Null unless this object connects QEMU with the replica.</summary>
     public MirrorRelay? Relay { get; private set; }
 
     /// <summary>Whether a checkpoint would let QEMU forget changes.</summary>
     public bool HasChanges => Relay is { } relay && relay.Writes != _checkpointed.Earlier;
 
-    /// <summary>Returns the size that QEMU expects of the copy. A mirror must be able to end even if the file of its disk is lost.</summary>
+    /// <summary>
+    /// Returns the size that QEMU expects of the replica. A mirror must be able to end even if the file of its disk is lost.
+    /// </summary>
     public static long SizeOf(Disk disk) => Math.Max(disk.Exists ? Host.Files.LengthOf(disk.Path) : 0, disk.Spec.Bytes);
 
     public async Task<(DiskChanges, CopyClient)> ConnectAsync(CancellationToken token)
@@ -60,7 +64,7 @@ internal sealed class MirroredDisk(
     /// <summary>Connects a quorum that QEMU still has from an earlier control connection.</summary>
     public void Resume() => Relay ??= Start(SizeOf(disk), first: null);
 
-    /// <summary>Ends all waits of QEMU for the copy, which gets no further write.</summary>
+    /// <summary>Ends all waits of QEMU for the replica, which gets no further write.</summary>
     public Task ReleaseAsync() => (Relay ??= MirrorRelay.StartReleased(files.MirrorOf(disk.Spec), SizeOf(disk), guest.Ended, time)).ReleaseAsync();
 
     public Task EndReadingAsync(CancellationToken token) => _changes.EndReadingAsync(token);
@@ -85,7 +89,7 @@ internal sealed class MirroredDisk(
         _connection = null;
     }
 
-    /// <summary>Ends the connection of the mirror with its copy.</summary>
+    /// <summary>Ends the connection of the mirror with its replica.</summary>
     public async ValueTask DisposeAsync()
     {
         (MirrorRelay? relay, Relay) = (Relay, null);

@@ -12,7 +12,7 @@ internal enum MirrorState
     Copying,
 
     /// <summary>Every write goes to both nodes, and the replica was flushed after the last old block.</summary>
-    Whole,
+    InSync,
 
     /// <summary>The node of the replica does not answer or the connection has ended, so the writes of the guest wait.</summary>
     Silent,

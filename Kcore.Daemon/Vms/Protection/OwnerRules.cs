@@ -10,7 +10,9 @@ internal enum OwnerStep
     Pause,
     Continue,
 
-    /// <summary>Propose that the replica does not count. After the answer, release the mirror, so that the waiting writes complete.</summary>
+    /// <summary>
+    /// Propose that the replica does not count. After the answer, release the mirror, so that the waiting writes complete.
+    /// </summary>
     Degrade,
 
     /// <summary>Release what is left of the last mirror, and send what the replica lacks.</summary>
@@ -87,11 +89,11 @@ internal static class OwnerRules
         // The replica would have to stop counting again at once.
         { IsBusy: true } or { IsChangingDisks: true } or { IsDaemonStopping: true } => OwnerDecision.Rest,
         { Guest: GuestPresence.Present, IsPeerStopping: true } => OwnerDecision.Rest,
-        { Guest: GuestPresence.Present, Mirror: MirrorState.Whole, HasLease: true } => CountReplica(s),
+        { Guest: GuestPresence.Present, Mirror: MirrorState.InSync, HasLease: true } => CountReplica(s),
         { IsDiskLost: true } => OwnerDecision.Rest,
 
         // Without a row, the mirror is of no use. A synchronization adds the row.
-        { Guest: GuestPresence.Present, Mirror: MirrorState.Whole or MirrorState.Copying, Row: not null } => OwnerDecision.Rest,
+        { Guest: GuestPresence.Present, Mirror: MirrorState.InSync or MirrorState.Copying, Row: not null } => OwnerDecision.Rest,
         _ => new(OwnerStep.Synchronize, HaCause.ReplicaIncomplete),
     };
 
@@ -106,7 +108,7 @@ internal static class OwnerRules
         ({ Mirror: MirrorState.None, IsGuestInherited: true }, _) => new(OwnerStep.Degrade, HaCause.DaemonStarted),
         ({ Mirror: MirrorState.None }, _) => new(OwnerStep.Degrade, HaCause.GuestStarts),
         ({ HasLease: true, IsPaused: true }, _) => new(OwnerStep.Continue, HaCause.MayRun),
-        ({ Mirror: not MirrorState.Whole }, _) => new(OwnerStep.Degrade, HaCause.ReplicaSilent(s.ReplicaNode)),
+        ({ Mirror: not MirrorState.InSync }, _) => new(OwnerStep.Degrade, HaCause.ReplicaSilent(s.ReplicaNode)),
         ({ Row: { IsComplete: true, IsClaimed: false } }, _) => OwnerDecision.Rest,
         ({ Row.IsComplete: false, IsMirrorInherited: true }, _) => new(OwnerStep.Degrade, HaCause.ReplicaNotCounted),
         _ => CountReplica(s),

@@ -68,7 +68,7 @@ internal sealed class OwnerSteps(
                 await CountReplicaAsync(vm, row, stamps, token);
             }
         }
-        else if (known.IsMirrorWhole && known.LeaseEnd <= Host.Uptime)
+        else if (known.IsMirrorInSync && known.LeaseEnd <= Host.Uptime)
         {
             // The row is new. Without a lease, the next step would end the mirror, and the guest would be paused for another one.
             await fencing.RenewAsync(token);
@@ -77,7 +77,8 @@ internal sealed class OwnerSteps(
 
     /// <param name="row">The row from which this step follows, so that it never undoes a later decision.</param>
     /// <param name="stamps">Those of the disks that were sent while the VM was off. Null if it runs, or if its replica counts.</param>
-    private async Task CountReplicaAsync(VmRecord vm, ProtectionFact row, SortedDictionary<string, string>? stamps, CancellationToken token)
+    private async Task CountReplicaAsync(
+        VmRecord vm, ProtectionFact row, SortedDictionary<string, string>? stamps, CancellationToken token)
     {
         // From now on, the guest needs a lease.
         VmRecord? stored = table.Change(vm, v => IsStillDue(v) ? v with { Protection = v.Protection! with { IsAlone = false } } : v);

@@ -46,8 +46,8 @@ internal sealed class OwnerView(
             peer is null ? null : now.Gossip.Members.Find(peer.Value),
             peer is null ? null : ReplicaMoves.DriveFaultOf(vm, peer.Value, now) ?? NetworkFaults.Of(vm, peer.Value, now),
             known.Confirmation,
-            IsMirrored: hypervisor is null || (known.MirrorOf(hypervisor) == MirrorState.Whole && known.Disk is { IsConnected: true }),
-            HasWatchdog: hypervisor is null || hypervisor == known.Guarded,
+            IsMirrored: hypervisor is null || (known.MirrorOf(hypervisor) == MirrorState.InSync && known.Disk is { IsConnected: true }),
+            HasWatchdog: hypervisor is null || hypervisor == known.Watched,
             QuorumRule.LackWithout(self.Id, quorum.Current.Voters, voter => VoterFaults.Of(voter, now)));
         return HaStates.Of(inputs, new Degradation(known.FirstCause, known.Synchronization.IsUnderWay(Host.Uptime)), evidence);
     }
@@ -63,7 +63,7 @@ internal sealed class OwnerView(
         {
             IsDegraded = vm.Protection.IsAlone,
             HasLease = !vms.AreLeasesRevoked && Host.Uptime < known.LeaseEnd,
-            Mirror = mirror == MirrorState.Whole && known.Disk is { IsSilent: true } ? MirrorState.Silent : mirror,
+            Mirror = mirror == MirrorState.InSync && known.Disk is { IsSilent: true } ? MirrorState.Silent : mirror,
             IsMirrorInherited = !known.HasTransferred,
             IsGuestInherited = locals.Of(vm).Status.Current.StartedAt < _daemonStartedAt,
             IsBusy = vm.Phase != VmPhase.Ready,

@@ -67,7 +67,7 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     public TimeSpan LeaseEnd { get; private set; }
 
     /// <summary>The hypervisor whose watchdog was armed last.</summary>
-    public RunningProcess? Guarded { get; private set; }
+    public RunningProcess? Watched { get; private set; }
 
     /// <summary>Why the replica must not count any more, although the log says that it does. Null if nothing is wrong.</summary>
     public string? Loss { get; private set; }
@@ -110,12 +110,12 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     /// <summary>Whether this daemon has completed a replica of the VM.</summary>
     public bool HasTransferred { get; private set; }
 
-    public bool IsMirrorWhole => _mirror is { IsWhole: true };
+    public bool IsMirrorInSync => _mirror is { IsInSync: true };
 
     public bool IsCheckpointDue => Host.Uptime - _flushedAt >= FlushInterval && Disk is { HasChanges: true };
 
     public bool MayRun(VmProtection protection, RunningProcess? hypervisor) =>
-        protection.IsAlone ? Host.Uptime >= _inDoubtUntil : MirrorOf(hypervisor) == MirrorState.Whole && Host.Uptime < LeaseEnd;
+        protection.IsAlone ? Host.Uptime >= _inDoubtUntil : MirrorOf(hypervisor) == MirrorState.InSync && Host.Uptime < LeaseEnd;
 
     /// <summary>Only a confirmed read of the log changes the lease. See <see cref="ProtectionRules.LeaseAfter"/>.</summary>
     public void Renew(TimeSpan asked, ProtectionFact? row, NodeId self) =>
@@ -129,9 +129,9 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     }
 
     /// <summary>The replica of a guest without a watchdog must not count.</summary>
-    public void NoteGuard(RunningProcess hypervisor, bool isArmed)
+    public void NoteWatchdog(RunningProcess hypervisor, bool isArmed)
     {
-        Guarded = isArmed ? hypervisor : null;
+        Watched = isArmed ? hypervisor : null;
         if (!isArmed && hypervisor.IsAlive)
         {
             Lose(HaCause.NoWatchdog.Text);
@@ -170,7 +170,7 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     /// <param name="hypervisor">Null if the VM is off.</param>
     public void CompleteTransfer(RunningProcess? hypervisor)
     {
-        NoteMirror(hypervisor, isWhole: true);
+        NoteMirror(hypervisor, isInSync: true);
         (_flushedAt, Loss) = (Host.Uptime, null);
         HasTransferred = true;
         Synchronization.Succeed();
@@ -227,20 +227,20 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     public bool HasAll(VmRecord vm) => Disk is { } disk && disk.DataDisks.SequenceEqual(vm.Replicated().Disks);
 
     /// <param name="hypervisor">Null if none has a mirror.</param>
-    public void NoteMirror(RunningProcess? hypervisor, bool isWhole) => _mirror = hypervisor is null ? null : new(hypervisor, isWhole);
+    public void NoteMirror(RunningProcess? hypervisor, bool isInSync) => _mirror = hypervisor is null ? null : new(hypervisor, isInSync);
 
     /// <summary>
     /// Call this before the end of a mirror begins. If the end is interrupted, the mirror misses writes and must not make the replica
     /// count again.
     /// </summary>
-    public void DistrustMirror() => NoteMirror(_mirror?.Hypervisor, isWhole: false);
+    public void DistrustMirror() => NoteMirror(_mirror?.Hypervisor, isInSync: false);
 
     public void EndMirror() => _mirror = null;
 
     /// <summary>Returns the state of the mirror. A new hypervisor has none.</summary>
     public MirrorState MirrorOf(RunningProcess? hypervisor) => _mirror is not { } mirror || mirror.Hypervisor != hypervisor
         ? MirrorState.None
-        : mirror.IsWhole ? MirrorState.Whole : MirrorState.Copying;
+        : mirror.IsInSync ? MirrorState.InSync : MirrorState.Copying;
 
-    private sealed record Mirror(RunningProcess Hypervisor, bool IsWhole);
+    private sealed record Mirror(RunningProcess Hypervisor, bool IsInSync);
 }

@@ -10,8 +10,9 @@ namespace Kcore.Daemon.Vms.Protection;
 internal sealed class ProtectedVms
 {
     /// <summary>
-    /// While this host was off, a user may have failed a VM over although it was degraded. So such a guest starts only when the log has named this node, or when
-    /// the log is still silent after this time. Without a limit, protection would keep a VM off that no replica can replace.
+    /// While this host was off, a user may have failed a VM over although it was degraded. So such a guest starts only when the log has
+    /// named this node, or when the log is still silent after this time. Without a limit, protection would keep a VM off that no replica
+    /// can replace.
     /// </summary>
     private static readonly TimeSpan Doubt = TimeSpan.FromMinutes(1);
 
@@ -21,7 +22,8 @@ internal sealed class ProtectedVms
 
     public ProtectedVms(VmTable table)
     {
-        foreach (VmRecord vm in table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection: { IsAlone: true, Peer: not null } }))
+        foreach (VmRecord vm in table.Current.Current.Records.Values
+            .Where(v => v is { IsHere: true, Protection: { IsAlone: true, Peer: not null } }))
         {
             _vms[vm.Id] = new ProtectedVm(inDoubtUntil: Host.Uptime + Doubt);
             _vms[vm.Id].NoteDegrading(HaCause.DaemonStarted);
@@ -45,7 +47,8 @@ internal sealed class ProtectedVms
     /// <inheritdoc cref="IRunPermit.Obstacle"/>
     public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) => vm.Protection is null || Of(vm).MayRun(vm.Protection, hypervisor)
         ? null
-        : "a replica of its disk is on another node, and the Raft log has not confirmed yet that the VM may run here (kctl cluster status)";
+        : "a replica of its disk is on another node, and the Raft log has not confirmed yet that the VM may run here "
+            + "(kctl cluster status)";
 
     /// <summary>Forgets the VMs that have left this node.</summary>
     public void ForgetExcept(VmSet present)

@@ -82,7 +82,9 @@ internal sealed class ProtectionEnd(
         }
     }
 
-    /// <summary>Waits until <see cref="ProtectionLoop"/> has released these guests. If a disk is lost, the replica must take over instead.</summary>
+    /// <summary>
+    /// Waits until <see cref="ProtectionLoop"/> has released these guests. If a disk is lost, the VM must fail over instead.
+    /// </summary>
     private async Task ReleasedAsync(Func<VmRecord, bool> isAffected, CancellationToken token)
     {
         VmRecord[] affected = [.. Protected.Where(isAffected)];

@@ -11,12 +11,12 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Runs the steps that <see cref="OwnerRules"/> chooses for the protected VMs of this node, renews their leases, and checks their replicas.
-/// It does nothing on a node without VMs that are or were protected.
+/// Runs the steps that <see cref="OwnerRules"/> chooses for the protected VMs of this node, renews their leases, and checks their
+/// replicas. It does nothing on a node without VMs that are or were protected.
 /// </summary>
 internal sealed partial class ProtectionLoop(
-    LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ICatalog catalog, StoppingNodes stopping, OwnerView view,
-    OwnerSteps steps, Fencing fencing, VmOwnership ownership, ReplicaSource source, ReplicaChecks checks, HaEvents events,
+    LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ICatalog catalog, StoppingNodes stopping,
+    OwnerView view, OwnerSteps steps, Fencing fencing, VmOwnership ownership, ReplicaSource source, ReplicaChecks checks, HaEvents events,
     ReplicaMoves moves, TimeProvider time, ILogger logger)
     : Upkeep<ProtectionStep>("the copies of protected VMs", time, logger, longestPause: TimeSpan.FromSeconds(15))
 {

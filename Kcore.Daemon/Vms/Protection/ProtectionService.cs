@@ -12,12 +12,12 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>Protects VMs of this node at the request of users. <see cref="ProtectionLoop"/> makes the copies.</summary>
+/// <summary>Protects VMs of this node at the request of users. <see cref="ProtectionLoop"/> makes the replicas.</summary>
 internal sealed class ProtectionService(
     LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ICatalog catalog, OwnerView view,
     VmDirectories directories, TimeProvider time) : IFindingSource
 {
-    /// <summary>How long the log may take to confirm that a copy does not count any more.</summary>
+    /// <summary>How long the log may take to confirm that a replica does not count any more.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan Slow = TimeSpan.FromSeconds(2);
@@ -41,12 +41,12 @@ internal sealed class ProtectionService(
         CatalogSnapshot now = catalog.Current.Current;
         ReplicaPlacement.Check(vm, networks, self.Id, now);
 
-        // The log has no row of this VM, or one whose copy does not count.
+        // The log has no row of this VM, or one whose replica does not count.
         NodeId? chosen = copyOn is null ? null : ReplicaPlacement.Named(copyOn, vm, disks, self.Id, now);
         return new VmProtection(chosen, Uid.NewRandom()) { IsAlone = true, IsChosen = copyOn is not null };
     }
 
-    /// <summary>Changes the disks of a VM. If it is protected, its copy does not count meanwhile.</summary>
+    /// <summary>Changes the disks of a VM. If it is protected, its replica does not count meanwhile.</summary>
     /// <param name="change">Receives the present record and returns the new one.</param>
     /// <param name="tell">Tells the guest about the change.</param>
     /// <exception cref="RefusedException">As for <see cref="WithoutReplicaAsync"/>.</exception>
@@ -62,7 +62,7 @@ internal sealed class ProtectionService(
         },
         token);
 
-    /// <summary>Protects a VM, chooses another node for its copy, or ends the protection.</summary>
+    /// <summary>Protects a VM, chooses another node for its replica, or ends the protection.</summary>
     /// <returns>The names of the changed fields.</returns>
     /// <exception cref="RefusedException">The VM cannot be protected, or the log does not answer.</exception>
     public async Task<ImmutableArray<string>> ChangeAsync(
@@ -105,8 +105,10 @@ internal sealed class ProtectionService(
         return copyOn is null ? ["protect"] : ["copyOn"];
     }
 
-    /// <summary>Changes the disk, or the protection itself, while the copy does not count. Afterwards, the copy is made equal again.</summary>
-    /// <exception cref="RefusedException">Unavailable: the log does not answer, so the copy still counts.</exception>
+    /// <summary>
+    /// Changes the disk, or the protection itself, while the replica does not count. Afterwards, the replica is made equal again.
+    /// </summary>
+    /// <exception cref="RefusedException">Unavailable: the log does not answer, so the replica still counts.</exception>
     private async Task WithoutReplicaAsync(VmRecord vm, Func<Task> change, CancellationToken token)
     {
         if (!vms.Of(vm).IsUnprotecting)
@@ -135,7 +137,8 @@ internal sealed class ProtectionService(
     }
 
     /// <summary>
-    /// Returns where the copy of a VM is, and whether the VM would survive the loss of this node now. Null if the VM is not to be protected.
+    /// Returns where the replica of a VM is, and whether the VM would survive the loss of this node now. Null if the VM is not to be
+    /// protected.
     /// </summary>
     public VmCopyInfo? Describe(VmRecord vm)
     {

@@ -7,11 +7,15 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <param name="PeerFault">What that node reports about a part that the VM would need there. Null if all work.</param>
 /// <param name="IsMirrored">Whether no guest runs, or its mirrors are connected with the replica.</param>
 /// <param name="HasWatchdog">Whether no guest runs, or its watchdog is armed.</param>
-/// <param name="LackOfQuorum">As from <see cref="QuorumRule"/>, with what the owner knows. It learns of most faults of voters first.</param>
+/// <param name="LackOfQuorum">
+/// As from <see cref="QuorumRule"/>, with what the owner knows. It learns of most faults of voters first.
+/// </param>
 internal sealed record ProtectionEvidence(
     Member? Peer, string? PeerFault, Confirmation Confirmation, bool IsMirrored, bool HasWatchdog, string? LackOfQuorum);
 
-/// <summary>Decides whether a VM is protected: if its node lost power now, it would start elsewhere with every flushed write. Pure.</summary>
+/// <summary>
+/// Decides whether a VM is protected: if its node lost power now, it would start elsewhere with every flushed write. Pure.
+/// </summary>
 internal static class ProtectionVerdict
 {
     private const string SinceStart = "since the last start of a daemon";

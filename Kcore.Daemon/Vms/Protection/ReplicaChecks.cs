@@ -16,7 +16,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// share a request. <see cref="ReplicaConfirmations"/> answers it.
 /// </summary>
 internal sealed class ReplicaChecks(
-    VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, ReplicaSource source, VmGuard guard,
+    VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, ReplicaSource source, VmWatchdog watchdog,
     ICatalog catalog, IReplicaHost replicas, TimeProvider time)
 {
     public const string Differs = "its replica differs from its disks";
@@ -97,7 +97,9 @@ internal sealed class ReplicaChecks(
     /// <summary>Whether the last guest has shut down, and the disks are unchanged. They get new stamps before a guest runs.</summary>
     private bool IsAsAtOrderlyEnd(VmRecord vm, VmStatus status) => status.StampsAtEnd?.SequenceEqual(StampsOf(vm, isExact: true)) == true;
 
-    /// <summary>False if the guest may have gone on alone since this record was read. Stamps may then not describe the replica.</summary>
+    /// <summary>
+    /// False if the guest may have gone on without its replica since this record was read. Stamps may then not describe the replica.
+    /// </summary>
     private bool IsStillBound(VmRecord vm) => ReferenceEquals(table.Current.Current.Find(vm.Name)?.Protection, vm.Protection);
 
     /// <returns>Null if there is nothing to ask.</returns>
@@ -129,7 +131,7 @@ internal sealed class ReplicaChecks(
             known.WasOff = isDown && known.DiskFault is null;
             if (hasStopped)
             {
-                guard.Review(vm.Name);
+                watchdog.Review(vm.Name);
             }
 
             if (hasStopped && isTrusted)

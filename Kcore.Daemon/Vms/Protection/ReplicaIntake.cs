@@ -14,14 +14,14 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Accepts the copies of VMs of other nodes: stores their records, and prepares their files. <see cref="ReplicaStore"/> writes the
+/// Accepts the replicas of VMs of other nodes: stores their records, and prepares their files. <see cref="ReplicaStore"/> writes the
 /// content.
 /// </summary>
 internal sealed class ReplicaIntake(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, ReplicaStore store,
     VmArrivals arrivals)
 {
-    /// <summary>How many disks of one node can have their copies here. Each needs a stream and a thread.</summary>
+    /// <summary>How many disks of one node can have their replicas here. Each needs a stream and a thread.</summary>
     public const int DisksOfOneNode = 512;
 
     /// <summary>An older node uses a forwarded request for each disk. This node accepts 24 of them, and commands need some.</summary>
@@ -31,7 +31,7 @@ internal sealed class ReplicaIntake(
     private readonly DiskLabels _labels = new(directories);
 
     /// <summary>Serves <see cref="IReplicaHost.AnnounceAsync"/>.</summary>
-    /// <exception cref="RefusedException">This node cannot keep the copy.</exception>
+    /// <exception cref="RefusedException">This node cannot keep the replica.</exception>
     public async Task<CopyBases> ReceiveAsync(NodeId from, VmRecord vm, ReplicaAnnouncement announcement, CancellationToken token)
     {
         bool isClosed = table.Current.Current.Find(vm.Name) is { Phase: VmPhase.Standby or VmPhase.Leaving } held && held.Id == vm.Id
@@ -147,7 +147,7 @@ internal sealed class ReplicaIntake(
         NodeId from = copy.Protection!.Peer!.Value;
         int others = now.Records.Values.Where(v => v.Phase == VmPhase.Standby && v.Id != copy.Id && v.Protection?.Peer == from).Sum(v => v.AllDisks.Length);
 
-        // A copy that is here already can always be updated.
+        // A replica that is here already can always be updated.
         int had = present?.Protection?.Copy == copy.Protection.Copy ? present.AllDisks.Length : 0;
         int limit = catalog.Current.Current.Lacks(from, Feature.ReplicaFlushes) ? DisksOfOlderNode : DisksOfOneNode;
         if (copy.AllDisks.Length > Math.Max(had, limit - others))

@@ -10,7 +10,7 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>Finds out whether a VM can be protected, and which node keeps the copy of its disk. Pure.</summary>
+/// <summary>Finds out whether a VM can be protected, and which node keeps the replica of its disk. Pure.</summary>
 internal static class ReplicaPlacement
 {
     /// <summary>With fewer nodes, the cluster's log cannot decide which node has the VM when one of them fails.</summary>
@@ -59,8 +59,8 @@ internal static class ReplicaPlacement
     }
 
     /// <summary>
-    /// Refuses to make a copy while a node of the cluster is too old for it. Such a node deletes or overwrites its disk of the VM because of the row in the
-    /// log, without a proof that a newer one exists.
+    /// Refuses to make a replica while a node of the cluster is too old for it. Such a node deletes or overwrites its disk of the VM
+    /// because of the row in the log, without a proof that a newer one exists.
     /// </summary>
     /// <exception cref="RefusedException">The error names the node.</exception>
     private static void CheckVersions(string vm, CatalogSnapshot now) => now.Require(Feature.DiskLabels, $"VM '{vm}' cannot be protected");
@@ -78,10 +78,12 @@ internal static class ReplicaPlacement
             Remedy.ListNodes, "without --replica-on, Kcore chooses the node");
     }
 
-    /// <summary>Returns the node for the copy. It stays the same as long as this node can keep it.</summary>
-    /// <param name="refused">Nodes that have refused the copy, for example for lack of space. They are asked again when all have refused.</param>
+    /// <summary>Returns the node for the replica. It stays the same as long as this node can keep it.</summary>
+    /// <param name="refused">
+    /// Nodes that have refused the replica, for example for lack of space. They are asked again when all have refused.
+    /// </param>
     /// <param name="isExcluded">Whether a node is no choice, for a reason that the catalog does not show.</param>
-    /// <exception cref="RefusedException">No node can keep the copy, or the one that the user has chosen cannot.</exception>
+    /// <exception cref="RefusedException">No node can keep the replica, or the one that the user has chosen cannot.</exception>
     public static NodeId Choose(
         VmRecord vm, NodeId self, ISet<NodeId> refused, CatalogSnapshot now, Func<NodeId, bool>? isExcluded = null)
     {
@@ -90,7 +92,8 @@ internal static class ReplicaPlacement
         {
             if (now.MemberOf(chosen) is not { Status: MemberStatus.Alive })
             {
-                throw Errors.Unavailable($"node {now.NameOf(chosen)}, which was chosen for the replica, does not answer", Remedy.ListNodes);
+                throw Errors.Unavailable(
+                    $"node {now.NameOf(chosen)}, which was chosen for the replica, does not answer", Remedy.ListNodes);
             }
 
             CheckNode(vm, self, chosen, now);
@@ -135,16 +138,16 @@ internal static class ReplicaPlacement
             && Able(vm, self, now).All(node => refused.Contains(node) || isCut(node));
     }
 
-    /// <summary>Whether the node with the copy is being emptied for maintenance, and another node can keep the copy.</summary>
+    /// <summary>Whether the node with the replica is being emptied for maintenance, and another node can keep the replica.</summary>
     public static bool IsLeaving(VmRecord vm, NodeId self, CatalogSnapshot now) =>
         vm.Protection is { IsChosen: false, Peer: { } peer } && now.View.Nodes.GetValueOrDefault(peer) is { Drained: true }
         && !now.AnyLacks(Feature.DiskLabels) && Able(vm, self, now).Any();
 
-    /// <summary>Checks whether a node can keep the copies of all disks of a VM.</summary>
+    /// <summary>Checks whether a node can keep the replicas of all disks of a VM.</summary>
     /// <exception cref="RefusedException">It cannot.</exception>
     private static void CheckNode(VmRecord vm, NodeId self, NodeId node, CatalogSnapshot now)
     {
-        // A move needs the ISO files, and an address for each NIC. The copy needs neither.
+        // A move needs the ISO files, and an address for each NIC. The replica needs neither.
         VmPlacement.Check(
             vm.Replicated() with { Isos = [], Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Joining)] }, self, node, now);
     }

@@ -24,7 +24,9 @@ internal sealed record ReplicaInputs(NodeId Self, ProtectionFact? Row, TimeSpan 
     /// <summary>The row has another name than the files.</summary>
     public bool IsRenamed { get; init; }
 
-    /// <summary>The files were the disks of the VM, or the owner does not list the VM. So they may be newer than those of the owner.</summary>
+    /// <summary>
+    /// The files were the disks of the VM, or the owner does not list the VM. So they may be newer than those of the owner.
+    /// </summary>
     public bool MayBeNewer { get; init; }
 
     /// <summary>As from <see cref="ReplicaRules.Track"/>.</summary>
@@ -102,8 +104,8 @@ internal static class ReplicaRules
     };
 
     /// <summary>
-    /// Returns the claim in the row. Null if there is none. The wait begins again when a silent owner answers, so that the owner can remove
-    /// the claim after a failure of the switch.
+    /// Returns the claim in the row. Null if there is none. The wait begins again when a silent owner answers, so that the owner can
+    /// remove the claim after a failure of the switch.
     /// </summary>
     /// <param name="known">The last result that was not null.</param>
     public static SeenClaim? Track(SeenClaim? known, ReplicaInputs s)

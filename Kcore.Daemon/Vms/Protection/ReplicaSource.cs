@@ -18,10 +18,12 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>Makes the copies of this node's protected VMs, and keeps them up to date. <see cref="ProtectionLoop"/> decides when.</summary>
+/// <summary>
+/// Makes the replicas of this node's protected VMs, and keeps them up to date. <see cref="ProtectionLoop"/> decides when.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle to close.")]
 internal sealed class ReplicaSource(
-    VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, VmRunner runner, VmGuard guard,
+    VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, VmRunner runner, VmWatchdog watchdog,
     ReplicaMoves moves, DriveFailover failover, ICatalog catalog, IReplicaHost replicas, CopyLimit limit, TimeProvider time)
 {
     /// <summary>The number of VMs that are copied at the same time. More would only share the same disks and links.</summary>
@@ -47,11 +49,11 @@ internal sealed class ReplicaSource(
         : status.State is VmState.Stopped or VmState.Failed ? GuestPresence.Off
         : GuestPresence.Unknown;
 
-    /// <summary>Returns the part of a record that the node with the copy must know.</summary>
+    /// <summary>Returns the part of a record that the node with the replica must know.</summary>
     public static VmRecord Configuration(VmRecord vm) => vm with { Protection = null, Phase = VmPhase.Ready, Move = null, Predecessor = null };
 
-    /// <summary>Makes the copy equal to the disks. The copy of a running guest is then mirrored.</summary>
-    /// <returns>The stamps of the disks if the VM is off and its copy is complete. Otherwise null.</returns>
+    /// <summary>Makes the replica equal to the disks. The replica of a running guest is then mirrored.</summary>
+    /// <returns>The stamps of the disks if the VM is off and its replica is complete. Otherwise null.</returns>
     public async Task<SortedDictionary<string, string>?> SynchronizeAsync(VmRecord vm, CancellationToken token)
     {
         LocalVm local = locals.Of(vm);
@@ -114,7 +116,7 @@ internal sealed class ReplicaSource(
     public async Task<bool> IsUnchangedAsync(VmRecord vm, SortedDictionary<string, string> stamps, CancellationToken token) =>
         await runner.LookAsync(vm, directories.Of(vm.Name), token) is { Process: null, IsStarting: false } && StampsOf(vm).SequenceEqual(stamps);
 
-    /// <summary>Begins a new epoch of the disks. Call this before the guest can write without its copy.</summary>
+    /// <summary>Begins a new epoch of the disks. Call this before the guest can write without its replica.</summary>
     public void Diverge(VmRecord vm)
     {
         try
@@ -124,11 +126,12 @@ internal sealed class ReplicaSource(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The file system is read-only or broken, which must not stop the guest. The log keeps the copy from being used, and the next one needs the epoch.
+            // The file system is read-only or broken, which must not stop the guest. The log keeps the replica from being used, and the
+            // next one needs the epoch.
         }
     }
 
-    /// <summary>Lets the guest go on without its copy.</summary>
+    /// <summary>Lets the guest go on without its replica.</summary>
     public async Task ReleaseAsync(VmRecord vm, CancellationToken token)
     {
         (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
@@ -136,7 +139,7 @@ internal sealed class ReplicaSource(
         known.DistrustMirror();
         if (process is not null)
         {
-            guard.End(vm.Name, process);
+            watchdog.End(vm.Name, process);
             process.Continue();
             local.Wake();
         }
@@ -154,7 +157,7 @@ internal sealed class ReplicaSource(
         known.EndMirror();
     }
 
-    /// <summary>Whether <see cref="TendAsync"/> has something to do for a guest that is not frozen. An idle guest needs no call.</summary>
+    /// <summary>Whether <see cref="TendAsync"/> has something to do for a guest that is not paused. An idle guest needs no call.</summary>
     public bool NeedsTending(VmRecord vm, Watch read)
     {
         (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
@@ -165,21 +168,25 @@ internal sealed class ReplicaSource(
 
         MirrorState state = known.MirrorOf(local.Status.Current.Process);
         return !ReferenceEquals(read.Read(guest.News), known.TendedNews)
-            || (vm.Protection!.IsAlone ? state != MirrorState.None : state == MirrorState.Whole && known.IsCheckpointDue);
+            || (vm.Protection!.IsAlone ? state != MirrorState.None : state == MirrorState.InSync && known.IsCheckpointDue);
     }
 
-    /// <summary>Whether the node with the copy must learn of a change. It must know that the VM is off, for example, or it would start the VM.</summary>
+    /// <summary>
+    /// Whether the node with the replica must learn of a change. It must know that the VM is off, for example, or it would start the VM.
+    /// </summary>
     public static bool NeedsAnnouncement(VmRecord vm, ProtectedVm known) =>
         vm is { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: not null } } && known.Loss is null && !known.IsAnnounced(vm);
 
-    /// <summary>Looks at the mirror after an event of the hypervisor, flushes the copy regularly, and tells its node about changes of the VM.</summary>
+    /// <summary>
+    /// Looks at the mirror after an event of the hypervisor, flushes the replica regularly, and tells its node about changes of the VM.
+    /// </summary>
     public async Task TendAsync(VmRecord vm, CancellationToken token)
     {
         (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
         RunningProcess? process = local.Status.Current.Process is { IsAlive: true } alive ? alive : null;
         DiskMirror? mirror = process is { IsStopped: false } ? await MirrorOfAsync(vm) : null;
 
-        // The step that releases the guest from a silent copy waits for this one.
+        // The step that releases the guest from a silent replica waits for this one.
         await (mirror is not null && !vm.Protection!.IsAlone ? mirror.UntilSilentAsync(WorkAsync, token) : WorkAsync(token));
 
         async Task WorkAsync(CancellationToken ended)
@@ -199,7 +206,7 @@ internal sealed class ReplicaSource(
                 await moves.WhileDriveWorksAsync(vm, peer, t => AnnounceAsync(peer, vm, history: null, t), ended);
             }
 
-            if (mirror is not null && !vm.Protection!.IsAlone && known.MirrorOf(process) == MirrorState.Whole && known.IsCheckpointDue)
+            if (mirror is not null && !vm.Protection!.IsAlone && known.MirrorOf(process) == MirrorState.InSync && known.IsCheckpointDue)
             {
                 await TimeLimit.TryAsync(mirror.CheckpointAsync, CheckpointTimeout, time, ended);
                 known.NoteCheckpoint();
@@ -217,14 +224,14 @@ internal sealed class ReplicaSource(
         await ConfirmAsync(vm, asked, await replicas.ReportAsync(peer, vm, report, token), token);
     }
 
-    /// <summary>Notes that the other node has found its copy good.</summary>
+    /// <summary>Notes that the other node has found its replica good.</summary>
     /// <param name="asked">Says when the request was sent.</param>
     public async Task ConfirmAsync(VmRecord vm, Confirmation asked, ReplicaAnswer answer, CancellationToken token)
     {
         string? commonServer = DiskServers.Doubt(_servers.Of(vm), answer.Servers, catalog.Current.Current.NameOf(PeerOf(vm)));
 
-        // This sends the last state of a guest that has stopped, and a TPM that no write to a disk has followed. The answer has shown that the files of this
-        // node are not older than the copy.
+        // This sends the last state of a guest that has stopped, and a TPM that no write to a disk has followed. The answer has shown
+        // that the files of this node are not older than the replica.
         await SendFirmwareAsync(vm, token);
         vms.Of(vm).Confirm(asked with { CommonServer = commonServer }, answer);
     }
@@ -266,7 +273,7 @@ internal sealed class ReplicaSource(
         if (vm.Protection!.IsAlone && (state != MirrorState.None || mirror.HasRemains))
         {
             // The daemon was interrupted before it could end the mirror or declare it complete.
-            known.NoteMirror(process, isWhole: false);
+            known.NoteMirror(process, isInSync: false);
             await ReleaseAsync(vm, token);
         }
         else if (state == MirrorState.Silent)
@@ -275,18 +282,18 @@ internal sealed class ReplicaSource(
         }
         else
         {
-            known.NoteMirror(state == MirrorState.None ? null : process, state == MirrorState.Whole);
+            known.NoteMirror(state == MirrorState.None ? null : process, state == MirrorState.InSync);
         }
 
         // The watch begins first, so that no change of the variables is missed.
         await mirror.Guest.Blocks.WatchVariablesAsync(token);
-        await (known.MirrorOf(process) == MirrorState.Whole ? SendFirmwareAsync(vm, token) : Task.CompletedTask);
+        await (known.MirrorOf(process) == MirrorState.InSync ? SendFirmwareAsync(vm, token) : Task.CompletedTask);
         known.TendedNews = news;
     }
 
     /// <summary>
-    /// Frees a hypervisor that does not answer because a command waits for a mirror, whose relay has ended with an earlier control connection.
-    /// Only for a VM that is alone: its guest then writes without the copy.
+    /// Frees a hypervisor that does not answer because a command waits for a mirror, whose relay has ended with an earlier control
+    /// connection. Only for a degraded VM: its guest then writes without the replica.
     /// </summary>
     private async Task UnblockAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
@@ -311,7 +318,7 @@ internal sealed class ReplicaSource(
         }
     }
 
-    /// <summary>Whether a copy can begin. If not, this notes the reason.</summary>
+    /// <summary>Whether a replica can begin. If not, this notes the reason.</summary>
     private bool CanReplicate(VmRecord vm, VmStatus status, ProtectedVm known)
     {
         // An update that ends at an unreadable block would leave a replica that mixes two times.
@@ -334,13 +341,13 @@ internal sealed class ReplicaSource(
             return !vm.Replicated().Disks.Any(d => d.IsLeaving);
         }
 
-        if (!guard.End(vm.Name, process))
+        if (!watchdog.End(vm.Name, process))
         {
             known.Synchronization.Wait(HaCause.NoWatchdog.Text);
             return false;
         }
 
-        // The copy must have exactly the disks of the guest.
+        // The replica must have exactly the disks of the guest.
         DiskReadings? guest = status.Disks;
         ImmutableArray<VmDisk> replicated = vm.Replicated().Disks;
         VmDisk? waiting = replicated.FirstOrDefault(d => guest?.Waiting.ContainsKey(d.Name) == true);
@@ -370,7 +377,7 @@ internal sealed class ReplicaSource(
 
         // If this is interrupted, the next step ends the mirrors.
         RunningProcess? process = isOff ? null : local.Status.Current.Process;
-        known.NoteMirror(process, isWhole: false);
+        known.NoteMirror(process, isInSync: false);
         await ReportAsync(peer, vm, ReportOf(vm, ReplicaNews.Complete, _labels.Own(vm, h => h.NextFlush()), stamps), token);
         known.CompleteTransfer(process);
         return stamps;

@@ -14,8 +14,8 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Lets other nodes write the copies that this node keeps of their VMs, and knows whether a copy is good. Labels are written after the flush that they
-/// name. All changes of labels happen inside a change of the record, which puts them in order.
+/// Lets other nodes write the replicas that this node keeps of their VMs, and knows whether a replica is good. Labels are written after
+/// the flush that they name. All changes of labels happen inside a change of the record, which puts them in order.
 /// </summary>
 internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, TimeProvider time)
     : ICopyConnections
@@ -27,35 +27,43 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
     private readonly DiskLabels _labels = new(directories);
     private readonly ConcurrentDictionary<UInt128, CopyAccess> _accesses = [];
 
-    /// <summary>The log index of the row when this node proposed to take a VM over. Until the row changes, nobody may write the copy.</summary>
+    /// <summary>
+    /// The log index of the row when this node proposed to take a VM over. Until the row changes, nobody may write the replica.
+    /// </summary>
     private readonly ConcurrentDictionary<UInt128, ulong> _proposed = [];
 
-    /// <summary>The copies of which a write or a flush has failed. The same failure may prevent that this is stored.</summary>
+    /// <summary>The replicas of which a write or a flush has failed. The same failure may prevent that this is stored.</summary>
     private readonly ConcurrentDictionary<UInt128, bool> _failed = [];
 
     /// <summary>The last <see cref="FirmwareUpdate"/> of each VM. One that its sender has given up can arrive after the next one.</summary>
     private readonly ConcurrentDictionary<UInt128, (NodeId From, string Boot, TimeSpan ReadAt)> _firmware = [];
 
-    /// <summary>When the owner last confirmed each copy. Its label gets this time at the end of a connection, so that an idle VM causes no write.</summary>
+    /// <summary>
+    /// When the owner last confirmed each replica. Its label gets this time at the end of a connection, so that an idle VM causes no
+    /// write.
+    /// </summary>
     private readonly ConcurrentDictionary<UInt128, DateTimeOffset> _confirmedAt = [];
 
-    /// <summary>Held while an access is replaced. The disks of a VM connect at the same time, and must have the same one, because a takeover ends only this one.</summary>
+    /// <summary>
+    /// Held while an access is replaced. The disks of a VM connect at the same time, and must have the same one, because a failover ends
+    /// only this one.
+    /// </summary>
     private readonly Lock _replacing = new();
 
     public bool IsOpen(UInt128 id) => _accesses.ContainsKey(id);
 
-    /// <summary>Lets the other node write the copy. No hypervisor of this node may have its files open.</summary>
+    /// <summary>Lets the other node write the replica. No hypervisor of this node may have its files open.</summary>
     public void Open(UInt128 id)
     {
         _accesses.TryAdd(id, new CopyAccess());
         ForgetDeletedVms();
     }
 
-    /// <summary>Ends all connections, and waits for their last writes. Nobody can write the copy until <see cref="Open"/>.</summary>
+    /// <summary>Ends all connections, and waits for their last writes. Nobody can write the replica until <see cref="Open"/>.</summary>
     public Task CloseAsync(UInt128 id) => _accesses.TryRemove(id, out CopyAccess? access) ? access.EndAsync() : Task.CompletedTask;
 
     /// <summary>Ends all present connections, and waits for their last writes.</summary>
-    /// <exception cref="RefusedException">NotFound: the copy is not open, or this node is about to take the VM over.</exception>
+    /// <exception cref="RefusedException">NotFound: the replica is not open, or this node is about to take the VM over.</exception>
     public Task DisconnectAsync(UInt128 id)
     {
         lock (_replacing)
@@ -67,9 +75,10 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
     }
 
     /// <summary>
-    /// Ends all writes until the row changes, and flushes the copy. If the power fails after a takeover, the copy must have every write that was answered.
+    /// Ends all writes until the row changes, and flushes the replica. If the power fails after a failover, the replica must have every
+    /// write that was answered.
     /// </summary>
-    /// <exception cref="IOException">The flush has failed, so the copy is not sound any more.</exception>
+    /// <exception cref="IOException">The flush has failed, so the replica is not sound any more.</exception>
     public async Task FenceAsync(VmRecord vm, ProtectionFact row)
     {
         CopyAccess? access;
@@ -83,10 +92,10 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         Flush(vm);
     }
 
-    /// <summary>Whether the copy has every write that the guest has flushed since the copy became complete.</summary>
+    /// <summary>Whether the replica has every write that the guest has flushed since the replica became complete.</summary>
     public bool IsSound(VmRecord vm) => SoundLabel(vm) is not null;
 
-    /// <summary>Whether all files of the copy are there, and no other program has changed them.</summary>
+    /// <summary>Whether all files of the replica are there, and no other program has changed them.</summary>
     public bool IsIntact(VmRecord vm) => _labels.Of(vm) is { } label && IsIntact(vm, label);
 
     /// <summary>Decides whether a failover can use a replica, if necessary by force. Status, failover and restore all ask this.</summary>
@@ -107,9 +116,9 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         }
     }
 
-    /// <summary>Serves the copy of a disk until the other node disconnects, or until the VM belongs to this node.</summary>
+    /// <summary>Serves the replica of a disk until the other node disconnects, or until the VM belongs to this node.</summary>
     /// <param name="accept">Returns the connection to the client.</param>
-    /// <exception cref="RefusedException">This node does not have the copy.</exception>
+    /// <exception cref="RefusedException">This node does not have the replica.</exception>
     public async Task ServeAsync(ReplicaRequest request, Func<Task<Stream>> accept, CancellationToken token)
     {
         // Names of disks have no slash.
@@ -158,8 +167,8 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
     }
 
     /// <summary>Takes a report of the owner, or the choice of a user.</summary>
-    /// <returns>The record of the copy, and its <see cref="DiskLabel.ComparedAt"/>.</returns>
-    /// <exception cref="RefusedException">NotFound: the copy is not what the other node assumes.</exception>
+    /// <returns>The record of the replica, and its <see cref="DiskLabel.ComparedAt"/>.</returns>
+    /// <exception cref="RefusedException">NotFound: the replica is not what the other node assumes.</exception>
     public (VmRecord Vm, DateTimeOffset? ComparedAt) Accept(UInt128 id, UInt128 copy, ReplicaReport report)
     {
         VmRecord vm = Find(id, copy);
@@ -202,9 +211,9 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
 
     /// <summary>
     /// Serves <see cref="IReplicaHost.SendFirmwareAsync"/>. It writes inside a change of the record, and therefore never after a
-    /// takeover.
+    /// failover.
     /// </summary>
-    /// <exception cref="RefusedException">This node does not have the copy, has a later update, or cannot write.</exception>
+    /// <exception cref="RefusedException">This node does not have the replica, has a later update, or cannot write.</exception>
     public void StoreFirmware(NodeId from, UInt128 id, UInt128 copy, FirmwareUpdate update) => table.Change(now =>
     {
         if (now.Find(id) is not { Protection: { } protection } vm || (protection.Peer, protection.Copy) != (from, copy) || LabelOf(vm, vm) is null)
@@ -256,7 +265,7 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
             return;
         }
 
-        // After a restart of this host, the copy may lack writes that the guest has not flushed yet.
+        // After a restart of this host, the replica may lack writes that the guest has not flushed yet.
         DiskHistory stored = label.History!;
         bool isEqual = IsAtRest(label) ? report.Stamps is null || DiskStamp.AreSameFiles(report.Stamps, label.Bases!)
             : IsOfThisBoot(vm) && !report.IsEndUnseen;
@@ -291,18 +300,18 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         }
     }
 
-    /// <summary>Lets a copy that is out of date count for a takeover. No mirror can continue on it.</summary>
+    /// <summary>Lets a replica that is out of date count for a failover. No mirror can continue on it.</summary>
     private void Choose(VmRecord vm, DiskHistory history)
     {
         _ = AgeOf(vm) ?? throw Missing(vm.Id);
         Flush(vm);
         table.Change(vm, v => v.Phase == VmPhase.Standby ? v with { Identity = v.Identity?.NextGeneration() } : v);
 
-        // The disk of the other node may have later writes, so it must not count as older than this copy.
+        // The disk of the other node may have later writes, so it must not count as older than this replica.
         Seal(vm, isRepaired: true, l => l with { History = history.Diverged(), Bases = [], HasFlushes = true }, boot: "");
     }
 
-    /// <summary>Stores that the copy is complete and flushed.</summary>
+    /// <summary>Stores that the replica is complete and flushed.</summary>
     /// <param name="isRepaired">Whether an earlier failure does not count any more.</param>
     /// <param name="boot">As <see cref="FlushMark.Boot"/>. Null for the present one.</param>
     private void Seal(VmRecord vm, bool isRepaired, Func<DiskLabel, DiskLabel> change, string? boot = null) => table.Change(vm, present =>
@@ -318,7 +327,7 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         return present with { Protection = present.Protection! with { FlushedSinceBoot = mark.ToString() } };
     });
 
-    /// <exception cref="IOException">The labels cannot be written, or are not those of this copy any more.</exception>
+    /// <exception cref="IOException">The labels cannot be written, or are not those of this replica any more.</exception>
     private void Relabel(VmRecord vm, Func<DiskLabel, DiskLabel> change) => table.Change(now =>
     {
         DiskLabel label = (now.Find(vm.Name) is { } present ? LabelOf(present, vm) : null)
@@ -329,7 +338,7 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
 
     private DateTimeOffset Latest(VmRecord vm, DateTimeOffset flushed) => _confirmedAt.GetValueOrDefault(vm.Id) is var at && at > flushed ? at : flushed;
 
-    /// <summary>Returns the label of a copy, unless the record has become that of another copy.</summary>
+    /// <summary>Returns the label of a replica, unless the record has become that of another replica.</summary>
     private DiskLabel? LabelOf(VmRecord present, VmRecord expected) =>
         present.Id == expected.Id && present.Phase == VmPhase.Standby
         && present.Protection?.Copy == expected.Protection?.Copy && present.Disks.SequenceEqual(expected.Disks)
@@ -349,7 +358,7 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
 
     private bool IsIntact(VmRecord vm, DiskLabel label) => DisksOf(vm).Values.Count(disk => CopyLabels.IsIntact(label, disk)) == vm.AllDisks.Length;
 
-    /// <summary>Whether a sound copy also has the writes that were answered and not flushed.</summary>
+    /// <summary>Whether a sound replica also has the writes that were answered and not flushed.</summary>
     private static bool IsOfThisBoot(VmRecord vm) => FlushMark.Parse(vm.Protection?.FlushedSinceBoot) is { Boot: [_, ..] boot } && boot == Host.Current.BootId;
 
     /// <exception cref="IOException">The flush has failed. This is final, because Linux reports the error only once.</exception>
@@ -369,18 +378,21 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         }
     }
 
-    /// <summary>Records that the copy may lack a write. It counts again only after the other node has sent everything since the last good flush.</summary>
+    /// <summary>
+    /// Records that the replica may lack a write. It counts again only after the other node has sent everything since the last good
+    /// flush.
+    /// </summary>
     private void Fail(VmRecord vm)
     {
         _failed[vm.Id] = true;
         table.Change(vm, v => v is { Phase: VmPhase.Standby, Protection: { } p } ? v with { Protection = p with { FlushedSinceBoot = null } } : v);
     }
 
-    /// <summary>Returns the files of the copy that are there, by the names of their disks.</summary>
+    /// <summary>Returns the files of the replica that are there, by the names of their disks.</summary>
     private Dictionary<string, Disk> DisksOf(VmRecord vm) =>
         _store.Of(vm).Where(d => d.Exists && (d.IsBoot || _store.IsClaimed(vm, d.Spec))).ToDictionary(d => d.Name, StringComparer.Ordinal);
 
-    /// <exception cref="RefusedException">The copy is not open, or this node is about to take the VM over.</exception>
+    /// <exception cref="RefusedException">The replica is not open, or this node is about to take the VM over.</exception>
     private CopyAccess AccessOf(UInt128 id)
     {
         lock (_replacing)
@@ -388,7 +400,7 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
             CopyAccess access = _accesses.GetValueOrDefault(id) ?? throw Missing(id);
             if (_proposed.TryGetValue(id, out ulong index))
             {
-                // After a takeover, the old node must not complete another write.
+                // After a failover, the old node must not complete another write.
                 if (catalog.Current.Current.View.Protections.GetValueOrDefault(id) is not { } row || row.ChangedIndex == index || row.Owner == self.Id)
                 {
                     throw Missing(id);

@@ -13,7 +13,9 @@ internal sealed class Synchronization
     /// <summary>A node is not ready until it has seen the row. If this lasts longer, its disk is probably broken.</summary>
     private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(20);
 
-    /// <summary>After a failure, a transfer is shown only when it has lasted this long. Otherwise each retry would cause two events.</summary>
+    /// <summary>
+    /// After a failure, a transfer is shown only when it has lasted this long. Otherwise each retry would cause two events.
+    /// </summary>
     private static readonly TimeSpan RetryShownAfter = TimeSpan.FromSeconds(10);
 
     private Phase _phase = new Waiting();

@@ -15,8 +15,8 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Keeps the row of a VM in the log true for the life of the VM, and afterwards. A move changes its owner, the end of the protection ends its copy, and a
-/// deletion makes it a tombstone. This node never removes a row, and never takes a missing one for consent.
+/// Keeps the row of a VM in the log true for the life of the VM, and afterwards. A move changes its owner, the end of the protection ends
+/// its replica, and a deletion makes it a tombstone. This node never removes a row, and never takes a missing one for consent.
 /// </summary>
 internal sealed class VmOwnership(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, IConfirmedCatalog log, IProposals proposals,
@@ -26,7 +26,9 @@ internal sealed class VmOwnership(
 
     private readonly DiskLabels _labels = new(directories);
 
-    /// <summary>Whether all nodes can read a row whose copy has ended. Until then, the row stays as it is, and so does the copy.</summary>
+    /// <summary>
+    /// Whether all nodes can read a row whose replica has ended. Until then, the row stays as it is, and so does the replica.
+    /// </summary>
     public static bool CanEnd(CatalogSnapshot now) => !now.AnyLacks(Feature.DiskLabels);
 
     /// <summary>Returns the catalog with everything that the log has committed.</summary>
@@ -90,9 +92,9 @@ internal sealed class VmOwnership(
         return answer;
     }
 
-    /// <summary>Names the node of the copy in the row. Adds the row if the VM never had one.</summary>
+    /// <summary>Names the node of the replica in the row. Adds the row if the VM never had one.</summary>
     /// <param name="choose">Receives the present catalog.</param>
-    /// <exception cref="RefusedException">The log does not answer or names another owner, or no node can take the copy.</exception>
+    /// <exception cref="RefusedException">The log does not answer or names another owner, or no node can take the replica.</exception>
     public async Task<NodeId> PlaceReplicaAsync(VmRecord vm, Func<CatalogSnapshot, NodeId> choose, CancellationToken token)
     {
         ConfirmedView answer = await ConfirmAsync(token);
@@ -112,7 +114,9 @@ internal sealed class VmOwnership(
         return peer;
     }
 
-    /// <summary>Refuses to move a VM while the log does not name this node, or to a node that would take the row for that of a takeover.</summary>
+    /// <summary>
+    /// Refuses to move a VM while the log does not name this node, or to a node that would take the row for that of a failover.
+    /// </summary>
     /// <exception cref="RefusedException">The error names the cause.</exception>
     public async Task CheckMoveAsync(VmRecord vm, NodeId to, CancellationToken token)
     {
@@ -175,7 +179,7 @@ internal sealed class VmOwnership(
             await SucceedAsync(vm, token);
             if ((await ReadAsync(token)).View.Protections.GetValueOrDefault(vm.Id) is { IsDeleted: false } row && row.Owner == self.Id)
             {
-                // Data disks outlast the VM. If one of them is missing here, the copy may be the last one.
+                // Data disks outlast the VM. If one of them is missing here, the replica may be the last one.
                 bool isNeeded = vm.KeepDisk || (!vm.Disks.IsEmpty && disks.FaultOf(vm) is not null);
                 await ProposeAsync(new LedgerCommand.EndCopy(vm.Id, row.ChangedIndex, isNeeded ? CopyEnding.DeletedKeepingDisks : CopyEnding.Deleted), token);
             }
@@ -193,8 +197,8 @@ internal sealed class VmOwnership(
             return;
         }
 
-        // A recovered log can lack the move to this node. Nobody can have replaced a VM that runs without a copy, so it stays if the named node does not
-        // have it.
+        // A recovered log can lack the move to this node. Nobody can have replaced a VM that runs without a replica, so it stays if the
+        // named node does not have it.
         if (vm.Protection is not { IsAlone: false } && row is { IsComplete: false, IsDeleted: false } && disks.FaultOf(vm) is null)
         {
             VmHolding? there = now.View.Removals.ContainsKey(row.Owner) ? new VmHolding(null, false, null, null) : await AskAsync(row.Owner, vm.Id, token);

@@ -163,7 +163,9 @@ internal sealed class VmStandby(
             now.Gossip.Members.Find(row.Owner) is { Status: MemberStatus.Alive } && !now.View.Removals.ContainsKey(row.Owner),
             now.View.Vms.Any(v => v.Node == row.Owner && v.Fact.Id == vm.Id));
 
-    /// <summary>Removes what is left if this node has run or received the VM until now. Nobody else may write the disk when the replica begins.</summary>
+    /// <summary>
+    /// Removes what is left if this node has run or received the VM until now. Nobody else may write the disk when the replica begins.
+    /// </summary>
     private async Task BeginAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
         VmFiles files = directories.Of(vm.Name);
@@ -333,7 +335,8 @@ internal sealed class VmStandby(
             case null when there.Phase is null:
                 return await RemoveAsync(vm, null, isRemoved ? "the node of the VM was removed from the cluster" : $"node {name} does not have the VM");
             case null:
-                return isNeeded || there.IsProtected ? PollInterval : await RemoveAsync(vm, null, $"the disk of the VM is lost on node {name}");
+                bool keeps = isNeeded || there.IsProtected;
+                return keeps ? PollInterval : await RemoveAsync(vm, null, $"the disk of the VM is lost on node {name}");
             case { } history when (isNeeded || (row is null && there.IsProtected)) && disks.Permit(vm, new DiskWarrant.Newer(history)):
                 WhileStandby(vm, () => Demote(vm));
                 return PollInterval;

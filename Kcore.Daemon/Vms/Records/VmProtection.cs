@@ -14,8 +14,8 @@ internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
     public bool IsChosen { get; init; }
 
     /// <summary>
-    /// Whether the log has confirmed that the copy does not count. Then no other node can start the VM, and it runs without asking anybody. If the database is full, it is stored
-    /// after the guest has gone on without the replica.
+    /// Whether the log has confirmed that the copy does not count. Then no other node can start the VM, and it runs without asking
+    /// anybody. If the database is full, it is stored after the guest has gone on without the replica.
     /// </summary>
     public bool IsAlone { get; init; }
 

@@ -12,7 +12,8 @@ public sealed class PostponedRecordTests
         using var database = new TestDatabase();
         var table = new VmTable(database.Database);
         VmRecord vm = table.Change(_ => VmSample.Record)!;
-        database.Database.Write(c => SqlStatement.Run(c, "CREATE TRIGGER refuse BEFORE UPDATE ON vm BEGIN SELECT RAISE(FAIL, 'full'); END"));
+        database.Database.Write(
+            c => SqlStatement.Run(c, "CREATE TRIGGER refuse BEFORE UPDATE ON vm BEGIN SELECT RAISE(FAIL, 'full'); END"));
         static VmRecord Stopped(VmRecord record) => record with { IsWanted = false };
 
         Assert.Throws<StorageException>(() => table.Change(vm, Stopped));

@@ -56,6 +56,16 @@ public sealed class VmHealthTests
     }
 
     [Fact]
+    public void A_failure_of_a_replica_is_not_called_a_failure_of_its_VM()
+    {
+        var status = new VmStatus(VmState.Failed) { Reason = "the file system of /data is probably not mounted" };
+
+        Finding? finding = VmHealth.Trouble(VmSample.Record with { Phase = VmPhase.Standby }, status, DateTimeOffset.UnixEpoch);
+
+        Assert.Equal("the replica of VM web-01 cannot be kept here: the file system of /data is probably not mounted", finding?.Text);
+    }
+
+    [Fact]
     public void A_VM_whose_next_start_cannot_be_prepared_is_a_warning()
     {
         var status = new VmStatus(VmState.Running) { NextStartProblem = "the disk of the host is full" };

@@ -38,7 +38,9 @@ internal sealed class PowerCutCheck(SimulatedCluster cluster, Promises promises)
     private bool IsFaultInProgress =>
         cluster.Nodes.Exists(node => cluster.Wiring.HasNewCut(node) || node.Machine.Volumes.Any(volume => volume.IsFailing));
 
-    /// <summary>Does nothing if no VM is called protected for long enough. The caller gives no commands and causes no faults meanwhile.</summary>
+    /// <summary>
+    /// Does nothing if no VM is called protected for long enough. The caller gives no commands and causes no faults meanwhile.
+    /// </summary>
     public Task TryAsync() => Ended = RunAsync();
 
     private async Task RunAsync()

@@ -155,7 +155,7 @@ internal sealed class SimulatedProcess : Actor, IPlatform
         var guard = new SimulatedProcess(Machine, command);
         guard.Spawn(async () =>
         {
-            await VmGuard.RunAsync(Machine.Directories, command[^1], guard, CancellationToken.None);
+            await VmWatchdog.RunAsync(Machine.Directories, command[^1], guard, CancellationToken.None);
             guard.Exit(0);
         });
         return guard.Handle;

@@ -86,7 +86,8 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
     /// <summary>Does the regular work of the leader.</summary>
     public void Lead()
     {
-        if (Voters.FirstOrDefault(voter => voter.CanStore && voter.Hears(voter) && HasQuorum(voter)) is not { Daemon.View: var view } leader)
+        if (Voters.FirstOrDefault(voter => voter.CanStore && voter.Hears(voter) && HasQuorum(voter))
+            is not { Daemon.View: var view } leader)
         {
             return;
         }
@@ -95,7 +96,8 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
         IEnumerable<VoterNode> nodes =
             from node in cluster.Members
             let isReady = node.CanVote && leader.Hears(node)
-            select new VoterNode(node.MemberId, isReady, view.SilenceOf(node), TimeSpan.FromHours(1), 0) { InMaintenance = node.IsDrained };
+            select new VoterNode(
+                node.MemberId, isReady, view.SilenceOf(node), TimeSpan.FromHours(1), 0) { InMaintenance = node.IsDrained };
         if (VoterPolicy.Decide(new VoterSituation(leader.MemberId, _group, [.. nodes], TimeSpan.FromHours(1)), new VoterRules()) is { } decision)
         {
             Configure(decision.Target);

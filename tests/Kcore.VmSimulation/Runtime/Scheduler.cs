@@ -14,7 +14,9 @@ internal sealed class Scheduler(int seed, TextWriter? journal)
     private long _scheduled;
     private (int Notes, TaskCompletionSource? Written) _awaited;
 
-    /// <summary>Whether each choice has a fixed result. A run then stays the same if other code draws more or fewer random numbers.</summary>
+    /// <summary>
+    /// Whether each choice has a fixed result. A run then stays the same if other code draws more or fewer random numbers.
+    /// </summary>
     public bool IsSteady { get; init; }
 
     public Random Random { get; } = new(seed);

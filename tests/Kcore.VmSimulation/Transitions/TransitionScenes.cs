@@ -137,7 +137,8 @@ internal sealed class TransitionScenes : IDisposable
             "n1 then asks for a failover, and leaves the claim of n2 in place.");
         N1.Machine.Data.IsHanging = true;
         await WaitAsync(90);
-        _transcript.Announce("the drive works again", "n1 gets the replica when its drive has worked for 30 s. The VM does not move back.");
+        _transcript.Announce(
+            "the drive works again", "n1 gets the replica when its drive has worked for 30 s. The VM does not move back.");
         N1.Machine.Data.IsHanging = false;
         await WaitAsync(90);
     }

@@ -73,7 +73,8 @@ internal sealed class DriveScenes(SimulatedCluster cluster, Wish wish, Simulated
         await WithFailedDriveAsync(owner, () => users.GiveAsync(Command.Failover, wish, owner));
         AutomaticSteps steps = peer.Daemon!.Get<AutomaticSteps>();
         UInt128 id = peer.Find(wish.Vm)!.Id;
-        await DemandAsync(() => steps.WaitOf(id, StepReason.DriveFailed) == TimeSpan.Zero, 1, "a failover on request is an automatic step");
+        await DemandAsync(
+            () => steps.WaitOf(id, StepReason.DriveFailed) == TimeSpan.Zero, 1, "a failover on request is an automatic step");
     }
 
     /// <returns>A list that receives the type of each further event.</returns>

@@ -73,7 +73,8 @@ internal sealed partial class Faults
             try
             {
                 await daemon.Get<VmApply>()
-                    .CreateAsync(request, VmRequest.Check(request, null), new ApplyOptions(), _ => Task.CompletedTask, CancellationToken.None);
+                    .CreateAsync(
+                        request, VmRequest.Check(request, null), new ApplyOptions(), _ => Task.CompletedTask, CancellationToken.None);
             }
             catch (Exception e) when (SimulatedDaemon.IsRefusal(e))
             {

@@ -102,7 +102,8 @@ internal sealed partial class Faults(
     /// <summary>Most faults are either over before the others react, or last long enough for a takeover and further commands.</summary>
     private async Task WhileAsync()
     {
-        await Scheduler.DelayAsync(Scheduler.OneIn(2) ? Scheduler.Between(0.3, 20) : Scheduler.Between(20, Scheduler.OneIn(20) ? 600 : 60));
+        await Scheduler.DelayAsync(
+            Scheduler.OneIn(2) ? Scheduler.Between(0.3, 20) : Scheduler.Between(20, Scheduler.OneIn(20) ? 600 : 60));
 
         // A repair could hide that the status was wrong.
         await check.Ended;

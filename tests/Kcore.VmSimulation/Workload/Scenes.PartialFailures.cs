@@ -21,7 +21,9 @@ internal sealed partial class Scenes
         }
     }
 
-    /// <summary>The VM must fail over, whatever follows the read. <see cref="Availability"/> checks that the guest gets no error.</summary>
+    /// <summary>
+    /// The VM must fail over, whatever follows the read. <see cref="Availability"/> checks that the guest gets no error.
+    /// </summary>
     private async Task ReadBadSectorAsync(Func<Task> afterRead)
     {
         if (!await TryReadBadSectorAsync(owner))
@@ -39,7 +41,9 @@ internal sealed partial class Scenes
         cluster.Coverage.Note(Situation.VmLeavesBadSector);
     }
 
-    /// <summary>The rule against flapping delays the second failover of a guest that runs, but not of one that waits for its start.</summary>
+    /// <summary>
+    /// The rule against flapping delays the second failover of a guest that runs, but not of one that waits for its start.
+    /// </summary>
     private async Task RestartAfterSecondBadSectorAsync()
     {
         await ReadBadSectorAsync(() => Task.CompletedTask);

@@ -25,7 +25,11 @@ export function Maintenance({ name, isEnding }: { name: string; isEnding: boolea
   const affected = vms.value.filter(vm => isEnding ? vm.drainedFrom === name && vm.node !== name : vm.node === name);
   const { values, field } = useForm({ move: "true" }), move = affected.length > 0 && values.move === "true";
   const options = isEnding ? [{ value: "true", label: `Migrate them back to ${name}` }, { value: "false", label: "Leave them where they are" }] : [
-    { value: "true", label: "Migrate them to other nodes", hint: "They keep running. Each goes to its replica, or to the most free capacity." },
+    {
+      value: "true",
+      label: "Migrate them to other nodes",
+      hint: "They keep running. Each goes to its replica, or to the most free capacity.",
+    },
     { value: "false", label: "Leave them on this node", hint: "They stop while the host is off." },
   ];
   return (

@@ -23,7 +23,8 @@ public sealed class LinkLossTests
             Assert.Equal((Second, Second), (cluster.InUse(0, 1), cluster.InUse(1, 0)));
             Finding finding = Assert.Single(FindingsOf(cluster, 1));
             Assert.Equal(new FindingKey("links", "link-lossy", $"link/{First}"), finding.Key);
-            Assert.Matches(@"^link 10.99.0.0/24 to node 1 loses packets, and is not used: \d+ % of the probes through eth1 ", finding.Text);
+            Assert.Matches(
+                @"^link 10.99.0.0/24 to node 1 loses packets, and is not used: \d+ % of the probes through eth1 ", finding.Text);
             string change = Assert.Single(LinkTexts.Changes(LinkChange.Between(before, cluster.Watches[0].Sights, Host), _ => "b"));
             Assert.Matches(@"from link 10.99.0.0/24 to link 10.98.0.0/24: \d+ % of the probes", change);
         }

@@ -40,5 +40,6 @@ public sealed class DriveErrorsTests
     }
 
     private static FailedRequest? RequestOf(string data) =>
-        FailedRequest.Of((QmpMessage.Event)QmpMessage.Parse(Encoding.UTF8.GetBytes($$"""{"event": "BLOCK_IO_ERROR", "data": {{data}}}""")));
+        FailedRequest.Of((QmpMessage.Event)QmpMessage.Parse(
+            Encoding.UTF8.GetBytes($$"""{"event": "BLOCK_IO_ERROR", "data": {{data}}}""")));
 }

@@ -30,7 +30,7 @@ public sealed partial class DiskMirrorTests
 
         await reported.Task.WaitAsync(Until.Patience);
         Assert.Equal(0, await FailedRequestsAsync());
-        Assert.Equal(Daemon.Vms.Protection.MirrorState.Whole, await _mirror.LookAsync(default));
+        Assert.Equal(Daemon.Vms.Protection.MirrorState.InSync, await _mirror.LookAsync(default));
         released.SetResult();
         await Until.SeenAsync("the guest has got its error", async () => await FailedRequestsAsync() == 1 ? null : "no error");
         await disk.WriteAsync(3);

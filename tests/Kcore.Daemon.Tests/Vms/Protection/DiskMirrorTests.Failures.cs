@@ -155,7 +155,8 @@ public sealed partial class DiskMirrorTests
 
         Assert.Empty(await _monitor.Mirrors.ListAsync(default));
         Assert.DoesNotContain(await _monitor.Blocks.NodesAsync(default), node => node.Name == "mirror");
-        Assert.Equal((MirrorState.Whole, GuestState.Running), (await _mirror.LookAsync(default), (await _monitor.ReportAsync(default)).State));
+        Assert.Equal(
+            (MirrorState.InSync, GuestState.Running), (await _mirror.LookAsync(default), (await _monitor.ReportAsync(default)).State));
         await disk.WriteAsync(10);
         AssertEqual(disk, "with the quorum");
         Assert.Equal(0, await FailedRequestsAsync());

@@ -135,7 +135,7 @@ public sealed partial class DiskMirrorTests
 
         await synchronizing;
         output.WriteLine($"the guest rewrote its disk {rewrites} times");
-        Assert.Equal(MirrorState.Whole, await _mirror.LookAsync(CancellationToken.None));
+        Assert.Equal(MirrorState.InSync, await _mirror.LookAsync(CancellationToken.None));
         AssertEqual(disk, "synchronized");
     }
 }

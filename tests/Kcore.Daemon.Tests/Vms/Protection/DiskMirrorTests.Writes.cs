@@ -52,7 +52,7 @@ public sealed partial class DiskMirrorTests
                 }
 
                 // A new object connects the mirror again.
-                Assert.Equal(MirrorState.Whole, await _mirror.LookAsync(CancellationToken.None));
+                Assert.Equal(MirrorState.InSync, await _mirror.LookAsync(CancellationToken.None));
                 await writing;
                 await disk.SettleAsync();
                 AssertEqual(disk, $"round {round}, after {what}");
@@ -128,7 +128,7 @@ public sealed partial class DiskMirrorTests
             }
 
             // The writes return when both copies are connected again.
-            Assert.Equal(MirrorState.Whole, await _mirror.LookAsync(CancellationToken.None));
+            Assert.Equal(MirrorState.InSync, await _mirror.LookAsync(CancellationToken.None));
             await WriteAsync(5);
             await _mirror.CheckpointAsync(CancellationToken.None);
             AssertBothEqual($"round {round}, mirrored");

@@ -245,7 +245,8 @@ public sealed class DriveFailoverTests : ICatalog, IDisposable
 
     private async Task RunLoopAsync(Func<bool> isDone)
     {
-        var loop = new DiskErrorLoop(_table, _locals, _directories, _drives, new CopyLimit(null), TimeProvider.System, NullLogger.Instance);
+        var loop = new DiskErrorLoop(
+            _table, _locals, _directories, _drives, new CopyLimit(null), TimeProvider.System, NullLogger.Instance);
         using var stopping = new CancellationTokenSource();
         Task running = loop.RunAsync(stopping.Token);
         await Until.SeenAsync("the loop has done its work", () => Task.FromResult(isDone() ? null : $"{Mark.Evidence.Current}"));

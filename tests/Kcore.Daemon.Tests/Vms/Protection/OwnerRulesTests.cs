@@ -11,7 +11,7 @@ public sealed class OwnerRulesTests
 {
     private static readonly ProtectionFact Complete = new(9, "web-01", A, B, IsComplete: true, IsClaimed: false);
     private static readonly OwnerInputs Off = new(A, Complete, GuestPresence.Off) { HasLease = true, ReplicaNode = "node-b" };
-    private static readonly OwnerInputs Running = Off with { Guest = GuestPresence.Present, Mirror = MirrorState.Whole };
+    private static readonly OwnerInputs Running = Off with { Guest = GuestPresence.Present, Mirror = MirrorState.InSync };
 
     [Fact]
     public void A_VM_that_is_off_gets_a_replica_and_keeps_it()

@@ -79,7 +79,7 @@ public sealed class ProtectedVmPhaseTests
     {
         RunningProcess first = new(1, 1), next = new(1, 2);
         _vm.CompleteTransfer(first);
-        Assert.Equal((MirrorState.Whole, MirrorState.None), (_vm.MirrorOf(first), _vm.MirrorOf(next)));
+        Assert.Equal((MirrorState.InSync, MirrorState.None), (_vm.MirrorOf(first), _vm.MirrorOf(next)));
         _vm.DistrustMirror();
         Assert.Equal(MirrorState.Copying, _vm.MirrorOf(first));
     }

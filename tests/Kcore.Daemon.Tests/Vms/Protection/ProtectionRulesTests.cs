@@ -9,7 +9,8 @@ public sealed class ProtectionRulesTests
 {
     private static readonly TimeSpan Now = TimeSpan.FromHours(1);
     private static readonly ProtectionFact Row = new(7, "db", new NodeId(1), new NodeId(2), IsComplete: true, IsClaimed: false);
-    private static readonly OwnerInputs Owner = new(Row.Owner, Row, GuestPresence.Present) { HasLease = true, Mirror = MirrorState.Whole };
+    private static readonly OwnerInputs Owner =
+        new(Row.Owner, Row, GuestPresence.Present) { HasLease = true, Mirror = MirrorState.InSync };
     private static readonly ReplicaInputs Replica = new(Row.Copy, Row, Now) { IsSound = true };
     private static readonly ReplicaInputs Claiming = Replica with { Row = Row with { IsClaimed = true }, Now = TimeSpan.Zero };
 
@@ -20,7 +21,7 @@ public sealed class ProtectionRulesTests
 
     [Fact]
     public void A_replica_begins_to_count_only_with_all_data() => Assert.Equal(
-        [MirrorState.Whole],
+        [MirrorState.InSync],
         Enum.GetValues<MirrorState>()
             .Where(mirror => OwnerRules.Next(Owner with { IsDegraded = true, Mirror = mirror }).Step == OwnerStep.CountReplica));
 
@@ -30,7 +31,8 @@ public sealed class ProtectionRulesTests
     [Fact]
     public void Only_a_complete_and_sound_replica_is_claimed() => Assert.Equal(
         [ReplicaStep.Claim, ReplicaStep.Poll, ReplicaStep.Poll],
-        new[] { Replica, Replica with { IsSound = false }, Replica with { Row = Row with { IsComplete = false } } }.Select(ReplicaRules.Next));
+        new[] { Replica, Replica with { IsSound = false }, Replica with { Row = Row with { IsComplete = false } } }
+            .Select(ReplicaRules.Next));
 
     [Fact]
     public void An_owner_that_has_stopped_in_order_is_awaited_unless_it_has_reported_a_fault()

@@ -10,7 +10,7 @@ using Kcore.TestKit.Processes;
 namespace Kcore.Daemon.Tests.Vms.Protection;
 
 /// <summary>The guard without systemd. The program sleep plays the hypervisor, and the test runs the code of the guard process.</summary>
-public sealed class VmGuardTests : IAsyncLifetime
+public sealed class VmWatchdogTests : IAsyncLifetime
 {
     private const string Vm = "db-01";
 
@@ -19,7 +19,7 @@ public sealed class VmGuardTests : IAsyncLifetime
     private readonly Process _process = Command.Start("sleep", ["600"]);
     private RunningProcess _hypervisor = null!;
     private VmUnits _units = null!;
-    private VmGuard _guard = null!;
+    private VmWatchdog _guard = null!;
 
     public async Task InitializeAsync()
     {
@@ -46,9 +46,9 @@ public sealed class VmGuardTests : IAsyncLifetime
     {
         Assert.True(_guard.Feed(Vm, _hypervisor, TimeSpan.FromMilliseconds(50)));
 
-        await VmGuard.RunAsync(_units.Directories, Vm, TimeProvider.System, default).WaitAsync(Until.Patience);
+        await VmWatchdog.RunAsync(_units.Directories, Vm, TimeProvider.System, default).WaitAsync(Until.Patience);
         await _process.WaitForExitAsync().WaitAsync(Until.Patience);
-        VmGuard reviewing = hasDaemonRestarted ? New() : _guard;
+        VmWatchdog reviewing = hasDaemonRestarted ? New() : _guard;
         reviewing.Review(Vm);
         reviewing.Review(Vm);
 
@@ -73,13 +73,13 @@ public sealed class VmGuardTests : IAsyncLifetime
         Assert.True(_guard.Feed(Vm, _hypervisor, TimeSpan.Zero));
 
         _guard.End(Vm, _hypervisor);
-        await VmGuard.RunAsync(_units.Directories, Vm, TimeProvider.System, default).WaitAsync(Until.Patience);
+        await VmWatchdog.RunAsync(_units.Directories, Vm, TimeProvider.System, default).WaitAsync(Until.Patience);
 
         Assert.Empty(await EventsAsync());
         Assert.True(_hypervisor.IsAlive);
     }
 
-    private VmGuard New() =>
+    private VmWatchdog New() =>
         new(_node.Self, new VmRunner(new ChildSupervisor(new HomeNamespace(null), TimeProvider.System), _units, TimeProvider.System), _units, _node.Events);
 
     /// <summary>Returns the types of the VM's events. They are stored in order, so a later one shows that none is missing.</summary>

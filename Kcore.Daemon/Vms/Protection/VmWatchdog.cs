@@ -11,17 +11,17 @@ using Kcore.Daemon.Vms.Running;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Kills the hypervisor of a protected VM if the daemon does not work any more when the lease ends. Other nodes rely on this. With systemd, its watchdog is
-/// the guard. Without it, a process of its own (<c>kcored vm-guard</c>) reads the deadline from a file.
+/// Kills the hypervisor of a protected VM if the daemon does not work any more when the lease ends. Other nodes rely on this. With
+/// systemd, the unit has the watchdog. Without it, a process of its own (<c>kcored vm-guard</c>) reads the deadline from a file.
 /// </summary>
-internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, EventLog events)
+internal sealed class VmWatchdog(LocalNode self, VmRunner runner, VmUnits units, EventLog events)
 {
-    /// <summary>The guard process sleeps at most this long, because the clock of the sleep stops while the host is suspended.</summary>
+    /// <summary>The watchdog process sleeps at most this long, because the clock of the sleep stops while the host is suspended.</summary>
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<string, RunningProcess> _processes = new(StringComparer.Ordinal);
 
-    /// <summary>The hypervisors whose guards this daemon has armed, with their deadlines.</summary>
+    /// <summary>The hypervisors whose watchdogs this daemon has armed, with their deadlines.</summary>
     private readonly Dictionary<string, (RunningProcess Hypervisor, TimeSpan Deadline)> _armed = new(StringComparer.Ordinal);
     private readonly Lock _turn = new();
 
@@ -61,8 +61,8 @@ internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, Ev
         }
     }
 
-    /// <summary>Lets the hypervisor run on without a guard.</summary>
-    /// <returns>False if the guard cannot be reached, so that it could not be armed either.</returns>
+    /// <summary>Lets the hypervisor run on without a watchdog.</summary>
+    /// <returns>False if the watchdog cannot be reached, so that it could not be armed either.</returns>
     public bool End(string vm, RunningProcess hypervisor)
     {
         lock (_turn)
@@ -73,7 +73,9 @@ internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, Ev
         }
     }
 
-    /// <summary>Forgets the guard of a hypervisor that has ended. If the deadline has passed, the guard has killed it, which is an event.</summary>
+    /// <summary>
+    /// Forgets the watchdog of a hypervisor that has ended. If the deadline has passed, the watchdog has killed it, which is an event.
+    /// </summary>
     public void Review(string vm)
     {
         lock (_turn)
@@ -95,7 +97,7 @@ internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, Ev
         }
     }
 
-    /// <summary>The guard process. It ends when the file or the hypervisor is gone.</summary>
+    /// <summary>The watchdog process. It ends when the file or the hypervisor is gone.</summary>
     public static async Task RunAsync(VmDirectories directories, string vm, TimeProvider time, CancellationToken token)
     {
         while (Read(PathOf(directories, vm)) is ({ IsAlive: true } hypervisor, var deadline))
@@ -124,11 +126,11 @@ internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, Ev
 
     private void Forget(string vm)
     {
-        // The guard of an earlier daemon ends when it misses the file.
+        // The watchdog of an earlier daemon ends when it misses the file.
         OwnFiles.Delete(PathOf(units.Directories, vm));
         _armed.Remove(vm);
-        _processes.Remove(vm, out RunningProcess? guard);
-        guard?.EndAtOnce();
+        _processes.Remove(vm, out RunningProcess? watchdog);
+        watchdog?.EndAtOnce();
     }
 
     private static (RunningProcess? Hypervisor, TimeSpan Deadline) Read(string path)
