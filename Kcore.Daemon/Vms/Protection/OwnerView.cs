@@ -71,7 +71,7 @@ internal sealed class OwnerView(
             IsDaemonStopping = vms.DaemonStop.IsCompleted,
             IsDiskLost = known.DiskFault is not null,
             IsDiskMarked = locals.Of(vm).DiskMark.Error is not null,
-            Failover = FailoverOf(vm, row),
+            Failover = FailoverOf(vm, row, now),
             ReplicaNode = peer is null ? "" : now.NameOf(peer.Value),
             Unconfirmed = peer is null ? TimeSpan.Zero : Host.Uptime - known.Confirmation.At,
             IsReplicaNodeRemoved = peer is not null && now.View.Removals.ContainsKey(peer.Value),
@@ -81,14 +81,16 @@ internal sealed class OwnerView(
         };
     }
 
-    private HaCause? FailoverOf(VmRecord vm, ProtectionFact? row)
+    private HaCause? FailoverOf(VmRecord vm, ProtectionFact? row, CatalogSnapshot now)
     {
         if (jobs.Has(vm.Name, Job.Failover))
         {
             return HaCause.FailoverRequested;
         }
 
-        string? fault = row is { IsClaimed: true } ? failover.SoughtFor(vm) : null;
+        // A node that has died after its claim completes no failover. The guest must not wait for it.
+        bool isClaimed = row is { IsClaimed: true } && now.MemberOf(row.Copy) is { IsActive: true };
+        string? fault = isClaimed ? failover.SoughtFor(vm) : null;
         return fault is null ? null : HaCause.OwnerFault(fault);
     }
 }

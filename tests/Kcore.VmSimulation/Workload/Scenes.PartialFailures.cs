@@ -57,6 +57,18 @@ internal sealed partial class Scenes
         }
     }
 
+    /// <summary><see cref="Availability"/> checks that the guest does not stay paused for the failover.</summary>
+    private async Task LoseReplicaAfterClaimAsync()
+    {
+        bool IsClaimed() => cluster.Log.Protections.Values.Any(row => row.IsClaimed);
+        if (await TryReadBadSectorAsync(owner) && await Scheduler.UntilAsync(IsClaimed, 10))
+        {
+            faults.CutPower(peer);
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(70));
+            peer.Start();
+        }
+    }
+
     private async Task<bool> TryReadBadSectorAsync(SimulatedNode node)
     {
         SimulatedQemu guest = node.Machine.Hypervisors[0];

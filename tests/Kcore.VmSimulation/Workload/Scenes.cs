@@ -47,6 +47,7 @@ internal enum Scene
     DiskIsAddedToFullStorage,
     DiskGrowsOnFullSystemDrive,
     RenameBesideDeadStorage,
+    ReplicaDiesAfterItsClaim,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -128,6 +129,7 @@ internal sealed partial class Scenes(
         Scene.DiskIsAddedToFullStorage => AddDiskWhileFullAsync(),
         Scene.DiskGrowsOnFullSystemDrive => GrowDiskWhileFullAsync(),
         Scene.RenameBesideDeadStorage => RenameBesideDeadStorageAsync(),
+        Scene.ReplicaDiesAfterItsClaim => LoseReplicaAfterClaimAsync(),
         _ => CutReplicaAsync(),
     };
 
