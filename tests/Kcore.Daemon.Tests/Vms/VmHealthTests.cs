@@ -1,6 +1,7 @@
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Tests.Vms;
