@@ -96,8 +96,8 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
         IEnumerable<VoterNode> nodes =
             from node in cluster.Members
             let isReady = node.CanVote && leader.Hears(node)
-            select new VoterNode(
-                node.MemberId, isReady, view.SilenceOf(node), TimeSpan.FromHours(1), 0) { InMaintenance = node.IsDrained };
+            let silence = view.SilenceOf(node)
+            select new VoterNode(node.MemberId, isReady, silence, TimeSpan.FromHours(1), 0) { InMaintenance = node.IsDrained };
         if (VoterPolicy.Decide(new VoterSituation(leader.MemberId, _group, [.. nodes], TimeSpan.FromHours(1)), new VoterRules()) is { } decision)
         {
             Configure(decision.Target);

@@ -179,6 +179,7 @@ public sealed class VmMoveTests : IAsyncLifetime
         using HypervisorHost hypervisors = Hypervisors();
         using VmArrivals arrivals = Arrivals(hypervisors);
         VmRecord vm = VmSample.Record.With(s => s with { MemoryBytes = 1 });
+        Directory.CreateDirectory(_directories.OfVms);
         VmRecord arriving = _table.Change(_ => vm with { Phase = VmPhase.Arriving, Move = new VmMove(5, TestFacts.B, MoveStage.Copying) })!;
 
         await arrivals.AnnounceAsync(TestFacts.B, vm with { Move = new VmMove(0, _node.Self.Id, MoveStage.Copying) }, [1], RuntimeInformation.OSArchitecture, default);
