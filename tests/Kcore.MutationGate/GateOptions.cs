@@ -25,7 +25,7 @@ internal sealed class GateOptions(ProgramArguments line)
 
     public int Jobs { get; } = line.Number("--jobs", Environment.ProcessorCount, "Mutations that are tried at the same time");
 
-    public TimeSpan Limit { get; } = TimeSpan.FromSeconds(line.Number("--limit", 120, "CPU seconds of one suite for one mutation"));
+    public TimeSpan Limit { get; } = TimeSpan.FromSeconds(line.Number("--limit", 240, "CPU seconds of one suite for one mutation"));
 
     /// <summary>Whether to try a mutation.</summary>
     public bool Wants(Mutation mutation) =>
