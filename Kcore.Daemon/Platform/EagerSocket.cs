@@ -41,8 +41,9 @@ internal sealed class EagerSocket : Stream, IAbortable
         }
     }
 
-    /// <inheritdoc cref="Socket.LocalEndPoint"/>
-    public EndPoint? LocalEndPoint => _socket.LocalEndPoint;
+    /// <summary>The address of this end of the connection.</summary>
+    /// <exception cref="IOException">The peer has reset the connection. The runtime then assumes that it was never made.</exception>
+    public IPAddress LocalAddress => (_socket.LocalEndPoint as IPEndPoint)?.Address ?? throw new IOException("the connection broke");
 
     public override bool CanRead => true;
 

@@ -17,8 +17,8 @@ internal sealed class PeerStream : SslStream, IAbortable
     /// <summary>The node through which this node has opened the stream. Null if it is direct.</summary>
     public NodeId? Relay { get; init; }
 
-    /// <summary>The address of this end of the connection.</summary>
-    public IPAddress LocalAddress => ((IPEndPoint)_socket.LocalEndPoint!).Address;
+    /// <inheritdoc cref="EagerSocket.LocalAddress"/>
+    public IPAddress LocalAddress => _socket.LocalAddress;
 
     /// <summary>The bytes below TLS.</summary>
     public Stream Connection => _socket;

@@ -140,6 +140,26 @@ public sealed class EagerSocketTests
         Assert.Equal(SocketError.ConnectionRefused, refused.SocketErrorCode);
     }
 
+    [Fact]
+    public async Task The_address_of_a_connection_that_the_peer_has_reset_is_known_or_an_IO_error()
+    {
+        using var listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        listener.Listen(1);
+        var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        await using var near = new EagerSocket(socket);
+        await near.ConnectAsync(listener.LocalEndPoint!, default);
+        using (Socket far = await listener.AcceptAsync())
+        {
+            // Closing now sends a reset, as the death of a process with unread data does.
+            far.LingerState = new LingerOption(enable: true, seconds: 0);
+        }
+
+        Assert.True(socket.Poll(Patience, SelectMode.SelectRead));
+        Exception? failure = Record.Exception(() => Assert.Equal(IPAddress.Loopback, near.LocalAddress));
+        Assert.True(failure is null or IOException, failure?.ToString());
+    }
+
     private static Task<T> OnThread<T>(Func<T> work) => Task.Factory.StartNew(work, TaskCreationOptions.LongRunning);
 
     private static async Task<(EagerSocket Near, EagerSocket Far)> PairAsync()
