@@ -93,6 +93,22 @@ internal sealed class Volume
         Array.ForEach([.. Names.Values], file => file.Sync());
     }
 
+    /// <returns>An action that gives the volume its present files back.</returns>
+    public Action TakeSnapshot()
+    {
+        ImmutableSortedDictionary<string, Inode> names = Names;
+        Dictionary<Inode, FileContent> contents = names.Values.Distinct().ToDictionary(file => file, file => file.Content);
+        return () =>
+        {
+            Names = names;
+            FlushNames();
+            foreach ((Inode file, FileContent content) in contents)
+            {
+                file.Damage(_ => content);
+            }
+        };
+    }
+
     public void CutPower()
     {
         Names = Scheduler.Pick(_journal);

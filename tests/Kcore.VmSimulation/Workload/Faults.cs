@@ -160,7 +160,7 @@ internal sealed partial class Faults(
                 break;
             case Fault.FullDisk or Fault.FailingDisk when !volume.IsFull:
                 (volume.IsFull, volume.IsFailing) = (fault == Fault.FullDisk, fault == Fault.FailingDisk);
-                await WhileAsync();
+                await last();
                 (volume.IsFull, volume.IsFailing) = (false, false);
                 promises.NoteHarm(node, isDamage: fault == Fault.FailingDisk);
                 break;

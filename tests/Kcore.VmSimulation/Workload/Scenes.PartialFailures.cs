@@ -155,6 +155,36 @@ internal sealed partial class Scenes
         await DemandAsync(IsProtected, 120, "a VM is not protected again after a resize that could not be stored");
     }
 
+    /// <summary>The source of a migration deletes the only other disk. A failing drive drops only some flushes, so the VM moves often.</summary>
+    private async Task MoveToFailingDrivesAsync()
+    {
+        await users.GiveAsync(Command.Unprotect, wish, owner);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(20));
+        await users.GiveAsync(Command.Stop, wish, owner, peer);
+        for (int move = 0; move < 10; move++)
+        {
+            (SimulatedNode from, SimulatedNode to) = owner.Find(wish.Vm) is { IsHere: true } ? (owner, peer) : (peer, owner);
+            await faults.CauseAsync(Fault.FailingDisk, to, () => users.GiveAsync(Command.MoveOffline, wish, from, to));
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(10));
+        }
+    }
+
+    /// <summary>The file system of the replica is rolled back to a snapshot. Its label then names a bitmap that is long gone.</summary>
+    private async Task RewindReplicaAsync()
+    {
+        Volume drive = peer.Machine.Data;
+        await users.GiveAsync(Command.Protect, wish, owner, peer);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(20));
+        await peer.Daemon!.StopAsync();
+        Action rollBack = drive.TakeSnapshot();
+        peer.Start();
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(90));
+        await peer.Daemon!.StopAsync();
+        rollBack();
+        peer.Start();
+        await DemandAsync(IsProtected, 120, "a VM is not protected again after its replica has gone back in time");
+    }
+
     /// <summary>The node of the replica reaches the witness only through the owner.</summary>
     private async Task CutWitnessAsync()
     {

@@ -1,3 +1,4 @@
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.VmSimulation.Checks;
@@ -48,6 +49,9 @@ internal enum Scene
     DiskGrowsOnFullSystemDrive,
     RenameBesideDeadStorage,
     ReplicaDiesAfterItsClaim,
+    LeaderIsLostAfterClaim,
+    TargetCannotFlush,
+    ReplicaGoesBackInTime,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -130,6 +134,9 @@ internal sealed partial class Scenes(
         Scene.DiskGrowsOnFullSystemDrive => GrowDiskWhileFullAsync(),
         Scene.RenameBesideDeadStorage => RenameBesideDeadStorageAsync(),
         Scene.ReplicaDiesAfterItsClaim => LoseReplicaAfterClaimAsync(),
+        Scene.LeaderIsLostAfterClaim => LoseLeaderAfterClaimsAsync(),
+        Scene.TargetCannotFlush => MoveToFailingDrivesAsync(),
+        Scene.ReplicaGoesBackInTime => RewindReplicaAsync(),
         _ => CutReplicaAsync(),
     };
 
@@ -308,6 +315,22 @@ internal sealed partial class Scenes(
         UInt128 id = owner.Find(wish.Vm)!.Id;
         await faults.CauseAsync(Fault.Split, owner, () => Scheduler.AtOnceWhenAsync(() => cluster.Coverage.IsTakingOver(peer, id), 60));
         await faults.CauseAsync(Fault.Election, peer, () => Scheduler.DelayAsync(Scheduler.Between(2, 5)));
+    }
+
+    /// <summary>
+    /// The owner sees a claim, and cannot remove it for lack of a leader. Its paused guest must survive. Only a retry just after the end
+    /// of the lease is dangerous, so this repeats.
+    /// </summary>
+    private async Task LoseLeaderAfterClaimsAsync()
+    {
+        UInt128 id = owner.Find(wish.Vm)!.Id;
+        for (int claim = 0; claim < 8 && await Scheduler.UntilAsync(IsProtected, 60); claim++)
+        {
+            await Scheduler.DelayAsync(Scheduler.Between(1, 4));
+            cluster.Log.Apply(ProtectionRules.Command(ReplicaStep.Claim, cluster.Log.Protections[id], []));
+            await Scheduler.AtOnceWhenAsync(() => owner.Daemon!.View.Current.Current.View.Protections[id].IsClaimed, 5);
+            await faults.CauseAsync(Fault.Election, peer, () => Scheduler.DelayAsync(Scheduler.Between(14, 16)));
+        }
     }
 
     /// <summary>The owner goes on without its replica and fails. Either it stays dead, or it returns after a forced failover.</summary>
