@@ -16,28 +16,6 @@ internal static class CommandLine
 
     public const string DefaultConfigFile = "/etc/kcore/kcored.yaml";
 
-    private static readonly (string Flag, string Key, string Help)[] Settings =
-    [
-        ("--data-dir", "Node:DataDir", "Directory for the state of this node (default: /var/lib/kcore)"),
-        ("--socket", "Node:Socket", "Unix socket for kctl (default: /run/kcore/kcored.sock)"),
-        ("--node-name", "Node:Name", "Name of this node (default: the host name)"),
-        ("--advertise", "Node:Advertise", "Address or interface at which other nodes reach this one (default: chosen by the kernel)"),
-        ("--supervisor", "Node:Supervisor", "What supervises helper processes and VMs: systemd, or the daemon itself (process)"),
-        ("--firewall", "Node:Firewall", "If a firewall of this host drops packets of Kcore: report the commands that allow them, or run them (manage)"),
-        ("--metrics", "Node:Metrics", "ADDRESS:PORT for Prometheus (default: metrics are on the socket only)"),
-        ("--log-level", "Node:LogLevel", "trace, debug, info (default), warn or error"),
-        ("--gossip-port", "Cluster:GossipPort", "Port for messages between nodes, UDP and TCP (default: 7946)"),
-        ("--raft-port", "Cluster:RaftPort", "Port for the Raft log, TCP (default: 7947)"),
-        ("--join", "Cluster:Join", "Addresses of cluster members, if multicast does not reach them: HOST[:PORT][,...]"),
-        ("--discovery", "Cluster:Discovery", "mdns (default): search for nodes on the local network; off: use only --join"),
-        ("--cluster-key-file", "Cluster:KeyFile", "File with the cluster key (default: /etc/kcore/cluster.key)"),
-        ("--found", "Cluster:Found", "If no node answers: create a cluster (auto, the default), or wait for one (never)"),
-        ("--membership-profile", "Membership:Profile", "Time until a silent node is considered dead: about 4 s (lan, the default) or 10 s (lan-safe)"),
-        ("--gateway-interface", "Dataplane:GatewayInterface", "Host NIC for outgoing traffic of guests (default: the one of the default route)"),
-        ("--wireguard-port", "Dataplane:WireguardPort", "Port for encrypted networks, UDP (default: 51820)"),
-        ("--vm-data-dir", "Vms:DataDir", "Directory for disks and images of VMs (default: /var/lib/kcore-vm)"),
-    ];
-
     /// <summary>
     /// Parses the arguments and calls the function for the given command. <paramref name="run"/> receives the settings given as flags and the
     /// configuration file. The file is null if no flag names one and the default one does not exist.
@@ -50,46 +28,24 @@ internal static class CommandLine
         Func<UnitRequest, CancellationToken, Task<int>> unit)
     {
         var config = new Option<string?>("--config") { Description = $"Configuration file in YAML (default: {DefaultConfigFile}, if it exists)" };
-        var disableVxlan = new Option<bool>("--disable-vxlan") { Description = "Do not use vxlan networks on this node" };
-        var noDefaultNetwork = new Option<bool>("--no-default-network") { Description = "Do not create the network 'default' on this node" };
-        var witness = new Option<bool>("--witness") { Description = "Only vote: take no VMs, replicas, NICs or tunnels" };
         var root = new RootCommand("The daemon of Kcore. It manages the VMs and networks of its host. Normally systemd starts it (kcored.service), and kctl controls it.")
         {
-            config, disableVxlan, noDefaultNetwork, witness,
+            config,
         };
         root.Options.OfType<VersionOption>().Single().Action = new PrintVersion();
-        var options = new List<(Option<string?> Option, string Key)>();
-        foreach ((string flag, string key, string help) in Settings)
-        {
-            var option = new Option<string?>(flag) { Description = help };
-            options.Add((option, key));
-            root.Options.Add(option);
-        }
-
+        List<(DaemonSetting Setting, Option Option)> flags =
+            [.. DaemonSetting.All.Where(setting => setting.Declared.Flag is not null).Select(setting => (setting, OptionOf(setting)))];
+        flags.ForEach(flag => root.Options.Add(flag.Option));
         root.SetAction((parsed, token) =>
         {
             var values = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
-            foreach ((Option<string?> option, string key) in options)
+            foreach ((DaemonSetting setting, Option option) in flags)
             {
-                if (parsed.GetValue(option) is { } value)
+                string? value = ValueOf(setting, option, parsed);
+                if (value is not null)
                 {
-                    values[key] = value;
+                    values[setting.Key] = value;
                 }
-            }
-
-            if (parsed.GetValue(disableVxlan))
-            {
-                values["Dataplane:DisableVxlan"] = "true";
-            }
-
-            if (parsed.GetValue(witness))
-            {
-                values["Node:Witness"] = "true";
-            }
-
-            if (parsed.GetValue(noDefaultNetwork))
-            {
-                values["Dataplane:DefaultNetwork"] = "false";
             }
 
             string? file = parsed.GetValue(config) ?? (File.Exists(DefaultConfigFile) ? DefaultConfigFile : null);
@@ -110,6 +66,18 @@ internal static class CommandLine
 
         return result.InvokeAsync(new InvocationConfiguration { ProcessTerminationTimeout = null });
     }
+
+    private static Option OptionOf(DaemonSetting setting) => setting.Initial is bool
+        ? new Option<bool>(setting.Declared.Flag!) { Description = setting.Help }
+        : new Option<string?>(setting.Declared.Flag!) { Description = setting.Help };
+
+    /// <returns>Null if the flag is not given.</returns>
+    private static string? ValueOf(DaemonSetting setting, Option option, ParseResult parsed) => option switch
+    {
+        Option<string?> text => parsed.GetValue(text),
+        Option<bool> toggle when parsed.GetValue(toggle) => setting.Initial is true ? "false" : "true",
+        _ => null,
+    };
 
     private static Command BuildRecover(Func<string?, Dictionary<string, string?>, RecoverFlags, int> recover)
     {

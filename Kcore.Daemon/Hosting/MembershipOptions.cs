@@ -7,10 +7,10 @@ internal sealed class MembershipOptions
 {
     public const string Section = "Membership";
 
-    /// <summary>
-    /// <c>lan</c> detects a crash after about four seconds. <c>lan-safe</c> declares no node dead before eight seconds of silence, for hosts that
-    /// sometimes pause.
-    /// </summary>
+    [Setting(
+        "`lan` detects a crash [within seconds](../performance.md#changes-in-the-cluster). With `lan-safe`, a node is not "
+            + "declared dead before 8 s of silence",
+        Flag = "--membership-profile")]
     [RegularExpression("^(lan|lan-safe)$", ErrorMessage = "membership.profile: lan or lan-safe")]
     public string Profile { get; set; } = "lan";
 }

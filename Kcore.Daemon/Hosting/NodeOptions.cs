@@ -10,41 +10,50 @@ internal sealed class NodeOptions
 
     private const string NamePattern = "^[A-Za-z0-9]([A-Za-z0-9.-]{0,61}[A-Za-z0-9])?$";
 
-    /// <summary>Must be unique in the cluster. Null selects the host name.</summary>
+    [Setting("Name of the node, unique in the cluster", Flag = "--node-name", Otherwise = "the host name")]
     [RegularExpression(NamePattern, ErrorMessage = "node.name: 1 to 63 letters, digits, dots and dashes, beginning and ending with a letter or digit")]
     public string? Name { get; set; }
 
-    /// <summary>Address or interface name at which other nodes reach this one. Null selects the device of the default route.</summary>
+    [Setting(
+        "Address or interface at which other nodes reach this one",
+        Flag = "--advertise",
+        Otherwise = "[chosen by the daemon](cluster.md#the-address-of-a-node)")]
     public string? Advertise { get; set; }
 
+    [Setting("Directory for the state of the node", Flag = "--data-dir")]
     [Required]
     public string DataDir { get; set; } = "/var/lib/kcore";
 
+    [Setting("Unix socket of the [API](api.md)", Flag = "--socket")]
     [Required]
     public string Socket { get; set; } = Contracts.Routes.DefaultSocket;
 
-    /// <summary>Address and port at which collectors can read the metrics. If null, only the API socket offers them.</summary>
+    [Setting("`ADDRESS:PORT` at which Prometheus reads the [metrics](metrics.md)", Flag = "--metrics")]
     [Endpoint(ErrorMessage = "node.metrics: an address and a port, such as 127.0.0.1:9478")]
     public string? Metrics { get; set; }
 
-    /// <summary>Minimum level of the log: trace, debug, info, warn or error. The long forms, such as <c>information</c>, are accepted too.</summary>
+    [Setting("Lowest level of the log: `trace`, `debug`, `info`, `warn` or `error`", Flag = "--log-level")]
     [RegularExpression("^(?i:verbose|trace|debug|info|information|warn|warning|error)$", ErrorMessage = "node.logLevel: one of trace, debug, info, warn, error")]
     public string LogLevel { get; set; } = "info";
 
-    /// <summary>
-    /// Supervisor of the helper processes: <c>systemd</c> or <c>process</c>. If null, the daemon uses systemd if that is process 1.
-    /// </summary>
+    [Setting(
+        "What supervises VMs, dnsmasq and other programs: `systemd`, or the daemon itself with `process`",
+        Flag = "--supervisor",
+        Otherwise = "`systemd` if it is process 1, otherwise `process`")]
     [RegularExpression("^(systemd|process)$", ErrorMessage = "node.supervisor: systemd or process")]
     public string? Supervisor { get; set; }
 
-    /// <summary>
-    /// What to do if a firewall of this host drops packets of Kcore. <c>report</c>: show the commands that allow them. <c>manage</c>: run them, and remove the
-    /// rules when they are no longer needed.
-    /// </summary>
+    [Setting(
+        "With `manage`, the daemon adds the rules that [its networks need](networks.md#firewalls-of-the-hosts) to ufw, "
+            + "firewalld, Docker or nftables, and removes them later. With `report`, it only shows the commands",
+        Flag = "--firewall")]
     [RegularExpression("^(?i:report|manage)$", ErrorMessage = "node.firewall: report or manage")]
     public string Firewall { get; set; } = "report";
 
-    /// <summary>The node only votes, and takes no guests. This is ignored if the node has guests when the daemon starts.</summary>
+    [Setting(
+        "The node is a [witness](../guide/high-availability.md): it counts for the quorum, and takes no guests. This is ignored "
+            + "if it has guests when the daemon starts",
+        Flag = "--witness")]
     public bool Witness { get; set; }
 
     public static bool IsName(string text) => new RegularExpressionAttribute(NamePattern).IsValid(text) && text.Length > 0;

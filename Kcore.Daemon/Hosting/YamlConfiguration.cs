@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using Kcore.Transfers.Formats;
 using Microsoft.Extensions.Configuration;
 using YamlDotNet.RepresentationModel;
@@ -13,17 +12,12 @@ internal static class YamlConfiguration
 
     private const int MaxDepth = 16;
 
-    private static readonly Dictionary<string, string[]> Known = new(StringComparer.OrdinalIgnoreCase)
-    {
-        [NodeOptions.Section] = KeysOf<NodeOptions>(),
-        [ClusterOptions.Section] = KeysOf<ClusterOptions>(),
-        [MembershipOptions.Section] = KeysOf<MembershipOptions>(),
-        [DataplaneOptions.Section] = KeysOf<DataplaneOptions>(),
-        [VmOptions.Section] = KeysOf<VmOptions>(),
-
-        // Users choose these keys.
-        [StorageNames.Section] = [],
-    };
+    /// <summary>The keys of each section. Users choose those of the storages.</summary>
+    private static readonly Dictionary<string, string[]> Known = DaemonSetting.All
+        .GroupBy(setting => setting.Section, setting => SettingName.Camel(setting.Name), StringComparer.Ordinal)
+        .Select(section => KeyValuePair.Create(section.Key, section.Order(StringComparer.Ordinal).ToArray()))
+        .Append(KeyValuePair.Create<string, string[]>(StorageNames.Section, []))
+        .ToDictionary(StringComparer.OrdinalIgnoreCase);
 
     private static IEnumerable<string> SectionNames => Known.Keys.Select(SettingName.Camel).Order(StringComparer.Ordinal);
 
@@ -101,9 +95,6 @@ internal static class YamlConfiguration
     }
 
     private static YamlFormatException At(YamlNode node, string reason) => new(node.Start.Line, reason);
-
-    private static string[] KeysOf<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>() =>
-        [.. typeof(T).GetProperties().Select(p => SettingName.Camel(p.Name)).Order(StringComparer.Ordinal)];
 }
 
 /// <summary>The daemon cannot start with its configuration. The message names the setting and the reason.</summary>

@@ -1,72 +1,59 @@
-using System.Globalization;
-using System.Reflection;
-using System.Text.RegularExpressions;
 using Kcore.Daemon.Hosting;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Reference;
 
-public sealed partial class SettingsReferenceTests
+public sealed class SettingsReferenceTests
 {
-    private static readonly ReferencePage Page = new("settings");
+    /// <summary>Users choose the keys of this section, so no property declares it.</summary>
+    private static readonly DaemonSetting Storage = new(
+        StorageNames.Section, "NAME", null,
+        new SettingAttribute("A [directory for data disks](../guide/disks.md). `NAME` is your choice: up to 30 letters, digits and `-`"));
 
-    /// <summary>The settings of all sections with fixed keys. The default is null if the daemon chooses the value when it starts.</summary>
-    private static readonly (string Section, string Key, object? Default)[] Settings =
+    [Fact]
+    public void The_page_lists_each_setting() => Assert.Null(new ReferencePage("settings").DifferenceFromGenerated(
+        DaemonSetting.All.Append(Storage).GroupBy(HeadingOf, StringComparer.Ordinal).SelectMany(Section)));
+
+    [Fact]
+    public void The_manual_page_and_the_shipped_file_name_each_flag()
+    {
+        string manual = Repository.Read("packaging/man/kcored.8").Replace("\\-", "-", StringComparison.Ordinal);
+        string shipped = Repository.Read("packaging/config/kcored.yaml");
+
+        Assert.All(DaemonSetting.All.Where(setting => setting.Declared.Flag is not null), setting =>
+        {
+            Assert.Contains(setting.Declared.Flag!, manual, StringComparison.Ordinal);
+            Assert.Contains($"{VariableOf(setting)}, {setting.Declared.Flag}\n", shipped, StringComparison.Ordinal);
+        });
+    }
+
+    [Fact]
+    public void The_help_of_a_flag_is_its_meaning_without_markup()
+    {
+        var declared = new SettingAttribute("Members of [the cluster](cluster.md#join): `HOST[:PORT]`") { Otherwise = "[those found](a.md)" };
+
+        Assert.Equal("Members of the cluster: HOST[:PORT] (default: those found)", new DaemonSetting("A", "B", null, declared).Help);
+    }
+
+    private static string HeadingOf(DaemonSetting setting) => setting.Section switch
+    {
+        MembershipOptions.Section => ClusterOptions.Section,
+        DataplaneOptions.Section => "Networks",
+        VmOptions.Section or StorageNames.Section => "VMs and storage",
+        _ => setting.Section,
+    };
+
+    private static IEnumerable<string> Section(IGrouping<string, DaemonSetting> settings) =>
+        [$"## {settings.Key}", "", .. ReferencePage.Table(["File", "Variable", "Flag", "Default", "Meaning"], settings.Select(Row)), ""];
+
+    private static IReadOnlyList<string> Row(DaemonSetting setting) =>
     [
-        .. from type in typeof(DaemonOptions).GetProperties().Select(property => property.PropertyType)
-           let section = (string?)type.GetField(nameof(NodeOptions.Section))?.GetValue(null)
-           where section is not null
-           from property in type.GetProperties(BindingFlags.Public | BindingFlags.Instance)
-           select (section, property.Name, property.GetValue(Activator.CreateInstance(type))),
+        $"`{SettingName.Camel(setting.Section)}: {(setting == Storage ? setting.Name : SettingName.Camel(setting.Name))}`",
+        $"`{VariableOf(setting)}`",
+        setting.Declared.Flag is null ? "none" : $"`{setting.Declared.Flag}`",
+        setting.Default,
+        setting.Declared.Meaning,
     ];
 
-    [Fact]
-    public async Task The_page_lists_each_setting_with_its_variable_and_flag()
-    {
-        Dictionary<string, string> flags = await FlagsAsync();
-        IEnumerable<string> settings =
-            from setting in Settings.Append((Section: StorageNames.Section, Key: "NAME", Default: null))
-            let variable = $"KCORE_{setting.Section}__{setting.Key}".ToUpperInvariant()
-            let flag = flags.GetValueOrDefault($"{setting.Section}:{setting.Key}")
-            select $"{NameOf(setting.Section, setting.Key)} `{variable}` {(flag is null ? "none" : $"`{flag}`")}";
-        string? difference = Page.Difference(settings, Page.Rows("File").Select(row => string.Join(' ', row.Take(3))));
-
-        Assert.True(difference is null, difference);
-    }
-
-    [Fact]
-    public void The_page_has_the_fixed_defaults()
-    {
-        var listed = Page.Rows("File").ToDictionary(row => row[0], row => row[3], StringComparer.Ordinal);
-
-        Assert.All(Settings.Where(setting => setting.Default is not null), setting => Assert.Equal(
-            $"`{Convert.ToString(setting.Default, CultureInfo.InvariantCulture)}`", listed[NameOf(setting.Section, setting.Key)], ignoreCase: true));
-    }
-
-    private static string NameOf(string section, string key) => $"`{SettingName.Camel(section)}: {(key == "NAME" ? key : SettingName.Camel(key))}`";
-
-    /// <summary>Passes each flag of the source to the parser, and returns the flags by the setting that they change.</summary>
-    private static async Task<Dictionary<string, string>> FlagsAsync()
-    {
-        var flags = new Dictionary<string, string>(StringComparer.Ordinal);
-        string source = Repository.Read("Kcore.Daemon/Hosting/CommandLine.cs").Split("Command BuildRecover(")[0];
-        foreach (string flag in Flag().Matches(source).Select(match => match.Value))
-        {
-            int code = await CommandLine.InvokeAsync(
-                [flag, "true"],
-                (_, values, _) =>
-                {
-                    values.Keys.ToList().ForEach(key => flags.Add(key, flag));
-                    return Task.FromResult(0);
-                },
-                (_, _, _) => 1,
-                (_, _) => Task.FromResult(1));
-            Assert.Equal(0, code);
-        }
-
-        return flags;
-    }
-
-    [GeneratedRegex("""(?<=\(")--[a-z-]+(?=")""", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 5000)]
-    private static partial Regex Flag();
+    private static string VariableOf(DaemonSetting setting) => $"KCORE_{setting.Section}__{setting.Name}".ToUpperInvariant();
 }
