@@ -1,5 +1,4 @@
 using Kcore.Daemon.Catalog;
-using Kcore.Gossip;
 
 namespace Kcore.Daemon.Ledger;
 
@@ -10,10 +9,8 @@ internal static class VoterFaults
     public static string? Of(VoterView voter, CatalogSnapshot now) => voter switch
     {
         { IsSeen: false } => voter.Status,
-        _ when HasFailedDrive(voter.Node, now) => "a drive has failed",
+        _ when FailedDrives.Of(voter.Node, now) is { SystemDriveWorks: false } => "a drive has failed",
         _ when now.View.Nodes.GetValueOrDefault(voter.Node) is { Votes: false } => "its Raft log does not work",
         _ => null,
     };
-
-    private static bool HasFailedDrive(NodeId node, CatalogSnapshot now) => FailedDrives.FaultOf(node, storages: [], now) is not null;
 }

@@ -13,6 +13,9 @@ internal sealed record DriveFact(string Fault)
     /// </summary>
     public string? Storages { get; init; }
 
+    /// <summary>Whether the drive with the Raft log and the database works, so that the node can vote. False from 0.3.0.</summary>
+    public bool SystemDriveWorks { get; init; }
+
     /// <param name="needed">The storages of a VM, besides the directories that all VMs need.</param>
     public bool Affects(IEnumerable<string> needed) =>
         Storages is null || Storages.Split(Separator).Intersect(needed, StringComparer.Ordinal).Any();

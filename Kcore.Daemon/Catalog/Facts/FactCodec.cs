@@ -306,8 +306,11 @@ internal static partial class FactCodec
         new AttachmentId(f.Id(4, v?.Nic.Value)),
         f.Number(5, v?.Counter, FloatingFact.CounterMax));
 
-    private static DriveFact Drive(ref MapFields f, DriveFact? v) =>
-        new(f.Text(1, v?.Fault, DriveFact.FaultBytes)) { Storages = f.OptionalText(2, v?.Storages, DriveFact.StoragesBytes) };
+    private static DriveFact Drive(ref MapFields f, DriveFact? v) => new(f.Text(1, v?.Fault, DriveFact.FaultBytes))
+    {
+        Storages = f.OptionalText(2, v?.Storages, DriveFact.StoragesBytes),
+        SystemDriveWorks = f.OptionalFlag(3, v?.SystemDriveWorks),
+    };
 
     private static ProcessorFact Processor(ref MapFields f, ProcessorFact? v) => new(
         f.Text(1, v?.Vendor), f.Text(2, v?.Models, ProcessorFact.ModelsBytes), f.OptionalText(3, v?.Features, ProcessorFact.FeaturesBytes));

@@ -40,7 +40,7 @@ internal sealed class DriveWatch(
     public Published<ImmutableList<KeyValuePair<string, DriveHealth>>> Failed { get; } = new([]);
 
     /// <summary>What this node should publish about <see cref="Failed"/>. Null if all its drives work.</summary>
-    public DriveFact? Fact => FactOf(Failed.Current, directories.Storages.Where(s => s.Value != node.DataDir));
+    public DriveFact? Fact => FactOf(Failed.Current, node.DataDir, directories.Storages.Where(s => s.Value != node.DataDir));
 
     protected override int AtOnce => int.MaxValue;
 
@@ -48,9 +48,10 @@ internal sealed class DriveWatch(
     /// Limits the fault to storages if only these have failed. A storage that hangs counts for the whole node, because each start and each
     /// new replica looks into all storages.
     /// </summary>
+    /// <param name="state">The directory with the Raft log and the database.</param>
     /// <param name="storages">The directories that not all VMs need, by the names of their storages.</param>
     public static DriveFact? FactOf(
-        IReadOnlyCollection<KeyValuePair<string, DriveHealth>> failed, IEnumerable<KeyValuePair<string, string>> storages)
+        IReadOnlyCollection<KeyValuePair<string, DriveHealth>> failed, string state, IEnumerable<KeyValuePair<string, string>> storages)
     {
         string? fault = FactText.Shortened(Describe(failed), DriveFact.FaultBytes);
         if (fault is null)
@@ -61,7 +62,7 @@ internal sealed class DriveWatch(
         ILookup<string, string> namesOf = storages.ToLookup(s => s.Value, s => s.Key, StringComparer.Ordinal);
         string names = string.Join(DriveFact.Separator, failed.SelectMany(drive => namesOf[drive.Key]));
         bool isLimited = failed.All(drive => namesOf.Contains(drive.Key) && !drive.Value.Hangs) && names.Length <= DriveFact.StoragesBytes;
-        return new DriveFact(fault) { Storages = isLimited ? names : null };
+        return new DriveFact(fault) { Storages = isLimited ? names : null, SystemDriveWorks = failed.All(drive => drive.Key != state) };
     }
 
     /// <summary>Names each drive once, with all its directories. Null if there is none.</summary>

@@ -23,6 +23,7 @@ public sealed class FailedDriveTests(ITestOutputHelper output)
     public Task A_VM_leaves_a_dead_drive_and_its_node_takes_no_new_ones() => RunAsync(hasOneDrive: false, async (owner, replica, _) =>
     {
         await FailsOverAsync(owner, replica.Node, () => Task.Run(owner.Drive.Die), "fails (");
+        await ProtectedAsync(replica.Node, Vm);
 
         KctlResult created = await owner.Node.KctlAsync("create", "vm", "new", "--network", Network, "--image", ImageOf(owner.Node));
         KctlResult moved = await replica.Node.KctlAsync("move", "vm", Vm, "--to", owner.Node.Name);
@@ -40,6 +41,13 @@ public sealed class FailedDriveTests(ITestOutputHelper output)
     public Task A_VM_leaves_a_leader_whose_only_drive_hangs() => RunAsync(hasOneDrive: true, async (owner, replica, _) =>
     {
         await FailsOverAsync(owner, replica.Node, owner.Drive.FreezeAsync, "does not answer");
+
+        // The former owner cannot vote, so the VM would not survive the loss of its new host.
+        await Until.SeenAsync(Patience, "only the quorum is missing", async () =>
+        {
+            string? reason = (await replica.Node.VmAsync(Vm)).Copy?.Reason;
+            return reason?.Contains("no quorum would be left", StringComparison.Ordinal) == true ? null : reason ?? "protected";
+        });
         using SafeFileHandle old = File.OpenHandle(DiskOf(owner.Node, Vm), share: FileShare.ReadWrite);
         int last = LastIn(old);
 
@@ -132,7 +140,6 @@ public sealed class FailedDriveTests(ITestOutputHelper output)
         Assert.True((await FlushesAsync(replica)).AsSpan().StartsWith(flushed), "a flushed record is lost");
         output.WriteLine($"the guest writes again after {Stopwatch.GetElapsedTime(begun).TotalSeconds:0} s");
         await IsAsync(replica, Vm, "Running");
-        await ProtectedAsync(replica, Vm);
         await IsNamedAsync(owner.Node, replica, fault);
         EventInfo step = Assert.Single(await replica.EventsAsync(), e => e.Details.GetValueOrDefault("reason") == "DriveFailed");
         Assert.Contains(fault, step.Message, StringComparison.Ordinal);

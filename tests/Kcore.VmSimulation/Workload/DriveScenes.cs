@@ -46,11 +46,9 @@ internal sealed class DriveScenes(SimulatedCluster cluster, Wish wish, Simulated
         {
             SimulatedNode replica = cluster[protection.Peer!.Value];
             replica.Machine.Data.IsHanging = true;
-
-            // If the node is one of three voters, the VM is at risk until the drive returns.
             await DemandAsync(
-                () => owner.Find(wish.Vm)!.Protection is { IsAlone: false } now && now.Peer != replica.Id, 180,
-                "a replica stays on a hanging drive");
+                () => IsProtectedOn(owner) && owner.Find(wish.Vm)!.Protection!.Peer != replica.Id, 180,
+                "a replica stays on a hanging drive, or the node with that drive does not count as a voter");
             replica.Machine.Data.IsHanging = false;
             await DemandAsync(() => IsProtectedOn(owner), 120, "a VM is not protected by its new replica");
             cluster.Coverage.Note(Situation.ReplicaLeavesHangingDrive);

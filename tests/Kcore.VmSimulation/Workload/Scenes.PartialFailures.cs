@@ -155,7 +155,9 @@ internal sealed partial class Scenes
         await DemandAsync(IsProtected, 120, "a VM is not protected again after a resize that could not be stored");
     }
 
-    /// <summary>The source of a migration deletes the only other disk. A failing drive drops only some flushes, so the VM moves often.</summary>
+    /// <summary>
+    /// The source of a migration deletes the only other disk. A failing drive drops only some flushes, so the VM moves often.
+    /// </summary>
     private async Task MoveToFailingDrivesAsync()
     {
         await users.GiveAsync(Command.Unprotect, wish, owner);

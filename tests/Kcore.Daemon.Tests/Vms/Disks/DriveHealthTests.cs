@@ -5,6 +5,8 @@ namespace Kcore.Daemon.Tests.Vms.Disks;
 
 public sealed class DriveHealthTests
 {
+    private const string State = "/var/lib/kcore";
+
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
     private static readonly DriveReading Device = new("sda1", 100);
     private static readonly DriveHealth Healthy = new DriveHealth().AfterProbe(TimeSpan.Zero, null, Device);
@@ -58,10 +60,19 @@ public sealed class DriveHealthTests
         DriveHealth hanging = Healthy.AfterWait(DriveHealth.HangLimit, Device);
         KeyValuePair<string, string>[] storages = [new("archive", "/a"), new("fast", "/b"), new("old", "/a")];
 
-        Assert.Null(DriveWatch.FactOf([], storages));
-        Assert.Equal("archive,old", DriveWatch.FactOf([new("/a", dead)], storages)!.Storages);
-        Assert.Null(DriveWatch.FactOf([new("/a", dead), new("/var/lib/kcore-vm", dead)], storages)!.Storages);
-        Assert.Null(DriveWatch.FactOf([new("/a", hanging)], storages)!.Storages);
+        Assert.Null(DriveWatch.FactOf([], State, storages));
+        Assert.Equal("archive,old", DriveWatch.FactOf([new("/a", dead)], State, storages)!.Storages);
+        Assert.Null(DriveWatch.FactOf([new("/a", dead), new("/var/lib/kcore-vm", dead)], State, storages)!.Storages);
+        Assert.Null(DriveWatch.FactOf([new("/a", hanging)], State, storages)!.Storages);
+    }
+
+    [Fact]
+    public void The_fact_tells_whether_the_node_can_still_vote()
+    {
+        DriveHealth hanging = Healthy.AfterWait(DriveHealth.HangLimit, Device);
+
+        Assert.True(DriveWatch.FactOf([new("/var/lib/kcore-vm", hanging)], State, [])!.SystemDriveWorks);
+        Assert.False(DriveWatch.FactOf([new(State, hanging), new("/var/lib/kcore-vm", hanging)], State, [])!.SystemDriveWorks);
     }
 
     [Fact]

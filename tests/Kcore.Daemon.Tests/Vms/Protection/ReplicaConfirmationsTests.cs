@@ -71,6 +71,8 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
         Assert.Contains("its Raft log does not work", await LackOfQuorumAsync(), StringComparison.Ordinal);
         _node.Know(OfWitness(witness), OfWitness(new DriveFact("the drive fails")));
         Assert.Contains("drive has failed", await LackOfQuorumAsync(), StringComparison.Ordinal);
+        _node.Know(OfWitness(witness), OfWitness(new DriveFact("the drive of the VMs fails") { SystemDriveWorks = true }));
+        Assert.Null(await LackOfQuorumAsync());
     }
 
     [Fact]
