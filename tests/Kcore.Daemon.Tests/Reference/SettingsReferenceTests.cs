@@ -30,7 +30,7 @@ public sealed class SettingsReferenceTests
     [Fact]
     public void The_help_of_a_flag_is_its_meaning_without_markup()
     {
-        var declared = new SettingAttribute("Members of [the cluster](cluster.md#join): `HOST[:PORT]`") { Otherwise = "[those found](a.md)" };
+        var declared = new SettingAttribute("Members of [the cluster](a.md#b): `HOST[:PORT]`") { Otherwise = "[those found](a.md)" };
 
         Assert.Equal("Members of the cluster: HOST[:PORT] (default: those found)", new DaemonSetting("A", "B", null, declared).Help);
     }

@@ -88,7 +88,7 @@ internal static class CatalogTargets
         () => Fact(FactKind.Step, new StepFact(7, StepReason.LanLost, DateTimeOffset.UnixEpoch.AddYears(56)), FactCodec.Encode),
         () => Fact(FactKind.HostBridge, new HostBridgeFact(IsMoving: true), FactCodec.Encode),
         () => Fact(FactKind.Processor, new ProcessorFact("AuthenticAMD", "EPYC-v3 Westmere-v1", "avx2 ibpb"), FactCodec.Encode),
-        () => Fact(FactKind.Drive, new DriveFact("sda1 of /srv fails") { Storages = "old,new", SystemDriveWorks = true }, FactCodec.Encode),
+        () => Fact(FactKind.Drive, new DriveFact("/srv fails") { Storages = "old,new", SystemDriveWorks = true }, FactCodec.Encode),
         () => Fact(FactKind.Finding, new FindingFact(3, "log", Severity.Failure, "the disk is full", "df"), FactCodec.Encode),
         () => Fact(FactKind.Pool, new PoolFact(new NetworkUid(5), "prod", 14458, new IPAddress([10, 88, 0, 9]), 253, 7, 246, Resting: 3, Parked: 4), FactCodec.Encode),
         () => Fact(FactKind.Parked, new ParkedFact(new NetworkUid(5), new IPAddress([10, 88, 0, 254]), new NodeId(9), 77), FactCodec.Encode),
