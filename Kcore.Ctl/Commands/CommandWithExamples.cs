@@ -118,7 +118,7 @@ internal sealed class HelpWithExamples(HelpAction inner) : SynchronousCommandLin
         // The help has the options in the order in which they were added. Further lines of a description are indented more.
         string?[] titles = [.. command.Groups.SelectMany(g => g.Options.Select((_, i) => i == 0 ? g.Title : null)), "Other options"];
         int option = 0;
-        foreach (string line in standard.ToString().Split('\n').SkipLast(1).Where(line => line != "Options:"))
+        foreach (string line in WithNamesFirst(standard.ToString(), command).Split('\n').SkipLast(1).Where(line => line != "Options:"))
         {
             if (line.StartsWith("  -", StringComparison.Ordinal) && titles.ElementAtOrDefault(option++) is { } title)
             {
@@ -129,5 +129,18 @@ internal sealed class HelpWithExamples(HelpAction inner) : SynchronousCommandLin
         }
 
         return code;
+    }
+
+    /// <summary>Puts the name of an option before its long aliases. The standard help sorts them alphabetically.</summary>
+    private static string WithNamesFirst(string help, Command command)
+    {
+        foreach (Option option in command.Options)
+        {
+            string[] names = [option.Name, .. option.Aliases.Where(alias => alias.StartsWith("--", StringComparison.Ordinal))];
+            string sorted = string.Join(", ", names.Order(StringComparer.Ordinal));
+            help = help.Replace(sorted, string.Join(", ", names), StringComparison.Ordinal);
+        }
+
+        return help;
     }
 }

@@ -15,7 +15,7 @@ internal static class Completion
     public const string File = ":file";
 
     /// <summary>The aliases that are terms of their own. Abbreviations and plurals would only lengthen the lists.</summary>
-    private static readonly ImmutableArray<string> _offeredAliases = ["migrate", "--replica-on"];
+    private static readonly ImmutableArray<string> _offeredAliases = ["migrate"];
 
     /// <summary>The values of options and arguments that accept only some words.</summary>
     private static readonly ImmutableDictionary<string, string> _values = ImmutableDictionary.CreateRange(StringComparer.Ordinal,
@@ -81,7 +81,7 @@ internal static class Completion
     }
 
     private static IEnumerable<string> Candidates(Symbol symbol) =>
-        _offeredAliases.Where(alias => symbol is Command c ? c.Aliases.Contains(alias) : symbol is Option o && o.Aliases.Contains(alias))
+        _offeredAliases.Where(alias => symbol is Command command && command.Aliases.Contains(alias))
             .Prepend(symbol.Name).Select(name => $"{name}\t{symbol.Description}");
 
     private static IEnumerable<Option> OptionsOf(RootCommand root, Command command) => command.Options.Concat(command.Parents.OfType<Command>().Append(root).SelectMany(c => c.Options.Where(o => o.Recursive))).Distinct().Where(o => !o.Hidden);

@@ -12,7 +12,7 @@ internal static class ProtectOptions
         Arity = ArgumentArity.ZeroOrOne,
     };
 
-    public static Option<string?> CopyOn() => new("--copy-on", "--replica-on")
+    public static Option<string?> CopyOn() => new("--replica-on", "--copy-on")
     {
         Description = "the node with the replica (default: chosen by Kcore); implies --protect",
         HelpName = "NODE",

@@ -20,6 +20,7 @@ internal static partial class FlagNames
         ["nodeUplinks"] = "--uplink",
         ["desiredState"] = "--stopped",
         ["hardware"] = "hardware",
+        ["copyOn"] = "--replica-on",
         ["tpmState"] = "--tpm",
         ["retireAfterSeconds"] = "--retire-after",
     }.ToFrozenDictionary(StringComparer.Ordinal);

@@ -16,18 +16,23 @@ public sealed class OtherNamesTests
         ParseResult parsed = root.Parse(other);
         Assert.Empty(parsed.Errors);
         Assert.Same(root.Parse(released).CommandResult.Command, parsed.CommandResult.Command);
-        Assert.Equal("node-b", parsed.GetValue<string?>(released.Split(' ')[^2]));
+        string flag = other.Split(' ')[^2];
+        Assert.Equal("node-b", parsed.GetValue<string?>(flag));
+        Assert.Equal("node-b", root.Parse(released).GetValue<string?>(flag));
     }
 
     [Theory]
     [InlineData("--help", "kctl migrate")]
     [InlineData("move vm --help", "kctl migrate vm")]
     [InlineData("help migrate vm", "live migration")]
-    [InlineData("set vm --help", "--copy-on, --replica-on")]
-    [InlineData("create vm --help", "--copy-on, --replica-on")]
+    [InlineData("set vm --help", "--replica-on, --copy-on")]
+    [InlineData("create vm --help", "--replica-on, --copy-on")]
     [InlineData("__complete mi", "migrate\t")]
     [InlineData("__complete migrate v", "vm\t")]
     [InlineData("__complete set vm web-01 --repl", "--replica-on\t")]
     public void The_help_and_the_completion_show_them(string command, string text) =>
         Assert.Contains(text, Kctl.Run("/nowhere", command.Split(' ')).Out, StringComparison.Ordinal);
+
+    [Fact]
+    public void Receipts_and_errors_name_the_flag_of_the_guide() => Assert.Equal("--replica-on", Output.FlagNames.Of("copyOn"));
 }

@@ -73,7 +73,7 @@ internal static class KctlCommand
             .. (request.SshKeys ?? []).SelectMany(key => Option("--ssh-key", key)),
             .. Flag("--stopped", "stopped".Equals(request.DesiredState?.Trim(), StringComparison.OrdinalIgnoreCase)),
             .. Flag("--protect", request.Protect == true && request.CopyOn is null),
-            .. Option("--copy-on", request.CopyOn),
+            .. Option("--replica-on", request.CopyOn),
             .. Option("--target-node", request.TargetNode),
             .. Flag("--any-node", request.AnyNode),
             .. Option("--label", LabelText.Write(request.Labels)),
