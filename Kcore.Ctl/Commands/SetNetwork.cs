@@ -12,30 +12,8 @@ internal static class SetNetwork
     public static Command Build(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("the network");
-        var publish = new Option<string[]>("--publish") { Description = "forward one more port of the host to a guest: HOSTPORT:NIC:GUESTPORT[/udp]; repeatable. See also kctl publish", HelpName = "RULE" };
+        NetworkFlags flags = NetworkFlags.ForChange();
         var unpublish = new Option<string[]>("--unpublish") { Description = "stop forwarding this port of the host: HOSTPORT[/udp]; repeatable", HelpName = "PORT" };
-        var externalIp = new Option<string?>("--external-ip") { Description = "address of the host that outgoing connections of guests use", HelpName = "IPV4" };
-        var router = new Option<string?>("--vlan-router")
-        {
-            Description = "nat with a VLAN: the router in the VLAN, through which guests reach the outside; none: they use the host's default route",
-            HelpName = "IPV4",
-        };
-        var uplink = new Option<string?>("--uplink") { Description = "another NIC or bridge to connect to; auto: Kcore chooses it", HelpName = "IFACE" };
-        var nat = new Option<bool?>("--enable-outbound-nat") { Description = "guests use the address of the host for outgoing connections; =false: their own" };
-        var isolated = new Option<bool?>("--isolated") { Description = "vxlan: block traffic to and from other networks and hosts; =false: allow it" };
-        var publicAccess = new Option<bool?>("--public-access")
-        {
-            Description = "vxlan and routed: guests are reachable through public NICs of the hosts; =false: only by forwarded ports",
-        };
-        var encryption = new Option<string?>("--encryption")
-        {
-            Description = "vxlan: none or wireguard. Traffic between the nodes pauses briefly",
-            HelpName = "HOW",
-        };
-        var dhcp = new Option<bool?>("--dhcp") { Description = "vxlan: assign addresses by DHCP; =false: do not" };
-        var adopt = new Option<string?>("--adopt") { Description = "vxlan: accept guests of libvirt, Incus and LXC: any, reserved or off", HelpName = "WHICH" };
-        var ipv6 = new Option<bool?>("--ipv6") { Description = "vxlan, nat and routed: give guests an IPv6 address in addition; =false: do not" };
-        var ipv6Prefix = new Option<string?>("--ipv6-prefix") { Description = "like --ipv6, with a prefix that your router sends to the hosts", HelpName = "PREFIX/64" };
         var target = new Option<string?>("--target-node")
         {
             Description = "the node of the network, if several have one of this name; in a network on all nodes, the only node that gets --uplink",
@@ -47,13 +25,23 @@ internal static class SetNetwork
             "kctl set network lab --publish 8080:web-01:80",
             "kctl set network private --dhcp --isolated=false")
         {
-            name, publish, unpublish, externalIp, uplink, router, nat, isolated, publicAccess, encryption, dhcp, adopt, ipv6, ipv6Prefix, target,
+            name,
         };
+        foreach (Option option in flags.Options)
+        {
+            command.Add(option);
+            if (option.Name == "--publish")
+            {
+                command.Add(unpublish);
+            }
+        }
+
+        command.Add(target);
         return command.Does(open, (parsed, session) =>
         {
             string network = parsed.Required(name);
             CreateNetworkRequest now = Present(session.Client, network, parsed.GetValue(target));
-            string[] removed = parsed.GetValue(unpublish) ?? [], added = parsed.GetValue(publish) ?? [];
+            string[] removed = parsed.GetValue(unpublish) ?? [];
             ImmutableArray<string> ports = now.Publish ?? [];
             if (Array.Find(removed, r => !ports.Any(p => IsPort(p, r))) is { } unknown)
             {
@@ -61,21 +49,9 @@ internal static class SetNetwork
                     $"network '{network}' does not forward port {unknown}", Remedy.ShowNetwork(network), [.. ports]);
             }
 
-            ChangeNetworkRequest change = new()
+            ChangeNetworkRequest change = flags.AddTo(new ChangeNetworkRequest(), parsed) with
             {
-                Publish = added.Length == 0 ? null : [.. added],
                 Unpublish = removed.Length == 0 ? null : [.. ports.Where(p => Array.Exists(removed, r => IsPort(p, r)))],
-                ExternalIp = parsed.GetValue(externalIp),
-                Uplink = parsed.GetValue(uplink),
-                VlanRouter = parsed.GetValue(router),
-                EnableOutboundNat = parsed.GetValue(nat),
-                Isolated = parsed.GetValue(isolated),
-                PublicAccess = parsed.GetValue(publicAccess),
-                Encryption = parsed.GetValue(encryption),
-                Dhcp = parsed.GetValue(dhcp),
-                Adopt = parsed.GetValue(adopt),
-                Ipv6 = parsed.GetValue(ipv6),
-                Ipv6Prefix = parsed.GetValue(ipv6Prefix),
             };
             if (change == new ChangeNetworkRequest())
             {

@@ -91,24 +91,12 @@ internal static class NetworkText
             labels.Add("Encryption", encryption);
         }
 
-        if (network.Isolated is { } isolated)
+        foreach (NetworkField row in NetworkField.All)
         {
-            labels.Add("Isolated", isolated ? "yes" : "no");
-        }
-
-        if (network.PublicAccess is { } isOpen)
-        {
-            labels.Add("Public access", isOpen ? "yes" : "only forwarded ports");
-        }
-
-        if (network.Dhcp is { } dhcp)
-        {
-            labels.Add("DHCP", dhcp ? "yes" : "no");
-        }
-
-        if (network.Adopt is { } adopt)
-        {
-            labels.Add("Adopts ports", adopt);
+            if (row.Label is { } label && TextOf(row, network) is { } text)
+            {
+                labels.Add(label, text);
+            }
         }
 
         if (network.Domain is { } domain)
@@ -173,6 +161,14 @@ internal static class NetworkText
         string warning = node.Warning is null ? "" : $"; {node.Warning}";
         return $"{node.Node}{place} {node.State}{health}{reason}{warning}";
     }
+
+    private static string? TextOf(NetworkField row, NetworkDetail network) => row.ValueIn(network) switch
+    {
+        null => null,
+        true => "yes",
+        false => row.OffText,
+        var value => $"{value}",
+    };
 
     private static string FloatingLine(FloatingAddressInfo floating) =>
         $"{floating.Address} at {floating.Nic} on {floating.Node}{(floating.Health == "alive" ? "" : $", node is {floating.Health}")}"

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster;
 using Kcore.Gossip;
 
@@ -30,8 +31,7 @@ internal static class OlderNodes
         Feature?[] used =
         [
             spec.AllNodes && !software.IsWitness ? Feature.ClusterBridges : null,
-            spec.VlanRouter is not null ? Feature.VlanRouters : null,
-            spec.Prefix6 is not null ? Feature.Ipv6 : null,
+            .. NetworkSetting.FeaturesFor(spec),
             spec.PublicAccess == PublicAccess.Closed && software.HasPublicTunnels ? Feature.PublicAccess : null,
             spec.Type == NetworkType.Vxlan && !PortChecks.On(spec, node, now).IsEmpty ? Feature.OverlayPorts : null,
         ];

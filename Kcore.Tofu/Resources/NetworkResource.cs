@@ -13,6 +13,29 @@ namespace Kcore.Tofu.Resources;
 internal sealed class NetworkResource(Cluster cluster)
     : SpecResource<CreateNetworkRequest>(cluster, "network", NetworkSchema.Network, ApiJson.Default.CreateNetworkRequest)
 {
+    /// <summary>Returns a request of the daemon in the form of the attributes, which have the netmask in the gateway.</summary>
+    public static CreateNetworkRequest InAttributes(CreateNetworkRequest spec) => spec with
+    {
+        GatewayIp = spec is { GatewayIp: { } gateway, InternalNetmask: { } netmask } ? $"{gateway}/{PrefixLengthOf(netmask)}" : null,
+    };
+
+    /// <summary>Completes the request of a plan, because some missing members have another meaning for the daemon.</summary>
+    public static CreateNetworkRequest ForDaemon(CreateNetworkRequest request, Value planned)
+    {
+        bool translates = planned["enable_outbound_nat"] is Value.Flag { Content: true };
+        return request with
+        {
+            EnableOutboundNat = translates,
+            NoOutboundNat = !translates,
+
+            // False would close a network of an older version, although the plan shows no change.
+            PublicAccess = request.PublicAccess == true ? true : null,
+
+            // Null would keep the present uplinks.
+            NodeUplinks = request.NodeUplinks ?? (request.AllNodes == true ? ImmutableSortedDictionary<string, string>.Empty : null),
+        };
+    }
+
     public override Value Find(Value planned)
     {
         if (SpecOf(planned) is not { } spec)
@@ -21,11 +44,7 @@ internal sealed class NetworkResource(Cluster cluster)
         }
 
         return StateOf(
-            spec with
-            {
-                GatewayIp = spec is { GatewayIp: { } gateway, InternalNetmask: { } netmask } ? $"{gateway}/{PrefixLengthOf(netmask)}" : null,
-                Publish = [.. (spec.Publish ?? []).Except(PortsOfVms(spec.Publish))],
-            },
+            InAttributes(spec) with { Publish = [.. (spec.Publish ?? []).Except(PortsOfVms(spec.Publish))] },
             NetworkSpecs.HomeOf(spec) is { } home ? $"{spec.Name}@{home}" : spec.Name);
     }
 
@@ -59,19 +78,7 @@ internal sealed class NetworkResource(Cluster cluster)
         }
 
         ImmutableArray<string> ports = [.. request.Publish ?? [], .. PortsOfVms(SpecOf(planned)?.Publish)];
-        bool translates = planned["enable_outbound_nat"] is Value.Flag { Content: true };
-        return request with
-        {
-            Publish = ports.IsEmpty ? null : ports,
-            EnableOutboundNat = translates,
-            NoOutboundNat = !translates,
-
-            // False would close a network of an older version, although the plan shows no change.
-            PublicAccess = request.PublicAccess == true ? true : null,
-
-            // Null would keep the present uplinks.
-            NodeUplinks = request.NodeUplinks ?? (request.AllNodes == true ? ImmutableSortedDictionary<string, string>.Empty : null),
-        };
+        return ForDaemon(request, planned) with { Publish = ports.IsEmpty ? null : ports };
     }
 
     protected override ChangeReceipt Send(CreateNetworkRequest request, bool update, bool dryRun) => Client.CreateNetwork(request, update, dryRun).Value;

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Kcore.Contracts;
 
 namespace Kcore.Transfers.Manifests;
@@ -9,40 +10,24 @@ internal static class NetworkManifest
 {
     public static CreateNetworkRequest Read(string name, Fields spec)
     {
-        string? type = spec.Text("type", "networkType");
-        bool? outboundNat = spec.Flag("enableOutboundNat");
-        var request = new CreateNetworkRequest
-        {
-            Name = name,
-            Type = type,
-            AllNodes = spec.Flag("allNodes"),
-            ExternalIp = spec.Text("externalIp"),
-            GatewayIp = spec.Text("gatewayIp"),
-            InternalNetmask = spec.Text("internalNetmask", "netmask"),
-            VlanId = spec.Number("vlanId") ?? 0,
-            VlanRouter = spec.Text("vlanRouter"),
-            EnableOutboundNat = outboundNat == true,
-            NoOutboundNat = outboundNat == false,
-            TargetNode = spec.Text("targetNode"),
-            Uplink = spec.Text("uplink"),
-            NodeUplinks = spec.Labels("nodeUplinks"),
-            Publish = spec.Texts("publish"),
-            Exclude = spec.Texts("exclude"),
-            Encryption = spec.Text("encryption"),
-            AddressReuse = spec.Text("addressReuse"),
-            EmergencyReserve = spec.Number("emergencyReserve"),
-            Isolated = spec.Flag("isolated"),
-            PublicAccess = spec.Flag("publicAccess"),
-            Dhcp = spec.Flag("dhcp"),
-            Adopt = spec.Text("adopt"),
-            Ipv6 = spec.Flag("ipv6"),
-            Ipv6Prefix = spec.Text("ipv6Prefix"),
-            PodCidr = spec.Text("podCidr"),
-            NodePrefix = spec.Number("nodePrefix"),
-            AllowedTcpPorts = spec.Numbers("allowedTcpPorts"),
-            AllowedUdpPorts = spec.Numbers("allowedUdpPorts"),
-        };
+        CreateNetworkRequest request = NetworkField.With(
+            new CreateNetworkRequest { Name = name }, row => row.IsInManifests ? ValueOf(row, spec) : null);
         spec.End();
-        return request;
+        return request with { NoOutboundNat = spec.Flag("enableOutboundNat") == false };
     }
+
+    private static JsonNode? ValueOf(NetworkField row, Fields spec) => row.Kind switch
+    {
+        NetworkFieldKind.Switch => JsonValue.Create(spec.Flag(row.Member)),
+        NetworkFieldKind.Word => JsonValue.Create(spec.Text(row.Member, row.ManifestAlias)),
+        NetworkFieldKind.Count => JsonValue.Create(spec.Number(row.Member)),
+        NetworkFieldKind.Words => ListOf(spec.Texts(row.Member)?.Select(text => (JsonNode?)text)),
+        NetworkFieldKind.Counts => ListOf(spec.Numbers(row.Member)?.Select(number => (JsonNode?)number)),
+        _ => ObjectOf(spec.Labels(row.Member)),
+    };
+
+    private static JsonArray? ListOf(IEnumerable<JsonNode?>? items) => items is null ? null : new JsonArray([.. items]);
+
+    private static JsonObject? ObjectOf(IEnumerable<KeyValuePair<string, string>>? pairs) =>
+        pairs is null ? null : new JsonObject(pairs.Select(pair => KeyValuePair.Create(pair.Key, (JsonNode?)pair.Value)));
 }

@@ -4,6 +4,7 @@ using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Gossip;
 
@@ -42,8 +43,12 @@ internal sealed class NetworkChanges(NetworkService networks, CatalogHub catalog
         return receipt;
     }
 
-    /// <summary>An older node would refuse the new settings, or would drop the public access of the network from its claim.</summary>
-    private bool CanChange(NodeId keeper, Network network, ChangeNetworkRequest request) =>
-        catalog.Current.Current.Has(keeper, Feature.PublicAccess)
-        || (request is { PublicAccess: null, Encryption: null } && network.Spec.PublicAccess == PublicAccess.Unset);
+    /// <summary>An older node would refuse the settings that it does not know, or would drop them from its claim.</summary>
+    private bool CanChange(NodeId keeper, Network network, ChangeNetworkRequest request)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        bool needsAccess = request is not { PublicAccess: null, Encryption: null } || network.Spec.PublicAccess != PublicAccess.Unset;
+        IEnumerable<Feature> needed = NetworkSetting.FeaturesFor(network.Spec).Concat(NetworkSetting.FeaturesFor(request));
+        return needed.All(feature => now.Has(keeper, feature)) && (!needsAccess || now.Has(keeper, Feature.PublicAccess));
+    }
 }

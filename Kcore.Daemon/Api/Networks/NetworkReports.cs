@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
@@ -116,7 +117,7 @@ internal sealed class NetworkReports(
             : connection?.Uplink ?? spec.UplinkOf(shown)
                 ?? (network.Home != self.Id ? null : link.Gateway ?? options.GatewayInterface ?? link.Advertised.Interface);
         ImmutableArray<PublishedUrls> ports = [.. Published(network, now)];
-        return new NetworkDetail
+        var detail = new NetworkDetail
         {
             Name = network.Name,
             Uid = network.Uid.ToString(),
@@ -152,16 +153,11 @@ internal sealed class NetworkReports(
             VxlanDevice = overlay ? DerivedNames.VxlanDevice(vni) : null,
             Encryption = overlay ? NetworkSpec.NameOf(spec.EncryptionInEffect) : null,
             Mtu = spec.AllNodes ? connection?.Mtu : Mtu(network, parent, link, now),
-            AddressReuse = overlay ? NetworkSpec.NameOf(spec.Reuse) : null,
-            Isolated = overlay ? spec.Isolated : null,
             PublicAccess = PublicNetworks.AccessOf(spec, now),
-            Dhcp = overlay ? spec.Dhcp : null,
-            Adopt = overlay ? NetworkSpec.NameOf(spec.Adoption) : null,
             Ipv6Cidr = network.Prefix6?.ToString(),
             Ipv6Gateway = network.Prefix6 is { } prefix && Gateway(network, now) is { } gateway ? Ipv6.AddressOf(prefix, gateway).ToString() : null,
             Domain = hasDomain ? DerivedNames.Domain(network.Name) : null,
             SearchDomains = hasDomain && ResolvConf.Read().GuestSearch is [_, ..] search ? search : null,
-            EmergencyReserve = overlay ? spec.EmergencyReserve : null,
             NodeSubnet = SubnetOf(network, self.Id, now)?.ToString(),
             NodeIpv6Subnet = Subnet6Of(network, Mtu(network, parent, link, now), now)?.ToString(),
             NodeSubnetUser = SubnetOf(network, self.Id, now) is { } own ? SubnetLoop.UserOf(own) : null,
@@ -177,6 +173,7 @@ internal sealed class NetworkReports(
             ],
             Conflicts = [.. copies.SelectMany(n => n.Fault is { } lost ? n.Losers.Insert(0, lost) : n.Losers)],
         };
+        return NetworkSetting.AddTo(detail, spec);
     }
 
     /// <summary>In a routed network, each node is the gateway of its own subnet. Null while this node has none.</summary>

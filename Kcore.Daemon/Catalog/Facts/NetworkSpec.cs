@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using System.Net;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Facts;
@@ -195,54 +196,23 @@ internal sealed record NetworkSpec
     /// <summary>The fields in which two specifications differ, with both values. The field names are those of the manifest.</summary>
     public ImmutableArray<SpecDifference> DifferencesFrom(NetworkSpec other)
     {
-        ImmutableArray<SpecDifference>.Builder fields = ImmutableArray.CreateBuilder<SpecDifference>();
-        Compare("type", TypeName, other.TypeName);
-        Compare("allNodes", AllNodes ? "true" : "false", other.AllNodes ? "true" : "false");
-        Compare("gatewayIp", HasGateway ? Gateway.ToString() : null, other.HasGateway ? other.Gateway.ToString() : null);
-        Compare("internalNetmask", HasGateway ? Netmask : null, other.HasGateway ? other.Netmask : null);
-        Compare("externalIp", ExternalIp?.ToString(), other.ExternalIp?.ToString());
-        Compare("vlanId", VlanId.ToString(CultureInfo.InvariantCulture), other.VlanId.ToString(CultureInfo.InvariantCulture));
-        Compare("vlanRouter", VlanRouter?.ToString(), other.VlanRouter?.ToString());
-        Compare("enableOutboundNat", OutboundNat ? "true" : "false", other.OutboundNat ? "true" : "false");
-        Compare("targetNode", TargetNode, other.TargetNode);
-        Compare("uplink", Uplink, other.Uplink);
-        Compare("nodeUplinks", NodeUplinks.Text, other.NodeUplinks.Text);
-        Compare("publish", Ports.Text, other.Ports.Text);
-        Compare("exclude", Excluded.Text, other.Excluded.Text);
-        Compare("encryption", EncryptionName, other.EncryptionName);
-        Compare("addressReuse", NameOf(Reuse), NameOf(other.Reuse));
-        Compare("emergencyReserve", EmergencyReserve.ToString(CultureInfo.InvariantCulture), other.EmergencyReserve.ToString(CultureInfo.InvariantCulture));
-        Compare("isolated", Isolated ? "true" : "false", other.Isolated ? "true" : "false");
-        Compare("publicAccess", AllowsPublicAccess?.ToString().ToLowerInvariant(), other.AllowsPublicAccess?.ToString().ToLowerInvariant());
-        Compare("dhcp", Dhcp ? "true" : "false", other.Dhcp ? "true" : "false");
-        Compare("adopt", NameOf(Adoption), NameOf(other.Adoption));
-        Compare("nodePrefix", NodePrefix.ToString(CultureInfo.InvariantCulture), other.NodePrefix.ToString(CultureInfo.InvariantCulture));
-        Compare("ipv6", Text(Prefix6), Text(other.Prefix6));
-        return fields.DrainToImmutable();
-
-        static string Text(IPAddress? prefix) => prefix is null ? "false" : prefix.Equals(IPAddress.IPv6Any) ? "true" : $"{prefix}/{Ipv6.PrefixLength}";
-
-        void Compare(string field, string? mine, string? theirs)
-        {
-            if (!string.Equals(mine, theirs, StringComparison.Ordinal))
-            {
-                fields.Add(new SpecDifference(field, theirs ?? "(none)", mine ?? "(none)") { IsOfLan = AllNodes && other.AllNodes });
-            }
-        }
+        bool isLan = AllNodes && other.AllNodes;
+        return
+        [
+            .. from row in NetworkSetting.All
+               let before = row.Value(other)
+               let after = row.Value(this)
+               where !string.Equals(before, after, StringComparison.Ordinal)
+               let change = row.Field.Change
+               let isChangeable = change == NetworkFieldChange.Changeable || (change == NetworkFieldChange.ChangeableInLan && isLan)
+               select new SpecDifference(row.Member, before ?? "(none)", after ?? "(none)", isChangeable),
+        ];
     }
 }
 
 /// <param name="Field">The name of the field in a manifest.</param>
-internal sealed record SpecDifference(string Field, string From, string To)
+/// <param name="IsChangeable">True if the field can change while guests use the network.</param>
+internal sealed record SpecDifference(string Field, string From, string To, bool IsChangeable)
 {
-    /// <summary>True for a network with <see cref="NetworkSpec.AllNodes"/>. Its subnet is that of the LAN, which can be renumbered.</summary>
-    public bool IsOfLan { get; init; }
-
-    /// <summary>
-    /// True if the field can change while guests use the network. All other fields determine what guests have configured, or the addresses that the log assigns.
-    /// </summary>
-    public bool IsChangeable => Field is "publish" or "externalIp" or "vlanRouter" or "enableOutboundNat" or "isolated" or "dhcp" or "adopt" or "ipv6"
-        or "uplink" or "nodeUplinks" or "publicAccess" or "encryption" || (IsOfLan && Field is "gatewayIp" or "internalNetmask");
-
     public override string ToString() => $"{Field}: {From} -> {To}";
 }

@@ -49,7 +49,6 @@ internal sealed partial class NetworkService
     /// <summary>Returns the request that changes a network as a whole.</summary>
     private CreateNetworkRequest Changed(string? requested, string? targetNode, ChangeNetworkRequest request)
     {
-        IEnumerable<string> added = Rules(request.Publish), removed = Rules(request.Unpublish);
         if (ObjectName.Check(requested, "network") == DefaultName)
         {
             throw Errors.Invalid("network 'default' cannot be changed and forwards no ports", Remedy.ListNetworks);
@@ -59,23 +58,6 @@ internal sealed partial class NetworkService
         CatalogSnapshot snapshot = catalog.Current.Current;
         CreateNetworkRequest now = RequestOf(
             network.Name, PortChecks.Named(network.Spec, snapshot), network.Home is { } home ? snapshot.NameOf(home) : null, snapshot);
-        bool translates = request.EnableOutboundNat ?? now.EnableOutboundNat;
-        return WithUplink(now, request.Uplink, targetNode, snapshot) with
-        {
-            Publish = [.. (now.Publish ?? []).Except(removed).Union(added)],
-            ExternalIp = request.ExternalIp ?? now.ExternalIp,
-            VlanRouter = request.VlanRouter ?? now.VlanRouter,
-            EnableOutboundNat = translates,
-            NoOutboundNat = !translates,
-            Isolated = request.Isolated ?? now.Isolated,
-            PublicAccess = request.PublicAccess ?? now.PublicAccess,
-            Encryption = request.Encryption ?? now.Encryption,
-            Dhcp = request.Dhcp ?? now.Dhcp,
-            Adopt = request.Adopt ?? now.Adopt,
-            Ipv6 = request.Ipv6 ?? (request.Ipv6Prefix is null ? now.Ipv6 : true),
-            Ipv6Prefix = request.Ipv6Prefix ?? (request.Ipv6 == false ? null : now.Ipv6Prefix),
-        };
-
-        static IEnumerable<string> Rules(ImmutableArray<string>? texts) => PublishText.Parse(texts ?? [], [], []).Rules.Select(r => r.ToString());
+        return NetworkRequest.Changed(WithUplink(now, request.Uplink, targetNode, snapshot), request with { Uplink = null });
     }
 }

@@ -39,9 +39,10 @@ internal sealed partial class NetworkService
     /// </summary>
     private static ImmutableArray<string>? WarningsOf(Decision decision, CatalogSnapshot now)
     {
-        if (decision.Spec is not { } spec
-            || (decision.Existing is not null && !decision.Changes.Any(
-                c => c is "ipv6" or "publish" or "externalIp" or "vlanRouter" or "nodes" or "publicAccess" or "encryption")))
+        bool isRelevant = decision.Existing is null
+            || decision.Changes.Any(c => c is "publish" or "externalIp" or "nodes" or "publicAccess" or "encryption")
+            || NetworkSetting.All.Any(row => row.Needs is not null && decision.Changes.Contains(row.Member));
+        if (decision.Spec is not { } spec || !isRelevant)
         {
             return null;
         }

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 
@@ -10,49 +9,41 @@ namespace Kcore.Daemon.Catalog.Validation;
 /// </summary>
 internal static class KctlCommand
 {
-    /// <summary>The command that creates a network with this specification.</summary>
+    /// <summary>The command that creates a network with this specification. Null if only a manifest can express it.</summary>
     /// <param name="targetNode">Name of the node that has the network. Null for an overlay on all nodes.</param>
-    public static Remedy? Of(string name, NetworkSpec spec, string? targetNode) =>
-        Of(NetworkRequest.Of(name, spec, targetNode) with
-        {
-            GatewayIp = spec.HasGateway ? $"{spec.Gateway}/{spec.PrefixLength}" : null,
-            InternalNetmask = null,
-        });
+    public static Remedy? Of(string name, NetworkSpec spec, string? targetNode)
+    {
+        CreateNetworkRequest request = NetworkRequest.Of(name, spec, targetNode);
+        string? gateway = request.GatewayIp is null ? null : $"{request.GatewayIp}/{spec.PrefixLength}";
+        return spec.NodeUplinks.Entries.IsEmpty ? Of(request with { GatewayIp = gateway, InternalNetmask = null }) : null;
+    }
 
     /// <returns>Null if only a manifest can express the request.</returns>
-    public static Remedy? Of(CreateNetworkRequest request) =>
-        request.AllowedTcpPorts is { IsDefaultOrEmpty: false } || request.AllowedUdpPorts is { IsDefaultOrEmpty: false }
-        || request.NodeUplinks is { IsEmpty: false }
-        ? null
-        : Text(
-        [
-            "kctl", "create", "network", request.Name,
-            .. Option("--type", request.Type),
-            .. Flag("--all-nodes", request.AllNodes),
-            .. Option("--gateway-ip", request.GatewayIp),
-            .. Option("--internal-netmask", request.InternalNetmask),
-            .. Option("--pod-cidr", request.PodCidr),
-            .. Option("--node-prefix", request.NodePrefix?.ToString(CultureInfo.InvariantCulture)),
-            .. Option("--external-ip", request.ExternalIp),
-            .. Option("--vlan-id", request.VlanId == 0 ? null : request.VlanId.ToString(CultureInfo.InvariantCulture)),
-            .. Option("--vlan-router", request.VlanRouter),
-            .. Flag("--enable-outbound-nat", request.EnableOutboundNat && string.Equals(request.Type?.Trim(), "bridge", StringComparison.OrdinalIgnoreCase)),
-            .. Flag("--no-outbound-nat", request.NoOutboundNat),
-            .. Option("--target-node", request.TargetNode),
-            .. Option("--uplink", request.Uplink),
-            .. Flag("--move-host-ip", request.MoveHostIp),
-            .. (request.Publish ?? []).SelectMany(rule => Option("--publish", rule)),
-            .. (request.Exclude ?? []).SelectMany(range => Option("--exclude", range)),
-            .. Option("--encryption", request.Encryption),
-            .. Option("--address-reuse", request.AddressReuse),
-            .. Option("--emergency-reserve", request.EmergencyReserve?.ToString(CultureInfo.InvariantCulture)),
-            .. Flag("--isolated", request.Isolated),
-            .. Flag("--public-access", request.PublicAccess),
-            .. Flag("--dhcp", request.Dhcp),
-            .. Option("--adopt", request.Adopt),
-            .. Flag("--ipv6", request.Ipv6 == true && string.IsNullOrWhiteSpace(request.Ipv6Prefix)),
-            .. Option("--ipv6-prefix", request.Ipv6Prefix),
-        ]);
+    public static Remedy? Of(CreateNetworkRequest request)
+    {
+        // Leave out the flags that the type or another flag implies.
+        bool isBridge = string.Equals(request.Type?.Trim(), "bridge", StringComparison.OrdinalIgnoreCase);
+        CreateNetworkRequest needed = request with
+        {
+            EnableOutboundNat = request.EnableOutboundNat && isBridge,
+            Ipv6 = string.IsNullOrWhiteSpace(request.Ipv6Prefix) ? request.Ipv6 : null,
+        };
+        List<string> words = ["kctl", "create", "network", request.Name];
+        foreach (NetworkField row in NetworkField.All)
+        {
+            foreach (string value in row.WordsIn(needed))
+            {
+                if (row.Flag is null)
+                {
+                    return null;
+                }
+
+                words.AddRange(row.Kind == NetworkFieldKind.Switch ? [row.Flag] : Option(row.Flag, value));
+            }
+        }
+
+        return Text(words);
+    }
 
     /// <returns>Null if the command would need a file or other options than kctl has.</returns>
     public static Remedy? Of(CreateVmRequest request)

@@ -36,26 +36,10 @@ internal static class NetworkRequest
         }
 
         NetworkType type = Type(request.Type);
-        if (request.PodCidr is not null || request.NodePrefix is not null)
-        {
-            throw Invalid(
-                "only a routed network takes pod-cidr and node-prefix",
-                next: Remedy.Declare($"kctl create network {name} --type routed --pod-cidr {request.PodCidr ?? RoutedRequest.Example}"));
-        }
-
+        CheckFieldsOf(NetworkSetting.TypeOf(type), request);
         if (request.EnableOutboundNat && request.NoOutboundNat)
         {
             throw Invalid("--enable-outbound-nat and --no-outbound-nat exclude each other", "outbound NAT is on unless the type is bridge", KctlCommand.Of(request with { EnableOutboundNat = false, NoOutboundNat = false }));
-        }
-
-        if (request.VlanId is < 0 or > 4094)
-        {
-            throw Invalid($"vlan-id must be between 0 and 4094", $"vlan-id: {request.VlanId}");
-        }
-
-        if (type == NetworkType.Vxlan && request.VlanId != 0)
-        {
-            throw Invalid("a vxlan network takes no vlan-id: its frames travel inside UDP", $"vlan-id: {request.VlanId}", KctlCommand.Of(request with { VlanId = 0 }));
         }
 
         bool hasGateway = !string.IsNullOrWhiteSpace(request.GatewayIp);
@@ -68,8 +52,6 @@ internal static class NetworkRequest
         }
 
         (uint gateway, int prefix) = hasGateway ? Gateway(request, request.GatewayIp!.Trim(), request.InternalNetmask) : (0u, UnknownPrefix);
-        bool isOnVlan = type == NetworkType.Nat && request.VlanId != 0;
-        (IPAddress? external, int externalPrefix) = External(request, isOnVlan);
         uint mask = Ipv4.Mask(prefix);
         if (hasGateway && ((gateway & ~mask) == 0 || (gateway & ~mask) == ~mask))
         {
@@ -83,157 +65,138 @@ internal static class NetworkRequest
             throw Invalid("gateway-ip is not an address that a host can have", $"gateway-ip: {Ipv4.ToAddress(gateway)}");
         }
 
-        string? target = string.IsNullOrWhiteSpace(request.TargetNode) ? null : request.TargetNode.Trim();
-        string? uplink = Uplink(request.Uplink);
-        if (uplink is not null && (type == NetworkType.Vxlan || (type == NetworkType.Nat && request.VlanId == 0)))
+        var bare = new NetworkSpec { Type = type, Gateway = Ipv4.ToAddress(gateway), PrefixLength = prefix, OutboundNat = true };
+        if (MeshPool.Overlaps(bare.Subnet))
         {
-            throw Invalid($"a {NetworkSpec.NameOf(type)} network {(type == NetworkType.Nat ? "without vlan-id " : "")}takes no uplink", $"uplink: {uplink}", KctlCommand.Of(request with { Uplink = null }));
+            throw Invalid($"{MeshPool.Text} is reserved for the tunnel addresses of encrypted networks", $"subnet: {bare.Subnet}");
         }
 
-        PortRules ports = PublishText.Parse(request.Publish ?? [], request.AllowedTcpPorts ?? [], request.AllowedUdpPorts ?? []);
-        if (!ports.Rules.IsEmpty)
-        {
-            CheckPorts(request, type, ports);
-        }
-
-        ImmutableArray<string> exclude = request.Exclude is { IsDefaultOrEmpty: false } given ? given : [];
-        AddressReuse reuse = Reuse(request.AddressReuse);
-        Adoption adoption = AdoptionOf(request.Adopt);
-        Encryption encryption = string.IsNullOrWhiteSpace(request.Encryption) ? Encryption.None : EncryptionOf(request.Encryption);
-        int reserve = request.EmergencyReserve ?? 0;
-        if (reserve is < 0 or > NetworkSpec.EmergencyReserveMax)
-        {
-            throw Invalid($"emergency-reserve must be between 0 and {NetworkSpec.EmergencyReserveMax}: this is the number for each node", $"emergency-reserve: {reserve}");
-        }
-
-        (string Field, string? Value, string Reason, CreateNetworkRequest Instead)[] onlyOverlays =
-        [
-            ("exclude", exclude.IsEmpty ? null : Shown(exclude[0] ?? ""), "the cluster does not assign the addresses", request with { Exclude = null }),
-            ("address-reuse", reuse == AddressReuse.Never ? null : NetworkSpec.NameOf(reuse), "the cluster does not assign the addresses", request with { AddressReuse = null }),
-            ("isolated", request.Isolated == true ? "true" : null, "guests can be reached from their own host only", request with { Type = "vxlan" }),
-            ("adopt", adoption == Adoption.Any ? null : NetworkSpec.NameOf(adoption), "devices of other programs work without it", request with { Adopt = null }),
-            ("emergency-reserve", reserve == 0 ? null : $"{reserve}", "guests get their addresses without a quorum", request with { EmergencyReserve = null }),
-            ("encryption", encryption == Encryption.None ? null : NetworkSpec.NameOf(encryption), "frames leave the host unchanged", request with { Type = "vxlan" }),
-        ];
-        if (type != NetworkType.Vxlan && Array.Find(onlyOverlays, o => o.Value is not null) is { Field: { } field } wrong)
-        {
-            throw Invalid($"only a vxlan network takes {field}: on other networks {wrong.Reason}", $"{field}: {wrong.Value}", KctlCommand.Of(wrong.Instead));
-        }
-
-        if (request.PublicAccess == true && (type != NetworkType.Vxlan || request.Isolated == true))
-        {
-            throw Invalid(
-                "only a vxlan or routed network that is not isolated takes public-access",
-                next: KctlCommand.Of(request with { PublicAccess = null }));
-        }
-
-        if (type == NetworkType.Bridge && request.Dhcp == true)
-        {
-            throw Invalid("a bridge network has no DHCP server of Kcore: its guests use the one of the uplink's network", next: KctlCommand.Of(request with { Dhcp = null }));
-        }
-
-        if (type == NetworkType.Bridge && request.EnableOutboundNat && (uplink != NetworkSpec.NoUplink || request.VlanId != 0))
-        {
-            throw Invalid(
-                "a bridge network with an uplink has no outbound NAT: its guests are on the uplink's own network",
-                "with --uplink none, guests are in no LAN and can have outbound NAT",
-                KctlCommand.Of(uplink is null && request.VlanId == 0
-                    ? request with { Uplink = NetworkSpec.NoUplink } : request with { EnableOutboundNat = false }));
-        }
-
-        if (type == NetworkType.Nat && request.NoOutboundNat)
-        {
-            throw Invalid("a nat network always has outbound NAT", "a vxlan or bridge network can be without it", KctlCommand.Of(request with { Type = "vxlan" }));
-        }
-
-        var spec = new NetworkSpec
-        {
-            Type = type,
-            Gateway = Ipv4.ToAddress(gateway),
-            PrefixLength = prefix,
-            ExternalIp = external,
-            ExternalPrefix = externalPrefix,
-            VlanId = request.VlanId,
-            OutboundNat = type == NetworkType.Bridge ? request.EnableOutboundNat : !request.NoOutboundNat,
-            TargetNode = target,
-            Uplink = uplink,
-            AllNodes = request.AllNodes == true,
-            Ports = ports,
-            Encryption = encryption,
-            Reuse = reuse,
-            EmergencyReserve = reserve,
-            Isolated = request.Isolated == true,
-            PublicAccess = type == NetworkType.Vxlan ? PublicAccessOf(request) : PublicAccess.Unset,
-            Dhcp = type == NetworkType.Vxlan && request.Dhcp == true,
-            Adoption = adoption,
-            Prefix6 = Ipv6Request.PrefixOf(request, type),
-        };
-        if (MeshPool.Overlaps(spec.Subnet))
-        {
-            throw Invalid($"{MeshPool.Text} is reserved for the tunnel addresses of encrypted networks", $"subnet: {spec.Subnet}");
-        }
-
-        spec = spec with { Excluded = ExcludeText.Parse(exclude, spec.Subnet, spec.Gateway), VlanRouter = VlanRequest.RouterOf(request, spec) };
+        NetworkSpec spec = NetworkSetting.Wanted(bare, request);
+        CheckCombinations(request, spec);
+        CheckPorts(request, spec);
         CheckReserve(request, spec);
         return (name, spec);
     }
 
     /// <summary>The reverse of <see cref="Check"/>: returns the request that creates a network with this specification.</summary>
     /// <param name="targetNode">Name of the node that has the network. Null for an overlay on all nodes.</param>
-    public static CreateNetworkRequest Of(string name, NetworkSpec spec, string? targetNode) => spec.IsRouted ? RoutedRequest.Of(name, spec, targetNode) : new()
+    public static CreateNetworkRequest Of(string name, NetworkSpec spec, string? targetNode) =>
+        NetworkSetting.RequestFor(name, spec with { TargetNode = targetNode });
+
+    /// <summary>Returns the request that describes a network after a change.</summary>
+    /// <exception cref="RefusedException">The change has an invalid port rule.</exception>
+    public static CreateNetworkRequest Changed(CreateNetworkRequest present, ChangeNetworkRequest change)
     {
-        Name = name,
-        Type = spec.TypeName,
-        AllNodes = spec.AllNodes ? true : null,
-        GatewayIp = spec.HasGateway ? spec.Gateway.ToString() : null,
-        InternalNetmask = spec.HasGateway ? spec.Netmask : null,
-        ExternalIp = spec.ExternalIp is null ? null : spec.ExternalPrefix == 0 ? spec.ExternalIp.ToString() : $"{spec.ExternalIp}/{spec.ExternalPrefix}",
-        VlanId = spec.VlanId,
-        VlanRouter = spec.VlanRouter?.ToString(),
-        EnableOutboundNat = spec.OutboundNat,
-        NoOutboundNat = !spec.OutboundNat,
-        TargetNode = targetNode,
-        Uplink = spec.Uplink,
-        Publish = NullIfEmpty<string>([.. spec.Ports.Rules.Where(r => r.Nic is not null).Select(r => r.ToString())]),
-        AllowedTcpPorts = NullIfEmpty(spec.Ports.Allowed(TransportProtocol.Tcp)),
-        AllowedUdpPorts = NullIfEmpty(spec.Ports.Allowed(TransportProtocol.Udp)),
-        Exclude = NullIfEmpty<string>([.. spec.Excluded.Ranges.Select(r => r.ToString())]),
-        Encryption = spec.Type == NetworkType.Vxlan ? spec.EncryptionName : null,
-        AddressReuse = spec.Reuse == AddressReuse.Never ? null : NetworkSpec.NameOf(spec.Reuse),
-        EmergencyReserve = spec.EmergencyReserve == 0 ? null : spec.EmergencyReserve,
-        Isolated = spec.Isolated ? true : null,
-        PublicAccess = spec.PublicAccess == PublicAccess.Open ? true : null,
-        Dhcp = spec.Dhcp ? true : null,
-        Adopt = spec.Adoption == Adoption.Any ? null : NetworkSpec.NameOf(spec.Adoption),
-        Ipv6 = spec.Prefix6 is null ? null : true,
-        Ipv6Prefix = Ipv6Request.TextOf(spec.Prefix6),
-    };
+        CreateNetworkRequest kept = change.Ipv6 == false ? present with { Ipv6Prefix = null } : present;
+        CreateNetworkRequest changed = NetworkField.With(kept, change);
+        return changed with
+        {
+            Publish = [.. (present.Publish ?? []).Except(Rules(change.Unpublish)).Union(Rules(change.Publish))],
+            NoOutboundNat = !changed.EnableOutboundNat,
+        };
 
-    public static PublicAccess PublicAccessOf(CreateNetworkRequest request) =>
-        request.PublicAccess == true ? PublicAccess.Open : PublicAccess.Closed;
+        static IEnumerable<string> Rules(ImmutableArray<string>? texts) =>
+            PublishText.Parse(texts ?? [], [], []).Rules.Select(rule => rule.ToString());
+    }
 
-    private static ImmutableArray<T>? NullIfEmpty<T>(ImmutableArray<T> list) => list.IsEmpty ? null : list;
+    /// <summary>Returns the name of a field in errors: its flag without the dashes, or its name in manifests.</summary>
+    public static string NameOf(NetworkField field) => field.Flag?.TrimStart('-') ?? field.Member;
 
     /// <exception cref="RefusedException">InvalidArgument, with the possible values.</exception>
     public static Encryption EncryptionOf(string text) => NetworkSpec.EncryptionOf(text.Trim().ToLowerInvariant())
         ?? throw Invalid("encryption must be one of none, wireguard", $"encryption: {Shown(text)}");
 
-    private static void CheckPorts(CreateNetworkRequest request, NetworkType type, PortRules ports)
+    /// <summary>Reads the external address. Its prefix length counts only on a VLAN, where Kcore assigns the address.</summary>
+    public static NetworkSpec WithExternalIp(NetworkSpec spec, CreateNetworkRequest request)
     {
-        if (type == NetworkType.Bridge)
+        if (string.IsNullOrWhiteSpace(request.ExternalIp))
+        {
+            return spec;
+        }
+
+        string text = request.ExternalIp.Trim();
+        string[] parts = text.Split('/', 2);
+        IPAddress address = Address("external-ip", parts[0]);
+        int prefix = parts.Length > 1
+            ? Prefix("external-ip", text, parts[1], KctlCommand.Of(request with { ExternalIp = $"{address}/{DefaultPrefix}" }))
+            : DefaultPrefix;
+        bool isAssigned = spec.Type == NetworkType.Nat && request.VlanId != 0 && !address.Equals(IPAddress.Any);
+        return spec with { ExternalIp = address, ExternalPrefix = isAssigned ? prefix : 0 };
+    }
+
+    public static string? UplinkOf(string? text)
+    {
+        if (string.IsNullOrWhiteSpace(text))
+        {
+            return null;
+        }
+
+        return DeviceName.IsUsable(text.Trim()) ? text.Trim() : throw Invalid(
+            $"uplink must be a device name of 1 to {DeviceName.MaxLength} letters, digits, '.', '-' or '_'", $"uplink: {Shown(text)}");
+    }
+
+    /// <summary>Shortens a value for an error.</summary>
+    public static string Shown(string text) => text.Length <= 64 ? text : text[..64] + "…";
+
+    /// <summary>Refuses the fields that a type does not take.</summary>
+    private static void CheckFieldsOf(NetworkTypes type, CreateNetworkRequest request)
+    {
+        foreach (NetworkField row in NetworkField.All.Where(row => !row.Types.HasFlag(type)))
+        {
+            string? value = row.WordsIn(request).FirstOrDefault();
+            if (value is null || string.Equals(value, row.Neutral, StringComparison.OrdinalIgnoreCase))
+            {
+                continue;
+            }
+
+            string takers = row.Types.ToString().ToLowerInvariant().Replace(", ", " or ", StringComparison.Ordinal);
+            string reason = row.Reason is null ? "" : $": {row.Reason}";
+            CreateNetworkRequest instead = row.SuggestedType is { } other
+                ? NetworkField.Restricted(request with { Type = other.ToString().ToLowerInvariant() }, other)
+                : NetworkField.Restricted(request, type);
+            throw Invalid(
+                $"only a {takers} network takes {NameOf(row)}{reason}", $"{NameOf(row)}: {Shown(value)}", KctlCommand.Of(instead));
+        }
+    }
+
+    /// <summary>Refuses the settings that exclude each other.</summary>
+    private static void CheckCombinations(CreateNetworkRequest request, NetworkSpec spec)
+    {
+        if (spec is { Type: NetworkType.Nat, VlanId: 0, Uplink: not null })
         {
             throw Invalid(
-                "a bridge network forwards no ports: its guests are reached at their own addresses",
-                $"publish: {ports.Text}",
-                KctlCommand.Of(request with { Publish = null }));
+                "a nat network without vlan-id takes no uplink", $"uplink: {spec.Uplink}", KctlCommand.Of(request with { Uplink = null }));
         }
 
-        if (type == NetworkType.Vxlan && ports.Rules.FirstOrDefault(r => r.Nic is null) is { } open)
+        if (spec is { PublicAccess: PublicAccess.Open, Isolated: true })
         {
-            throw Invalid("only a nat network takes allowedTcpPorts and allowedUdpPorts", $"publish names the guest: {open.Port}:NIC:{open.Port}/{open.ProtocolName}");
+            throw Invalid(
+                "only a vxlan or routed network that is not isolated takes public-access",
+                next: KctlCommand.Of(request with { PublicAccess = null }));
         }
 
-        if (type == NetworkType.Vxlan && request.Isolated == true)
+        if (spec is { Type: NetworkType.Bridge, OutboundNat: true } && (spec.Uplink != NetworkSpec.NoUplink || spec.VlanId != 0))
+        {
+            throw Invalid(
+                "a bridge network with an uplink has no outbound NAT: its guests are on the uplink's own network",
+                "with --uplink none, guests are in no LAN and can have outbound NAT",
+                KctlCommand.Of(spec is { Uplink: null, VlanId: 0 }
+                    ? request with { Uplink = NetworkSpec.NoUplink } : request with { EnableOutboundNat = false }));
+        }
+
+        if (spec is { Type: NetworkType.Nat, OutboundNat: false })
+        {
+            throw Invalid(
+                "a nat network always has outbound NAT",
+                "a vxlan or bridge network can be without it",
+                KctlCommand.Of(request with { Type = "vxlan" }));
+        }
+    }
+
+    private static void CheckPorts(CreateNetworkRequest request, NetworkSpec spec)
+    {
+        PortRules ports = spec.Ports;
+        if (spec.Isolated && !ports.Rules.IsEmpty)
         {
             throw Invalid(
                 "an isolated network forwards no ports: hosts do not pass packets on to its guests",
@@ -241,7 +204,7 @@ internal static class NetworkRequest
                 KctlCommand.Of(request with { Isolated = null }));
         }
 
-        if (type == NetworkType.Nat && ports.Rules.FirstOrDefault(r => r.Host is not null) is { } rule)
+        if (spec.Type == NetworkType.Nat && ports.Rules.FirstOrDefault(r => r.Host is not null) is { } rule)
         {
             throw Invalid("a nat network is on one host, so its port rules name none", $"publish: {rule}", KctlCommand.Of(request with { Publish = [.. ports.Rules.Select(r => (r with { Host = null }).ToString())] }));
         }
@@ -269,46 +232,12 @@ internal static class NetworkRequest
         }
     }
 
-    /// <summary>Parses the external address. Its prefix length counts only on a VLAN, where Kcore assigns the address. The default is 24.</summary>
-    private static (IPAddress? Address, int Prefix) External(CreateNetworkRequest request, bool isOnVlan)
-    {
-        if (request.ExternalIp is not { } text || string.IsNullOrWhiteSpace(text))
-        {
-            return (null, 0);
-        }
-
-        string[] parts = text.Trim().Split('/', 2);
-        IPAddress address = Address("external-ip", parts[0]);
-        int prefix = parts.Length > 1 ? Prefix("external-ip", text.Trim(), parts[1], KctlCommand.Of(request with { ExternalIp = $"{address}/{DefaultPrefix}" })) : DefaultPrefix;
-        return (address, isOnVlan && !address.Equals(IPAddress.Any) ? prefix : 0);
-    }
-
-    private static string? Uplink(string? text) =>
-        string.IsNullOrWhiteSpace(text) ? null
-        : DeviceName.IsUsable(text.Trim()) ? text.Trim()
-        : throw Invalid($"uplink must be a device name of 1 to {DeviceName.MaxLength} letters, digits, '.', '-' or '_'", $"uplink: {Shown(text)}");
-
     private static NetworkType Type(string? text) => (text ?? "nat").Trim().ToLowerInvariant() switch
     {
         "" or "nat" => NetworkType.Nat,
         "bridge" => NetworkType.Bridge,
         "vxlan" or "overlay" => NetworkType.Vxlan,
         _ => throw Invalid("type must be one of nat, bridge, vxlan, routed", $"type: {Shown(text!)}"),
-    };
-
-    private static Adoption AdoptionOf(string? text) => (text ?? "").Trim().ToLowerInvariant() switch
-    {
-        "" or "any" => Adoption.Any,
-        "reserved" => Adoption.Reserved,
-        "off" or "none" => Adoption.Off,
-        _ => throw Invalid("adopt must be one of any, reserved, off", $"adopt: {Shown(text!)}"),
-    };
-
-    private static AddressReuse Reuse(string? text) => (text ?? "").Trim().ToLowerInvariant() switch
-    {
-        "" or "never" => AddressReuse.Never,
-        "quarantine" => AddressReuse.Quarantine,
-        _ => throw Invalid("address-reuse must be one of never, quarantine", $"address-reuse: {Shown(text!)}"),
     };
 
     /// <summary>Parses the gateway and the netmask. The prefix length can be part of either, as in <c>10.250.0.1/24</c>.</summary>
@@ -362,8 +291,6 @@ internal static class NetworkRequest
     private static IPAddress Address(string field, string text) => Ipv4Text.TryParse(text.Trim(), out IPAddress? address)
         ? address
         : throw Invalid($"{field} is not an IPv4 address", $"{field}: {Shown(text.Trim())}");
-
-    private static string Shown(string text) => text.Length <= 64 ? text : text[..64] + "…";
 
     private static RefusedException Invalid(string message, string? detail = null, Remedy? next = null) =>
         Errors.Invalid(message, next, detail is null ? [] : [detail]);

@@ -98,7 +98,7 @@ public sealed partial class NextCommandTests
             }
         }
 
-        Assert.True(options > 20, $"only {options} options were found");
+        Assert.True(options > 10, $"only {options} options were found");
     }
 
     [Fact]

@@ -138,6 +138,16 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Another_prefix_length_of_the_external_address_is_a_change()
+    {
+        await _service.CreateAsync(Lan with { ExternalIp = "192.0.2.77/24", VlanId = 100, Uplink = "eth0" }, updates: false, default);
+        ChangeReceipt receipt = await _service.ChangeAsync("lan", null, new ChangeNetworkRequest { ExternalIp = "192.0.2.77/23" }, default);
+
+        Assert.Equal("externalIp", Assert.Single(receipt.Changes!.Value));
+        Assert.Equal(23, Assert.Single(View.LocalNetworks).Spec.ExternalPrefix);
+    }
+
+    [Fact]
     public async Task A_VLAN_without_a_router_names_the_way_out_and_can_get_a_router_later()
     {
         ChangeReceipt created = await _service.CreateAsync(Lan with { ExternalIp = "192.168.100.10", VlanId = 100, Uplink = "eth0" }, updates: false, default);

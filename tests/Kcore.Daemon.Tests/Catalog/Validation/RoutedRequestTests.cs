@@ -33,7 +33,7 @@ public sealed class RoutedRequestTests
     {
         NetworkSpec spec = RoutedRequest.Check("pods", Good with { NodePrefix = 26, NoOutboundNat = true });
 
-        Assert.Equal(spec, RoutedRequest.Check("pods", RoutedRequest.Of("pods", spec, targetNode: null)));
+        Assert.Equal(spec, RoutedRequest.Check("pods", NetworkRequest.Of("pods", spec, targetNode: null)));
     }
 
     [Theory]
@@ -44,7 +44,7 @@ public sealed class RoutedRequestTests
         NetworkSpec spec = RoutedRequest.Check("pods", Good with { Ipv6 = true, Ipv6Prefix = prefix });
 
         Assert.Equal(stored, spec.Prefix6!.ToString());
-        Assert.Equal(spec, RoutedRequest.Check("pods", RoutedRequest.Of("pods", spec, targetNode: null)));
+        Assert.Equal(spec, RoutedRequest.Check("pods", NetworkRequest.Of("pods", spec, targetNode: null)));
         RefusedException refused = Assert.Throws<RefusedException>(() => RoutedRequest.Check("pods", Good with { Ipv6Prefix = "2001:db8::/56" }));
         Assert.Contains("--pod-cidr 10.244.0.0/16", refused.Problem.Next, StringComparison.Ordinal);
     }

@@ -1,0 +1,53 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Kcore.Contracts;
+
+namespace Kcore.Ctl.Commands;
+
+/// <summary>The options of a command for the <see cref="NetworkField"/>s.</summary>
+internal sealed class NetworkFlags
+{
+    private readonly OrderedDictionary<string, Option> _options = new(StringComparer.Ordinal);
+
+    private NetworkFlags(bool isChange)
+    {
+        foreach (NetworkField row in NetworkField.All)
+        {
+            string? help = isChange ? row.ChangeHelp : row.Help;
+            if (row.Flag is null || help is null)
+            {
+                continue;
+            }
+
+            Option option = row.Kind switch
+            {
+                NetworkFieldKind.Switch when isChange => new Option<bool?>(row.Flag),
+                NetworkFieldKind.Switch => new Option<bool>(row.Flag),
+                NetworkFieldKind.Count => new Option<int?>(row.Flag),
+                NetworkFieldKind.Words => new Option<string[]>(row.Flag),
+                _ => new Option<string?>(row.Flag),
+            };
+            option.Description = help;
+            option.HelpName = row.Placeholder;
+            _options.Add(row.Member, option);
+        }
+    }
+
+    public IEnumerable<Option> Options => _options.Values;
+
+    /// <summary>A switch that is off is left out of the request.</summary>
+    public static NetworkFlags ForCreation() => new(isChange: false);
+
+    /// <summary>A switch that is off is sent as false.</summary>
+    public static NetworkFlags ForChange() => new(isChange: true);
+
+    public T AddTo<T>(T request, ParseResult parsed) => NetworkField.With(request, row => _options.GetValueOrDefault(row.Member) switch
+    {
+        Option<bool> flag when parsed.GetValue(flag) => JsonValue.Create(true),
+        Option<bool?> flag => JsonValue.Create(parsed.GetValue(flag)),
+        Option<int?> count => JsonValue.Create(parsed.GetValue(count)),
+        Option<string?> word => JsonValue.Create(parsed.GetValue(word)),
+        Option<string[]> list when parsed.GetValue(list) is [_, ..] words => new JsonArray([.. words.Select(word => (JsonNode?)word)]),
+        _ => (JsonNode?)null,
+    });
+}
