@@ -105,6 +105,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
 
     public static readonly Feature IsolationReports = new(Unreleased, "does not report that it has lost the advertised network");
     public static readonly Feature PublicAccess = new(Unreleased, "does not close networks to its public NICs");
+    public static readonly Feature AddressChanges = new(Unreleased, "cannot change the address of a VM");
     public static readonly Feature RootMarks = new(Unreleased, "does not recognise a directory that two nodes share");
     public static readonly Feature FailoverCauses = new(Unreleased, "accepts no automatic failover from an unreadable or missing disk");
 

@@ -146,7 +146,7 @@ public sealed record VmNicRequest
     /// <summary>If null, the MAC address is derived from the VM's name.</summary>
     public string? MacAddress { get; init; }
 
-    /// <summary>The requested address. Null allocates the next free address.</summary>
+    /// <summary>The requested address. Null allocates the next free one for a new NIC. A change counts from the next start.</summary>
     public string? Ip { get; init; }
 
     /// <summary>Whether the guest may send with other MAC and IP addresses, as a router does. Null means no for a new NIC, and no change otherwise.</summary>
@@ -246,10 +246,13 @@ public sealed record SetVmRequest
     public string? Vlans { get; init; }
 
     /// <summary>
-    /// The network or the MAC address of the NIC for <see cref="AllowSpoofing"/>, <see cref="Vlans"/>, <see cref="Link"/> and <see cref="NicModel"/>. Null
-    /// means all NICs, and for a list of VLANs the only NIC that can have some.
+    /// The network or the MAC address of the NIC for <see cref="Ip"/>, <see cref="AllowSpoofing"/>, <see cref="Vlans"/>,
+    /// <see cref="Link"/> and <see cref="NicModel"/>. Null means all NICs, and for a list of VLANs the only NIC that can have some.
     /// </summary>
     public string? Network { get; init; }
+
+    /// <summary>Sets <see cref="VmNicRequest.Ip"/>, from the next start. A VM with several NICs needs <see cref="Network"/>.</summary>
+    public string? Ip { get; init; }
 
     /// <summary>Sets <see cref="VmNicRequest.Link"/>. It takes effect at once.</summary>
     public string? Link { get; init; }

@@ -164,6 +164,9 @@ public sealed record VmNicInfo(string Network, string Mac, string? Address, stri
     /// <summary>The name of the NIC if it differs from that of the VM, because the VM got it as a further NIC on this network.</summary>
     public string? Name { get; init; }
 
+    /// <summary>The address that the NIC gets at the next start of the VM. Null if it keeps its address.</summary>
+    public string? NextAddress { get; init; }
+
     /// <summary><c>down</c> if the cable is unplugged. Otherwise null.</summary>
     public string? Link { get; init; }
 

@@ -21,12 +21,20 @@ internal static class CloneVm
             Description = "use this network instead of those of the original; repeatable, once for each NIC",
             HelpName = "NETWORK",
         };
+        var ips = new Option<string[]>("--ip")
+        {
+            Description = "address on the first network. Repeat the flag for the second one",
+            HelpName = "IPV4",
+        };
         var command = new CommandWithExamples(
             "vm",
             "Create a VM with the disks and settings of another one, which keeps running. "
                 + "If its guest may keep a static address of the original, the clone starts disconnected.",
             "kctl clone vm web-01 web-02",
-            "kctl clone vm web-01/before-upgrade --as test-01 --network lab --stopped") { source, name, other, target, stopped, cpus, memory, networks };
+            "kctl clone vm web-01/before-upgrade --as test-01 --network lab --stopped")
+        {
+            source, name, other, target, stopped, cpus, memory, networks, ips,
+        };
         return command.Does(open, (parsed, session) =>
         {
             string original = parsed.Required(source);
@@ -39,7 +47,7 @@ internal static class CloneVm
                     Remedy.Run($"kctl clone vm {CommandText.Quoted(original)} {CommandText.Quoted(suggested)}")),
                 Cpu = parsed.GetValue(cpus),
                 MemoryBytes = Sizes.Parse(memory.Name, parsed.GetValue(memory), ByteSize.MiB),
-                Nics = parsed.GetValue(networks) is { Length: > 0 } chosen ? [.. chosen.Select(network => new VmNicRequest { Network = network })] : null,
+                Nics = NicFlags.Read(session, original, parsed.GetValue(networks) ?? [], parsed.GetValue(ips) ?? [], macs: []),
                 DesiredState = parsed.GetValue(stopped) ? "stopped" : null,
             };
             Reply<VmReceipt> receipt = Send(session, original, settings, GivenText.Of(parsed.GetValue(target)), allowSpoofing: null);

@@ -173,7 +173,7 @@ internal sealed class CreateVm
         return plain with
         {
             Labels = NoteOptions.Read(parsed, _labels),
-            Nics = Nics(parsed),
+            Nics = Nics(session, parsed),
             Disks = parsed.GetValue(_from) is not null ? null
                 : string.IsNullOrWhiteSpace(image) ? isos is not null || plain.Os is not null ? null
                     : throw CommandFailure.Invalid(
@@ -192,27 +192,12 @@ internal sealed class CreateVm
         };
     }
 
-    private ImmutableArray<VmNicRequest>? Nics(ParseResult parsed)
+    private ImmutableArray<VmNicRequest>? Nics(Session session, ParseResult parsed)
     {
-        string[] networks = parsed.GetValue(_networks) ?? [], ips = parsed.GetValue(_ips) ?? [], macs = parsed.GetValue(_macs) ?? [];
-        int count = Math.Max(networks.Length, 1);
-        if (ips.Length > count || macs.Length > count)
-        {
-            throw CommandFailure.Invalid(
-                $"{(ips.Length > count ? "--ip" : "--mac")} is given {Math.Max(ips.Length, macs.Length)} times for {count} network{(count == 1 ? "" : "s")}",
-                Remedy.Declare("kctl create vm --help"),
-                "the first --ip and the first --mac are for the first --network");
-        }
-
+        string[] networks = parsed.GetValue(_networks) ?? [];
+        ImmutableArray<VmNicRequest>? nics =
+            NicFlags.Read(session, parsed.GetValue(_from), networks, parsed.GetValue(_ips) ?? [], parsed.GetValue(_macs) ?? []);
         ImmutableArray<string?> vlans = TrunkCommands.ByNetwork(parsed, _vlans, networks);
-        return networks.Length + ips.Length + macs.Length == 0
-            ? null
-            : [.. Enumerable.Range(0, count).Select(i => new VmNicRequest
-            {
-                Network = networks.ElementAtOrDefault(i),
-                Ip = ips.ElementAtOrDefault(i),
-                MacAddress = macs.ElementAtOrDefault(i),
-                Vlans = vlans.ElementAtOrDefault(i),
-            })];
+        return nics?.Select((nic, i) => nic with { Vlans = vlans.ElementAtOrDefault(i) ?? nic.Vlans }).ToImmutableArray();
     }
 }

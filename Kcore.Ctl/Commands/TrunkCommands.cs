@@ -40,23 +40,45 @@ internal static class TrunkCommands
     {
         Argument<string?> name = NameArgument.Create("the NIC (network interface of a guest)");
         var network = new Option<string?>("--network") { Description = "its network, if several have a NIC of this name", HelpName = "NETWORK" };
-        Option<string[]> vlans = Vlans(", at once. none removes all (required)");
+        Option<string[]> vlans = Vlans(", at once. none removes all");
+        var ip = new Option<string?>("--ip") { Description = "address of the NIC of a VM, from its next start", HelpName = "IPV4" };
         var command = new CommandWithExamples(
             "nic",
-            "Change the VLANs of a guest that Kcore did not create. For a VM of Kcore, use kctl set vm.",
+            "Change the address of a VM's NIC, or the VLANs of a guest that Kcore did not create. kctl set vm changes those of a VM.",
+            "kctl set nic db-01 --network private --ip 10.250.0.21",
             "kctl set nic router --vlans 10,20-29",
-            "kctl set nic router --network lan --vlans none") { name, network, vlans };
+            "kctl set nic router --network lan --vlans none") { name, network, ip, vlans };
         return command.Does(open, (parsed, session) =>
         {
             string nic = parsed.Required(name);
+            if (parsed.GetValue(ip) is { } address)
+            {
+                NicInfo found = NicCommands.Find(session, nic, parsed.GetValue(network)).Value;
+                SetOfVm(session, found, new SetVmRequest { Ip = address, Vlans = Read(parsed, vlans), Network = found.Mac });
+                return;
+            }
+
             var request = new SetNicRequest
             {
                 Vlans = Read(parsed, vlans)
-                    ?? throw CommandFailure.Invalid($"nothing to change was given: {Name}", Remedy.Run("kctl set nic --help")),
+                    ?? throw CommandFailure.Invalid($"nothing to change was given: {ip.Name}, {Name}", Remedy.Run("kctl set nic --help")),
             };
             string on = parsed.GetValue(network) ?? NicCommands.Find(session, nic, null).Value.Network;
             session.Print(session.Client.SetNic(on, nic, request), NicText.WriteDetail, n => n.Name);
         });
+    }
+
+    private static void SetOfVm(Session session, NicInfo nic, SetVmRequest request)
+    {
+        string vm = GuestPattern.OwnerOf(nic.Name).ToString();
+        if (!session.Client.ListVms().Value.Any(other => other.Name == vm))
+        {
+            throw CommandFailure.Invalid(
+                $"the address of NIC '{nic.Name}' cannot change, because it belongs to no VM",
+                Remedy.ShowNic(nic.Name, nic.Network), "kctl detach nic and kctl attach nic --ip give its guest another one");
+        }
+
+        VmReceipts.Print(session, session.Client.SetVm(vm, request));
     }
 
     private static string? Joined(string[] values) => values.Length == 0 ? null : string.Join(',', values);

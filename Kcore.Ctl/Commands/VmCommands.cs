@@ -59,9 +59,14 @@ internal static class VmCommands
         Option<string[]> vlans = TrunkCommands.Vlans(", at once. none removes all");
         var network = new Option<string?>("--network")
         {
-            Description = "change --allow-spoofing, --vlans, --link or --nic-model only for the NIC on this network, or with this MAC; "
-                + "lan.2 is the second NIC on lan",
+            Description = "change --ip, --allow-spoofing, --vlans, --link or --nic-model only for the NIC on this network, "
+                + "or with this MAC; lan.2 is the second NIC on lan",
             HelpName = "NETWORK",
+        };
+        var ip = new Option<string?>("--ip")
+        {
+            Description = "address, from the next start. A VM with several NICs needs --network",
+            HelpName = "IPV4",
         };
         var link = new Option<string?>("--link") { Description = "down unplugs the cable of the NICs at once, and up plugs it in", HelpName = "STATE" };
         var hardware = new HardwareOptions();
@@ -86,7 +91,10 @@ internal static class VmCommands
         command.AddGroup("High availability, start and stop", [protect, copyOn, .. fields.For(VmFieldTopic.Power)]);
         command.AddGroup(
             "Hardware and addresses",
-            [isos, isoDigests, eject, .. fields.For(VmFieldTopic.Hardware), machine, hardware.NicModel, spoofing, vlans, link, network]);
+            [
+                isos, isoDigests, eject, .. fields.For(VmFieldTopic.Hardware), machine, hardware.NicModel,
+                ip, spoofing, vlans, link, network,
+            ]);
         command.AddGroup("Hardware of a stopped imported VM", [.. hardware.OfImported]);
         return command.Does(open, (parsed, session) =>
         {
@@ -118,6 +126,7 @@ internal static class VmCommands
                 CopyOn = parsed.GetValue(copyOn),
                 AllowSpoofing = parsed.GetValue(spoofing),
                 Vlans = TrunkCommands.Read(parsed, vlans),
+                Ip = parsed.GetValue(ip),
                 Link = parsed.GetValue(link),
                 Network = parsed.GetValue(network),
             };

@@ -252,6 +252,7 @@ internal static class VmText
         + ((nic.Ipv6Address ?? NicText.Learnt(nic.LearntIpv6Address)) is { } second ? $"{second}  " : "")
         + $"{nic.Mac}  {nic.Device}  "
         + (nic.Name is null ? "" : $"named {nic.Name}  ")
+        + (nic.NextAddress is null ? "" : $"{nic.NextAddress} after a restart  ")
         + (nic.Link is null ? "" : $"link {nic.Link}  ")
         + (nic.Vlans is null ? "" : $"VLANs {nic.Vlans}  ")
         + $"{(nic.AllowSpoofing == true ? "spoofing allowed  " : "")}{nic.State}{(nic.Reason is null ? "" : $": {nic.Reason}")}";

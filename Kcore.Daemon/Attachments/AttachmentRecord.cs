@@ -74,6 +74,12 @@ internal sealed record AttachmentRecord
     /// <summary>The assigned address; null until there is one.</summary>
     public IPAddress? Address { get; init; }
 
+    /// <summary>The address that the guest of a VM gets at its next start. No other NIC may get it.</summary>
+    public IPAddress? NextAddress { get; init; }
+
+    /// <summary>The log may not have the present <see cref="Address"/> and <see cref="NextAddress"/> yet.</summary>
+    public bool IsLeaseStale { get; init; }
+
     /// <summary>
     /// The log index at which this node got the address for its emergency reserve. Null as soon as the log has registered the address as a lease, and for all
     /// other addresses.
@@ -185,7 +191,7 @@ internal static class AttachmentJson
             r.Grant, r.Instead is { } instead ? instead.ToString() : null,
             r.PreparedFor is { } move ? move.ToString() : null, r.Since, r.NetnsIdentity, r.Keep, r.Port,
             r.Rest is { } rest ? (int)rest.TotalSeconds : null, r.HasRested, r.Owner, r.Prefix6?.ToString(), r.Aliases, r.UsesIpv6, r.Queues,
-            r.Vlans.Text, r.Learnt.V4?.ToString(), r.Learnt.V6?.ToString(), r.Learnt.IsDefended),
+            r.Vlans.Text, r.Learnt.V4?.ToString(), r.Learnt.V6?.ToString(), r.Learnt.IsDefended, r.NextAddress?.ToString(), r.IsLeaseStale),
         RowContext.Default.Row);
 
     /// <summary>Returns null if the row is damaged.</summary>
@@ -211,6 +217,8 @@ internal static class AttachmentJson
                 Ifname = row.Ifname,
                 Wanted = AddressIn(row.Wanted),
                 Address = AddressIn(row.Address),
+                NextAddress = AddressIn(row.NextAddress),
+                IsLeaseStale = row.IsLeaseStale,
                 Releasing = row.Releasing,
                 Local = row.Local,
                 AllowSpoofing = row.AllowSpoofing,
@@ -248,7 +256,9 @@ internal static class AttachmentJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Vlans = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Learnt = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Learnt6 = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsDefended = false);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsDefended = false,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? NextAddress = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsLeaseStale = false);
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

@@ -164,7 +164,8 @@ internal sealed record AttachmentSet(ImmutableSortedDictionary<AttachmentId, Att
 
     /// <summary>False if another NIC got the address of a guest that has ended. On a network of this node, no log prevents this.</summary>
     public bool CanReturn(AttachmentRecord ended) =>
-        ended is not { Local: true, Address: { } address } || On(ended.Network).All(r => r.Id == ended.Id || !address.Equals(r.Address));
+        ended is not { Local: true, Address: { } address }
+        || On(ended.Network).All(r => r.Id == ended.Id || (!address.Equals(r.Address) && !address.Equals(r.NextAddress)));
 
     public AttachmentRecord? Find(NetworkUid network, string name) =>
         Named(name).FirstOrDefault(r => !r.Releasing && r.Network == network && string.Equals(r.Name, name, StringComparison.Ordinal));

@@ -70,6 +70,13 @@ internal static class MoveCheck
             CheckSource(nic, now);
         }
 
+        LeaseFact? lease = now.View.Leases.GetValueOrDefault(nic.Fact.AttachmentId);
+        if (!force && lease is not null && nic.Fact.Address is { } address && !address.Equals(lease.Address))
+        {
+            throw Errors.Unavailable(
+                $"the Raft log does not have the new address of NIC '{nic.Fact.Name}' yet", Remedy.ListAddresses(here.Name));
+        }
+
         if (nic.Fact.Netns is not null && !leadsIntoNamespace)
         {
             throw Errors.Invalid(

@@ -117,6 +117,11 @@ internal sealed partial class NicLoop(
                 NetnsIdentity = IdentityOf(nic.Netns),
                 Ifname = nic.Ifname,
                 Address = nic.Address,
+                NextAddress = there?.NextAddress,
+
+                // The previous node may have failed in the middle of a change.
+                IsLeaseStale = there is not null && network.IsOverlay
+                    && (there.NextAddress is not null || !Equals(there.Address, nic.Address)),
                 Local = !network.IsOverlay,
                 AllowSpoofing = nic.AllowSpoofing,
                 Vlans = VlanList.Read(nic.Vlans).List,

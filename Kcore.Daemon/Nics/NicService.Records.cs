@@ -172,8 +172,7 @@ internal sealed partial class NicService
 
         if (request.Address is { } wanted)
         {
-            string? holder = present.FirstOrDefault(r => wanted.Equals(r.Address))?.Name
-                ?? now.View.NicsOf(network.Uid).FirstOrDefault(n => n.Node != now.Gossip.Members.Self && wanted.Equals(n.Fact.Address))?.Fact.Name;
+            string? holder = NicAddresses.HolderOf(wanted, network, set, now);
             return holder is not null
                 ? throw Errors.Exists(
                     $"address {wanted} of network '{network.Name}' belongs to NIC '{holder}'",
@@ -187,7 +186,7 @@ internal sealed partial class NicService
         }
 
         var range = GuestRange.Of(network.Spec);
-        HashSet<IPAddress> taken = [.. present.Select(r => r.Address).OfType<IPAddress>()];
+        HashSet<IPAddress> taken = [.. present.Select(r => r.Address).Concat(present.Select(r => r.NextAddress)).OfType<IPAddress>()];
 
         // The guest of a resting address may return, so others get this address only if there is no other one.
         HashSet<IPAddress> known = [.. taken, .. set.All.Where(r => r.IsResting && r.Network == network.Uid).Select(r => r.Address).OfType<IPAddress>()];

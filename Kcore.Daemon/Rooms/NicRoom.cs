@@ -19,6 +19,7 @@ internal static class NicRoom
         .AddSingleton<INics>(p => p.GetRequiredService<NicService>())
         .AddSingleton<NicService>()
         .AddSingleton<NicRenames>()
+        .AddSingleton<NicAddresses>()
         .AddSingleton<MoveService>()
         .AddSingleton<NicFaults>()
         .AddSingleton<ReserveHelp>()

@@ -108,6 +108,7 @@ internal static class VmRoom
             .AddSingleton<VmService>()
             .AddSingleton<VmApply>()
             .AddSingleton<VmChanges>()
+            .AddSingleton<VmAddresses>()
             .AddSingleton<VmPower>()
             .AddSingleton<VmRename>()
             .AddSingleton<DiskService>()

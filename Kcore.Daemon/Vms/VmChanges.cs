@@ -18,7 +18,7 @@ namespace Kcore.Daemon.Vms;
 internal sealed class VmChanges(
     ICatalog catalog, VmAdmission admission, VmTable table, LocalVms locals, VmReports reports, DiskService diskService, IsoDrives drives,
     HypervisorHost hypervisors, ProtectionService protection, VmJobs jobs, VmNics nics, VmDirectories directories, LocalNode self,
-    SizeWarnings sizes)
+    SizeWarnings sizes, VmAddresses addresses)
 {
     /// <summary>How long a change waits until the files for the next start have it.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
@@ -102,7 +102,7 @@ internal sealed class VmChanges(
         VmProcessor? processor = await ProcessorAsync(vm, request.CpuType, token);
         VmComparison Compare() => VmComparison.Of(vm, request).AndProcessor(processor)
             .AndMachine(machine, identity, tunes: asksNewest && admission.Tunes(vm.Os))
-            .AndDrives(isos, bootsFromIso).AndNics(spoofing, trunks, links)
+            .AndDrives(isos, bootsFromIso).AndNics(spoofing, trunks, links).AndAddresses(NicChoice.WithAddress(vm, request))
             .AndHardware(hardware, models, HardwareChanges.AsksNewTpm(request));
         VmComparison difference = Compare();
         admission.CheckPermissions(name, difference.Apply(vm).Nics, vm.Nics);
@@ -162,6 +162,13 @@ internal sealed class VmChanges(
         ImmutableArray<string> warnings =
             [.. sizes.Of(difference.Apply(vm), vm), .. ApartFindings.Warnings(difference.Apply(vm), vm, self.Id, catalog.Current.Current)];
         using IDisposable? resize = dryRun ? null : await ReserveForResizeAsync(vm, difference, token);
+        if (difference.Changed.Contains("ip"))
+        {
+            // A refused address must leave the replica as it is, and the other way round.
+            await ProtectAsync(vm, protect, copyOn, dryRun: true, token);
+            await addresses.ChangeAsync(vm, difference.Apply(vm), dryRun, token);
+        }
+
         ImmutableArray<string> fields = [.. await ProtectAsync(vm, protect, copyOn, dryRun, token), .. difference.Changed];
         if (dryRun || fields.IsEmpty)
         {
@@ -173,6 +180,11 @@ internal sealed class VmChanges(
             VmReceipt receipt = difference.Changed.IsEmpty
                 ? reports.Receipt("updated", vm, fields)
                 : await ChangeAsync(locals.Find(vm.Name), difference, token) with { Fields = fields };
+            if (difference.Changed.Contains("ip"))
+            {
+                receipt = await WithAddressesAsync(locals.Find(vm.Name), receipt, token);
+            }
+
             bool isNewlyProtected = vm.Protection is null && (protect ?? copyOn is not null);
             return receipt with { Warnings = [.. warnings, .. receipt.Warnings, .. isNewlyProtected ? UncopiedSnapshots(vm) : []] };
         }
@@ -185,6 +197,13 @@ internal sealed class VmChanges(
                 locals.Of(now).Event("VmChanged", $" was changed: {text}");
             }
         }
+    }
+
+    /// <summary>Waits until a VM that is off has its new addresses, and adds what is left to do for them.</summary>
+    private async Task<VmReceipt> WithAddressesAsync(VmRecord vm, VmReceipt receipt, CancellationToken token)
+    {
+        await addresses.SettleAsync(vm, token);
+        return receipt with { Vm = reports.Summarise(vm), Warnings = [.. receipt.Warnings, .. addresses.WarningsOf(vm)] };
     }
 
     private async Task<ImmutableArray<string>> ProtectAsync(VmRecord vm, bool? protect, string? copyOn, bool dryRun, CancellationToken token)

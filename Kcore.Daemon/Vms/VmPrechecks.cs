@@ -1,6 +1,7 @@
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.Validation;
@@ -125,11 +126,14 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
         }
 
         if (view.NicsOf(network.Uid).Select(n => n.Fact)
-            .FirstOrDefault(n => n.Name != name && (n.Mac.Equals(nic.Mac) || nic.Address?.Equals(n.Address) == true)) is { } holder)
+            .FirstOrDefault(n => n.Name != name && (n.Mac.Equals(nic.Mac) || HasAddress(n))) is { } holder)
         {
             throw Errors.Exists(
                 $"{(holder.Mac.Equals(nic.Mac) ? $"MAC {DerivedNames.MacText(holder.Mac)}" : $"address {nic.Address}")} of network '{network.Name}' belongs to NIC '{holder.Name}'",
                 Remedy.ListNicsOn(network.Name));
         }
+
+        bool HasAddress(NicFact other) =>
+            nic.Address is { } address && (address.Equals(other.Address) || address.Equals(other.NextAddress));
     }
 }

@@ -26,7 +26,7 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Reports VMs for users: the current state of this node's VMs, and the last published state of all others.</summary>
 internal sealed class VmReports(
     LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, VmDirectories directories, ProtectionService protection,
-    DeviceService devices, HomeNamespace home, TimeProvider time)
+    DeviceService devices, VmAddresses addresses, HomeNamespace home, TimeProvider time)
 {
     private static readonly TimeSpan EchoTimeout = TimeSpan.FromSeconds(1);
 
@@ -124,6 +124,7 @@ internal sealed class VmReports(
                     : new VmNicInfo(nic.Network, info.Mac, info.Address, info.Device, nics.AssignmentOf(info), info.State, info.Reason)
                     {
                         Name = nic.Number == 0 ? null : info.Name,
+                        NextAddress = now.AnyLacks(Feature.AddressChanges) ? null : addresses.NextOf(vm, nic)?.ToString(),
                         Link = nic.IsLinkDown == true ? "down" : null,
                         Ipv6Address = info.Ipv6Address,
                         LearntAddress = marksLearnt ? info.LearntAddress : null,
@@ -142,7 +143,7 @@ internal sealed class VmReports(
                 },
                 .. DisksOf(vm).Skip(1).Select(d => new VmDiskInfo(d.Path, d.SizeBytes, d.UsedBytes, "", "", "") { Name = d.Name, Reason = d.Reason }),
             ],
-            Warnings = OrderWarning(vm) is { } order ? WarningsOf(vm).Add(order) : WarningsOf(vm),
+            Warnings = [.. WarningsOf(vm), .. new[] { OrderWarning(vm), addresses.ProblemOf(vm) }.OfType<string>()],
             Devices = devices.Of(vm),
             Progress = status.Progress,
             Spec = vm.Phase == VmPhase.Unreadable ? null : VmRequest.Of(vm, self.Name, vm.Protection is { IsChosen: true, Peer: { } copy } ? catalog.Current.Current.NameOf(copy) : null),

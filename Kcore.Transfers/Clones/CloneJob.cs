@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Disks;
@@ -61,6 +62,7 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
             request = request with { Nics = [.. (request.Nics ?? []).Select(nic => nic with { AllowSpoofing = allow ? true : null })] };
         }
 
+        CheckAddresses(context, request);
         CreateVmRequest original = SpecOf(context.Client, Source.Split('/')[0]);
         (request, string[] precautions) =
             CloneLinks.ForNew(original, request, CloneLinks.LansOf(context.Client), wanted => VmFromDisk.Check(context, wanted));
@@ -81,5 +83,16 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
         Reply<VmReceipt> receipt = disks.Create(context with { Report = warnings }, request);
         Array.ForEach(precautions, warnings.Warn);
         return warnings.AddTo(receipt);
+    }
+
+    /// <summary>Refuses a taken or foreign address before the disks are transferred.</summary>
+    private static void CheckAddresses(TransferContext context, CreateVmRequest request)
+    {
+        if (request.Nics?.Any(nic => nic.Ip is not null) == true)
+        {
+            // The storage of a data disk is chosen later, and may be missing on this node.
+            ImmutableArray<VmDiskRequest>? disks = request.Disks?.Select(disk => disk with { StorageName = null }).ToImmutableArray();
+            context.Client.CreateVm(request with { Disks = disks }, new DryRun { PlannedDisk = true, PlannedAddresses = true });
+        }
     }
 }

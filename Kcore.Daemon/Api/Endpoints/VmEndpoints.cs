@@ -36,6 +36,7 @@ internal sealed class VmEndpoints(
         Patch<SetVmRequest, VmReceipt>(Operator, "/v1/vms/{name}?dryRun!", "setVm",
             "Changes the given settings of a VM. `isos` sets the content of the CD drives. `allowSpoofing` changes all NICs, or with `network` one. "
             + "`vlans` changes the NIC on `network`, or the only one that can be a trunk. `link` changes at once. "
+            + "`ip` changes the address of the NIC on `network`, or of the only one, from the next start. "
             + "`controller`, `bootDisk`, `nicModel` and `tpm` need a stopped imported VM. "
             + "`labels` adds or changes labels. `sshKeys` and `password` count from the next start. An empty `description` or `password` removes it.")
             .Answers((call, request) => settings.SetAsync(call.Name, request, call.Caller?.ForPaths, call.Token, call.Flag("dryRun")))

@@ -39,6 +39,11 @@ internal sealed class VmRoutes(LocalNode self, CatalogHub catalog, VmReports rep
                 catalog.Current.Current.Require(Feature.ChangeDryRuns, on: node);
             }
 
+            if (await ChangesAddressAsync(context))
+            {
+                catalog.Current.Current.Require(Feature.AddressChanges, on: node);
+            }
+
             if (await SettingsInAsync(context, name) is { } settings)
             {
                 VmSetting.CheckKnown(settings, node, catalog.Current.Current);
@@ -68,6 +73,9 @@ internal sealed class VmRoutes(LocalNode self, CatalogHub catalog, VmReports rep
             ? settings with { Devices = [await PeekAsync(context, Replies.Json.VmDeviceRequest)] }
             : null;
     }
+
+    private static async Task<bool> ChangesAddressAsync(HttpContext context) =>
+        ApiRoute.Of(context)?.Request == typeof(SetVmRequest) && await PeekAsync(context, Replies.Json.SetVmRequest) is { Ip: not null };
 
     private static async Task<T> PeekAsync<T>(HttpContext context, JsonTypeInfo<T> type)
         where T : class

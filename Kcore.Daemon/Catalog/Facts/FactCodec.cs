@@ -174,6 +174,7 @@ internal static partial class FactCodec
         Vlans = f.OptionalText(34, v?.Vlans),
         Learnt = new(f.OptionalAddress(35, v?.Learnt.V4), f.OptionalAddress(36, v?.Learnt.V6), f.OptionalFlag(37, v?.Learnt.IsDefended)),
         PreparedFor = f.OptionalId(38, v?.PreparedFor?.Value) is { } move ? new MoveId(move) : null,
+        NextAddress = f.OptionalAddress(39, v?.NextAddress),
     };
 
     private static SettingFact Setting(ref MapFields f, SettingFact? v) => new(f.Text(1, v?.Name), f.Text(2, v?.Value, SettingFact.ValueBytesMax), Stamp(ref f, 3, v?.Stamp));

@@ -142,6 +142,9 @@ internal sealed record NicFact(
 
     public LearntAddresses Learnt { get; init; }
 
+    /// <summary>The address that the guest gets at its next start. No other NIC may get it.</summary>
+    public IPAddress? NextAddress { get; init; }
+
     /// <summary>Further names of the guest in the DNS, separated by spaces.</summary>
     public string? Aliases { get; init; }
 
@@ -233,6 +236,20 @@ public sealed record LeaseFact(
     AttachmentId AttachmentId, NetworkUid Network, IPAddress Address, PhysicalAddress Mac, NodeId Node, string NicName, ulong Index, bool Orphaned = false) : CommittedFact
 {
     public bool IsReserved => Node.Value == 0;
+
+    /// <summary>The id under which the next address of this NIC is reserved. For that reservation, it is the id of the NIC.</summary>
+    public AttachmentId NextAddressId => new(~AttachmentId.Value);
+
+    /// <summary>Whether this is the next address of an attached NIC, as opposed to a reservation of a user.</summary>
+    public bool IsNextAddress => IsReserved && Mac.Equals(PlaceholderMac(AttachmentId));
+
+    /// <summary>Returns the reservation of the next address of this NIC.</summary>
+    public LeaseFact ReservationOf(IPAddress next, ulong index) =>
+        new(NextAddressId, Network, next, PlaceholderMac(NextAddressId), Node: default, NicName, index) { ChangedIndex = index };
+
+    /// <summary>Each lease needs a MAC of its own. This one is locally administered, and no device has it.</summary>
+    private static PhysicalAddress PlaceholderMac(AttachmentId id) =>
+        new([0x06, .. Enumerable.Range(0, 5).Select(i => (byte)((id.Value >> (8 * i)) & 0xFF))]);
 }
 
 /// <summary>A NIC that moves to another node, with all data that the target node needs to create the device.</summary>

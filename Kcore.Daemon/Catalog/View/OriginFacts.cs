@@ -26,7 +26,7 @@ internal sealed class OriginFacts
         Vms = Of(last?.Vms, f => f as HostedVm);
         Claims = Of(last?.Claims, f => f as ClaimFact);
         Leases = Of(last?.Leases, f => f as LeaseFact);
-        Reserved = Of(last?.Reserved, f => f is LeaseFact { IsReserved: true } lease ? lease : null);
+        Reserved = Of(last?.Reserved, f => f is LeaseFact { IsReserved: true, IsNextAddress: false } lease ? lease : null);
         Findings = Of(last?.Findings, f => f as FindingFact);
         Floating = Of(last?.Floating, f => f as FloatingFact);
         Others = Of(

@@ -124,6 +124,7 @@ internal static class OwnFacts
             NeverUsedIpv6 = hasIpv6 && !record.UsesAddressIn(prefix),
             Aliases = record.Aliases,
             Learnt = record.Learnt,
+            NextAddress = record.NextAddress,
             PreparedFor = record.PreparedFor,
         };
     }

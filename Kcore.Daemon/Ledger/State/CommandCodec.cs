@@ -83,6 +83,10 @@ public static class CommandCodec
             new(f.Id(c?.Vm), f.U64(c?.Seen), (CopyEnding)f.U8((byte?)c?.Ending))),
         Of<RenameLease>(73, 13, "renaming VMs", static (ref f, c) =>
             new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Text(c?.NicName))),
+        Of<SetAddresses>(81, 20, "reserving the next address of a NIC", static (ref f, c) =>
+            new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Address(c?.Address), f.Address(c?.Next)), c => c.Next is not null),
+        Of<SetAddresses>(82, 20, "changing the address of a NIC", static (ref f, c) =>
+            new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Address(c?.Address), Next: null)),
     ];
 
     /// <exception cref="ArgumentException">An address is not IPv4, a MAC not six bytes, or a bound is exceeded.</exception>

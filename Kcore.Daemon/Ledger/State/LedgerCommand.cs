@@ -160,6 +160,16 @@ public abstract record LedgerCommand
     /// <summary>Changes the name in a lease, which decides who may request the address after its release. Idempotent.</summary>
     public sealed record RenameLease(AttachmentId Attachment, NodeId NodeUid, string NicName) : LedgerCommand;
 
+    /// <summary>
+    /// Sets the address of a lease, and reserves the one that the NIC gets next. A NIC with the same name can request an address again
+    /// that this command releases. Refused while the NIC is being moved. Idempotent.
+    /// </summary>
+    /// <param name="Attachment">The NIC.</param>
+    /// <param name="NodeUid">The node that hosts the NIC.</param>
+    /// <param name="Address">The present address of the lease, or the one that is reserved as its next one.</param>
+    /// <param name="Next">Null reserves none.</param>
+    public sealed record SetAddresses(AttachmentId Attachment, NodeId NodeUid, IPAddress Address, IPAddress? Next) : LedgerCommand;
+
     /// <summary>Releases an orphaned lease on request of an operator. Idempotent. Refused if the lease is not orphaned.</summary>
     public sealed record ReleaseOrphan(AttachmentId Attachment) : LedgerCommand;
 

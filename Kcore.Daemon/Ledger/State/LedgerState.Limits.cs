@@ -36,6 +36,7 @@ public sealed partial class LedgerState
             LedgerCommand.GrantReserve => RejectFacts(Limits.FactsForReserves, ReserveLimits.PerNodeMax, pending),
             LedgerCommand.BeginMove begin when !_tables.Moves.TryGet(begin.Move, out _) => RejectFacts(Limits.Facts, 1, pending),
             LedgerCommand.AdoptLost adopt when !_tables.Leases.ContainsKey(adopt.Attachment) => RejectFacts(Limits.Facts, 1, pending),
+            LedgerCommand.SetAddresses { Next: not null } => RejectFacts(Limits.Facts, 1, pending),
             LedgerCommand.JoinMesh => RejectFacts(Limits.Facts, 1, pending),
             _ => null,
         };

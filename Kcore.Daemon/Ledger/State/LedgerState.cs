@@ -104,7 +104,7 @@ public sealed partial class LedgerState : IStateMachine<LedgerResult, LedgerChan
         }
 
         LedgerChange? raised = RaiseLevel(index, command.Span);
-        Outcome outcome = Execute(index, decoded!);
+        Outcome outcome = WithoutNextAddresses(index, Execute(index, decoded!));
         return raised is null ? outcome : outcome with { Changes = [.. outcome.Changes, raised] };
     }
 
@@ -140,6 +140,7 @@ public sealed partial class LedgerState : IStateMachine<LedgerResult, LedgerChan
             LedgerCommand.Reclaim reclaim => Apply(index, reclaim),
             LedgerCommand.MarkOrphaned mark => Apply(index, mark),
             LedgerCommand.RenameLease rename => Apply(index, rename),
+            LedgerCommand.SetAddresses set => Apply(index, set),
             LedgerCommand.Adopt adopt => Apply(index, adopt),
             LedgerCommand.ReleaseOrphan release => Apply(index, release),
             LedgerCommand.GrantReserve grant => Apply(index, grant),

@@ -222,6 +222,10 @@ internal sealed record VmImage(string Asked, string? Format, PathCaller? Caller,
     /// <summary>Whether this requested image is a stored one. A request without a digest accepts any.</summary>
     public bool Names(VmImage stored) => ShownUrl.Names(Asked, stored.Asked)
         && (Sha256 ?? stored.Sha256) == stored.Sha256 && (Sha512 ?? stored.Sha512) == stored.Sha512;
+
+    /// <summary>Whether this requested image has the digest of a stored one, whatever its name or URL.</summary>
+    public bool HasDigestOf(VmImage stored) =>
+        (Sha256 is not null && Sha256 == stored.Sha256) || (Sha512 is not null && Sha512 == stored.Sha512);
 }
 
 /// <summary>A NIC as the user requested it. The attachment on this network (<see cref="NameIn"/>) has all other data.</summary>
@@ -258,6 +262,9 @@ internal sealed record VmNic(string Network, PhysicalAddress? Mac, IPAddress? Ad
 
     /// <summary>Returns the name of the attachment.</summary>
     public string NameIn(string vm) => GuestPattern.NicName(vm, Number);
+
+    /// <summary>Returns the requested address if the attachment has another one, and otherwise null.</summary>
+    public IPAddress? NextAddress(IPAddress? present) => Equals(Address, present) ? null : Address;
 
     public VmNic WithLink(bool isDown) => isDown == (IsLinkDown == true) ? this : this with { IsLinkDown = isDown };
 

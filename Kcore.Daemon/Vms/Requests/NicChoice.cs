@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
@@ -40,6 +41,28 @@ internal sealed class NicChoice(VmRecord vm, ImmutableArray<NicInfo?> attached)
         vm.Nics.Where(n => key is null || n.Key == key).ToArray() is var nics && (nics.Length > 0 || key is null)
             ? nics
             : throw Errors.NotFound($"VM '{vm.Name}' has no NIC on network '{key}'", Remedy.ShowVm(vm.Name));
+
+    /// <summary>Returns the NIC whose address a request changes, with this address. Empty if the request has none.</summary>
+    /// <exception cref="RefusedException">The text is no address, or the request does not select one NIC.</exception>
+    public static ImmutableArray<VmNic> WithAddress(VmRecord vm, SetVmRequest request)
+    {
+        if (request.Ip is null)
+        {
+            return [];
+        }
+
+        IPAddress address = VmRequest.CheckNic(new VmNicRequest { Ip = request.Ip }, isImported: false).Address
+            ?? throw Errors.Invalid("ip must be an address", Remedy.Run("kctl set vm --help"));
+        VmNic[] selected = WithKey(vm, request.Network);
+        if (selected.Length != 1)
+        {
+            throw Errors.Invalid(
+                $"VM '{vm.Name}' has {selected.Length} NICs, so a new address needs the network of its NIC",
+                Remedy.ShowVm(vm.Name), $"--network selects one of these: {string.Join(", ", selected.Select(nic => LabelOf(vm, nic)))}");
+        }
+
+        return [selected[0] with { Address = address }];
+    }
 
     /// <summary>Returns the NIC with this network, MAC address, IP address or device. Null if there is none.</summary>
     /// <exception cref="RefusedException">InvalidArgument: the VM has several NICs on this network.</exception>
@@ -92,7 +115,7 @@ internal sealed class NicChoice(VmRecord vm, ImmutableArray<NicInfo?> attached)
     {
         Number = present.Number,
         Mac = HasMacOf(present, asked) ? null : asked.Mac,
-        Address = asked.Address?.ToString() == InfoOf(present)?.Address?.Split('/')[0] ? null : asked.Address,
+        Address = present.Address is null && asked.Address?.ToString() == InfoOf(present)?.Address?.Split('/')[0] ? null : asked.Address,
     };
 
     private string Selectors(VmNic nic) => MacOf(nic) is { } mac ? $"{nic.Numbered} or {mac}" : nic.Numbered;

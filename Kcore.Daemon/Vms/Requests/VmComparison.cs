@@ -25,15 +25,16 @@ internal sealed record VmComparison(VmRecord Present)
             .AndState(asked.DesiredState is null ? null : request.IsWanted).AndMachine(request.Hardware?.Machine, identity: null)
             .AndDrives(asked.Isos is null ? null : request.Isos, asked.Boot is null ? null : request.BootsFromIso)
             .AndNics(Having(n => n.AllowSpoofing), Having(n => n.Vlans), Having(n => n.Link))
+            .AndAddresses(request.Nics)
             .AndHardware(request.Hardware?.Fixed, request.Nics.RemoveRange(ChosenModels.IgnoredIn(request.Nics, vm)));
         ImmutableArray<string> different = Differing(
 
             // The list itself can change (Networking.VmNicService).
             ("nics", request.Nics.Join(vm.Nics, n => n.Key, n => n.Key, (wanted, present) => (wanted, present), StringComparer.Ordinal)
-                .Any(p => (p.wanted.Mac is { } mac && !mac.Equals(p.present.Mac)) || (p.wanted.Address is { } ip && !ip.Equals(p.present.Address))
+                .Any(p => (p.wanted.Mac is { } mac && !mac.Equals(p.present.Mac))
                     || !p.present.HasCardOf(p.wanted with { Model = null }))),
             ("hardware", request.Hardware?.Matches(vm) == false),
-            ("disks", !request.Image.Names(vm.Image)),
+            ("disks", !request.Image.Names(vm.Image) && !request.Image.HasDigestOf(vm.Image)),
             ("os", asked.Os is not null && request.Os != vm.Os),
             ("firmware", request.Firmware is { } firmware && firmware != vm.Firmware));
         IEnumerable<VmSetting> settings = VmSetting.Added(vm.Spec, VmSetting.Wanted(vm.Spec, asked));
@@ -78,6 +79,10 @@ internal sealed record VmComparison(VmRecord Present)
         And("allowSpoofing", v => WithNics(v, spoofing, (nic, asked) => nic with { AllowSpoofing = asked.AllowSpoofing }))
             .And("vlans", v => VmTrunks.With(v, vlans))
             .And("link", v => WithNics(v, links, (nic, asked) => nic.WithLink(isDown: asked.IsLinkDown == true)));
+
+    /// <param name="nics">NICs with their wanted addresses. A missing address is no change.</param>
+    public VmComparison AndAddresses(ImmutableArray<VmNic> nics) =>
+        And("ip", v => WithNics(v, nics, (nic, asked) => nic with { Address = asked.Address ?? nic.Address }));
 
     /// <summary>Adds the changes that need a stopped VM.</summary>
     /// <param name="nics">NICs with their wanted models. A missing model is no change.</param>

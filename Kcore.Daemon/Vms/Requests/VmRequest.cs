@@ -210,8 +210,8 @@ internal sealed record VmRequest
         string? network = request.Network?.Trim();
         if (request.AllowSpoofing is not { } isAllowed)
         {
-            return network is null || request is not { Vlans: null, Link: null, NicModel: null } ? [] : throw Invalid(
-                "network only selects the NIC for allowSpoofing, vlans, link and nicModel",
+            return network is null || request is not { Ip: null, Vlans: null, Link: null, NicModel: null } ? [] : throw Invalid(
+                "network only selects the NIC for ip, allowSpoofing, vlans, link and nicModel",
                 Remedy.ShowVm(vm.Name),
                 "kctl attach nic --vm gives a VM another network");
         }

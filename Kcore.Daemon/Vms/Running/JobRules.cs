@@ -41,6 +41,9 @@ internal enum Job
 
     /// <summary>Takes back the snapshots that a failover has left on this node.</summary>
     Adopt,
+
+    /// <summary>Reserves or switches the addresses of the NICs.</summary>
+    Readdress,
 }
 
 /// <summary>What happens if a job begins while another one runs for the same VM.</summary>
@@ -81,6 +84,7 @@ internal static class JobRules
 
         // The end of a snapshot deletes all unfinished ones.
         (Job.Adopt, Job.Adopt or Job.Snapshot) or (Job.Snapshot, Job.Adopt) => Overlap.Wait,
+        (Job.Readdress, Job.Readdress) => Overlap.Wait,
         (Job.ServeFile, Job.ServeFile) or (Job.Change, Job.Change) => Overlap.Queue,
         (Job.Snapshot, Job.Snapshot) or (Job.Restore, Job.Restore) => Overlap.Refuse,
 
@@ -101,6 +105,7 @@ internal static class JobRules
             (Job.Read, Job.Resize) => $"the disks of VM '{vm}' cannot be resized while they are read for a backup, an export or a snapshot",
             (Job.Read, _) => $"the disk of VM '{vm}' is being read already",
             (Job.Snapshot or Job.Adopt, _) => $"another command changes the snapshots of VM '{vm}'",
+            (Job.Readdress, _) => $"another command is changing an address of VM '{vm}'",
             (Job.Restore, _) => $"VM '{vm}' is being restored already",
             _ => $"another command is changing the disks or the node of VM '{vm}'",
         },

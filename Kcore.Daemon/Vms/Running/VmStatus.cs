@@ -26,6 +26,9 @@ internal sealed record VmStatus(VmState State, string? Reason = null)
     /// <summary>Why the files for the next start cannot be written. The present state of the VM is not affected.</summary>
     public string? NextStartProblem { get; init; }
 
+    /// <summary>Why the last attempt to reserve or to switch an address failed.</summary>
+    public string? AddressProblem { get; init; }
+
     /// <summary>Null unless the file of a disk was too short at the last look.</summary>
     public ShortDisk? ShortDisk { get; init; }
 

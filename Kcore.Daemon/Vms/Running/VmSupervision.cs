@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Nics;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
@@ -19,7 +20,7 @@ namespace Kcore.Daemon.Vms.Running;
 /// <summary>Starts, stops and observes the hypervisor of one VM.</summary>
 internal sealed partial class VmSupervision(
     LocalVm local, VmTable table,
-    VmJobs jobs, VmDirectories directories, VmBuilder builder, VmRunner runner, VmNics nics, ConsoleHub consoles,
+    VmJobs jobs, VmDirectories directories, VmBuilder builder, VmRunner runner, VmNics nics, NicAddresses addresses, ConsoleHub consoles,
     IRunPermit protection, GuestPing ping, HomeNamespace home, HostDevices hostDevices, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private const long ComfortableSpace = 1L << 30;
@@ -45,6 +46,7 @@ internal sealed partial class VmSupervision(
     private readonly ShortDiskWatch _shortDisks = new(local, directories);
     private readonly GuestDisks _disks = new(local, table, new DiskStore(directories), time);
     private readonly GuestNics _nics = new(local, table, directories.Of(local.First.Name), nics, runner, time);
+    private readonly GuestAddresses _addresses = new(local, table, directories.Of(local.First.Name), addresses, jobs, runner, time);
     private readonly GuestHostDevices _devices = new(local, table, hostDevices, directories, time);
 
     /// <summary>
@@ -111,6 +113,9 @@ internal sealed partial class VmSupervision(
             await _disks.TurnAsync(vm, process: null, token);
             await (IsPresent() ? _nics.TurnAsync(vm, process: null, token) : Task.CompletedTask);
             await (IsPresent() && run.End != VmEnd.Pending ? _devices.TurnAsync(vm, process: null, token) : Task.CompletedTask);
+
+            // Unless a user has asked for this start, systemd may be starting the VM with the present seed at this moment.
+            await _addresses.TurnAsync(vm, isOff: isAsked || !vm.IsWanted, token);
             if (!IsPresent())
             {
                 // The VM may have other disks, NICs and devices now, and must start with them.
@@ -160,6 +165,7 @@ internal sealed partial class VmSupervision(
                     await _disks.TurnAsync(vm, process, token);
                     await _disks.ResizeAsync(vm, process, jobs, token);
                     await _nics.TurnAsync(vm, process, token);
+                    await _addresses.TurnAsync(vm, isOff: false, token);
                     await _devices.TurnAsync(vm, process, token);
                 }
 

@@ -45,8 +45,11 @@ internal sealed class ObservedVm(VmDetail detail)
                 : Spec.Disks,
         };
         Value state = JsonValues.FromContract(VmSchema.Vm, spec, ApiJson.Default.CreateVmRequest);
+
+        // The plan has promised the new address, which a running guest gets at its next start.
+        string? address = detail.Nics.FirstOrDefault()?.NextAddress ?? Summary.Address;
         return state
-            .With("id", Id).With("node", Summary.Node).With("address", Summary.Address).With("ipv6_address", Summary.Ipv6Address)
+            .With("id", Id).With("node", Summary.Node).With("address", address).With("ipv6_address", Summary.Ipv6Address)
             .With("nics", Value.ListOf(VmPorts.Positions(state).Select(nic => Completed(nic.Nic, nic.Position, networks))));
     }
 

@@ -23,7 +23,7 @@ internal static class VmSchema
 
     public static Block Nic { get; } = new(
         NicSpec.Attribute("network", "The name or the id of the network.").Required().Spelled(WithoutNode),
-        NicSpec.Attribute("ip", "The address. It cannot change.").Chosen(),
+        NicSpec.Attribute("ip", "The address, from the next start.").Chosen(),
         NicSpec.Attribute("mac_address", "The MAC address. It cannot change.").Chosen().IgnoringCase().Rewritten(),
         NicSpec.Attribute("allow_spoofing", "Allows other MAC and IP addresses, as a router needs."),
         NicSpec.Attribute("vlans", "The VLANs of a trunk, such as `10,20-29`.").Or("none").Rewritten(),
@@ -53,7 +53,8 @@ internal static class VmSchema
     public static Block Vm { get; } = new(
         new Field("id", new Shape.Text(), "The identity of the VM. It stays through migrations, failovers, renames and restores.").ReadOnly(),
         new Field("node", new Shape.Text(), "The node that has the VM now.").ReadOnly(Migrates),
-        new Field("address", new Shape.Text(), "The IPv4 address of the first NIC. In a LAN, it can change.").ReadOnly(GetsAddress)
+        new Field("address", new Shape.Text(), "The IPv4 address of the first NIC, or its new `ip`. In a LAN, it can change.")
+            .ReadOnly(GetsAddress)
             .Predicted(config => First(config["nics"])["ip"].AsText?.Trim() ?? Value.Unknown),
         new Field("ipv6_address", new Shape.Text(), "The IPv6 address of the first NIC.").ReadOnly(ChangesFirstNic),
         Spec.Attribute("name", "The name. A stopped VM without high availability can be renamed.").Required(),
@@ -114,7 +115,7 @@ internal static class VmSchema
         && (Vm["desired_state"].Changes(prior, planned) || Nic["link"].Changes(First(prior["nics"]), First(planned["nics"]))));
 
     private static bool ChangesFirstNic(Value prior, Value planned) =>
-        Nic["network"].Changes(First(prior["nics"]), First(planned["nics"])) || Nic["mac_address"].Changes(First(prior["nics"]), First(planned["nics"]));
+        ((string[])["network", "mac_address", "ip"]).Any(name => Nic[name].Changes(First(prior["nics"]), First(planned["nics"])));
 
     /// <summary>Compares the name of the image as it was requested. A digest counts only if the configuration has one, because it is kept otherwise.</summary>
     private static bool ChangesImage(Value prior, Value planned)

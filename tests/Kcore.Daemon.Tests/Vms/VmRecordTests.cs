@@ -150,7 +150,7 @@ public sealed class VmRecordTests : IDisposable
     }
 
     [Fact]
-    public void The_MAC_and_the_address_of_a_NIC_cannot_change()
+    public void The_address_of_a_NIC_can_change_and_its_MAC_cannot()
     {
         string[] Immutable(VmNicRequest nic)
         {
@@ -159,7 +159,7 @@ public sealed class VmRecordTests : IDisposable
         }
 
         Assert.Empty(Immutable(new VmNicRequest { Network = "private", MacAddress = "52:54:00:00:00:01", Ip = "10.250.0.9" }));
-        Assert.Equal(["nics"], Immutable(new VmNicRequest { Network = "private", Ip = "10.250.0.10" }));
+        Assert.Empty(Immutable(new VmNicRequest { Network = "private", Ip = "10.250.0.10" }));
         Assert.Equal(["nics"], Immutable(new VmNicRequest { Network = "default", MacAddress = "52:54:00:00:00:02" }));
     }
 

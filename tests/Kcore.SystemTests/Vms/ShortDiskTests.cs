@@ -20,8 +20,12 @@ public sealed class ShortDiskTests(ITestOutputHelper output)
         (await a.KctlAsync("start", "vm", Vm)).OrThrow();
         await IsAsync(a, Vm, "Running");
         await ProtectedAsync(a, Vm);
+
+        // A new address waits through the live migration, and the failover applies it.
+        (await a.KctlAsync("set", "vm", Vm, "--ip", "10.92.0.77")).OrThrow();
         (await a.KctlAsync("move", "vm", Vm, "--to", b.Name)).OrThrow();
         await ProtectedAsync(b, Vm);
+        Assert.Equal("10.92.0.77", (await b.VmAsync(Vm)).Nics[0].NextAddress);
 
         await Command.OutputAsync("truncate", "-s", "1M", DiskOf(b, Vm));
         await IsAsync(b, Vm, "Paused");
@@ -39,6 +43,7 @@ public sealed class ShortDiskTests(ITestOutputHelper output)
         (await b.KctlAsync("failover", "vm", Vm)).OrThrow();
         await IsAsync(a, Vm, "Running");
         await ProtectedAsync(a, Vm);
+        Assert.Equal("10.92.0.77", (await a.VmAsync(Vm)).Summary.Address);
         Assert.Equal((Text, Text), (TextIn(DiskOf(a, Vm)), TextIn(DiskOf(b, Vm))));
         Assert.All(
             [await a.KctlAsync("get", "events"), await b.KctlAsync("get", "events")],

@@ -62,6 +62,7 @@ internal sealed class SimulatedDaemon : ILogger
             .AddSingleton((IProgramSupervisor?)node.Machine.Systemd ?? new SimulatedChildren(Process))
             .AddSingleton(node.Cluster.ComparesOften ? ComparisonRules.Usual with { Interval = TimeSpan.FromSeconds(30) } : ComparisonRules.Usual)
             .AddSingleton<AttachmentTable>().AddSingleton<DataplaneReports>().AddSingleton<NicLoop>().AddSingleton<MoveService>().AddSingleton<NicRenames>()
+            .AddSingleton<NicAddresses>()
             .AddSingleton<SimulatedNics>().AddSingleton<INics>(services => services.GetRequiredService<SimulatedNics>())
             .BuildServiceProvider();
         Table = Get<VmTable>();

@@ -53,16 +53,19 @@ function AttachNic({ vm, choices }: { vm: Vm; choices: ReturnType<typeof network
 }
 
 function ChangeNic({ vm, nic }: { vm: Vm; nic: Nic }) {
-  const present = { vlans: nic.vlans ?? "", spoofing: Boolean(nic.allowSpoofing) }, name = addressOf(vm), { network } = nic;
-  const { field, changes: { vlans, allowSpoofing }, isChanged } =
-    useEdit(present, values => ({ vlans: values.vlans || "none", allowSpoofing: values.spoofing }));
+  const address = nic.nextAddress ?? nic.address?.split("/")[0] ?? "", name = addressOf(vm), { network } = nic;
+  const present = { ip: address, vlans: nic.vlans ?? "", spoofing: Boolean(nic.allowSpoofing) };
+  const { field, changes: { ip, vlans, allowSpoofing }, isChanged } =
+    useEdit(present, values => ({ ip: values.ip, vlans: values.vlans || "none", allowSpoofing: values.spoofing }));
+  const request = { ip, vlans, network, allowSpoofing };
   return (
     <Dialog title={`Change the NIC on ${nic.network}`} submit="Change" disabled={!isChanged}
-      onSubmit={async () => notify(`${vm.name} was changed`, (await call("setVm", { name }, { vlans, network, allowSpoofing })).warnings)}
-      command={command("kctl", "set", "vm", name, vlans && "--vlans", vlans, "--network", network,
+      onSubmit={async () => notify(`${vm.name} was changed`, (await call("setVm", { name }, request)).warnings)}
+      command={command("kctl", "set", "vm", name, ip && "--ip", ip, vlans && "--vlans", vlans, "--network", network,
         allowSpoofing !== undefined && `--allow-spoofing${allowSpoofing ? "" : "=false"}`)}>
-      {canTrunk(nic.network) && <TextField {...VLANS} {...field("vlans")} />}
-      <Checkbox {...SPOOFING} {...field("spoofing")} />
+      <TextField label="Address" required={address !== ""} hint="A new address counts from the next start of the VM." {...field("ip")} />
+      {canTrunk(nic.network) && (isAdmin() || nic.vlans) && <TextField {...VLANS} {...field("vlans")} />}
+      {(isAdmin() || nic.allowSpoofing) && <Checkbox {...SPOOFING} {...field("spoofing")} />}
     </Dialog>
   );
 }
@@ -93,7 +96,7 @@ const COLUMNS: Column<Nic>[] = [
       <Link page="networks" name={network} /><small>{[vlans && `VLANs ${vlans}`, allowSpoofing && "Spoofing allowed"].filter(Boolean).join(" · ")}</small>
     </>,
   },
-  { title: "Address", cell: nic => <NicAddresses nic={nic} /> },
+  { title: "Address", cell: nic => <><NicAddresses nic={nic} />{nic.nextAddress && <small>{nic.nextAddress} after a restart</small>}</> },
   { title: "MAC", value: nic => nic.mac },
   {
     title: "State", kind: "text",
@@ -116,10 +119,8 @@ export function VmNetwork({ vm, detail: { nics } }: { vm: Vm; detail: Schema<"Vm
                 Connect…
               </Button>
             )}
-            {(isAdmin() || nic.vlans || nic.allowSpoofing) && (
-              <Button needs="setVm" label={`Change the NIC on ${nic.network}`}
-                onClick={() => openDialog(<ChangeNic vm={vm} nic={nic} />)}>Change…</Button>
-            )}
+            <Button needs="setVm" label={`Change the NIC on ${nic.network}`}
+              onClick={() => openDialog(<ChangeNic vm={vm} nic={nic} />)}>Change…</Button>
             {hasSeveral && (
               <Button needs="detachVmNic" label={`Detach from ${nic.network}`} onClick={() => openDialog(<Detach vm={vm} nic={nic} />)}>Detach…</Button>
             )}

@@ -272,6 +272,8 @@ public sealed class LedgerStateTests
             new LedgerCommand.PutProtection(new Kcore.Daemon.Catalog.Facts.ProtectionFact(Commands.Id(5), "web-01", new NodeId(Commands.Id(9)), new NodeId(Commands.Id(8)), false, true), ulong.MaxValue),
             new LedgerCommand.EndProtection(Commands.Id(5), 7),
             new LedgerCommand.RenameLease(new AttachmentId(Commands.Id(1)), new NodeId(Commands.Id(9)), "www"),
+            new LedgerCommand.SetAddresses(new AttachmentId(1), new NodeId(9), Ipv4.ToAddress(2), Ipv4.ToAddress(3)),
+            new LedgerCommand.SetAddresses(new AttachmentId(1), new NodeId(9), Ipv4.ToAddress(2), null),
             new LedgerCommand.EndCopy(Commands.Id(5), 7, CopyEnding.Deleted),
             new LedgerCommand.TakeOver(Commands.Id(5), 7, []),
             new LedgerCommand.TakeOver(Commands.Id(5), 7, [.. Enumerable.Range(1, CommandCodec.MovesMax).Select(i => new MoveId(Commands.Id((uint)i)))]),
