@@ -41,9 +41,8 @@ internal static class AdvertisedNetwork
         from node in now.Gossip.Members.Members
         let fault = FaultOf(node.Id, now)
         where node.IsActive && fault is not null
-        select new Finding(
-            FindingKey.OfNode("links", "advertised-lost", node.Name),
-            Severity.Failure,
+        select FindingKinds.AdvertisedLost.For(
+            node.Name,
             $"{fault}, and only a link connects it: check its NIC, its cable and its port of the switch",
             Remedy.ShowNode(node.Name)));
 }

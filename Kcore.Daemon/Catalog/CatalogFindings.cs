@@ -25,17 +25,14 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
     public IEnumerable<Finding> Findings =>
     [
         .. Finding.ClusterWide(Differing.Select(member =>
-            new Finding(
-                FindingKey.OfNode("catalog", "differs", member.Split(' ')[0]),
-                Severity.Failure,
-                $"the catalog differs from that of {member}") { TextInCheck = $"it differs from that of {member}" })),
-        .. gossip.StorageFault is { } storage ? [new Finding(new("catalog", "not-stored"), Severity.Failure, storage)] : Array.Empty<Finding>(),
+            FindingKinds.CatalogDiffers.For(
+                member.Split(' ')[0],
+                $"the catalog differs from that of {member}") with { TextInCheck = $"it differs from that of {member}" })),
+        .. gossip.StorageFault is { } storage ? [FindingKinds.CatalogNotStored.For(storage)] : Array.Empty<Finding>(),
         .. (options.DisableVxlan || File.Exists(options.DisableMarker)) && !self.VxlanDisabled
             ?
             [
-                new Finding(
-                    new("host", "vxlan-still-enabled"),
-                    Severity.Warning,
+                FindingKinds.VxlanStillEnabled.For(
                     "VXLAN is disabled in the configuration, but stays enabled until no NIC of this node uses a vxlan network and kcored was restarted",
                     Remedy.ListNics),
             ]
@@ -59,7 +56,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         let lan = part.Connection
         where lan is { IsDown: true } && lan.Bridge == view.Nodes.GetValueOrDefault(self)?.UnderlayInterface
         let text = $"{lan.Bridge}, which leads to the other nodes, has no NIC with a carrier"
-        select new Finding(new("address", "no-carrier"), Severity.Failure, text);
+        select FindingKinds.NoCarrier.For(text);
 
     private static IEnumerable<Finding> OfNodes(CatalogSnapshot now)
     {
@@ -72,31 +69,28 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         {
             if (called.Count() > 1)
             {
-                yield return new Finding(
-                    FindingKey.OfNode("names", "same-name", called.Key),
-                    Severity.Warning,
+                yield return FindingKinds.SameNodeName.For(
+                    called.Key,
                     $"{called.Count()} nodes are called '{called.Key}' ({string.Join("; ", called.Order().Select(id => NodeNames.TextOf(id, now.Gossip)))})");
             }
         }
 
         foreach (string older in OlderNodes.Of(now))
         {
-            yield return new Finding(FindingKey.OfSubject("versions", "older", older), Severity.Warning, older);
+            yield return FindingKinds.OlderVersion.ForSubject(older);
         }
 
         // Many networks can have the same consequence.
         bool isMixed = OlderNodes.All(now).Any();
         foreach (string missing in (isMixed ? now.View.AllNetworks : []).SelectMany(n => OlderNodes.Ignoring(n.Spec, n.Home, now)).Distinct(StringComparer.Ordinal))
         {
-            yield return new Finding(
-                FindingKey.OfSubject("networks", "older-node", missing), Severity.Warning, missing, Remedy.ListVersions);
+            yield return FindingKinds.NetworkSettingIgnored.ForSubject(missing, Remedy.ListVersions);
         }
 
         foreach ((NodeId node, NodeFact fact) in now.View.Nodes.Where(n => n.Value.DivergedAt != 0).OrderBy(n => n.Key))
         {
-            yield return new Finding(
-                FindingKey.OfNode("log", "diverged", now.NameOf(node)),
-                Severity.Failure,
+            yield return FindingKinds.LogDiverged.For(
+                now.NameOf(node),
                 $"the state of node {now.NameOf(node)} was not the leader's at log index {fact.DivergedAt}: addresses it gives out as leader may be wrong; stop kcored there and report this");
         }
     }
@@ -108,11 +102,8 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
             && view.Vms.Where(v => v.Node == self && v.Fact.State is not (VmState.Stopped or VmState.Failed)).ToArray() is [_, ..] running)
         {
             string vms = string.Join(", ", running.Select(v => v.Fact.Name));
-            yield return new Finding(
-                new("vms", "drained-with-vms"),
-                Severity.Warning,
-                $"node {name} is in maintenance mode, but VMs still run on it: {vms}",
-                Remedy.MigrateAway(name))
+            yield return FindingKinds.DrainedWithVms.For(
+                $"node {name} is in maintenance mode, but VMs still run on it: {vms}", Remedy.MigrateAway(name)) with
             {
                 Vms = [.. running.Select(v => v.Fact.Name)],
             };
@@ -124,11 +115,10 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         // Networks in conflict have no kernel objects, so the data plane does not report them.
         foreach (Network network in now.View.AllNetworks.Where(n => n.Conflict is not null && (n.Home is null || n.Home == self)))
         {
-            yield return new Finding(
-                FindingKey.OfNetwork("conflict", network.Name),
-                Severity.Failure,
+            yield return FindingKinds.NetworkConflict.For(
+                network.Name,
                 $"network {network.Name}: {network.Conflict}; "
-                    + Remedy.Run($"kctl delete network {network.Name}" + (network.Home is null ? "" : $" --target-node {name}")))
+                    + Remedy.Run($"kctl delete network {network.Name}" + (network.Home is null ? "" : $" --target-node {name}"))) with
             {
                 IsClusterWide = network.Home is null,
             };

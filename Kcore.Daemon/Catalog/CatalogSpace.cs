@@ -28,7 +28,7 @@ internal static class CatalogSpace
     }
 
     public static IEnumerable<Finding> FindingsOf(CatalogSnapshot now) =>
-        now.Gossip.IsFull ? [new Finding(new("catalog", "full"), Severity.Failure, $"{Cause}: {Advice}", Remedy.ListNodes)] : [];
+        now.Gossip.IsFull ? [FindingKinds.CatalogFull.For($"{Cause}: {Advice}", Remedy.ListNodes)] : [];
 
     public static IEnumerable<Finding> FindingsOfLog(CatalogSnapshot now)
     {
@@ -36,7 +36,7 @@ internal static class CatalogSpace
         if (facts >= CommittedMax)
         {
             string text = $"the Raft log has {facts} facts, and refuses new ones from {CommittedMax}: {CommittedAdvice}";
-            yield return new Finding(new("catalog", "log-full"), Severity.Failure, text, Remedy.ListNetworks);
+            yield return FindingKinds.LogFull.For(text, Remedy.ListNetworks);
         }
     }
 }

@@ -37,8 +37,7 @@ internal static class FailedDrives
         from node in now.Gossip.Members.Members
         let failed = Of(node.Id, now)
         where node.IsActive && failed is not null
-        select new Finding(
-            FindingKey.OfNode("drives", "failed", node.Name), Severity.Failure, $"node {node.Name}: {failed.Fault}", ShowKernelLog(node)));
+        select FindingKinds.DriveFailed.For(node.Name, $"node {node.Name}: {failed.Fault}", ShowKernelLog(node)));
 
     /// <summary>The kernel names the device and the kind of each I/O error.</summary>
     public static Remedy ShowKernelLog(Member node) => Remedy.Run($"ssh root@{node.Endpoint.Address} dmesg --level=crit,err,warn");

@@ -14,8 +14,6 @@ namespace Kcore.Daemon.Catalog;
 /// </summary>
 internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
 {
-    public const string Check = "floating";
-
     public IEnumerable<Finding> Findings => Finding.ClusterWide(Find(catalog.Current.Current));
 
     internal static IEnumerable<Finding> Find(CatalogSnapshot now)
@@ -25,9 +23,8 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
             Network network = now.View.NetworksByUid[addresses.Key];
             foreach (FloatingAddress twice in addresses.Where(f => f.AssignedTo is not null))
             {
-                yield return new Finding(
-                    new(Check, "floating-taken", $"address/{twice.Address}"),
-                    Severity.Failure,
+                yield return FindingKinds.FloatingTaken.For(
+                    $"{twice.Address}",
                     $"network {network.Name}: '{twice.Holder}' uses {twice.Address} as a floating address, but NIC '{twice.AssignedTo}' has got it; "
                     + "give one of them another address",
                     Remedy.ListAddresses(network.Name));
@@ -39,14 +36,12 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
                     + (more.Length == 0 ? "" : $", and {more.Length} more");
                 string nic = $"floating-{first.Address}".Replace('.', '-');
                 yield return network.Spec.IsTranslated && GuestRange.Of(network.Spec) is var range
-                    ? new Finding(
-                        new(Check, "floating-unreserved", $"network/{network.Name}"),
-                        Severity.Warning,
+                    ? FindingKinds.FloatingUnreserved.For(
+                        network.Name,
                         $"{text}; choose one outside of {range.First} - {range.Last}",
                         Remedy.ShowNetwork(network.Name))
-                    : new Finding(
-                        new(Check, "floating-unreserved", $"network/{network.Name}"),
-                        Severity.Warning,
+                    : FindingKinds.FloatingUnreserved.For(
+                        network.Name,
                         $"{text}; reserve it, or choose another one if it was assigned before",
                         Remedy.Run($"kctl reserve nic {nic} --network {network.Name} --ip {first.Address}"));
             }
@@ -55,9 +50,8 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
                 .FirstOrDefault(n => !n.Value.VxlanDisabled && network.Spec.Nodes.Contains(n.Key)).Value;
             if (older is not null && network is { Home: null, Spec.Isolated: false })
             {
-                yield return new Finding(
-                    new(Check, "floating-not-routed", $"network/{network.Name}"),
-                    Severity.Warning,
+                yield return FindingKinds.FloatingNotRouted.For(
+                    network.Name,
                     $"network {network.Name}: {Feature.FloatingAddresses.LackOf(older.Name, older.Version)}; upgrade kcored there",
                     Remedy.ListNodes);
             }

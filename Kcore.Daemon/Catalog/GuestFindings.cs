@@ -41,9 +41,8 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
             string[] names = [.. same.Select(n => n.Fact.Name).Distinct(StringComparer.Ordinal)];
             if (names.Length > 1 && view.NetworksByUid.TryGetValue(same.Key.Item1, out Network? network))
             {
-                yield return new Finding(
-                    new("names", "same-but-case", $"nic/{network.Name}/{names[0]}"),
-                    Severity.Warning,
+                yield return FindingKinds.SameButCase.For(
+                    $"{network.Name}/{names[0]}",
                     $"the names of the guests {string.Join(" and ", names)} of network '{network.Name}' differ only in case: clients that use the name reach any of them",
                     Remedy.ShowNic(names[^1], network.Name));
             }
@@ -55,9 +54,8 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
             .GroupBy(n => DerivedNames.MacText(n.Fact.Mac)).Where(g => g.Count() > 1))
         {
             HostedNic last = same.Last();
-            yield return new Finding(
-                new("names", "same-mac", $"mac/{same.Key}"),
-                Severity.Warning,
+            yield return FindingKinds.SameMac.For(
+                same.Key,
                 $"{string.Join(" and ", same.Select(n => $"NIC '{n.Fact.Name}' on node {(view.Nodes.TryGetValue(n.Node, out NodeFact? node) ? node.Name : n.Node.Short)}"))} have the same MAC {same.Key} in bridge networks: in one LAN, they disturb each other",
                 Remedy.ShowNic(last.Fact.Name, view.NetworksByUid[last.Fact.Network].Name));
         }

@@ -14,9 +14,8 @@ internal static class PoolFindings
         from network in view.Networks.Values
         let pool = view.Pools.GetValueOrDefault(network.Uid)
         where pool is not null && !network.Spec.IsRouted && 100 * (pool.Free + pool.Resting) < LowPercent * (pool.Size - pool.Parked)
-        select new Finding(
-            FindingKey.OfNetwork("addresses-low", network.Name),
-            Severity.Warning,
+        select FindingKinds.AddressesLow.For(
+            network.Name,
             $"network '{network.Name}' has {pool.Free + pool.Resting} of {pool.Size} addresses left: "
                 + $"{pool.Used} are in use, and {ReleasedOf(pool)} belonged to deleted guests",
             RemedyFor(network.Name, pool));

@@ -20,7 +20,7 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
             MembershipView members = cluster.View.Current.Members;
             return Finding.ClusterWide(
             [
-                .. _sharedAddresses.Of(members).Select(text => new Finding(FindingKey.OfSubject("address", "shared", text), Severity.Failure, text)),
+                .. _sharedAddresses.Of(members).Select(text => FindingKinds.AddressShared.ForSubject(text)),
                 .. Membership(state),
                 .. state.Phase == ClusterPhase.Member ? Others(members) : [],
             ]);
@@ -28,16 +28,18 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
     }
 
     /// <summary>The key of the finding for a member that does not answer.</summary>
-    public static FindingKey KeyOf(Member member) => FindingKey.OfNode("members", member.Status == MemberStatus.Dead ? "dead" : "suspect", member.Name);
+    public static FindingKey KeyOf(Member member) => KindOf(member).KeyOf(member.Name);
+
+    private static FindingKind KindOf(Member member) =>
+        member.Status == MemberStatus.Dead ? FindingKinds.NodeDead : FindingKinds.NodeSuspect;
 
     /// <summary>The text of the finding for a member that does not answer.</summary>
     private static string TextOf(string node, MemberStatus status) => $"node {node} is {status.ToString().ToLowerInvariant()}";
 
     /// <summary>The finding for a member that does not answer. Its command changes nothing, because the host may only be rebooting.</summary>
-    public static Finding Of(Member member) => new(
-        KeyOf(member), Severity.Failure, TextOf(member.Name, member.Status), Remedy.ShowNode(member.Name))
+    public static Finding Of(Member member) => KindOf(member).For(
+        member.Name, TextOf(member.Name, member.Status), Remedy.ShowNode(member.Name)) with
     {
-        Nature = member.Status == MemberStatus.Dead ? FindingNature.Problem : FindingNature.Note,
         TextInCheck = $"{member.Name} ({member.Endpoint.Address}) is {member.Status.ToString().ToLowerInvariant()}",
     };
 
@@ -45,11 +47,9 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
     {
         if (state.Phase != ClusterPhase.Member)
         {
-            yield return new Finding(
-                new("cluster", "not-joined"),
-                Severity.Failure,
+            yield return FindingKinds.NotJoined.For(
                 state.Obstacle is { } obstacle ? $"not in a cluster: {obstacle}" : "not in a cluster yet",
-                state.Phase == ClusterPhase.Removed ? Remedy.Run("kctl node reset") : null)
+                state.Phase == ClusterPhase.Removed ? Remedy.Run("kctl node reset") : null) with
             {
                 TextInCheck = state.Refused is { } refused
                     ? $"this node cannot join through node {refused.Member}: {refused.Refusal.Text}"
@@ -59,7 +59,8 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
 
         foreach (string conflict in state.Conflicts)
         {
-            yield return new Finding(new("cluster", "conflict"), Severity.Failure, $"ClusterConflict: {conflict}") { TextInCheck = "this node is conflict" };
+            yield return FindingKinds.ClusterConflict.For(
+                $"ClusterConflict: {conflict}") with { TextInCheck = "this node is conflict" };
         }
     }
 
@@ -72,12 +73,12 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
 
         if (cluster.LockedOut is { } lockedOut)
         {
-            yield return new Finding(new("members", "locked-out"), Severity.Failure, lockedOut);
+            yield return FindingKinds.LockedOut.For(lockedOut);
         }
 
         if (SilentMembers.Of(members, gossip.IsIsolated, underlay.Current.Advertised.Interface) is { } silence)
         {
-            yield return new Finding(new("members", "silence"), Severity.Failure, silence);
+            yield return FindingKinds.MembersSilent.For(silence);
         }
     }
 }

@@ -48,10 +48,11 @@ internal sealed class NameServerWatch(ImmutableArray<string> answered)
     public void Missed(string path, ImmutableArray<string> servers)
     {
         (_misses, _silent) = (servers.SequenceEqual(_silent) ? Math.Min(_misses + 1, SilentProbes) : 1, servers);
-        Finding = _misses < SilentProbes ? null : new Finding(
-            new("networks", "name-servers-silent"),
-            servers.Any(Answered.Contains) ? Severity.Failure : Severity.Warning,
+        Finding = _misses < SilentProbes ? null : FindingKinds.NameServersSilent.For(
             $"guests resolve no names outside of the cluster: no name server in {path} answers ({string.Join(", ", servers)})",
-            Remedy.Run($"cat {path}"));
+            Remedy.Run($"cat {path}")) with
+        {
+            Severity = servers.Any(Answered.Contains) ? Severity.Failure : Severity.Warning,
+        };
     }
 }

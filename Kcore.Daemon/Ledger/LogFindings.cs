@@ -32,29 +32,26 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
 
             if (ledger.Damage is { } fault)
             {
-                yield return new Finding(new("log", "stopped"), Severity.Failure, $"this node's Raft log has stopped: {fault}");
+                yield return FindingKinds.LogStopped.For($"this node's Raft log has stopped: {fault}");
             }
 
             if (ledger.Status is { IsStorageStalled: true })
             {
-                yield return new Finding(
-                    new("log", "disk-stalled"), Severity.Failure, "the disk of this node's Raft log does not finish a write; it neither leads nor confirms");
+                yield return FindingKinds.LogDiskStalled.For(
+                    "the disk of this node's Raft log does not finish a write; it neither leads nor confirms");
             }
 
             if (ledger.Status is { IsSpaceLow: true })
             {
-                yield return new Finding(
-                    new("log", "space-low"), Severity.Failure, "the disk of this node's Raft log is nearly full; this node does not lead");
+                yield return FindingKinds.LogSpaceLow.For("the disk of this node's Raft log is nearly full; this node does not lead");
             }
         }
     }
 
     /// <summary>Suggests the last step only when no node is missing, because the guests of a missing node may have the blocked addresses.</summary>
-    internal static Finding Recovered(CatalogSnapshot now) => new(
-        new("log", "recovered"),
-        Severity.Failure,
+    internal static Finding Recovered(CatalogSnapshot now) => FindingKinds.RecoveryUnfinished.For(
         "the cluster was recovered, and addresses are blocked: when all remaining nodes have joined, kctl cluster recover-finalize releases them",
-        now.Members.All(m => m.Status is MemberStatus.Alive or MemberStatus.Left) ? Remedy.FinalizeRecovery : Remedy.ListNodes)
+        now.Members.All(m => m.Status is MemberStatus.Alive or MemberStatus.Left) ? Remedy.FinalizeRecovery : Remedy.ListNodes) with
     {
         IsClusterWide = true,
     };
@@ -67,7 +64,7 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
         string wayOut = recovery is null ? "" : $"; start the missing voters, or {recovery.Text}";
         string text = $"no quorum (voters: {voters}; missing: {missing}): no new addresses; what exists keeps working{wayOut}";
         Remedy? next = recovery is null || (recovery.HasSuspects && !isIsolated) ? null : recovery.Next;
-        return new Finding(new("quorum", "lost"), Severity.Failure, text, next)
+        return FindingKinds.QuorumLost.For(text, next) with
         {
             TextInCheck = $"no quorum; missing: {missing}{wayOut}",
             IsClusterWide = true,

@@ -18,15 +18,6 @@ internal readonly record struct FindingKey(string Check, string Kind, string Obj
 
     public static string ObjectOfNode(string node) => NodePrefix + node;
 
-    public static FindingKey OfNode(string check, string kind, string node) => new(check, kind, ObjectOfNode(node));
-
-    public static FindingKey OfVm(string kind, string vm) => new("vms", kind, VmPrefix + vm);
-
-    public static FindingKey OfNetwork(string kind, string network) => new("networks", kind, $"network/{network}");
-
-    /// <summary>For a list of texts of the form "subject: cause".</summary>
-    public static FindingKey OfSubject(string check, string kind, string text) => new(check, kind, FindingText.WithoutNumbers(text.Split(": ")[0]));
-
     /// <summary>Older versions have no keys. For their findings, a text that differs only in its numbers is the same problem.</summary>
     public static FindingKey OfOlder(string check, string text) => new(check, "", FindingText.WithoutNumbers(text));
 }
@@ -34,6 +25,9 @@ internal readonly record struct FindingKey(string Check, string Kind, string Obj
 internal static partial class FindingText
 {
     public static string WithoutNumbers(string text) => Numbers().Replace(text, "#");
+
+    /// <summary>Returns the subject of a text of the form "subject: cause", without its numbers.</summary>
+    public static string SubjectOf(string text) => WithoutNumbers(text.Split(": ")[0]);
 
     /// <summary>Also removes the word after each number, because a unit or a plural changes with it.</summary>
     public static string WithoutQuantities(string text) => Units().Replace(WithoutNumbers(text), "#");

@@ -15,7 +15,7 @@ internal sealed class DataDisk(string directory) : IFindingSource
     private const long Needed = 16 * Mebibyte;
 
     public IEnumerable<Finding> Findings =>
-        Problem() is { } problem ? [new Finding(new("log", "disk-full"), Severity.Failure, problem, Remedy.Run("df"))] : [];
+        Problem() is { } problem ? [FindingKinds.DataDiskFull.For(problem, Remedy.Run("df"))] : [];
 
     private string? Problem()
     {

@@ -32,9 +32,8 @@ internal sealed class ApartFindings(LocalNode self, VmTable table, ICatalog cata
     {
         (VmRecord vm, string? target) = vms.OrderByDescending(v => v.Name, StringComparer.Ordinal)
             .Select(v => (v, Target: BetterThan(self, v, self, now))).MinBy(choice => choice.Target is null);
-        return new Finding(
-            FindingKey.OfVm("not-apart", vm.Name),
-            Severity.Warning,
+        return FindingKinds.NotApart.For(
+            vm.Name,
             SharingOf(vm, self, now) + (target is null ? ", and no node with fewer of them can take it now" : ""),
             target is null ? Remedy.ListNodes : Remedy.Migrate(vm.Name, target).Anywhere());
     }
@@ -42,9 +41,8 @@ internal sealed class ApartFindings(LocalNode self, VmTable table, ICatalog cata
     /// <summary>The replica does not move by itself, because the VM is not protected until the new one is complete.</summary>
     private static Finding? OfReplica(VmRecord vm, NodeId self, CatalogSnapshot now) =>
         vm.Protection is { IsChosen: false, Peer: { } peer } && BetterThan(peer, vm, self, now) is { } target
-            ? new Finding(
-                FindingKey.OfVm("replica-not-apart", vm.Name),
-                Severity.Warning,
+            ? FindingKinds.ReplicaNotApart.For(
+                vm.Name,
                 $"after a failover, {SharingOf(vm, peer, now)}; "
                     + "turning its high availability off and on moves the replica to a better node",
                 Remedy.Run($"kctl set vm {vm.Name} --replica-on {target}").Anywhere())

@@ -20,11 +20,8 @@ internal sealed class DeviceService(LocalNode self, ICatalog catalog, VmTable ta
         where !vm.Devices.IsEmpty && locals.Of(vm).Status.Current.State == VmState.Running
         let lacks = vm.Devices.Where(d => !d.IsLeaving && WaitingOf(vm, d) is not null).Select(d => $"{d.Title}: {WaitingOf(vm, d)}").ToArray()
         where lacks.Length > 0
-        select new Finding(
-            FindingKey.OfVm("device-missing", vm.Name),
-            Severity.Warning,
-            $"VM {vm.Name} runs without the device {string.Join("; and without ", lacks)}",
-            Remedy.ShowVm(vm.Name));
+        select FindingKinds.DeviceMissing.For(
+            vm.Name, $"VM {vm.Name} runs without the device {string.Join("; and without ", lacks)}", Remedy.ShowVm(vm.Name));
 
     public ImmutableArray<DeviceInfo> List()
     {

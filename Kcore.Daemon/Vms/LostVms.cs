@@ -43,14 +43,15 @@ internal sealed class LostVms(VmTable table, VmDirectories directories) : IFindi
 
     /// <param name="files">The hypervisor removes its control socket when it ends.</param>
     private static Finding Describe(string vm, VmFiles files) => Host.Files.Exists(files.Control)
-        ? new Finding(
-            FindingKey.OfVm("unknown", vm),
-            Severity.Failure,
+        ? FindingKinds.VmUnknown.For(
+            vm,
             $"a VM '{vm}' runs without its networks, because this node does not know it; after it was stopped, creating it again with its old image continues with the disk",
             Remedy.Run($"systemctl stop {VmUnits.NameOf(vm)}"))
-        : new Finding(
-            FindingKey.OfVm("unknown", vm),
-            Severity.Warning,
+        : FindingKinds.VmUnknown.For(
+            vm,
             $"this node has the disk of a VM '{vm}', but does not know the VM; creating it again with its old image continues with the disk",
-            Remedy.Run($"ls -l {files.Directory}"));
+            Remedy.Run($"ls -l {files.Directory}")) with
+        {
+            Severity = Severity.Warning,
+        };
 }

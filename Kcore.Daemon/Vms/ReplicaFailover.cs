@@ -135,9 +135,8 @@ internal sealed class ReplicaFailover(
             return row.IsClaimed ? null : FindingOf(vm, row, age, owner);
         }
 
-        return new Finding(
-            UnusableReplica.KeyOf(row),
-            Severity.Warning,
+        return FindingKinds.ReplicaUnusable.For(
+            row.Name,
             $"VM {row.Name} cannot fail over from node {owner}: its replica on node {self.Name} is damaged, or was never complete",
             VmFailover.RestoreOf(row, now));
     }
@@ -151,26 +150,28 @@ internal sealed class ReplicaFailover(
             {
                 string when = vm.IsWanted ? $"starts on node {self.Name} after {StoppingNodes.Grace.TotalMinutes:0} minutes, or"
                     : $"moves to node {self.Name}";
-                return !stopping.Awaits(row.Owner, vm) ? null : new Finding(
-                    FindingKey.OfVm("stranded", vm.Name), vm.IsWanted ? Severity.Failure : Severity.Warning,
-                    $"VM {vm.Name} is off, because node {owner} has stopped; it {when} on request", next);
+                return !stopping.Awaits(row.Owner, vm) ? null : FindingKinds.VmStranded.For(
+                    vm.Name, $"VM {vm.Name} is off, because node {owner} has stopped; it {when} on request", next) with
+                {
+                    Severity = vm.IsWanted ? Severity.Failure : Severity.Warning,
+                };
             }
 
             if (!row.IsComplete && AnsweringAddress(row.Owner) is { } address)
             {
                 string text = $"VM {vm.Name} is not protected: the host {owner} answers, but its kcored does not";
-                return new Finding(
-                    FindingKey.OfVm("unprotected", vm.Name), Severity.Warning, text,
-                    Remedy.Run($"ssh root@{address} systemctl start kcored"));
+                return FindingKinds.VmUnprotected.For(vm.Name, text, Remedy.Run($"ssh root@{address} systemctl start kcored"));
             }
 
             // A daemon that stops in order leaves its guests running.
             Severity severity = !vm.IsWanted || stopping.Awaits(row.Owner, vm) ? Severity.Warning : Severity.Failure;
-            return new Finding(
-                FindingKey.OfVm("stranded", vm.Name),
-                severity,
+            return FindingKinds.VmStranded.For(
+                vm.Name,
                 $"VM {vm.Name} does not fail over by itself, although node {owner} does not answer: {age.Text(vm.Name, self.Name)}",
-                next);
+                next) with
+            {
+                Severity = severity,
+            };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

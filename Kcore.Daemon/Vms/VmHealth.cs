@@ -38,9 +38,9 @@ internal sealed class VmHealth(
                 .. from storage in directories.Storages.Keys.Prepend<string?>(null)
                    let space = Space(storage, vms)
                    where space is not null
-                   select new Finding(new("disk", "nearly-full", storage is null ? "" : $"storage/{storage}"), Severity.Warning, space),
+                   select FindingKinds.StorageNearlyFull.For(storage, space),
                 .. Memory() is { } memory
-                    ? [new Finding(new("memory", "overcommitted"), Severity.Warning, memory, Remedy.ShowUsage)]
+                    ? [FindingKinds.MemoryOvercommitted.For(memory, Remedy.ShowUsage)]
                     : Array.Empty<Finding>(),
             ];
         }
@@ -81,7 +81,7 @@ internal sealed class VmHealth(
         if (vm.Phase == VmPhase.Standby && status.State == VmState.Failed)
         {
             string cause = $"the replica of VM {vm.Name} cannot be kept here: {status.Reason}";
-            return new Finding(FindingKey.OfVm("replica-failed", vm.Name), Severity.Failure, cause);
+            return FindingKinds.ReplicaFailed.For(vm.Name, cause);
         }
 
         bool isLate = vm is { IsWanted: true, IsRestarting: false, Phase: VmPhase.Ready }
@@ -90,16 +90,15 @@ internal sealed class VmHealth(
         if (!isLate && status.State is not (VmState.Failed or VmState.Paused) && status is not { State: VmState.Running, Reason: not null })
         {
             return status.NextStartProblem is { } problem
-                ? new Finding(
-                    FindingKey.OfVm("start-not-prepared", vm.Name),
-                    Severity.Warning,
+                ? FindingKinds.StartNotPrepared.For(
+                    vm.Name,
                     $"the next start of VM {vm.Name} cannot be prepared{(vm.IsWanted ? ", so a reboot may start it as it was" : "")}: {problem}",
                     Remedy.ShowVm(vm.Name))
                 : null;
         }
 
         string text = $"{vm.Name} is {status.State}: {status.Reason ?? "it should run"}";
-        return new Finding(FindingKey.OfVm("not-running", vm.Name), Severity.Failure, $"VM {text}", Remedy.ShowVm(vm.Name))
+        return FindingKinds.VmNotRunning.For(vm.Name, $"VM {text}", Remedy.ShowVm(vm.Name)) with
         { TextInCheck = text };
     }
 
@@ -127,7 +126,7 @@ internal sealed class VmHealth(
         CatalogSnapshot now = catalog.Current.Current;
         bool isOnlyCopy = fault is null && vm.Protection is not { IsAlone: false };
         (string advice, Remedy? next) = isOnlyCopy ? DiskAdvice.AfterError(now) : DiskAdvice.Of(vm, _files, table.Current.Current, now);
-        return new Finding(FindingKey.OfVm("disk-failing", vm.Name), Severity.Failure, $"VM {vm.Name}: {fault ?? error}; {advice}", next);
+        return FindingKinds.DiskFailing.For(vm.Name, $"VM {vm.Name}: {fault ?? error}; {advice}", next);
     }
 
     /// <summary>Warns if the disks of the VMs may soon fill a disk of the host.</summary>

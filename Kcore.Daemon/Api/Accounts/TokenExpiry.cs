@@ -37,12 +37,10 @@ internal sealed class TokenExpiry(ICatalog catalog, CheckedClock time) : IFindin
         from token in tokens
         where (token.ExpiresAt - now)?.Duration() < Notice
         let isOver = token.ExpiresAt <= now
-        select new Finding(
-            new("tokens", isOver ? "expired" : "expires", $"token/{token.Name}"),
-            Severity.Warning,
-            string.Create(CultureInfo.InvariantCulture, $"token '{token.Name}' {(isOver ? "has expired" : "expires")} at {token.ExpiresAt?.UtcDateTime:u}"),
-            Remedy.RenewToken(token.Name))
-        {
-            Nature = FindingNature.Event,
-        };
+        let kind = isOver ? FindingKinds.TokenExpired : FindingKinds.TokenExpires
+        let verb = isOver ? "has expired" : "expires"
+        select kind.For(
+            token.Name,
+            string.Create(CultureInfo.InvariantCulture, $"token '{token.Name}' {verb} at {token.ExpiresAt?.UtcDateTime:u}"),
+            Remedy.RenewToken(token.Name));
 }

@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Api.Alerts;
 internal sealed record Alert(string Id, CreateAlertRequest Spec, string Home)
 {
     /// <summary>The key of the finding that the receiver accepts no messages.</summary>
-    public FindingKey Undeliverable() => new("alerts", "undeliverable", $"alert/{Spec.Name}");
+    public FindingKey Undeliverable() => FindingKinds.AlertUndeliverable.KeyOf(Spec.Name);
 }
 
 /// <summary>One occurrence of a problem, and what the receiver of one alert knows of it.</summary>

@@ -95,16 +95,15 @@ internal sealed class AlertDelivery(LocalNode self, AlertStore store, Webhook we
         {
             if (_troubles.GetValueOrDefault((alert.Id, isHeartbeat)) is { } trouble && Now - trouble.Since >= Lasting && store.SenderOf(alert)?.Id == self.Id)
             {
-                FindingKey key = isHeartbeat ? alert.Undeliverable() with { Kind = "heartbeat-fails" } : alert.Undeliverable();
-                yield return new Finding(key, Severity.Warning, TextOf(alert, isHeartbeat, trouble.Failure), Remedy.ListAlerts);
+                FindingKind kind = isHeartbeat ? FindingKinds.HeartbeatFails : FindingKinds.AlertUndeliverable;
+                yield return kind.For(alert.Spec.Name, TextOf(alert, isHeartbeat, trouble.Failure), Remedy.ListAlerts);
             }
         }
 
         if (AlertRequest.RecipientsOf(alert.Spec.To) is not null && !Sendmail.IsInstalled)
         {
             string text = $"{Sendmail.Missing}, so it could not send alert '{alert.Spec.Name}'";
-            yield return new Finding(
-                alert.Undeliverable() with { Kind = "no-sendmail" }, Severity.Warning, text, Remedy.Run("apt-get install msmtp-mta"));
+            yield return FindingKinds.NoSendmail.For(alert.Spec.Name, text, Remedy.Run("apt-get install msmtp-mta"));
         }
     }
 

@@ -183,14 +183,15 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
             : Change.None;
     }
 
-    private static bool HasToldOfDeath(Incident incident, string? node) => incident is { Finding.Kind: "dead", IsFromMinority: false }
+    private static bool HasToldOfDeath(Incident incident, string? node) =>
+        incident.Finding.Is(FindingKinds.NodeDead) && !incident.IsFromMinority
         && (incident.Finding.Object == node || HasPart(incident, incident.Finding with { Object = node }));
 
     /// <summary>Older versions have stored no key.</summary>
     private static bool IsDeathOf(string node, FindingInfo finding) =>
         finding.Kind is null
             ? ReleasedTexts.IsDeathOf(node, finding)
-            : finding.Kind == "dead" && finding.Object == FindingKey.ObjectOfNode(node);
+            : finding.Is(FindingKinds.NodeDead) && finding.Object == FindingKey.ObjectOfNode(node);
 
     private static bool IsWarning(FindingInfo finding) => finding.Severity == FindingInfos.Warning;
 
@@ -220,7 +221,8 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
         { IsFromMinority: true, Delivered: Delivered.Nothing } => incident with { Ended = now.Clock, Delivered = Delivered.End },
         _ when !_absent.IsFor(incident.Id, incident.IsRecurring ? Calm : FindingChanges.Lasting, now.Now) => null,
         { Finding.Nature: FindingInfos.Event, Delivered: Delivered.Beginning } => incident with { Ended = now.Clock, Delivered = Delivered.End },
-        { Finding.Kind: "dead" } when !now.Members.Any(m => IsDeathOf(m.Name, incident.Finding)) => incident with { Ended = now.Clock, IsRemoved = true },
+        _ when incident.Finding.Is(FindingKinds.NodeDead) && !now.Members.Any(m => IsDeathOf(m.Name, incident.Finding)) =>
+            incident with { Ended = now.Clock, IsRemoved = true },
         _ => incident with { Ended = now.Clock },
     };
 }

@@ -85,7 +85,7 @@ internal sealed class ClockCheck(LocalNode self, CatalogHub catalog, NodeProxy p
         return string.Create(CultureInfo.InvariantCulture, $"{count:0} {unit} {(lead > TimeSpan.Zero ? "ahead of" : "behind")}");
     }
 
-    private static Finding Wrong(string text) => new(new("clock", "wrong"), Severity.Warning, $"the clock {text}", Synchronise);
+    private static Finding Wrong(string text) => FindingKinds.ClockWrong.For($"the clock {text}", Synchronise);
 
     private async Task CheckAsync(CancellationToken token)
     {
@@ -112,9 +112,8 @@ internal sealed class ClockCheck(LocalNode self, CatalogHub catalog, NodeProxy p
             from peer in _peers
             let other = TimeOf(peer) ?? host
             where !ClockSkew.Agree(host, other)
-            select new Finding(
-                FindingKey.OfNode("clock", "differs", peer.Node.Name),
-                Severity.Warning,
+            select FindingKinds.ClockDiffers.For(
+                peer.Node.Name,
                 $"the clock is {TextOf(host - other)} that of node {peer.Node.Name}",
                 isSynchronised ? RemoteFindings.On(peer.Node, Synchronise).Anywhere() : Synchronise),
         _ => [],

@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Findings;
@@ -11,12 +12,11 @@ namespace Kcore.Daemon.Api.Findings;
 /// <param name="self">The node that has derived the findings of the whole cluster.</param>
 internal sealed class FindingCauses(ImmutableArray<FindingInfo> all, CatalogSnapshot now, string self)
 {
-    private readonly ILookup<(string Check, string? Kind, string? Node), FindingInfo> _found =
-        all.ToLookup(f => (f.Check, f.Kind, f.Node));
+    private readonly ILookup<(FindingKind? Kind, string? Node), FindingInfo> _found = all.ToLookup(f => (f.KnownKind(), f.Node));
     private readonly LostNode[] _lost = [.. LostNodes.Of(all, now)];
 
     /// <summary>Whether the node of the finding lacks its carrier or its address, so that other nodes only seem lost.</summary>
-    public static bool IsDisconnection(FindingInfo finding) => finding is { Check: "address", Kind: "no-carrier" or "missing" };
+    public static bool IsDisconnection(FindingInfo finding) => finding.Is(FindingKinds.NoCarrier, FindingKinds.AddressMissing);
 
     /// <returns>The finding itself if it follows from no other.</returns>
     public FindingInfo RootOf(FindingInfo finding) => CauseOf(finding) is { } cause ? RootOf(cause) : finding;
@@ -27,37 +27,39 @@ internal sealed class FindingCauses(ImmutableArray<FindingInfo> all, CatalogSnap
 
     private IEnumerable<FindingInfo?> Candidates(FindingInfo finding)
     {
-        Causes follows = FindingKinds.Find(finding.Check, finding.Kind)?.Follows ?? Causes.None;
+        Causes follows = finding.KnownKind()?.Follows ?? Causes.None;
         string node = finding.Node ?? self;
         if (follows.HasFlag(Causes.Link) || (follows.HasFlag(Causes.Uplink) && IsUplinkDown(finding)))
         {
-            yield return Find("address", "no-carrier", node) ?? Find("address", "no-carrier", FindingTitles.PeerOf(finding));
+            yield return Find(FindingKinds.NoCarrier, node) ?? Find(FindingKinds.NoCarrier, FindingTitles.PeerOf(finding));
         }
 
         // After a boot, the device of the address may not exist yet. Then no finding names its carrier.
         if ((follows.HasFlag(Causes.Link) && !IsDisconnection(finding)) || (follows.HasFlag(Causes.Uplink) && IsInLan(finding)))
         {
-            yield return Find("address", "missing", node);
+            yield return Find(FindingKinds.AddressMissing, node);
         }
 
         yield return follows.HasFlag(Causes.Cut) ? CutOf(finding, node) : null;
-        yield return follows.HasFlag(Causes.Gateway) ? Find("address", "gateway-silent", node) : null;
+        yield return follows.HasFlag(Causes.Gateway) ? Find(FindingKinds.GatewaySilent, node) : null;
         yield return follows.HasFlag(Causes.Drive) ? FailedDriveOf(finding, node) : null;
-        yield return follows.HasFlag(Causes.FullDisk) ? Find("log", "disk-full", node) : null;
-        yield return follows.HasFlag(Causes.Upgrade) ? Find("versions", "older") : null;
+        yield return follows.HasFlag(Causes.FullDisk) ? Find(FindingKinds.DataDiskFull, node) : null;
+        yield return follows.HasFlag(Causes.Upgrade) ? Find(FindingKinds.OlderVersion) : null;
         yield return _lost.FirstOrDefault(lost => lost.Explains(finding))?.Finding;
 
         // Lost voters and the lost quorum are one incident. The quorum leads, because all other remedies need it.
-        if (Find("quorum", "lost") is { } quorum
+        if (Find(FindingKinds.QuorumLost) is { } quorum
             && (LostNodes.IsLoss(finding) ? _lost.Any(l => IsVoter(l.Member)) : follows.HasFlag(Causes.Quorum) && NeedsQuorum(finding)))
         {
             yield return quorum;
         }
     }
 
-    private FindingInfo? Find(string check, string kind, string? node = null) => _found[(check, kind, node)].FirstOrDefault();
+    private IEnumerable<FindingInfo> FailedDriveFindings => _found[(FindingKinds.DriveFailed, null)];
 
-    private FindingInfo? FailedDriveOf(FindingInfo finding, string node) => _found[("drives", "failed", null)].FirstOrDefault(drive =>
+    private FindingInfo? Find(FindingKind kind, string? node = null) => _found[(kind, node)].FirstOrDefault();
+
+    private FindingInfo? FailedDriveOf(FindingInfo finding, string node) => FailedDriveFindings.FirstOrDefault(drive =>
         FindingTitles.PeerOf(drive) is var failed && (failed == node || failed == FindingTitles.PeerOf(finding)
             || (finding is { Severity: FindingInfos.Warning, Vms: [var vm] }
                 && now.View.Protections.Values.Any(row => row.Name == vm.Name && now.NameOf(row.Copy) == failed)))
@@ -75,7 +77,7 @@ internal sealed class FindingCauses(ImmutableArray<FindingInfo> all, CatalogSnap
         return peer is null ? null : Between(node, peer) ?? Between(peer, node);
 
         FindingInfo? Between(string from, string to) =>
-            _found[("members", "cut", from)].FirstOrDefault(f => FindingTitles.PeerOf(f) == to);
+            _found[(FindingKinds.ConnectionCut, from)].FirstOrDefault(f => FindingTitles.PeerOf(f) == to);
     }
 
     private bool IsVoter(Member node) => now.View.Voters.IsEmpty || now.View.Voters.Contains(node.Id);

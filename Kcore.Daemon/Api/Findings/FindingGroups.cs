@@ -48,7 +48,7 @@ internal static class FindingGroups
             .MaxBy(f => LostNodes.IsLoss(f) && fates[f.Object].Any(vm => vm.State == "down"))!;
 
         // A node without a link cannot know what has become of the others and their VMs, so only the quorum takes them over.
-        FindingInfo[] voters = lead.Check == "quorum" ? [.. following.Where(LostNodes.IsLoss)] : [];
+        FindingInfo[] voters = lead.Is(FindingKinds.QuorumLost) ? [.. following.Where(LostNodes.IsLoss)] : [];
         string title = FindingTitles.TitleOf(own, self)
             + (voters is [] ? "" : $": no answer from {FindingTitles.Listed(voters.Select(FindingTitles.PeerOf).OfType<string>())}");
         ImmutableArray<AffectedVm> vms =
@@ -84,7 +84,7 @@ internal static class FindingGroups
     {
         { Severity: FindingInfos.Failure } => FindingSummary.Failure,
         { Nature: FindingInfos.Note } => FindingSummary.Note,
-        _ => FindingKinds.Find(finding.Check, finding.Kind) is { IsOver: true } ? FindingSummary.Over : FindingSummary.Warning,
+        _ => finding.KnownKind() is { IsOver: true } ? FindingSummary.Over : FindingSummary.Warning,
     };
 
     /// <summary>Empty if the title says it all.</summary>

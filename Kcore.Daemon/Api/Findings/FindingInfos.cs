@@ -20,6 +20,23 @@ internal static class FindingInfos
             Action = finding.Next,
         };
 
+    /// <returns>Null for a finding of a newer node, or of one that has no kinds.</returns>
+    public static FindingKind? KnownKind(this FindingInfo finding) => FindingKinds.Find(finding.Check, finding.Kind);
+
+    /// <summary>Whether the finding has one of these kinds.</summary>
+    public static bool Is(this FindingInfo finding, params ReadOnlySpan<FindingKind> kinds)
+    {
+        foreach (FindingKind kind in kinds)
+        {
+            if (kind.Name == finding.Kind && kind.Check == finding.Check)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
     /// <summary>Whether two reports are about the same problem.</summary>
     public static bool AreSame(FindingInfo one, FindingInfo other) => one.Check == other.Check && one.Node == other.Node
         && (one.Kind is null || other.Kind is null

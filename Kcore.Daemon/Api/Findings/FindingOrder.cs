@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Api.Findings;
 
@@ -7,7 +8,7 @@ internal static class FindingOrder
 {
     public static (bool IsWarning, int Kind, bool IsNote) RankOf(FindingInfo finding) => (
         finding.Severity != FindingInfos.Failure,
-        FindingKinds.Find(finding.Check, finding.Kind)?.Rank ?? int.MaxValue,
+        finding.KnownKind()?.Rank ?? int.MaxValue,
         finding.Nature == FindingInfos.Note);
 
     /// <summary>
@@ -18,7 +19,7 @@ internal static class FindingOrder
     public static FindingInfo? MostUrgent(IEnumerable<FindingInfo> findings, string self) => findings
         .Where(f => f is { Severity: "failure", Next: not null } || IsFailover(f))
         .OrderBy(f => !FindingCauses.IsDisconnection(f) || f.Node != self)
-        .ThenBy(f => f.Check != "quorum")
+        .ThenBy(f => f.Check != FindingKinds.QuorumLost.Check)
         .ThenBy(f => !IsFailover(f))
         .ThenBy(RankOf)
         .FirstOrDefault();

@@ -61,7 +61,10 @@ internal sealed class FindingSlots
             : [.. facts[..Shown], Rest(facts[Shown], facts.Length - Shown)];
 
         static FindingFact Rest(FindingFact first, int count) =>
-            new(0, first.Check, first.Severity, $"{count} more findings are shown only on that node", "kctl doctor") { Kind = "too-many" };
+            new(0, first.Check, first.Severity, $"{count} more findings are shown only on that node", "kctl doctor")
+            {
+                Kind = FindingKinds.TooMany.Name,
+            };
     }
 
     /// <summary>A command that is too long is replaced, because a part of it could do harm.</summary>

@@ -12,18 +12,18 @@ internal static class FindingTitles
     private const int TitleBytes = 160;
 
     /// <summary>Findings with the same id are shown as one.</summary>
-    public static string IdOf(FindingInfo finding) => FindingKinds.Find(finding.Check, finding.Kind) switch
+    public static string IdOf(FindingInfo finding) => finding.KnownKind() switch
     {
         null => $"{finding.Check}-{FindingMarks.OfKey(finding)}",
         var kind when kind.Title.Contains("{name}", StringComparison.Ordinal) =>
-            $"{kind.Check}-{kind.Kind}-{NameOf(finding).Replace('/', '.')}",
-        var kind => $"{kind.Check}-{kind.Kind}",
+            $"{kind.Check}-{kind.Name}-{NameOf(finding).Replace('/', '.')}",
+        var kind => $"{kind.Check}-{kind.Name}",
     };
 
     /// <param name="self">The node that has derived the findings of the whole cluster.</param>
     public static string TitleOf(IReadOnlyList<FindingInfo> same, string self)
     {
-        if (FindingKinds.Find(same[0].Check, same[0].Kind) is not { Title: var title })
+        if (same[0].KnownKind() is not { Title: var title })
         {
             return FactText.Shortened(same[0].Text, TitleBytes)!;
         }
@@ -46,7 +46,7 @@ internal static class FindingTitles
                group finding by finding.OwnText ?? finding.Text into text
                let nodes = text.Select(f => f.Node).OfType<string>().Distinct(StringComparer.Ordinal).ToArray()
                let isClear = nodes.Length == 0 || (nodes.Length == all && all <= NamesMax)
-                   || FindingKinds.Find(same[0].Check, same[0].Kind) is { NamesItsNode: true }
+                   || same[0].KnownKind() is { NamesItsNode: true }
                select isClear ? text.Key : $"{Listed(nodes, most: 10 * NamesMax)}: {text.Key}";
     }
 

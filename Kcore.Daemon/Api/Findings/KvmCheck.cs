@@ -12,6 +12,6 @@ internal sealed class KvmCheck(VmTable table) : IFindingSource
 
     public IEnumerable<Finding> Findings =>
         table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Hypervisor: HypervisorKind.QemuTcg }).Select(v => v.Name).ToArray() is [_, ..] vms
-            ? [new Finding(new("kvm", "emulated"), Severity.Warning, Text, Remedy.Run("lscpu")) { Vms = vms }]
+            ? [FindingKinds.VmsEmulated.For(Text, Remedy.Run("lscpu")) with { Vms = vms }]
             : [];
 }

@@ -15,8 +15,9 @@ internal sealed record LostNode(Member Member, FindingInfo Finding, HashSet<stri
     public bool Explains(FindingInfo other) => other switch
     {
         _ when LostNodes.IsLoss(other) => false,
-        { Kind: "unprotected" or "stranded" or "replica-unusable", Vms: [var vm] } => Vms.Contains(vm.Name),
-        { Kind: "failed-over" } => other.Object == Finding.Object,
+        { Vms: [var vm] } when other.Is(FindingKinds.VmUnprotected, FindingKinds.VmStranded, FindingKinds.ReplicaUnusable) =>
+            Vms.Contains(vm.Name),
+        _ when other.Is(FindingKinds.FailedOver) => other.Object == Finding.Object,
         { Check: "members" or "catalog" or "paths" or "upkeep" } or { Kind: null, Severity: FindingInfos.Warning } =>
             other.Text.Contains(Member.Name, StringComparison.Ordinal)
             && FindingText.Words(other.Text).Contains(Member.Name, StringComparer.Ordinal),
@@ -29,7 +30,7 @@ internal static class LostNodes
 {
     private const int LinesMax = 20;
 
-    public static bool IsLoss(FindingInfo finding) => finding.Kind is "dead" or "suspect";
+    public static bool IsLoss(FindingInfo finding) => finding.Is(FindingKinds.NodeDead, FindingKinds.NodeSuspect);
 
     public static IEnumerable<LostNode> Of(ImmutableArray<FindingInfo> all, CatalogSnapshot now) =>
         from node in now.Members
@@ -58,12 +59,10 @@ internal static class LostNodes
 
     private static FindingInfo Combined(FindingInfo loss, AffectedVm[] own, FindingInfo[] following)
     {
-        ImmutableArray<AffectedVm> vms =
-        [
-            .. own.Concat(following.Where(f => f.Kind == "unprotected").SelectMany(f => f.Vms?.Select(vm => vm with { Text = f.Text }) ?? []))
-                .DistinctBy(vm => vm.Name),
-        ];
-        string[] consequences = [.. following.Where(f => f.Kind != "failed-over").Select(f => f.Text)];
+        IEnumerable<AffectedVm> unprotected =
+            following.Where(f => f.Is(FindingKinds.VmUnprotected)).SelectMany(f => f.Vms?.Select(vm => vm with { Text = f.Text }) ?? []);
+        ImmutableArray<AffectedVm> vms = [.. own.Concat(unprotected).DistinctBy(vm => vm.Name)];
+        string[] consequences = [.. following.Where(f => !f.Is(FindingKinds.FailedOver)).Select(f => f.Text)];
         string[] lines = [.. VmFates.Lines(own), .. consequences.Select(text => $"Also: {text}")];
         return loss with
         {

@@ -41,36 +41,37 @@ internal sealed class RecentEvents : IFindingSource
         from item in events
         where item.Type == TaskJournal.Interrupted || VmOf(item) is not { } vm || exists(vm)
         group item by KeyOf(item)!.Value into same
-        select FindingOf(same.Key, [.. same]) with { Nature = FindingNature.Event };
+        select FindingOf(same.Key.Kind, same.Key.Name, [.. same]);
 
     private static string? VmOf(EventInfo item) => item.Details.GetValueOrDefault("vm");
 
     /// <returns>Null for the events that are no findings.</returns>
-    private static FindingKey? KeyOf(EventInfo item) => item.Type switch
+    private static (FindingKind Kind, string Name)? KeyOf(EventInfo item) => item.Type switch
     {
-        CrashWatch.Crashed => FindingKey.OfVm("crashed", VmOf(item) ?? ""),
-        "VmTakenOver" when item.Details.GetValueOrDefault("from") is { } node => FindingKey.OfNode("vms", "failed-over", node),
-        AutomaticSteps.Taken => new FindingKey("vms", "automatic-step", $"step/{VmOf(item)}/{item.Time.ToUnixTimeSeconds()}"),
-        BootRecord.Unclean => FindingKey.OfNode("host", "unclean-start", item.Reporter),
-        TaskJournal.Interrupted => new FindingKey("tasks", "interrupted", $"task/{item.Details.GetValueOrDefault("task")}"),
+        CrashWatch.Crashed => (FindingKinds.VmCrashed, VmOf(item) ?? ""),
+        "VmTakenOver" when item.Details.GetValueOrDefault("from") is { } node => (FindingKinds.FailedOver, node),
+        AutomaticSteps.Taken => (FindingKinds.AutomaticStep, $"{VmOf(item)}/{item.Time.ToUnixTimeSeconds()}"),
+        BootRecord.Unclean => (FindingKinds.UncleanStart, item.Reporter),
+        TaskJournal.Interrupted => (FindingKinds.TaskInterrupted, item.Details.GetValueOrDefault("task") ?? ""),
         _ => null,
     };
 
-    private static Finding FindingOf(FindingKey key, EventInfo[] same)
+    private static Finding FindingOf(FindingKind kind, string name, EventInfo[] same)
     {
         EventInfo last = same[^1];
         string at = last.Time.UtcDateTime.ToString("HH:mm 'UTC'", CultureInfo.InvariantCulture);
         string[] vms = [.. same.Select(VmOf).OfType<string>().Distinct(StringComparer.Ordinal)];
         string times = same.Length == 1 ? $"at {at}" : $"{same.Length} times within an hour, last at {at}";
-        (string text, Remedy next) = key.Kind switch
+        string text = kind == FindingKinds.FailedOver
+            ? $"failover from node {name} at {at}: {string.Join(", ", vms.Select(vm => $"VM {vm}"))}"
+            : $"{last.Message} ({times})";
+        Remedy next = last.Type switch
         {
-            "failed-over" =>
-                ($"failover from node {last.Details["from"]} at {at}: {string.Join(", ", vms.Select(vm => $"VM {vm}"))}", Remedy.ListVms),
-            "crashed" => ($"{last.Message} ({times})", Remedy.ShowVm(vms[0])),
-            "interrupted" => ($"{last.Message} ({times})", Remedy.ListTasks),
-            _ => ($"{last.Message} ({times})", Remedy.ListVms),
+            CrashWatch.Crashed => Remedy.ShowVm(vms[0]),
+            TaskJournal.Interrupted => Remedy.ListTasks,
+            _ => Remedy.ListVms,
         };
-        return new Finding(key, Severity.Warning, text, next) { Vms = vms };
+        return kind.For(name, text, next) with { Vms = vms };
     }
 
     private void Take(EventInfo item)

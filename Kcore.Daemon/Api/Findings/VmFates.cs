@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Gossip;
@@ -84,11 +85,11 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
             };
         }
 
-        FindingInfo? stranded = findings.FirstOrDefault(f => f is { Kind: "stranded", Vms: [var only] } && only.Name == vm.Name);
+        FindingInfo? stranded = findings.FirstOrDefault(f => f.Is(FindingKinds.VmStranded) && f.Vms is [var only] && only.Name == vm.Name);
         ProtectionFact? row = now.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } found ? found : null;
         NodeId? heir = row is null ? null : now.MemberOf(row.Owner) is { IsActive: true } ? row.Owner : row.IsComplete ? row.Copy : null;
         bool isUsable = row is not null && !UnusableReplica.IsReported(row, now.View);
-        bool mayFailOver = isUsable && stranded is null && !findings.Any(f => f.Check == "quorum");
+        bool mayFailOver = isUsable && stranded is null && !findings.Any(f => f.Check == FindingKinds.QuorumLost.Check);
         return mayFailOver && heir is { } next && now.MemberOf(next) is { IsActive: true } ? (FailingOver, now.NameOf(next), null)
             : vm.State is VmState.Stopped or VmState.Failed ? ("stopped", null, stranded?.Action)
             : hostAnswers && row is not { IsComplete: true } ? ("unknown", null, null)

@@ -32,9 +32,7 @@ internal sealed class WitnessCheck(NodeIdentity identity, VmTable vms, Attachmen
 
     public IEnumerable<Finding> Findings => HasPassed ? [] :
     [
-        new Finding(
-            new(FindingInfo.WitnessCheck, "in-use"),
-            Severity.Warning,
+        FindingKinds.WitnessInUse.For(
             $"the node has not become a witness, because it was in use when kcored started: {string.Join(", ", _guests.Take(MaxNamed))}"
                 + (_guests.Length > MaxNamed ? $" and {_guests.Length - MaxNamed} more" : ""),
             Remedy.ListNics),

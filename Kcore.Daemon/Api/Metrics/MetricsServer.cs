@@ -33,9 +33,7 @@ internal sealed partial class MetricsServer(IPEndPoint listen, Func<string> page
     private string? _obstacle;
 
     public IEnumerable<Finding> Findings => _obstacle is { } obstacle
-        ? [new Finding(
-            new("metrics", "not-served"), Severity.Warning,
-            $"no metrics are served at {listen}: {obstacle}", Remedy.Run("ss -lntp"))]
+        ? [FindingKinds.MetricsNotServed.For($"no metrics are served at {listen}: {obstacle}", Remedy.Run("ss -lntp"))]
         : [];
 
     public async Task RunAsync(CancellationToken token)

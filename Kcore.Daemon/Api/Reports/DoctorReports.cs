@@ -45,5 +45,5 @@ internal sealed class DoctorReports(LocalNode self, NodeFindings findings, PlanR
         }
     }
 
-    private static Finding Drift(string text) => new(new("drift", "differs"), Severity.Failure, text);
+    private static Finding Drift(string text) => FindingKinds.KernelDiffers.For(text);
 }

@@ -115,5 +115,6 @@ internal sealed class StatusReports(
     };
 
     /// <summary>The warnings about public addresses concern networks that work.</summary>
-    private static bool IsRefusal(FindingInfo finding) => finding is { Check: "networks", Kind: not ("open-to-public" or "not-encrypted") };
+    private static bool IsRefusal(FindingInfo finding) =>
+        finding.Check == "networks" && !finding.Is(FindingKinds.OpenToPublic, FindingKinds.NotEncrypted);
 }

@@ -51,13 +51,10 @@ internal sealed class WebLoop(
 
     public override IEnumerable<Finding> Findings => Status.Current switch
     {
-        { Obstacle: { } obstacle } => [new Finding(new("https", "not-served"), Severity.Warning, $"HTTPS: {obstacle}", Remedy.ShowVoters)],
+        { Obstacle: { } obstacle } => [FindingKinds.HttpsNotServed.For($"HTTPS: {obstacle}", Remedy.ShowVoters)],
         { Certificate: { } used } when used.Expires - Time.GetUtcNow() < ExpiryNotice =>
-            [new Finding(
-                new("https", "certificate-expires"),
-                Severity.Warning,
-                $"HTTPS: the certificate {used.Source} is valid only until {used.Expires:u}",
-                Remedy.ShowVoters)],
+            [FindingKinds.CertificateExpires.For(
+                $"HTTPS: the certificate {used.Source} is valid only until {used.Expires:u}", Remedy.ShowVoters)],
         _ => base.Findings,
     };
 

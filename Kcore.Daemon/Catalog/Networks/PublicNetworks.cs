@@ -33,9 +33,8 @@ internal static class PublicNetworks
             NodeFact[] exposed = spec is { PublicAccess: PublicAccess.Unset, Isolated: false } ? WithPublicNics(spec, now) : [];
             if (exposed.Length > 0)
             {
-                yield return new Finding(
-                    FindingKey.OfNetwork("open-to-public", network.Name),
-                    Severity.Warning,
+                yield return FindingKinds.OpenToPublic.For(
+                    network.Name,
                     $"strangers can open connections to the guests of network {network.Name} through {NicsOf(exposed)}; {Trust}",
                     Remedy.Run($"kctl set network {network.Name} --public-access=false"));
             }
@@ -43,9 +42,8 @@ internal static class PublicNetworks
             string? clearText = ClearText(network.Name, spec, now);
             if (clearText is not null)
             {
-                yield return new Finding(
-                    FindingKey.OfNetwork("not-encrypted", network.Name),
-                    Severity.Warning,
+                yield return FindingKinds.NotEncrypted.For(
+                    network.Name,
                     $"{clearText}; {Trust}",
                     spec.IsRouted ? Remedy.ShowNetwork(network.Name) : Remedy.Run($"kctl set network {network.Name} --encryption wireguard"));
             }

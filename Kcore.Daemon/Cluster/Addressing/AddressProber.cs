@@ -72,7 +72,7 @@ internal sealed partial class AddressProber(Published<Underlay> underlay, TimePr
     private string? _conflict;
 
     public override IEnumerable<Finding> Findings =>
-        Volatile.Read(ref _conflict) is { } conflict ? [.. base.Findings, new Finding(new("address", "in-use"), Severity.Failure, conflict)] : base.Findings;
+        Volatile.Read(ref _conflict) is { } conflict ? [.. base.Findings, FindingKinds.AddressInUse.For(conflict)] : base.Findings;
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {

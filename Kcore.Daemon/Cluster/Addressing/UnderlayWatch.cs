@@ -92,22 +92,18 @@ internal sealed partial class UnderlayWatch : HostUpkeep
     {
         if (underlay.Obstacle is { } obstacle)
         {
-            yield return new Finding(new("address", "missing"), Severity.Failure, $"this node waits for an address to advertise: {obstacle}");
+            yield return FindingKinds.AddressMissing.For($"this node waits for an address to advertise: {obstacle}");
         }
 
         if (underlay.DeadDevice is { } dead)
         {
-            yield return new Finding(
-                new("address", "no-carrier"),
-                Severity.Failure,
+            yield return FindingKinds.NoCarrier.For(
                 $"{dead}, which leads to the other nodes, is switched off or has no carrier: check the cable; ip link set {dead} up");
         }
 
         if (underlay.DeadGateway is { } gateway)
         {
-            yield return new Finding(
-                new("address", "gateway-silent"),
-                Severity.Failure,
+            yield return FindingKinds.GatewaySilent.For(
                 $"the default gateway {gateway.Address} does not answer ARP on {gateway.Device}, so this host and its guests do not reach the outside: check that router; ping -c 3 {gateway.Address}");
         }
     }

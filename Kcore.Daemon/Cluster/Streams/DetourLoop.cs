@@ -18,9 +18,8 @@ internal sealed class DetourLoop(PeerConnector connector, Func<NodeId, Member?> 
         let peer = find(detour.Key)
         let relay = find(detour.Value.Relay)
         where detour.Value.IsCut && peer is not null && relay is not null
-        select new Finding(
-            FindingKey.OfNode("members", "cut", peer.Name),
-            Severity.Failure,
+        select FindingKinds.ConnectionCut.For(
+            peer.Name,
             $"node {peer.Name} (TCP {peer.RaftEndpoint}) answers only through node {relay.Name}: "
                 + "check the cables, switches and firewalls on the direct way",
             Remedy.ShowNode(peer.Name)));

@@ -20,9 +20,7 @@ internal sealed partial class OwnKeys(string path, RingContent content, KeyRing 
     public RingContent Content => Status.Current.Content;
 
     public IEnumerable<Finding> Findings => Status.Current.Fault is { } fault
-        ? [new Finding(
-            new("keys", "not-stored"),
-            Severity.Failure,
+        ? [FindingKinds.KeysNotStored.For(
             $"the cluster keys could not be stored in {path}, so a key rotation cannot continue: {fault}",
             Remedy.Run("kctl cluster keys"))]
         : [];

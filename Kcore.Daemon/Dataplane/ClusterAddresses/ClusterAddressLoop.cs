@@ -19,8 +19,6 @@ internal sealed class ClusterAddressLoop(
     LocalNode self, ICatalog catalog, IOwnFacts cluster, IConfirmedCatalog log, IAddressKernel kernel, EventLog events, TimeProvider time, ILogger logger)
     : HostUpkeep("the address of the cluster", time, logger, _pace)
 {
-    private const string Check = "cluster-address";
-
     private static readonly TimeSpan _pace = TimeSpan.FromSeconds(2), _paceWhileVacant = TimeSpan.FromMilliseconds(500);
 
     /// <summary>A move of the address takes less.</summary>
@@ -111,7 +109,7 @@ internal sealed class ClusterAddressLoop(
     {
         if (Now - _vacantSince >= _lastingVacancy && election.Vacancy() is { } vacancy)
         {
-            yield return new Finding(new(Check, "cluster-address-vacant"), Severity.Failure, vacancy, Remedy.ShowVoters)
+            yield return FindingKinds.ClusterAddressVacant.For(vacancy, Remedy.ShowVoters) with
             { IsClusterWide = true };
         }
 
@@ -119,7 +117,7 @@ internal sealed class ClusterAddressLoop(
         {
             string mac = DerivedNames.MacText(stranger);
             string text = $"the machine {mac} uses the address {election.Address} of the cluster: change one of the two";
-            yield return new Finding(new(Check, "cluster-address-in-use"), Severity.Failure, text, Remedy.Run("kctl set cluster --help"));
+            yield return FindingKinds.ClusterAddressInUse.For(text, Remedy.Run("kctl set cluster --help"));
         }
     }
 }

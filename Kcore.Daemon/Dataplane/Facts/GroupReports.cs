@@ -63,9 +63,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
     {
         if (!now.View.Groups.IsEmpty && now.Lacking(Feature.FirewallGroups).FirstOrDefault().Value is { } older)
         {
-            yield return new Finding(
-                new("groups", "older-node"),
-                Severity.Failure,
+            yield return FindingKinds.GroupsNotApplied.For(
                 $"node {older.Name} runs version {older.Version}, which does not apply the rules of firewall groups: its guests accept every connection",
                 Remedy.ListVersions);
         }
@@ -74,18 +72,16 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
         {
             foreach (string source in group.Rules.Select(r => r.Group).OfType<string>().Distinct(StringComparer.Ordinal).Where(s => now.View.Groups.All(g => g.Name != s)))
             {
-                yield return new Finding(
-                    new("groups", "missing-group", $"group/{source}"),
-                    Severity.Warning,
+                yield return FindingKinds.MissingGroup.For(
+                    source,
                     $"firewall group {group.Name} allows connections from group {source}, which does not exist",
                     Remedy.Declare($"kctl create group {source} --member '{source}-*'"));
             }
 
             foreach (string target in group.Outgoing.Select(r => r.Group).OfType<string>().Distinct(StringComparer.Ordinal).Where(s => now.View.Groups.All(g => g.Name != s)))
             {
-                yield return new Finding(
-                    new("groups", "missing-group", $"group/{target}"),
-                    Severity.Warning,
+                yield return FindingKinds.MissingGroup.For(
+                    target,
                     $"firewall group {group.Name} allows connections to group {target}, which does not exist",
                     Remedy.Declare($"kctl create group {target} --member '{target}-*'"));
             }
@@ -101,9 +97,8 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                 ? $"{refused.From} may not connect to {refused.At}, {refused.Port}"
                 : $"{refused.From} was refused at {refused.At}, {refused.Port}";
             string why = $"no rule of firewall group {refused.Group} allows it";
-            yield return new Finding(new("groups", "refused", who), Severity.Warning, $"{who}: {why}", Remedy.ShowGroup(refused.Group))
+            yield return FindingKinds.ConnectionRefused.For(who, $"{who}: {why}", Remedy.ShowGroup(refused.Group)) with
             {
-                Nature = FindingNature.Note,
                 TextInCheck = string.Create(
                     CultureInfo.InvariantCulture,
                     $"{who} ({refused.Times} times, last {refused.Last.UtcDateTime:HH:mm} UTC): {why}. If it should: {refused.Next}"),

@@ -16,27 +16,21 @@ internal sealed class KernelFindings(
             ReconcileStatus pass = kernel.Status.Current;
             return
             [
-                .. pass.Error is { } error ? [new Finding(
-                    new("drift", "pass-failed"), Severity.Failure, $"data plane: {error}",
-                    Remedy.ShowStatus) { TextInCheck = error }] : Array.Empty<Finding>(),
-                .. pass.Blocks.Select(b => new Finding(
-                    new("firewall", "blocks", $"{b.Traffic} {b.Bridge}".Trim()),
-                    Severity.Failure,
-                    $"HostFirewallBlocks: {b}",
-                    b.Next) { TextInCheck = b.ToString() }),
-                .. kernel.Fights.Select(f => new Finding(
-                    new("fights", "changed-back", f.Object), Severity.Failure, $"DriftFight: {f}") { TextInCheck = f.ToString() }),
+                .. pass.Error is { } error ? [FindingKinds.PassFailed.For(
+                    $"data plane: {error}", Remedy.ShowStatus) with { TextInCheck = error }] : Array.Empty<Finding>(),
+                .. pass.Blocks.Select(b => FindingKinds.FirewallBlocks.For(
+                    $"{b.Traffic} {b.Bridge}".Trim(), $"HostFirewallBlocks: {b}", b.Next) with { TextInCheck = b.ToString() }),
+                .. kernel.Fights.Select(f => FindingKinds.ChangedBack.For(
+                    f.Object, $"DriftFight: {f}") with { TextInCheck = f.ToString() }),
                 .. from network in pass.Networks
                    where network.Value.Outage is not null
                    let text = $"network {network.Key}: {network.Value.Outage}"
-                   let key = FindingKey.OfSubject("networks", "not-working", text)
-                   select new Finding(key, Severity.Failure, text, Remedy.ShowNetwork(network.Key)),
-                .. Networks(pass, services.Current, mesh.Current).Select(text => new Finding(
-                    FindingKey.OfSubject("networks", "not-working", text), Severity.Failure, text)),
-                .. lans.Current.AppliedTo(pass).Networks.Where(n => n.Value.IsPending).Select(n => new Finding(
-                    FindingKey.OfNetwork("pending", n.Key), Severity.Warning, $"network {n.Key}: {n.Value.Failure}")),
+                   select FindingKinds.NetworkNotWorking.ForSubject(text, Remedy.ShowNetwork(network.Key)),
+                .. Networks(pass, services.Current, mesh.Current).Select(text => FindingKinds.NetworkNotWorking.ForSubject(text)),
+                .. lans.Current.AppliedTo(pass).Networks.Where(n => n.Value.IsPending).Select(n => FindingKinds.NetworkPending.For(
+                    n.Key, $"network {n.Key}: {n.Value.Failure}")),
                 .. Spoofing(pass, [.. kernel.RecentDrops]),
-                .. pass.Advisories.Select(text => new Finding(FindingKey.OfSubject("host", "advisory", text), Severity.Warning, text)),
+                .. pass.Advisories.Select(text => FindingKinds.HostAdvisory.ForSubject(text)),
             ];
         }
     }
@@ -81,14 +75,26 @@ internal sealed class KernelFindings(
     internal static IEnumerable<Finding> Spoofing(ReconcileStatus pass, HashSet<(string Device, DropReason Reason)> recent) => pass.Drops.Select(drop =>
     {
         string count = $"NIC {drop.Nic} on {drop.Network}: {drop.Count.Packets} frames dropped ({drop.Reason.ToString().ToLowerInvariant()})";
-        var key = new FindingKey("spoofing", $"dropped-{drop.Reason.ToString().ToLowerInvariant()}", $"nic/{drop.Network}/{drop.Nic}");
-        return !recent.Contains((drop.Device, drop.Reason)) ? new Finding(key, Severity.Warning, count) : new Finding(
-            key,
-            Severity.Failure,
+        string nic = $"{drop.Network}/{drop.Nic}";
+        FindingKind kind = KindOf(drop.Reason);
+        return !recent.Contains((drop.Device, drop.Reason)) ? kind.For(nic, count) with { Severity = Severity.Warning } : kind.For(
+            nic,
             $"NIC {drop.Nic} on {drop.Network} sends {SpoofingEvents.Describe(drop.Reason)}, and these frames are dropped: "
-                + $"kctl get nics --network {drop.Network} shows the MAC and the address that the guest must use")
+                + $"kctl get nics --network {drop.Network} shows the MAC and the address that the guest must use") with
         {
             TextInCheck = count,
         };
     });
+
+    private static FindingKind KindOf(DropReason reason) => reason switch
+    {
+        DropReason.Mac => FindingKinds.DroppedMac,
+        DropReason.Address => FindingKinds.DroppedAddress,
+        DropReason.Address6 => FindingKinds.DroppedAddress6,
+        DropReason.Arp => FindingKinds.DroppedArp,
+        DropReason.Neighbour => FindingKinds.DroppedNeighbour,
+        DropReason.Dhcp => FindingKinds.DroppedDhcp,
+        DropReason.Router => FindingKinds.DroppedRouter,
+        _ => throw new ArgumentOutOfRangeException(nameof(reason)),
+    };
 }

@@ -37,9 +37,8 @@ internal sealed partial class FirewallLoop(
     {
         string[] exact = [.. firewall.BehindWildcards.Select(b => b.Next?.Command).OfType<string>().Distinct(StringComparer.Ordinal)];
         string first = exact.Length == 0 ? "" : $". Before that, run: {string.Join(" && ", exact)}";
-        return firewall.Wildcards.Select(rule => new Finding(
-            new("firewall", "too-wide", rule.ToString()),
-            Severity.Warning,
+        return firewall.Wildcards.Select(rule => FindingKinds.FirewallRuleTooWide.For(
+            rule.ToString(),
             $"the rule '{rule}' also matches a bridge to the LAN, whose machines then bypass the firewall of Docker. "
                 + $"Remove it, also from files that restore it at boot{first}",
             firewall.BehindWildcards.FirstOrDefault(b => b.Next is not null)?.Next

@@ -55,6 +55,6 @@ internal sealed class ReloadCheck(DataplaneLoop kernel, TimeProvider time, ILogg
         return Task.CompletedTask;
     }
 
-    private static Finding Warning(string path, int line, string text) => new(
-        new("firewall", "reload", $"{path}:{line}"), Severity.Warning, $"{path}, line {line}: {text}");
+    private static Finding Warning(string path, int line, string text) => FindingKinds.FirewallReload.For(
+        $"{path}:{line}", $"{path}, line {line}: {text}");
 }

@@ -1,6 +1,5 @@
 using System.Net;
 using Kcore.Contracts;
-using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Reconciliation;
 
@@ -91,10 +90,7 @@ internal sealed class Claimant
                 $"the floating address {surplus.Address} of '{nic}' is not routed: a NIC has at most {AddressesMax}, and a node {FloatingFact.Slots}");
         }
 
-        Finding Warning(string text) => new(
-            new(FloatingFindings.Check, "floating-claims", $"nic/{network}/{nic}"),
-            Severity.Warning,
-            $"network {network}: {text}",
-            Remedy.ShowNetwork(network));
+        Finding Warning(string text) => FindingKinds.FloatingClaims.For(
+            $"{network}/{nic}", $"network {network}: {text}", Remedy.ShowNetwork(network));
     }
 }

@@ -25,8 +25,7 @@ internal sealed class BridgeFirewallCheck(
         {
             if (await firewall.DifferenceAsync(bridge, card, isMoved: true, token) is { } found)
             {
-                findings.Add(new Finding(
-                    new("firewall", "bridge-differs", bridge), Severity.Failure, $"{found.Cause}; {found.WayOut}", found.Next));
+                findings.Add(FindingKinds.BridgeRulesDiffer.For(bridge, $"{found.Cause}; {found.WayOut}", found.Next));
             }
         }
 

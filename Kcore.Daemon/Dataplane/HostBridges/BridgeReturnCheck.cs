@@ -19,9 +19,8 @@ internal sealed class BridgeReturnCheck(HostBridgeScript script, TimeProvider ti
     public override IEnumerable<Finding> Findings =>
     [
         .. base.Findings,
-        .. _cards.Where(c => c.Value.Difference is not null).Select(c => new Finding(
-            new("networks", "not-restored", c.Key),
-            Severity.Warning,
+        .. _cards.Where(c => c.Value.Difference is not null).Select(c => FindingKinds.NicNotRestored.For(
+            c.Key,
             $"after the address of the host moved back from {c.Value.Bridge} to {c.Key}, {c.Value.Difference}; "
                 + "restart the network of the host",
             Remedy.Run($"ip address show dev {c.Key}"))),

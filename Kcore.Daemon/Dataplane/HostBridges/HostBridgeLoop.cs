@@ -171,9 +171,8 @@ internal sealed partial class HostBridgeLoop(
 
         if (await trial.RunAsync(TrialOf(present), [], confirmWithin: null, token) is { IsFinal: true, Cause: var cause })
         {
-            _failure = new Finding(
-                FindingKey.OfNetwork("not-connected", present.Network),
-                Severity.Failure,
+            _failure = FindingKinds.NetworkNotConnected.For(
+                present.Network,
                 $"network {present.Network} is not connected: the address of the host moved back to {present.Card}, because {cause}",
                 Remedy.Run("systemctl restart kcored"));
         }

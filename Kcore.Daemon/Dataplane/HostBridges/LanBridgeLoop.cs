@@ -49,11 +49,8 @@ internal sealed class LanBridgeLoop(
     public override IEnumerable<Finding> Findings =>
     [
         .. base.Findings,
-        .. Failures.Select(f => new Finding(
-            FindingKey.OfNetwork("not-connected", f.Network),
-            Severity.Failure,
-            $"network {f.Network} is not connected: {f.Cause}",
-            f.Next)),
+        .. Failures.Select(f => FindingKinds.NetworkNotConnected.For(
+            f.Network, $"network {f.Network} is not connected: {f.Cause}", f.Next)),
     ];
 
     /// <summary>Each of these needs the user, so it ends <c>--wait</c>.</summary>

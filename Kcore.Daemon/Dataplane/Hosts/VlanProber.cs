@@ -84,11 +84,11 @@ internal sealed class VlanProber(Published<IntendedState> intended, HomeNamespac
             : $"router {router} in VLAN {vlan.Id} does not answer";
 
         // A VLAN without a router may have no other machine yet.
-        return new Finding(
-            FindingKey.OfNetwork("vlan-silent", network.Name),
-            router is null ? Severity.Warning : Severity.Failure,
-            $"network {network.Name}: {silence}; {cause}",
-            Remedy.ShowNetwork(network.Name));
+        return FindingKinds.VlanSilent.For(
+            network.Name, $"network {network.Name}: {silence}; {cause}", Remedy.ShowNetwork(network.Name)) with
+        {
+            Severity = router is null ? Severity.Warning : Severity.Failure,
+        };
     }
 
     private static bool HasFrameOf(IPAddress router, ArpSocket socket)

@@ -9,7 +9,6 @@ namespace Kcore.Daemon.Dataplane.Links;
 /// <summary>Words the findings and the events of links. Pure.</summary>
 internal static class LinkTexts
 {
-    private const string Check = "links";
     private const int NamesMax = 3, IpAndIcmpHeader = 28;
 
     /// <summary>The name of a link in the API and in metrics.</summary>
@@ -19,19 +18,20 @@ internal static class LinkTexts
     {
         if (status.Refusal is { } refusal)
         {
-            yield return new(
-                new(Check, "not-routed"), Severity.Warning, refusal, Remedy.Run($"ip route show table {LinkRoutes.Table}"));
+            yield return FindingKinds.LinkNotRouted.For(refusal, Remedy.Run($"ip route show table {LinkRoutes.Table}"));
         }
 
         foreach (IGrouping<IPNetwork, LinkSight> link in status.Sights.Where(IsDeadOrBack).GroupBy(sight => sight.Path.Link))
         {
             LinkSight worst = link.OrderBy(sight => sight.State != LinkState.Dead).First();
             string nodes = Nodes(link.Where(sight => sight.State == worst.State), nameOf);
-            FindingKey key = worst.Path.IsAdvertised ? new(Check, "advertised-dead") : new(Check, "link-dead", $"link/{link.Key}");
             string text = worst.State == LinkState.Dead
                 ? $"{Subject(worst.Path)} does not reach {nodes}: {CauseOf(worst, status.Host, nameOf)}"
                 : $"{Subject(worst.Path)} reaches {nodes} again, and is on probation: for 10 s, or for 10 minutes after a second failure";
-            yield return new(key, Severity.Warning, text, NextOf(worst.Path, status.Host));
+            Remedy next = NextOf(worst.Path, status.Host);
+            yield return worst.Path.IsAdvertised
+                ? FindingKinds.AdvertisedDead.For(text, next)
+                : FindingKinds.LinkDead.For($"{link.Key}", text, next);
         }
 
         foreach (IGrouping<IPNetwork, LinkSight> link in status.Sights.Where(HasLoss).GroupBy(sight => sight.Path.Link))
@@ -63,11 +63,8 @@ internal static class LinkTexts
         string text = worst.State == LinkState.Lossy
             ? $"{subject} loses packets, and {use}: {LossOf(worst)}; check the cables and the NICs"
             : $"{subject} loses no more packets, and is on probation: for 10 s, or for 10 minutes after a second failure";
-        return new Finding(
-            new FindingKey(Check, "link-lossy", $"link/{worst.Path.Link}"),
-            Severity.Warning,
-            text,
-            Remedy.Run($"ip -s -s link show dev {ShellWord.Of(worst.Path.Own.Device)}"));
+        return FindingKinds.LinkLossy.For(
+            $"{worst.Path.Link}", text, Remedy.Run($"ip -s -s link show dev {ShellWord.Of(worst.Path.Own.Device)}"));
     }
 
     private static string LossOf(LinkSight sight) =>

@@ -24,10 +24,7 @@ internal static class MtuDifference
         string raise = string.Create(CultureInfo.InvariantCulture, $"if the LAN carries it, raise the MTU of {card} to {mtu}");
         return local.Mtu >= mtu
             ? null
-            : new Finding(
-                new("address", "mtu-too-small"),
-                Severity.Failure,
-                $"{difference}: large frames of guests do not arrive here; {raise}{MtuAdvice.Alternative(next)}",
-                next);
+            : FindingKinds.MtuTooSmall.For(
+                $"{difference}: large frames of guests do not arrive here; {raise}{MtuAdvice.Alternative(next)}", next);
     }
 }

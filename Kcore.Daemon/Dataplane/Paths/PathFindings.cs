@@ -33,24 +33,21 @@ internal sealed class PathFindings(
 
             if (paths.Current.Select(p => p.Obstacle).FirstOrDefault(o => o is not null) is { } obstacle)
             {
-                yield return new Finding(
-                    new("paths", "not-probed"),
-                    Severity.Warning,
+                yield return FindingKinds.TunnelsNotProbed.For(
                     $"{obstacle}: the service needs the capability CAP_NET_RAW, and an IPv4 address to advertise",
                     Remedy.Run("systemctl status kcored"));
             }
 
             if (hosts.Current.Obstacle is { } unasked)
             {
-                yield return new Finding(
-                    new("paths", "hosts-not-pinged"), Severity.Warning, unasked, Remedy.Run("systemctl status kcored"));
+                yield return FindingKinds.HostsNotPinged.For(unasked, Remedy.Run("systemctl status kcored"));
             }
 
             foreach ((NodeId peer, PathObservation sight) in sights)
             {
                 if (PathFinding.Of(now.NameOf(peer), sight, local, narrowest) is { } finding)
                 {
-                    yield return new Finding(FindingKey.OfNode("paths", "broken", now.NameOf(peer)), Severity.Failure, finding.ToString(), finding.Next);
+                    yield return FindingKinds.TunnelBroken.For(now.NameOf(peer), finding.ToString(), finding.Next);
                 }
             }
         }

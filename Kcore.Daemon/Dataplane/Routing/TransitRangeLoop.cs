@@ -31,9 +31,7 @@ internal sealed class TransitRangeLoop(LocalNode self, CatalogHub catalog, Netwo
         // The data plane reports a conflict with a device or a route of the host.
         Finding[] findings = router is null || taken?.Contains(router) != true ? [] :
         [
-            new(
-                new("networks", "transit-range-taken"),
-                Severity.Failure,
+            FindingKinds.TransitRangeTaken.For(
                 $"this host is a VM, and its own hosts use the same range {taken} for routing ({router}), so they cannot reach it",
                 Remedy.Run("kctl cluster set transit-range 172.30.0.0/18").Anywhere()),
         ];

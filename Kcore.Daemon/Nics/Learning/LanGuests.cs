@@ -46,9 +46,8 @@ internal static class LanGuests
         from shared in addresses
         let users = shared.Nics.Where(n => n.Fact.Address is not null || (n.Fact.Learnt.IsDefended && IsUp(n.Node, now))).ToArray()
         where AreOfSeveralGuests(users)
-        select new Finding(
-            new("names", "same-address", $"address/{shared.Network}/{shared.Address}"),
-            Severity.Warning,
+        select FindingKinds.SameAddress.For(
+            $"{shared.Network}/{shared.Address}",
             $"{string.Join(" and ", users.Select(n => $"NIC '{n.Fact.Name}' on node {now.NameOf(n.Node)}"))} have the same address "
                 + $"{shared.Address} in network '{shared.Network}': change it in one guest, or in the DHCP server",
             Remedy.ListNics);

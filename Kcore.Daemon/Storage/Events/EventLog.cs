@@ -34,8 +34,7 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
     private string? _fault;
 
     public IEnumerable<Finding> Findings => _fault is { } fault
-        ? [new Finding(
-            new("events", "not-stored"), Severity.Warning,
+        ? [FindingKinds.EventsNotStored.For(
             $"events cannot be stored, so kctl events lacks the latest ones: {fault}", Remedy.Run("df"))]
         : [];
 

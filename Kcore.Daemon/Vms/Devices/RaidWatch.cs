@@ -40,11 +40,8 @@ internal sealed class RaidWatch(NodeOptions node, VmDirectories directories, Ker
         return Task.CompletedTask;
     }
 
-    private static Finding FindingOf(RaidFault fault, IEnumerable<string> affected) => new(
-        new FindingKey("drives", "degraded", fault.Id),
-        Severity.Warning,
-        $"{fault.Subject} {fault.Problem}; it holds {string.Join(" and ", affected)}",
-        Remedy.Run(fault.Command));
+    private static Finding FindingOf(RaidFault fault, IEnumerable<string> affected) => FindingKinds.RaidDegraded.For(
+        fault.Id, $"{fault.Subject} {fault.Problem}; it holds {string.Join(" and ", affected)}", Remedy.Run(fault.Command));
 
     /// <summary>
     /// Resolving links can wake a drive or wait for it. So this happens once, on a thread of its own. Until it ends, and for a

@@ -29,9 +29,8 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
                        where note is not null
                        orderby disk.Name
                        group disk.Name by (note.Vm, note.Reason) into kept
-                       select new Finding(
-                           FindingKey.OfVm("kept-disk", kept.Key.Vm), Severity.Warning, $"VM {kept.Key.Vm}{Text(kept.Key.Reason, kept)}",
-                           Remedy.ListDisks),
+                       select FindingKinds.DetachedDisk.For(
+                           kept.Key.Vm, $"VM {kept.Key.Vm}{Text(kept.Key.Reason, kept)}", Remedy.ListDisks),
                 ];
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -30,9 +30,8 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
         let root = _store.RootOf(storage)
         let others = OthersAmong(_lastMarks.GetValueOrDefault(root, []))
         where others.Length > 0
-        select new Finding(
-            new FindingKey("drives", "shared", storage is null ? "" : $"storage/{storage}"),
-            Severity.Warning,
+        select FindingKinds.DirectoryShared.For(
+            storage,
             $"{Cause(storage, others)}, so it takes no migrations or replicas; {Advice(storage, others)}",
             Remedy.Run($"df {ShellWord.Of(root)}"));
 

@@ -39,11 +39,8 @@ internal sealed class ImageCatalogue(string shipped, string additions) : IFindin
     }
 
     public IEnumerable<Finding> Findings =>
-        Invalid.Select(file => new Finding(
-            new("images", "invalid-catalogue", file.Path),
-            Severity.Warning,
-            $"the catalogue of images has an error: {file.Path}: {file.Reason}",
-            Remedy.ListImagesWide));
+        Invalid.Select(file => FindingKinds.InvalidCatalogue.For(
+            file.Path, $"the catalogue of images has an error: {file.Path}: {file.Reason}", Remedy.ListImagesWide));
 
     /// <summary>Returns all aliases for the architecture of this host, by name. Names are case-insensitive.</summary>
     /// <exception cref="RefusedException">A file cannot be read or parsed.</exception>

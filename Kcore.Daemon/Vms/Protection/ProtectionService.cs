@@ -164,20 +164,18 @@ internal sealed class ProtectionService(
     /// <summary>Returns the state of a VM. Null if the VM is not to be protected.</summary>
     public HaStatus? StatusOf(VmRecord vm) => vm.Protection is null ? null : view.StatusOf(vm);
 
-    private Finding? ReplicaFinding(VmRecord vm) => Describe(vm) is not { IsComplete: false } copy ? null : new Finding(
-        FindingKey.OfVm("unprotected", vm.Name),
-        Severity.Warning,
+    private Finding? ReplicaFinding(VmRecord vm) => Describe(vm) is not { IsComplete: false } copy ? null : FindingKinds.VmUnprotected.For(
+        vm.Name,
         $"VM {vm.Name} is not protected: {copy.Reason ?? "its replica is not complete yet"}",
-        copy.Reason == HaCause.UnknownToLog.Text ? Remedy.Unprotect(vm.Name) : Remedy.ShowVm(vm.Name))
+        copy.Reason == HaCause.UnknownToLog.Text ? Remedy.Unprotect(vm.Name) : Remedy.ShowVm(vm.Name)) with
     {
         // A replica that is being made needs nobody.
         Nature = copy.Progress is null ? FindingNature.Problem : FindingNature.Note,
     };
 
     private Finding? DelayFinding(VmRecord vm) => vm.Protection is not { IsAlone: false, Peer: { } peer } || !(vms.Of(vm).Disk?.LongestDelay >= Slow) ? null
-        : new Finding(
-            FindingKey.OfVm("slowed-down", vm.Name),
-            Severity.Warning,
+        : FindingKinds.VmSlowedDown.For(
+            vm.Name,
             $"VM {vm.Name} is slowed down: its writes wait more than {Slow.TotalSeconds:0} s for the replica on node {catalog.Current.Current.NameOf(peer)}",
             Remedy.ShowNodeUsage);
 }

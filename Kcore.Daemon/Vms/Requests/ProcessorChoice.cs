@@ -102,7 +102,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
         from vendor in Nodes.GroupBy(node => node.Fact.Vendor, StringComparer.Ordinal)
         let text = LowerLevel([.. vendor]) ?? OlderGeneration(vendor.Key, [.. vendor])
         where text is not null
-        select new Finding(new("processors", "unequal", vendor.Key), Severity.Warning, text);
+        select FindingKinds.CpusUnequal.For(vendor.Key, text);
 
     private static string[] ModelsOf((string Name, ProcessorFact Fact) node) => node.Fact.Models.Split(' ');
 

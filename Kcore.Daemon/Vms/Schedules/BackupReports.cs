@@ -31,12 +31,12 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             // Always the same one, because each new text is an event.
             BackupFact first = node.MinBy(f => f.Vm, StringComparer.Ordinal)!;
             string others = node.Count() == 1 ? "" : $" and {node.Count() - 1} more";
-            yield return new Finding(
-                new("backups", "failed", $"schedule/{name}@{node.Key}"),
-                state.Vms.Any(v => v.Missing is not null && node.Any(f => f.Vm == v.Vm)) ? Severity.Failure : Severity.Warning,
+            yield return FindingKinds.BackupFailed.For(
+                $"{name}@{node.Key}",
                 $"schedule '{name}': the backup of VM '{first.Vm}'{others} failed on node {node.Key}: {first.Failure}",
-                node.Key == self && first is { Remedy: { } next } ? ReleasedTexts.RemedyOf(next) : Remedy.ShowSchedule(name))
+                node.Key == self && first is { Remedy: { } next } ? ReleasedTexts.RemedyOf(next) : Remedy.ShowSchedule(name)) with
             {
+                Severity = state.Vms.Any(v => v.Missing is not null && node.Any(f => f.Vm == v.Vm)) ? Severity.Failure : Severity.Warning,
                 Vms = [.. node.Select(f => f.Vm).Order(StringComparer.Ordinal)],
             };
         }
@@ -48,19 +48,19 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
 
         if (!state.HasNode)
         {
-            yield return Warning(
-                "no-node",
+            yield return FindingKinds.ScheduleWithoutNode.For(
+                name,
                 $"schedule '{name}' makes no backups, because none of its nodes is up: {string.Join(", ", state.Schedule.Nodes)}",
-                next: Remedy.Run($"kctl set schedule {name} --node {self}"));
+                Remedy.Run($"kctl set schedule {name} --node {self}"));
         }
 
         if (state.Vms.Where(v => now - v.Overdue > Late).ToArray() is [var oldest, ..] late)
         {
             string age = oldest.Latest?.Made is { } made ? $"whose latest backup is of {TextOf(made)}" : "which has no backup";
-            yield return Warning(
-                "late",
+            yield return FindingKinds.BackupsLate.For(
+                name,
                 $"schedule '{name}' is late for {late.Length} of {state.Vms.Count(v => v.Exists)} VMs, such as '{oldest.Vm}', {age}",
-                next: Remedy.ShowSchedule(name)) with
+                Remedy.ShowSchedule(name)) with
             {
                 Vms = [.. late.Select(v => v.Vm)],
             };
@@ -68,29 +68,27 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
 
         if (state.Schedule.Spec.Vms is { } named && !state.Vms.Any(v => v.Exists && named.Contains(v.Vm)) && now - state.Schedule.Since > Late)
         {
-            yield return Warning(
-                "no-vms", $"schedule '{name}' backs nothing up, because none of its VMs exists", next: Remedy.ShowSchedule(name));
+            yield return FindingKinds.ScheduleWithoutVms.For(
+                name, $"schedule '{name}' backs nothing up, because none of its VMs exists", Remedy.ShowSchedule(name));
         }
 
         if (state.Schedule.Spec.TimeZone is { } zone && state.Schedule.Nodes.Contains(self) && HostZone.Find(zone) is null)
         {
-            yield return Warning(
-                "unknown-zone", $"schedule '{name}' uses the time of node {self}, which does not know the zone {zone}",
-                next: Remedy.Run("apt-get install tzdata"));
+            yield return FindingKinds.UnknownZone.For(
+                name,
+                $"schedule '{name}' uses the time of node {self}, which does not know the zone {zone}",
+                Remedy.Run("apt-get install tzdata"));
         }
 
         if (CopyFindingOf(state, now) is { } copy)
         {
-            yield return Warning("copy-missing", $"schedule '{name}': {copy}", next: Remedy.ShowSchedule(name));
+            yield return FindingKinds.OffsiteCopyMissing.For(name, $"schedule '{name}': {copy}", Remedy.ShowSchedule(name));
         }
 
         if (state.CopyWarning is { } warning)
         {
-            yield return Warning("copy-warning", $"schedule '{name}': {warning}", next: Remedy.ShowEvents);
+            yield return FindingKinds.OffsiteCopyWarning.For(name, $"schedule '{name}': {warning}", Remedy.ShowEvents);
         }
-
-        Finding Warning(string kind, string text, Remedy next) =>
-            new(new("backups", kind, $"schedule/{name}"), Severity.Warning, text, next);
     }
 
     private static string? CopyFindingOf(ScheduleState state, DateTimeOffset now)

@@ -15,9 +15,8 @@ internal static class PlaceFindings
         if (state.Vms.Select(vm => Directories(state, vm, now)).FirstOrDefault(found => found.Length > 1) is [var best, .. var others])
         {
             string rest = string.Join(", ", others.SelectMany(nodes => nodes).Order(StringComparer.Ordinal));
-            yield return new Finding(
-                new("backups", "unshared", $"schedule/{name}"),
-                Severity.Warning,
+            yield return FindingKinds.BackupsUnshared.For(
+                name,
                 $"schedule '{name}': the backups in {to} on {string.Join(", ", best)} cannot be seen on {rest}; "
                     + "mount the same share on all its nodes, or name only those that have it",
                 Remedy.Run($"kctl set schedule {name} --node {string.Join(" --node ", best)}"));
@@ -26,12 +25,11 @@ internal static class PlaceFindings
         if (state.HasNode && state.Vms.Where(vm => vm is { Exists: true, Reach.Unreachable: not null }).ToArray() is [var first, ..] lost)
         {
             string more = lost.Length == 1 ? "" : $" and {lost.Length - 1} more";
-            yield return new Finding(
-                new("backups", "unreachable", $"schedule/{name}"),
-                Severity.Warning,
+            yield return FindingKinds.BackupsUnreachable.For(
+                name,
                 $"schedule '{name}': no live node finds the latest backup of VM '{first.Vm}'{more} in {to}; "
                     + $"node {first.Reach.Unreachable!.Node} has made it",
-                Remedy.ShowSchedule(name))
+                Remedy.ShowSchedule(name)) with
             {
                 Vms = [.. lost.Select(vm => vm.Vm)],
             };

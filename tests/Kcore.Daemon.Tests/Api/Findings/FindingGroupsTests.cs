@@ -56,7 +56,7 @@ public sealed class FindingGroupsTests
         Assert.Equal("network private", Assert.Single(shown[1].Details));
 
         static FindingInfo Broken(string subject) =>
-            FindingInfos.Of(new Finding(FindingKey.OfSubject("networks", "not-working", subject), Severity.Failure, subject), "node-a");
+            FindingInfos.Of(FindingKinds.NetworkNotWorking.ForSubject(subject), "node-a");
     }
 
     [Theory]
@@ -166,8 +166,7 @@ public sealed class FindingGroupsTests
         Assert.Equal("kctl describe node node-b", Assert.Single(Summary(Cluster(B, C), Lost("node-c"), Lost("node-b"))).Action?.Command);
 
         static FindingInfo Lost(string node) =>
-            FindingInfos.Of(
-                new Finding(FindingKey.OfNode("members", "dead", node), Severity.Failure, "dead", Remedy.ShowNode(node)), null);
+            FindingInfos.Of(FindingKinds.NodeDead.For(node, "dead", Remedy.ShowNode(node)), null);
     }
 
     [Fact]
@@ -178,7 +177,7 @@ public sealed class FindingGroupsTests
             .. from kind in FindingKinds.All
                from subject in (string[])["", "node/node-b", "vm/db"]
                from node in (string?[])[null, "node-a", "node-c"]
-               select Failure($"{kind.Check} {kind.Kind} {subject}", node),
+               select Failure($"{kind.Check} {kind.Name} {subject}", node),
         ];
         for (int seed = 0; seed < 50; seed++)
         {

@@ -53,7 +53,8 @@ public sealed class FindingSlotsTests
         Assert.Equal(["3 stays", "4 solved"], At(0));
         Assert.Equal(["3 stays"], At(10, Warning("stays")));
 
-        static FindingFact Stored(int slot, string text) => new(slot, "host", Severity.Warning, text, null) { Kind = "any", Object = text };
+        static FindingFact Stored(int slot, string text) =>
+            new(slot, "host", Severity.Warning, text, null) { Kind = "advisory", Object = text };
     }
 
     [Fact]
@@ -66,7 +67,7 @@ public sealed class FindingSlotsTests
         Assert.Equal((fact, "kctl doctor"), (read, read.Remedy));
     }
 
-    private static Finding Warning(string text) => new(FindingKey.OfSubject("host", "any", text), Severity.Warning, text);
+    private static Finding Warning(string text) => FindingKinds.HostAdvisory.ForSubject(text);
 
     private string[] Lasting(params Finding[] findings)
     {

@@ -117,7 +117,7 @@ public sealed class AdvertisedRuleTests
         _ofPeer = Lost with { IsIsolated = false };
         RefusedException refusal = Assert.Throws<RefusedException>(() => AdvertisedNetwork.Exclude(B, Facts()));
         Assert.StartsWith("node node-b has lost the advertised network", refusal.Message, StringComparison.Ordinal);
-        Assert.Equal(FindingKey.OfNode("links", "advertised-lost", "node-b"), Assert.Single(AdvertisedNetwork.FindingsOf(Facts())).Key);
+        Assert.Equal(new FindingKey("links", "advertised-lost", "node/node-b"), Assert.Single(AdvertisedNetwork.FindingsOf(Facts())).Key);
     }
 
     private static CatalogEntry Linked(NodeId node, KcoreRelease release)

@@ -1,0 +1,80 @@
+using Kcore.Contracts;
+
+namespace Kcore.Daemon.Reconciliation;
+
+/// <summary>All that findings of one kind have in common. <see cref="FindingKinds"/> has the values.</summary>
+/// <param name="check">The check of <c>kctl doctor</c> that reports these findings.</param>
+/// <param name="name">What is wrong, in lower case with hyphens. Clients rely on it and on the check, so neither may change.</param>
+internal sealed class FindingKind(string check, string name, Severity severity)
+{
+    public string Check => check;
+
+    public string Name => name;
+
+    /// <summary>A source may give a finding another severity if <see cref="VaryingSeverity"/> describes that.</summary>
+    public Severity Severity => severity;
+
+    /// <summary>
+    /// <c>{nodes}</c> are the nodes that have the finding, and <c>{peers}</c> those that it is about, with their verb <c>{is}</c>. A title
+    /// without <c>{nodes}</c> gets them at its end. <c>{name}</c> is the object. Findings are shown as one unless this name differs.
+    /// <c>{ends}</c> are nodes and peers together.
+    /// </summary>
+    public required string Title { get; init; }
+
+    /// <summary>Of findings with the same severity, the lowest rank is shown first. Ranks are not stored, so they may change.</summary>
+    public required int Rank { get; init; }
+
+    /// <summary>Precedes the name in the object of the key, as in <c>vm/db-01</c>. If null, the name is the object.</summary>
+    public string? ObjectType { get; init; }
+
+    public FindingNature Nature { get; init; }
+
+    public Causes Follows { get; init; }
+
+    /// <summary>Kcore has dealt with it, and people only need to know.</summary>
+    public bool IsOver { get; init; }
+
+    /// <summary>The text of such a finding begins with its node.</summary>
+    public bool NamesItsNode { get; init; }
+
+    public required FindingTopic Topic { get; init; }
+
+    /// <summary>For the manual: when a finding has which severity. Null if all have the same.</summary>
+    public string? VaryingSeverity { get; init; }
+
+    /// <summary>For the manual, in Markdown: what has happened.</summary>
+    public required string Meaning { get; init; }
+
+    /// <summary>For the manual, in Markdown: the remedy.</summary>
+    public required string Advice { get; init; }
+
+    /// <param name="objectName">Null for the node or the cluster.</param>
+    public FindingKey KeyOf(string? objectName) => objectName is null || ObjectType is null
+        ? new FindingKey(Check, Name, objectName ?? "")
+        : new FindingKey(Check, Name, $"{ObjectType}/{objectName}");
+
+    /// <summary>Creates a finding about the node or the cluster.</summary>
+    public Finding For(string text, Remedy? next = null) => For(objectName: null, text, next);
+
+    /// <summary>Creates a finding about one object. Its name must not change while the cause lasts.</summary>
+    public Finding For(string? objectName, string text, Remedy? next = null) =>
+        new(KeyOf(objectName), Severity, text, next) { Nature = Nature };
+
+    /// <summary>Creates a finding from a text of the form "subject: cause". The subject without its numbers is the object.</summary>
+    public Finding ForSubject(string text, Remedy? next = null) => For(FindingText.SubjectOf(text), text, next);
+
+    public override string ToString() => $"{Check}/{Name}";
+}
+
+/// <summary>The sections of the manual's page about findings, in their order.</summary>
+internal enum FindingTopic
+{
+    Vms,
+    HighAvailability,
+    Backups,
+    Nodes,
+    Cluster,
+    Networks,
+    Firewall,
+    Monitoring,
+}

@@ -1,0 +1,176 @@
+namespace Kcore.Daemon.Reconciliation;
+
+internal static partial class FindingKinds
+{
+    public static readonly FindingKind FirewallBlocks = Declare(new("firewall", "blocks", Severity.Failure)
+    {
+        Title = "the host's firewall blocks traffic",
+        Rank = 220,
+        Topic = FindingTopic.Firewall,
+        Meaning = "A rule of the host's firewall drops traffic that Kcore needs",
+        Advice = "Run the suggested command, or [set](settings.md#node) `firewall: manage`",
+    });
+
+    public static readonly FindingKind BridgeRulesDiffer = Declare(new("firewall", "bridge-differs", Severity.Failure)
+    {
+        Title = "the host's firewall lacks rules for {name}",
+        Rank = 440,
+        Topic = FindingTopic.Firewall,
+        Meaning = "The host's firewall treats the bridge with its address differently from the NIC",
+        Advice = "[Complete the named rules](lan.md#the-firewall-of-the-host)",
+    });
+
+    public static readonly FindingKind FirewallRuleTooWide = Declare(new("firewall", "too-wide", Severity.Warning)
+    {
+        Title = "a rule of the host's firewall is too wide",
+        Rank = 960,
+        Topic = FindingTopic.Firewall,
+        Meaning = "A rule for `kb+` beside Docker also matches a bridge to the LAN",
+        Advice = "Run the suggested commands, which add exact rules and remove this one",
+    });
+
+    public static readonly FindingKind FirewallReload = Declare(new("firewall", "reload", Severity.Warning)
+    {
+        Title = "a reload of the host's firewall would do harm",
+        Rank = 950,
+        Topic = FindingTopic.Firewall,
+        Meaning = "A file of nftables has a copy of Kcore's rules, or removes them",
+        Advice = "Change the named line",
+    });
+
+    public static readonly FindingKind ConnectionRefused = Declare(new("groups", "refused", Severity.Warning)
+    {
+        Title = "firewall groups have refused connections",
+        Rank = 1200,
+        Nature = FindingNature.Note,
+        Topic = FindingTopic.Firewall,
+        Meaning = "A firewall group has refused connections",
+        Advice = "If they should pass, `kctl describe group` shows the rule to add",
+    });
+
+    public static readonly FindingKind MissingGroup = Declare(new("groups", "missing-group", Severity.Warning)
+    {
+        Title = "firewall group {name} does not exist",
+        Rank = 990,
+        ObjectType = "group",
+        Topic = FindingTopic.Firewall,
+        Meaning = "A rule names a firewall group that does not exist",
+        Advice = "Create the group, or remove the rule",
+    });
+
+    public static readonly FindingKind GroupsNotApplied = Declare(new("groups", "older-node", Severity.Failure)
+    {
+        Title = "an older node does not apply firewall groups",
+        Rank = 490,
+        Topic = FindingTopic.Firewall,
+        Meaning = "The version of a node does not apply the rules",
+        Advice = "Upgrade that node",
+    });
+
+    public static readonly FindingKind DroppedMac = Declare(new("spoofing", "dropped-mac", Severity.Failure)
+    {
+        Title = "NIC {name} uses a foreign MAC",
+        Rank = 870,
+        ObjectType = "nic",
+        Topic = FindingTopic.Firewall,
+        VaryingSeverity = "failure while it goes on, then warning",
+        Meaning = "A guest sends with another MAC than its own",
+        Advice = "Correct the guest. A router needs `--allow-spoofing`",
+    });
+
+    public static readonly FindingKind DroppedAddress = Declare(new("spoofing", "dropped-address", Severity.Failure)
+    {
+        Title = "NIC {name} uses a foreign address",
+        Rank = 880,
+        ObjectType = "nic",
+        Topic = FindingTopic.Firewall,
+        VaryingSeverity = "failure while it goes on, then warning",
+        Meaning = "A guest sends with another IPv4 address than its own",
+        Advice = "Correct the guest. A router needs `--allow-spoofing`",
+    });
+
+    public static readonly FindingKind DroppedAddress6 = Declare(new("spoofing", "dropped-address6", Severity.Failure)
+    {
+        Title = "NIC {name} uses a foreign IPv6 address",
+        Rank = 890,
+        ObjectType = "nic",
+        Topic = FindingTopic.Firewall,
+        VaryingSeverity = "failure while it goes on, then warning",
+        Meaning = "A guest sends with another IPv6 address than its own",
+        Advice = "Correct the guest. A router needs `--allow-spoofing`",
+    });
+
+    public static readonly FindingKind DroppedArp = Declare(new("spoofing", "dropped-arp", Severity.Failure)
+    {
+        Title = "NIC {name} claims a foreign address",
+        Rank = 900,
+        ObjectType = "nic",
+        Topic = FindingTopic.Firewall,
+        VaryingSeverity = "failure while it goes on, then warning",
+        Meaning = "A guest claims another address by ARP",
+        Advice = "Correct the guest. A router needs `--allow-spoofing`",
+    });
+
+    public static readonly FindingKind DroppedNeighbour = Declare(new("spoofing", "dropped-neighbour", Severity.Failure)
+    {
+        Title = "NIC {name} claims a foreign IPv6 address",
+        Rank = 910,
+        ObjectType = "nic",
+        Topic = FindingTopic.Firewall,
+        VaryingSeverity = "failure while it goes on, then warning",
+        Meaning = "A guest claims another address by IPv6 neighbour discovery",
+        Advice = "Correct the guest. A router needs `--allow-spoofing`",
+    });
+
+    public static readonly FindingKind DroppedDhcp = Declare(new("spoofing", "dropped-dhcp", Severity.Failure)
+    {
+        Title = "NIC {name} acts as a DHCP server",
+        Rank = 920,
+        ObjectType = "nic",
+        Topic = FindingTopic.Firewall,
+        VaryingSeverity = "failure while it goes on, then warning",
+        Meaning = "A guest answers as a DHCP server",
+        Advice = "Correct the guest. A router needs `--allow-spoofing`",
+    });
+
+    public static readonly FindingKind DroppedRouter = Declare(new("spoofing", "dropped-router", Severity.Failure)
+    {
+        Title = "NIC {name} acts as an IPv6 router",
+        Rank = 930,
+        ObjectType = "nic",
+        Topic = FindingTopic.Firewall,
+        VaryingSeverity = "failure while it goes on, then warning",
+        Meaning = "A guest sends IPv6 router advertisements or redirects",
+        Advice = "Correct the guest. A router needs `--allow-spoofing`",
+    });
+
+    public static readonly FindingKind SameButCase = Declare(new("names", "same-but-case", Severity.Warning)
+    {
+        Title = "the names of two guests differ only in case",
+        Rank = 1030,
+        ObjectType = "nic",
+        Topic = FindingTopic.Firewall,
+        Meaning = "The names of two guests of a network differ only in case",
+        Advice = "Rename one",
+    });
+
+    public static readonly FindingKind SameMac = Declare(new("names", "same-mac", Severity.Warning)
+    {
+        Title = "two NICs have the MAC {name}",
+        Rank = 1010,
+        ObjectType = "mac",
+        Topic = FindingTopic.Firewall,
+        Meaning = "Two NICs of `bridge` networks have the same MAC",
+        Advice = "Give one another MAC",
+    });
+
+    public static readonly FindingKind SameAddress = Declare(new("names", "same-address", Severity.Warning)
+    {
+        Title = "two guests have the address {name}",
+        Rank = 1020,
+        ObjectType = "address",
+        Topic = FindingTopic.Firewall,
+        Meaning = "Two guests in a LAN [use one IPv4 address](lan.md#addresses-of-guests)",
+        Advice = "Change it in one guest, or in the DHCP server",
+    });
+}
