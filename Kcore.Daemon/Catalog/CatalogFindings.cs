@@ -55,7 +55,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         from part in view.Origins.GetValueOrDefault(self)?.Participations ?? []
         let lan = part.Connection
         where lan is { IsDown: true } && lan.Bridge == view.Nodes.GetValueOrDefault(self)?.UnderlayInterface
-        let text = $"{lan.Bridge}, which leads to the other nodes, has no NIC with a carrier"
+        let text = $"the bridge {lan.Bridge}, which leads to the other nodes, has no NIC with a carrier"
         select FindingKinds.NoCarrier.For(text);
 
     private static IEnumerable<Finding> OfNodes(CatalogSnapshot now)
@@ -77,7 +77,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
 
         foreach (string older in OlderNodes.Of(now))
         {
-            yield return FindingKinds.OlderVersion.ForSubject(older);
+            yield return FindingKinds.OlderVersion.For(FindingText.SubjectOf(older), $"node {older}");
         }
 
         // Many networks can have the same consequence.
@@ -91,7 +91,8 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         {
             yield return FindingKinds.LogDiverged.For(
                 now.NameOf(node),
-                $"the state of node {now.NameOf(node)} was not the leader's at log index {fact.DivergedAt}: addresses it gives out as leader may be wrong; stop kcored there and report this");
+                $"the state of node {now.NameOf(node)} was not the leader's at log index {fact.DivergedAt}: "
+                    + "addresses it gives out as leader may be wrong; stop kcored there and report this");
         }
     }
 
@@ -115,10 +116,11 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         // Networks in conflict have no kernel objects, so the data plane does not report them.
         foreach (Network network in now.View.AllNetworks.Where(n => n.Conflict is not null && (n.Home is null || n.Home == self)))
         {
+            string target = network.Home is null ? "" : $" --target-node {name}";
             yield return FindingKinds.NetworkConflict.For(
                 network.Name,
-                $"network {network.Name}: {network.Conflict}; "
-                    + Remedy.Run($"kctl delete network {network.Name}" + (network.Home is null ? "" : $" --target-node {name}"))) with
+                $"network {network.Name}: {network.Conflict}",
+                Remedy.Run($"kctl delete network {network.Name}{target}").Anywhere()) with
             {
                 IsClusterWide = network.Home is null,
             };

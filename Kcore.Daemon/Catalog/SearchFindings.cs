@@ -30,7 +30,7 @@ internal sealed class SearchFindings(ClusterLoop cluster, NodeIdentity identity,
 
     internal static Finding Of(string sought, IReadOnlyList<IPAddress> tried) => FindingKinds.MembersNotFound.For(
         $"this node has not found {sought}, and {(tried is [] ? "knows no address" : $"tries {Listed(tried.Select(a => $"{a}"))}")}; "
-            + "if a member runs at another address, add it to join under cluster in /etc/kcore/kcored.yaml, then systemctl restart kcored") with
+            + "if a member runs at another address, add it to join under cluster in /etc/kcore/kcored.yaml, and restart kcored") with
     {
         IsClusterWide = true,
     };

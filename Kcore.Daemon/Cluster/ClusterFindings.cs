@@ -59,8 +59,7 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
 
         foreach (string conflict in state.Conflicts)
         {
-            yield return FindingKinds.ClusterConflict.For(
-                $"ClusterConflict: {conflict}") with { TextInCheck = "this node is conflict" };
+            yield return FindingKinds.ClusterConflict.For($"ClusterConflict: {conflict}") with { TextInCheck = conflict };
         }
     }
 
@@ -73,12 +72,13 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
 
         if (cluster.LockedOut is { } lockedOut)
         {
-            yield return FindingKinds.LockedOut.For(lockedOut);
+            yield return FindingKinds.LockedOut.For(lockedOut, Remedy.Run("kctl cluster join --help"))
+                .WithHint("kctl cluster token creates a token, and kctl cluster join TOKEN uses it");
         }
 
         if (SilentMembers.Of(members, gossip.IsIsolated, underlay.Current.Advertised.Interface) is { } silence)
         {
-            yield return FindingKinds.MembersSilent.For(silence);
+            yield return silence;
         }
     }
 }

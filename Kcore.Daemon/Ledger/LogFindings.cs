@@ -50,7 +50,7 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
 
     /// <summary>Suggests the last step only when no node is missing, because the guests of a missing node may have the blocked addresses.</summary>
     internal static Finding Recovered(CatalogSnapshot now) => FindingKinds.RecoveryUnfinished.For(
-        "the cluster was recovered, and addresses are blocked: when all remaining nodes have joined, kctl cluster recover-finalize releases them",
+        "the cluster was recovered, and addresses are blocked: when all remaining nodes have joined, finalize the recovery",
         now.Members.All(m => m.Status is MemberStatus.Alive or MemberStatus.Left) ? Remedy.FinalizeRecovery : Remedy.ListNodes) with
     {
         IsClusterWide = true,
@@ -61,12 +61,13 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
     {
         string voters = view.Voters.IsEmpty ? "unknown" : string.Join(", ", view.Voters.Select(v => v.Name));
         string missing = view.Voters.All(v => v.IsSeen) ? "none" : string.Join(", ", view.Voters.Where(v => !v.IsSeen).Select(v => v.Name));
-        string wayOut = recovery is null ? "" : $"; start the missing voters, or {recovery.Text}";
+        string wayOut = recovery is null ? "" : $"; start the missing voters, or recover the cluster {recovery.Condition}";
+        string wayOutInCheck = recovery is null ? "" : $"; start the missing voters, or {recovery.Text}";
         string text = $"no quorum (voters: {voters}; missing: {missing}): no new addresses; what exists keeps working{wayOut}";
         Remedy? next = recovery is null || (recovery.HasSuspects && !isIsolated) ? null : recovery.Next;
         return FindingKinds.QuorumLost.For(text, next) with
         {
-            TextInCheck = $"no quorum; missing: {missing}{wayOut}",
+            TextInCheck = $"no quorum; missing: {missing}{wayOutInCheck}",
             IsClusterWide = true,
         };
     }

@@ -6,7 +6,10 @@ namespace Kcore.Daemon.Reconciliation;
 /// A problem. The class that knows it creates the finding. <c>kctl status</c>, <c>kctl doctor</c>, alerts, metrics, events and the web UI show it.
 /// </summary>
 /// <param name="Severity">A failure makes <c>kctl status</c> report the node as degraded. A warning does not.</param>
-/// <param name="Text">The cause, with the names and numbers that it involves.</param>
+/// <param name="Text">
+/// The cause, with the names and numbers that it involves, and without a command. It is a clause that begins with a word, not with a name,
+/// because the details for people show it with a capital.
+/// </param>
 /// <param name="Next">One complete command that repairs the problem or shows more about it. Null selects the command of the check.</param>
 internal sealed record Finding(FindingKey Key, Severity Severity, string Text, Remedy? Next = null)
 {
@@ -26,6 +29,9 @@ internal sealed record Finding(FindingKey Key, Severity Severity, string Text, R
     /// Each node derives this finding from its own view of the cluster. All other findings are published, so that the other nodes show them.
     /// </summary>
     public bool IsClusterWide { get; init; }
+
+    /// <summary>Adds a further step that only <c>kctl doctor</c> shows. Unlike the text, it may contain a command.</summary>
+    public Finding WithHint(string hint) => this with { TextInCheck = $"{TextInCheck}; {hint}" };
 
     /// <summary>Marks findings as <see cref="IsClusterWide"/>.</summary>
     public static IEnumerable<Finding> ClusterWide(IEnumerable<Finding> findings) => findings.Select(f => f with { IsClusterWide = true });

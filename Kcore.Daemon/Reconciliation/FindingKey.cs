@@ -33,7 +33,11 @@ internal static partial class FindingText
     public static string WithoutQuantities(string text) => Units().Replace(WithoutNumbers(text), "#");
 
     /// <summary>Splits a text so that each name of a node or guest is one of the words.</summary>
-    public static string[] Words(string text) => text.Split([' ', ',', ':', ';', '(', ')', '\'', '/', '@', '='], StringSplitOptions.RemoveEmptyEntries);
+    public static string[] Words(string text) =>
+    [
+        .. text.Split([' ', ',', ':', ';', '(', ')', '\'', '/', '@', '='], StringSplitOptions.RemoveEmptyEntries)
+            .Select(word => word.TrimEnd('.')),
+    ];
 
     /// <summary>Matches numbers that are words, but not digits in names and addresses.</summary>
     [GeneratedRegex(@"(?<![\w.:/-])\d+(\.\d+)?(?![\w:/-]|\.\d)", RegexOptions.ExplicitCapture, Timeout.Infinite)]

@@ -8,7 +8,7 @@ internal static partial class FindingKinds
         Rank = 220,
         Topic = FindingTopic.Firewall,
         Meaning = "A rule of the host's firewall drops traffic that Kcore needs",
-        Advice = "Run the suggested command, or [set](settings.md#node) `firewall: manage`",
+        Advice = "Run the commands that `kctl doctor` lists, or [set](settings.md#node) `firewall: manage`",
     });
 
     public static readonly FindingKind BridgeRulesDiffer = Declare(new("firewall", "bridge-differs", Severity.Failure)
@@ -26,7 +26,7 @@ internal static partial class FindingKinds
         Rank = 960,
         Topic = FindingTopic.Firewall,
         Meaning = "A rule for `kb+` beside Docker also matches a bridge to the LAN",
-        Advice = "Run the suggested commands, which add exact rules and remove this one",
+        Advice = "Run the commands of `kctl doctor`, which add exact rules and remove this one",
     });
 
     public static readonly FindingKind FirewallReload = Declare(new("firewall", "reload", Severity.Warning)

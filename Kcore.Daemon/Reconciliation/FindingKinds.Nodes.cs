@@ -92,7 +92,7 @@ internal static partial class FindingKinds
         Rank = 40,
         Topic = FindingTopic.Nodes,
         Meaning = "Another machine has the address of the node",
-        Advice = "Change one of the two",
+        Advice = "Change one of the two. `arping -D` shows whether that machine still answers",
     });
 
     public static readonly FindingKind NoCarrier = Declare(new("address", "no-carrier", Severity.Failure)

@@ -41,7 +41,7 @@ internal abstract partial class Upkeep<TStep>(string subject, TimeProvider time,
 
     public virtual IEnumerable<Finding> Findings => Volatile.Read(ref _causes)
         .Where(c => Now - c.Value >= Lasting && !IsFoundElsewhere(c.Key))
-        .Select(c => FindingKinds.UpkeepStuck.For(subject, $"{subject}: {c.Key}"));
+        .Select(c => FindingKinds.UpkeepStuck.For(subject, $"the daemon keeps failing to maintain {subject}: {c.Key}"));
 
     protected TimeSpan Now => time.GetElapsedTime(_started);
 

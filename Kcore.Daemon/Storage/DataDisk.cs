@@ -14,8 +14,10 @@ internal sealed class DataDisk(string directory) : IFindingSource
     /// <summary>Space for a snapshot and a few segments of the log, in bytes.</summary>
     private const long Needed = 16 * Mebibyte;
 
-    public IEnumerable<Finding> Findings =>
-        Problem() is { } problem ? [FindingKinds.DataDiskFull.For(problem, Remedy.Run("df"))] : [];
+    public IEnumerable<Finding> Findings => Problem() is { } problem ? [FindingOf(directory, problem)] : [];
+
+    internal static Finding FindingOf(string directory, string problem) => FindingKinds.DataDiskFull.For(problem, Remedy.Run("df"))
+        .WithHint($"du -xh -d 3 $(findmnt -no TARGET -T {directory}) | sort -h | tail");
 
     private string? Problem()
     {
@@ -25,7 +27,7 @@ internal sealed class DataDisk(string directory) : IFindingSource
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return $"the free space of {directory} cannot be read: {e.Message}; df {directory}";
+            return $"the free space of {directory} cannot be read: {e.Message}";
         }
     }
 
@@ -34,5 +36,6 @@ internal sealed class DataDisk(string directory) : IFindingSource
     /// <returns>The problem and a command that helps. Null if there is enough space.</returns>
     internal static string? Problem(string directory, long free) => free >= Needed ? null : string.Create(
         CultureInfo.InvariantCulture,
-        $"the disk of {directory} is {(free < Mebibyte ? "full" : "nearly full")}: {free / Mebibyte} MiB are free, and this node needs {Needed / Mebibyte} MiB to store changes; du -xh -d 3 $(findmnt -no TARGET -T {directory}) | sort -h | tail");
+        $"the disk of {directory} is {(free < Mebibyte ? "full" : "nearly full")}: {free / Mebibyte} MiB are free, "
+            + $"and this node needs {Needed / Mebibyte} MiB to store changes");
 }

@@ -21,7 +21,7 @@ internal sealed record DiskAdvice(string Text, Remedy? Next)
         string text = vm.Protection.IsAlone
             ? $"its replica on node {now.NameOf(peer)} is not current; a failover first says whether it is usable, or else names a backup"
             : $"it can continue with its replica on node {now.NameOf(peer)}";
-        return new DiskAdvice($"{text} ({failover.Command})", failover);
+        return new DiskAdvice(text, failover);
     }
 
     /// <summary>

@@ -147,7 +147,7 @@ internal sealed class VmHealth(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return $"{directory} cannot be looked at: {e.Message}";
+            return $"the free space of {directory} cannot be read: {e.Message}";
         }
     }
 
@@ -161,7 +161,7 @@ internal sealed class VmHealth(
         string urgency = percent >= LastPercent ? "free space now, because " : "";
         return growth == 0 ? null : string.Create(
             CultureInfo.InvariantCulture,
-            $"{directory} is {percent} % full: {DiskSpace.Text(free)} are free and the disks of the VMs "
+            $"the disk of {directory} is {percent} % full: {DiskSpace.Text(free)} are free and the disks of the VMs "
             + $"may grow by {DiskSpace.Text(growth)}; {urgency}VMs pause when it is full");
     }
 }

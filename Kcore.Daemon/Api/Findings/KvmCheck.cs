@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Api.Findings;
 internal sealed class KvmCheck(VmTable table) : IFindingSource
 {
     private const string Text =
-        "failed to use KVM, so the VMs run 10 to 30 times slower: switch virtualization on in the firmware of the host, and restart them";
+        "the VMs are emulated, so they run 10 to 30 times slower. Enable virtualization in the firmware of the host, and restart them";
 
     public IEnumerable<Finding> Findings =>
         table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Hypervisor: HypervisorKind.QemuTcg }).Select(v => v.Name).ToArray() is [_, ..] vms

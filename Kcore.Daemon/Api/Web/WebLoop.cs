@@ -51,10 +51,10 @@ internal sealed class WebLoop(
 
     public override IEnumerable<Finding> Findings => Status.Current switch
     {
-        { Obstacle: { } obstacle } => [FindingKinds.HttpsNotServed.For($"HTTPS: {obstacle}", Remedy.ShowVoters)],
+        { Obstacle: { } obstacle } => [FindingKinds.HttpsNotServed.For($"HTTPS is not served: {obstacle}", Remedy.ShowVoters)],
         { Certificate: { } used } when used.Expires - Time.GetUtcNow() < ExpiryNotice =>
             [FindingKinds.CertificateExpires.For(
-                $"HTTPS: the certificate {used.Source} is valid only until {used.Expires:u}", Remedy.ShowVoters)],
+                $"the HTTPS certificate {used.Source} is valid only until {used.Expires:u}", Remedy.ShowVoters)],
         _ => base.Findings,
     };
 

@@ -16,7 +16,7 @@ internal sealed record AddressConflict(IPAddress Address, string Device, Physica
     {
         string mac = string.Join(':', Other.GetAddressBytes().Select(b => b.ToString("x2", CultureInfo.InvariantCulture)));
         return $"another machine (MAC {mac}) uses {Address}, the address of this node, so traffic to this node gets lost: "
-            + $"give that machine another address; arping -D -c 3 -I {Device} {Address} shows whether it still answers";
+            + $"give that machine in the LAN of {Device} another address";
     }
 
     /// <summary>

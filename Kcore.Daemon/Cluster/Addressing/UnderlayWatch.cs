@@ -98,13 +98,16 @@ internal sealed partial class UnderlayWatch : HostUpkeep
         if (underlay.DeadDevice is { } dead)
         {
             yield return FindingKinds.NoCarrier.For(
-                $"{dead}, which leads to the other nodes, is switched off or has no carrier: check the cable; ip link set {dead} up");
+                $"the device {dead}, which leads to the other nodes, is switched off or has no carrier: check the cable")
+                .WithHint($"ip link set {dead} up");
         }
 
         if (underlay.DeadGateway is { } gateway)
         {
             yield return FindingKinds.GatewaySilent.For(
-                $"the default gateway {gateway.Address} does not answer ARP on {gateway.Device}, so this host and its guests do not reach the outside: check that router; ping -c 3 {gateway.Address}");
+                $"the default gateway {gateway.Address} does not answer ARP on {gateway.Device}, "
+                    + "so this host and its guests do not reach the outside: check that router")
+                .WithHint($"ping -c 3 {gateway.Address}");
         }
     }
 

@@ -32,12 +32,13 @@ internal static class KeyMismatch
         if (known is not null || members.Members.Count(m => m.IsActive) > 1)
         {
             return $"node {known?.Name ?? place} ({place}) is locked out: it has another cluster key (fingerprint {other.Node.KeyFingerprint}); "
-                + "run `kctl cluster token` here and `kctl cluster join TOKEN` there";
+                + "create a token here, and join that node with it";
         }
 
         return decides
-            ? $"the node at {place} has another key for this cluster: run `kctl cluster token` on the one whose key is right and `kctl cluster join TOKEN` on the other"
+            ? $"the node at {place} has another key for this cluster: "
+                + "create a token on the one whose key is right, and join the other with it"
             : $"the cluster has moved to another key (fingerprint {other.Node.KeyFingerprint}) while this node was away: "
-                + "run `kctl cluster token` on a member and `kctl cluster join TOKEN` here";
+                + "create a token on a member, and join this node with it";
     }
 }

@@ -18,7 +18,7 @@ internal static class SharedAddresses
         orderby sharing.Key.ToString()
         select $"nodes {string.Join(", ", sharing.Select(Text).Order(StringComparer.Ordinal))} have the same address {sharing.Key}, so only one of them is reached: "
             + "set advertise in /etc/kcore/kcored.yaml to an address that no other host has"
-            + (sharing.FirstOrDefault(m => m.Status == MemberStatus.Dead) is { } dead ? $"; if {dead.Name} was replaced: kctl node remove {dead.Name}" : "");
+            + (sharing.FirstOrDefault(m => m.Status == MemberStatus.Dead) is { } dead ? $"; if {dead.Name} was replaced, remove it" : "");
 
     private static string Text(Member member) => member.Status == MemberStatus.Dead ? $"{member.Name} (dead)" : member.Name;
 }

@@ -97,7 +97,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                 ? $"{refused.From} may not connect to {refused.At}, {refused.Port}"
                 : $"{refused.From} was refused at {refused.At}, {refused.Port}";
             string why = $"no rule of firewall group {refused.Group} allows it";
-            yield return FindingKinds.ConnectionRefused.For(who, $"{who}: {why}", Remedy.ShowGroup(refused.Group)) with
+            yield return FindingKinds.ConnectionRefused.For(who, $"the client {who}: {why}", Remedy.ShowGroup(refused.Group)) with
             {
                 TextInCheck = string.Create(
                     CultureInfo.InvariantCulture,

@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Mesh;
+using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Dataplane.Facts;
@@ -16,10 +17,8 @@ internal sealed class KernelFindings(
             ReconcileStatus pass = kernel.Status.Current;
             return
             [
-                .. pass.Error is { } error ? [FindingKinds.PassFailed.For(
-                    $"data plane: {error}", Remedy.ShowStatus) with { TextInCheck = error }] : Array.Empty<Finding>(),
-                .. pass.Blocks.Select(b => FindingKinds.FirewallBlocks.For(
-                    $"{b.Traffic} {b.Bridge}".Trim(), $"HostFirewallBlocks: {b}", b.Next) with { TextInCheck = b.ToString() }),
+                .. pass.Error is { } error ? [OfFailedPass(error)] : Array.Empty<Finding>(),
+                .. pass.Blocks.Select(OfBlock),
                 .. kernel.Fights.Select(f => FindingKinds.ChangedBack.For(
                     f.Object, $"DriftFight: {f}") with { TextInCheck = f.ToString() }),
                 .. from network in pass.Networks
@@ -33,6 +32,25 @@ internal sealed class KernelFindings(
                 .. pass.Advisories.Select(text => FindingKinds.HostAdvisory.ForSubject(text)),
             ];
         }
+    }
+
+    private static Finding OfFailedPass(string error) =>
+        FindingKinds.PassFailed.For($"the kernel cannot be configured: {error}", Remedy.ShowStatus) with { TextInCheck = error };
+
+    /// <summary>Only <c>kctl doctor</c> lists the commands for all blocks, and those that change the stored configuration.</summary>
+    private static Finding OfBlock(FirewallBlock block)
+    {
+        string advice = block.Next switch
+        {
+            null => $"; {block.Remedy}",
+            _ when block.Next.Command == block.Remedy => "",
+            _ => "; the suggested command lasts only until the firewall is reloaded",
+        };
+        string name = $"{block.Traffic} {block.Bridge}".Trim();
+        return FindingKinds.FirewallBlocks.For(name, $"HostFirewallBlocks: {block.Cause}{advice}", block.Next) with
+        {
+            TextInCheck = block.ToString(),
+        };
     }
 
     private static IEnumerable<string> Networks(ReconcileStatus pass, ServiceStatus services, MeshStatus mesh)
@@ -77,13 +95,13 @@ internal sealed class KernelFindings(
         string count = $"NIC {drop.Nic} on {drop.Network}: {drop.Count.Packets} frames dropped ({drop.Reason.ToString().ToLowerInvariant()})";
         string nic = $"{drop.Network}/{drop.Nic}";
         FindingKind kind = KindOf(drop.Reason);
-        return !recent.Contains((drop.Device, drop.Reason)) ? kind.For(nic, count) with { Severity = Severity.Warning } : kind.For(
-            nic,
-            $"NIC {drop.Nic} on {drop.Network} sends {SpoofingEvents.Describe(drop.Reason)}, and these frames are dropped: "
-                + $"kctl get nics --network {drop.Network} shows the MAC and the address that the guest must use") with
+        if (!recent.Contains((drop.Device, drop.Reason)))
         {
-            TextInCheck = count,
-        };
+            return kind.For(nic, count) with { Severity = Severity.Warning };
+        }
+
+        string text = $"NIC {drop.Nic} on {drop.Network} sends {SpoofingEvents.Describe(drop.Reason)}, and these frames are dropped";
+        return kind.For(nic, text) with { TextInCheck = count };
     });
 
     private static FindingKind KindOf(DropReason reason) => reason switch

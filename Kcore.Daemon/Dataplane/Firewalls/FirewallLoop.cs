@@ -36,13 +36,16 @@ internal sealed partial class FirewallLoop(
     private static IEnumerable<Finding> OfWildcards(FirewallReview firewall)
     {
         string[] exact = [.. firewall.BehindWildcards.Select(b => b.Next?.Command).OfType<string>().Distinct(StringComparer.Ordinal)];
-        string first = exact.Length == 0 ? "" : $". Before that, run: {string.Join(" && ", exact)}";
-        return firewall.Wildcards.Select(rule => FindingKinds.FirewallRuleTooWide.For(
-            rule.ToString(),
-            $"the rule '{rule}' also matches a bridge to the LAN, whose machines then bypass the firewall of Docker. "
-                + $"Remove it, also from files that restore it at boot{first}",
-            firewall.BehindWildcards.FirstOrDefault(b => b.Next is not null)?.Next
-                ?? (rule.Program == "iptables" ? Remedy.Run($"iptables {rule.Remove}") : Remedy.Run($"ip6tables {rule.Remove}"))));
+        Remedy? addition = firewall.BehindWildcards.FirstOrDefault(b => b.Next is not null)?.Next;
+        foreach (FirewallPermit rule in firewall.Wildcards)
+        {
+            string text = $"the rule '{rule}' also matches a bridge to the LAN, whose machines then bypass the firewall of Docker. "
+                + "Remove it, also from files that restore it at boot"
+                + (exact.Length == 0 ? "" : ". Before that, add exact rules for the other bridges");
+            Remedy removal = rule.Program == "iptables" ? Remedy.Run($"iptables {rule.Remove}") : Remedy.Run($"ip6tables {rule.Remove}");
+            Finding finding = FindingKinds.FirewallRuleTooWide.For(rule.ToString(), text, addition ?? removal);
+            yield return exact.Length == 0 ? finding : finding.WithHint($"run: {string.Join(" && ", exact)}");
+        }
     }
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)

@@ -26,7 +26,7 @@ internal sealed class ReloadCheck(DataplaneLoop kernel, TimeProvider time, ILogg
                    select Warning(
                        file.Path,
                        table.Line,
-                       $"'nft -f' refuses this file, because only kcored may change the table {table.Table}. Delete the table there. "
+                       $"nftables refuses this file, because only kcored may change the table {table.Table}. Delete the table there. "
                            + "Until then, nftables.service skips it, unless you have changed the commands of this service");
         }
 
@@ -45,7 +45,7 @@ internal sealed class ReloadCheck(DataplaneLoop kernel, TimeProvider time, ILogg
                    file.Path,
                    line,
                    $"'flush ruleset' removes Kcore's rules at each reload of the firewall, because {cause}. For a moment, firewall groups are open and "
-                       + $"connections of guests end. Use systemctl reload nftables, because a restart always flushes. {remedy}");
+                       + $"connections of guests end. Reload nftables.service, because a restart always flushes. {remedy}");
     }
 
     protected override Task CheckAsync(Watch read, CancellationToken token)
@@ -55,6 +55,6 @@ internal sealed class ReloadCheck(DataplaneLoop kernel, TimeProvider time, ILogg
         return Task.CompletedTask;
     }
 
-    private static Finding Warning(string path, int line, string text) => FindingKinds.FirewallReload.For(
-        $"{path}:{line}", $"{path}, line {line}: {text}");
+    private static Finding Warning(string path, int line, string text) =>
+        FindingKinds.FirewallReload.For($"{path}:{line}", $"the file {path}, line {line}: {text}");
 }

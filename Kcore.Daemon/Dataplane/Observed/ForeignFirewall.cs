@@ -24,8 +24,9 @@ internal sealed record FirewallBlock(
     /// <summary>The rule that lets the packets pass. Null if Kcore cannot add one.</summary>
     public FirewallPermit? Permit { get; init; }
 
-    public override string ToString() =>
-        $"{Traffic}: dropped by {Rule} of chain {Chain} in table {Family} {Table} (hook {Hook}, {Owner}); {Remedy}";
+    public string Cause => $"{Traffic}: dropped by {Rule} of chain {Chain} in table {Family} {Table} (hook {Hook}, {Owner})";
+
+    public override string ToString() => $"{Cause}; {Remedy}";
 }
 
 /// <summary>

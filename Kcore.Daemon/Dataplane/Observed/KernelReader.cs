@@ -387,7 +387,7 @@ internal sealed partial class KernelReader(
         if (!bridgedPasses && routed is [var pods, ..])
         {
             yield return $"pods of network {pods.Name} do not reach pods of this host through a Service of Kubernetes: "
-                + "modprobe br_netfilter && sysctl net.bridge.bridge-nf-call-iptables=1";
+                + "load the kernel module br_netfilter, and set net.bridge.bridge-nf-call-iptables to 1";
         }
 
         if (owned.Length > 0 && bridgedPasses && routed.IsEmpty)

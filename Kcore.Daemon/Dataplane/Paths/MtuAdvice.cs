@@ -23,6 +23,6 @@ internal static class MtuAdvice
     public static Remedy? CommandFor(int bytes) =>
         bytes < PathMtu.Min ? null : Remedy.SetPathMtu($"{bytes}");
 
-    /// <summary>Returns the end of a sentence that names the command as an alternative. Empty without a command.</summary>
-    public static string Alternative(Remedy? command) => command is null ? "" : $", or let all hosts send smaller packets: {command}";
+    /// <summary>Returns the end of a sentence that describes the command as an alternative. Empty without a command.</summary>
+    public static string Alternative(Remedy? command) => command is null ? "" : ", or let all hosts send smaller packets";
 }

@@ -25,6 +25,6 @@ internal static class MtuDifference
         return local.Mtu >= mtu
             ? null
             : FindingKinds.MtuTooSmall.For(
-                $"{difference}: large frames of guests do not arrive here; {raise}{MtuAdvice.Alternative(next)}", next);
+                $"the device {difference}: large frames of guests do not arrive here; {raise}{MtuAdvice.Alternative(next)}", next);
     }
 }

@@ -20,9 +20,12 @@ internal sealed record PathFinding(string What, string Advice, Remedy Next)
             $"tunnel packets of node {peer} arrive here from {other.From} instead of {sight.Address}", peer, sight, local),
         { State: PathState.Broken, IsEncrypted: true } => new(
             $"encrypted packets to node {peer} ({sight.Address} in the mesh) {(sight.Hears ? "do not arrive there, although its own arrive here" : "are not answered, and none of its own arrive here")}",
-            $"let the WireGuard ports of both nodes (UDP 51820 unless wireguardPort says otherwise) pass between {local.Advertised.Address} and node {peer}, and UDP 4789 on {MeshIntent.Device} of both: "
-                + $"kctl doctor on node {peer} names rules of that host",
-            Next: Remedy.ShowNode(peer)),
+            $"let the WireGuard ports of both nodes (UDP 51820 unless wireguardPort says otherwise) "
+                + $"pass between {local.Advertised.Address} and node {peer}, and UDP 4789 on {MeshIntent.Device} of both",
+            Next: Remedy.ShowNode(peer))
+        {
+            Hint = $"kctl doctor on node {peer} names rules of that host",
+        },
         { State: PathState.Broken, Hears: true } => new(
             $"UDP {PathPacket.Port} to node {peer} ({sight.Address}): tunnel packets do not arrive there, although its own arrive here",
             $"let UDP {PathPacket.Port} pass from {local.Advertised.Address} to {sight.Address}: firewalls of both hosts (kctl doctor on node {peer}) and of the network between them",
@@ -36,9 +39,11 @@ internal sealed record PathFinding(string What, string Advice, Remedy Next)
             string.Create(
                 CultureInfo.InvariantCulture,
                 $"{sight.Loss} % of the {(sight.IsEncrypted ? "encrypted packets" : "packets")} to node {peer} ({sight.Address}) and back get lost"),
-            $"ip -s link show dev {local.Advertised.Interface} counts the errors of this host's NIC; if there are none, "
-                + $"check the cables and switches between this host and node {peer}",
-            Next: Remedy.Run($"ip -s link show dev {ShellWord.Of(local.Advertised.Interface)}")),
+            $"if this host's NIC has counted no errors, check the cables and switches between this host and node {peer}",
+            Next: Remedy.Run($"ip -s link show dev {ShellWord.Of(local.Advertised.Interface)}"))
+        {
+            Hint = $"ip -s link show dev {local.Advertised.Interface} counts the errors",
+        },
 
         // After a smaller MTU was set, the state stays until the next full-size question.
         { State: PathState.TooSmall, Passes: { } passes } when passes < sight.Full =>
@@ -46,7 +51,13 @@ internal sealed record PathFinding(string What, string Advice, Remedy Next)
         _ => null,
     };
 
-    public override string ToString() => $"{What}: {Advice}";
+    /// <summary>The text of the finding.</summary>
+    public string Text => $"{What}: {Advice}";
+
+    /// <summary>A command that belongs to the advice, for reports that do not show <see cref="Next"/>.</summary>
+    private string? Hint { get; init; }
+
+    public override string ToString() => Hint is null ? Text : $"{Text}: {Hint}";
 
     /// <summary>Linux answers ARP on every NIC, so a peer may send its tunnel packets to one on which they are dropped.</summary>
     private static string OtherNics(Underlay local) => local.Cards.Names.Length < 2
@@ -68,6 +79,9 @@ internal sealed record PathFinding(string What, string Advice, Remedy Next)
             string.Create(
                 CultureInfo.InvariantCulture,
                 $"raise the MTU on the way to node {peer} to {MtuAdvice.OnUnderlay(sight.Full, sight, local)}{MtuAdvice.Alternative(next)}"),
-            Next: next ?? Remedy.ShowNode(peer));
+            Next: next ?? Remedy.ShowNode(peer))
+        {
+            Hint = next?.Command,
+        };
     }
 }

@@ -47,7 +47,10 @@ internal sealed class PathFindings(
             {
                 if (PathFinding.Of(now.NameOf(peer), sight, local, narrowest) is { } finding)
                 {
-                    yield return FindingKinds.TunnelBroken.For(now.NameOf(peer), finding.ToString(), finding.Next);
+                    yield return FindingKinds.TunnelBroken.For(now.NameOf(peer), finding.Text, finding.Next) with
+                    {
+                        TextInCheck = finding.ToString(),
+                    };
                 }
             }
         }

@@ -61,7 +61,13 @@ internal static class Planner
             held && removals.Count > 0 ? desired.DeletionsHeldBack : null,
             [.. desired.Refusals, .. links.Refusals, .. FilteringBridges.Refusals(desired, observed)],
             desired.Node.Self?.MissingGateway is { } missing
-                ? [.. observed.Advisories, $"gatewayInterface names {missing}, which this host does not have, so guests leave by {desired.Node.Self.EgressInterface}: correct it in /etc/kcore/kcored.yaml, then systemctl restart kcored"]
+                ?
+                [
+                    .. observed.Advisories,
+                    $"gatewayInterface names {missing}, which this host does not have, "
+                        + $"so guests leave by {desired.Node.Self.EgressInterface}: "
+                        + "correct it in /etc/kcore/kcored.yaml, and restart kcored",
+                ]
                 : observed.Advisories);
 
         // A device that this plan creates has the default values. If an existing device lacks the file, this kernel does not have the setting.

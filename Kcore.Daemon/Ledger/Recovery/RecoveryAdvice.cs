@@ -6,9 +6,10 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Ledger.Recovery;
 
 /// <summary>The way out of a lost quorum. All refusals and reports take it from here.</summary>
+/// <param name="Condition">When a recovery is right.</param>
 /// <param name="Text">The command with its condition.</param>
 /// <param name="Next">The command, which only shows what a recovery would do. Null if no node to run it is known.</param>
-internal sealed record RecoveryAdvice(string Text, Remedy? Next)
+internal sealed record RecoveryAdvice(string Condition, string Text, Remedy? Next)
 {
     /// <summary>A node that the command calls lost is only suspect.</summary>
     public bool HasSuspects { get; init; }
@@ -30,12 +31,12 @@ internal sealed record RecoveryAdvice(string Text, Remedy? Next)
         Member? other = holders.Where(IsAlive).Select(now.MemberOf).FirstOrDefault();
         if (!isHere && other is null)
         {
-            return new RecoveryAdvice($"{condition}, on a node that has the Raft log: kcored recover {flags}", null);
+            return new RecoveryAdvice(condition, $"{condition}, on a node that has the Raft log: kcored recover {flags}", null);
         }
 
         Remedy next =
             isHere ? Remedy.Run($"kcored recover {flags}") : Remedy.Run($"ssh root@{other!.Endpoint.Address} kcored recover {flags}");
-        return new RecoveryAdvice($"{condition}: {next.Command}", next)
+        return new RecoveryAdvice(condition, $"{condition}: {next.Command}", next)
         {
             HasSuspects = lost.Any(n => now.MemberOf(n) is { Status: MemberStatus.Suspect }),
         };

@@ -35,7 +35,7 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
 
     public IEnumerable<Finding> Findings => _fault is { } fault
         ? [FindingKinds.EventsNotStored.For(
-            $"events cannot be stored, so kctl events lacks the latest ones: {fault}", Remedy.Run("df"))]
+            $"events cannot be stored, so their list lacks the latest ones: {fault}", Remedy.Run("df"))]
         : [];
 
     /// <summary>Type of the latest stored event. It is replaced after each batch, which wakes readers that follow the events.</summary>

@@ -42,10 +42,17 @@ internal static class TypeReferences
     }
 
     /// <summary>Returns the members of any assembly that the code of a type uses.</summary>
-    public static IEnumerable<MemberInfo> MembersOf(Type type) => type.GetMembers(Declared).OfType<MethodBase>().SelectMany(MembersIn);
+    public static IEnumerable<MemberInfo> MembersOf(Type type) => MethodsOf(type).SelectMany(MembersIn);
 
-    // ECMA-335, partition III: an opcode has one byte, or two bytes beginning with FE. It determines the size of the operand.
-    private static IEnumerable<MemberInfo> MembersIn(MethodBase method)
+    public static IEnumerable<MethodBase> MethodsOf(Type type) => type.GetMembers(Declared).OfType<MethodBase>();
+
+    private static IEnumerable<MemberInfo> MembersIn(MethodBase method) => OperandsIn(method).OfType<MemberInfo>();
+
+    /// <summary>Returns the members and the string literals that the code of a method uses, in their order.</summary>
+    /// <remarks>
+    /// ECMA-335, partition III: an opcode has one byte, or two bytes beginning with FE. It determines the size of the operand.
+    /// </remarks>
+    public static IEnumerable<object> OperandsIn(MethodBase method)
     {
         byte[] code = method.GetMethodBody()?.GetILAsByteArray() ?? [];
         Type[] typeArguments = method.DeclaringType!.GetGenericArguments();
@@ -59,6 +66,10 @@ internal static class TypeReferences
             {
                 case OperandType.InlineType or OperandType.InlineMethod or OperandType.InlineField or OperandType.InlineTok:
                     yield return method.Module.ResolveMember(BitConverter.ToInt32(code, at), typeArguments, methodArguments)!;
+                    at += 4;
+                    break;
+                case OperandType.InlineString:
+                    yield return method.Module.ResolveString(BitConverter.ToInt32(code, at));
                     at += 4;
                     break;
                 case OperandType.InlineSwitch:

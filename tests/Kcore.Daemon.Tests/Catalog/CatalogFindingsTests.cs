@@ -28,7 +28,7 @@ public sealed class CatalogFindingsTests
 
         Assert.Equal("networks", finding.Check);
         Assert.StartsWith("network overlay0: VNI ", finding.Text, StringComparison.Ordinal);
-        Assert.EndsWith("(cannot be undone): kctl delete network overlay0", finding.Text, StringComparison.Ordinal);
+        Assert.EndsWith("(cannot be undone): kctl delete network overlay0", $"{finding.Next}", StringComparison.Ordinal);
     }
 
     [Fact]
@@ -37,6 +37,7 @@ public sealed class CatalogFindingsTests
         CatalogSnapshot now = Snapshot([Claim(Created(A, "private", 1, 1)), Claim(Local(B, "private", B, 2, 2))]);
 
         Assert.Empty(CatalogFindings.Of(now, A, "node-a"));
-        Assert.EndsWith("(cannot be undone): kctl delete network private --target-node node-b", Assert.Single(CatalogFindings.Of(now, B, "node-b")).Text, StringComparison.Ordinal);
+        string next = $"{Assert.Single(CatalogFindings.Of(now, B, "node-b")).Next}";
+        Assert.EndsWith("(cannot be undone): kctl delete network private --target-node node-b", next, StringComparison.Ordinal);
     }
 }

@@ -140,7 +140,8 @@ public sealed class HostConflictTests
 
     [Fact]
     public void A_gateway_interface_that_the_host_does_not_have_is_named_with_what_is_used_instead() => Assert.Equal(
-        "gatewayInterface names enp3s0, which this host does not have, so guests leave by eth0: correct it in /etc/kcore/kcored.yaml, then systemctl restart kcored",
+        "gatewayInterface names enp3s0, which this host does not have, so guests leave by eth0: "
+            + "correct it in /etc/kcore/kcored.yaml, and restart kcored",
         Assert.Single(Converge(new ModelKernel(), Intents.With() with { Self = Intents.Self with { MissingGateway = "enp3s0" } }).Advisories));
 
     [Fact]

@@ -27,7 +27,8 @@ public sealed class ReloadCheckTests : IDisposable
         Assert.Empty(Findings(Locking.Unknown));
         Finding finding = Assert.Single(Findings(Locking.OldKernel));
         Assert.Equal(("firewall", Severity.Warning), (finding.Check, finding.Severity));
-        Assert.StartsWith("/etc/nftables.conf, line 3: 'flush ruleset' removes Kcore's rules", finding.Text, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "the file /etc/nftables.conf, line 3: 'flush ruleset' removes Kcore's rules", finding.Text, StringComparison.Ordinal);
         Assert.EndsWith("Write instead: table inet filter; delete table inet filter", finding.Text, StringComparison.Ordinal);
     }
 
@@ -41,7 +42,9 @@ public sealed class ReloadCheckTests : IDisposable
         Write("etc/nftables.d/10.nft", "add table nat\n");
         Write("etc/nftables.d/10.nft.old", "flush ruleset\n");
 
-        Assert.Matches("^/etc/nftables.d/00 start.nft, line 2: .* table ip nat; delete table ip nat$", Assert.Single(Findings(Locking.Off)).Text);
+        Assert.Matches(
+            "^the file /etc/nftables.d/00 start.nft, line 2: .* table ip nat; delete table ip nat$",
+            Assert.Single(Findings(Locking.Off)).Text);
     }
 
     [Fact]
@@ -51,7 +54,7 @@ public sealed class ReloadCheckTests : IDisposable
         Write("etc/nftables.conf", "flush ruleset\ntable inet kcore { # progname kcored\n}\n");
 
         Assert.StartsWith(
-            "/etc/nftables.conf, line 2: 'nft -f' refuses", Assert.Single(Findings(Locking.On)).Text, StringComparison.Ordinal);
+            "the file /etc/nftables.conf, line 2: nftables refuses", Assert.Single(Findings(Locking.On)).Text, StringComparison.Ordinal);
     }
 
     [SkippableFact]

@@ -92,7 +92,8 @@ public sealed class UpkeepTests : IAsyncLifetime
         Assert.All(times.Skip(10).Zip(times.Skip(9)), pair => Assert.True(pair.First - pair.Second >= TimeSpan.FromSeconds(54)));
         Assert.Equal(["Maintenance of the shelf waits: the disk is full"], _log.Lines);
         Finding finding = Assert.Single(_shelf.Findings);
-        Assert.Equal(("the shelf: the disk is full", Severity.Warning), (finding.Text, finding.Severity));
+        Assert.Equal(
+            ("the daemon keeps failing to maintain the shelf: the disk is full", Severity.Warning), (finding.Text, finding.Severity));
 
         _shelf.Answer = (_, _) => Task.FromResult<StepFailure?>(null);
         await BegunAsync(_shelf.Begun.Count + 2);
@@ -125,7 +126,9 @@ public sealed class UpkeepTests : IAsyncLifetime
         Assert.Contains("b", _shelf.Begun.Select(b => b.Step));
         Assert.Equal(["Maintenance of the shelf waits: unexpected KeyNotFoundException: no such thing"], _log.Lines);
         Assert.Contains(nameof(UpkeepTests), Assert.Single(_log.Exceptions).StackTrace, StringComparison.Ordinal);
-        Assert.Equal("the shelf: unexpected KeyNotFoundException: no such thing", Assert.Single(_shelf.Findings).Text);
+        Assert.Equal(
+            "the daemon keeps failing to maintain the shelf: unexpected KeyNotFoundException: no such thing",
+            Assert.Single(_shelf.Findings).Text);
     }
 
     [Fact]

@@ -11,7 +11,7 @@ public sealed class DataDiskTests
     [InlineData(15, "the disk of /var/lib/kcore is nearly full: 15 MiB are free")]
     public void A_disk_without_room_for_the_log_is_named_with_a_command_that_finds_what_fills_it(int free, string expected)
     {
-        string finding = DataDisk.Problem("/var/lib/kcore", free * Mebibyte)!;
+        string finding = DataDisk.FindingOf("/var/lib/kcore", DataDisk.Problem("/var/lib/kcore", free * Mebibyte)!).TextInCheck;
 
         Assert.StartsWith(expected, finding, StringComparison.Ordinal);
         Assert.EndsWith("; du -xh -d 3 $(findmnt -no TARGET -T /var/lib/kcore) | sort -h | tail", finding, StringComparison.Ordinal);

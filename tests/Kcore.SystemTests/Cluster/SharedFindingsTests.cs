@@ -24,7 +24,7 @@ public sealed class SharedFindingsTests(ITestOutputHelper output)
 
             await Command.RunAsync("dd", ["if=/dev/zero", $"of={filler}", "bs=1M", "count=256"]);
 
-            string shown = $"the data directory is full on node {b.Name}\n    the disk of {b.DataDirectory} is full";
+            string shown = $"the data directory is full on node {b.Name}\n    The disk of {b.DataDirectory} is full";
             await Until.SeenAsync("the other node names the disk", async () => await a.KctlAsync("status") is var status
                 && status.ExitCode == 9 && status.Stdout.Contains(shown, StringComparison.Ordinal) ? null : status.ToString());
             FindingInfo full = Assert.Single((await a.StatusAsync()).Findings!.Value, f => f.Text.StartsWith(text, StringComparison.Ordinal));

@@ -105,7 +105,7 @@ public sealed class AlertTests(ITestOutputHelper output)
         await receivers.ReceivedAsync("up", 2);
         Assert.Equal($"Basic {Convert.ToBase64String("me:secret"u8)}", (await receivers.ReceivedAsync("beat", 2))[1]);
         await Until.SeenAsync("the status names the receiver", async () => (await a.KctlAsync("status")).Stdout is var status
-            && status.Contains("alert 'down' cannot be delivered to http://127.0.0.1:8025: ", StringComparison.Ordinal) ? null : status);
+            && status.Contains("Alert 'down' cannot be delivered to http://127.0.0.1:8025: ", StringComparison.Ordinal) ? null : status);
         string shown = await RunAsync(a, "get alerts") + (await a.KctlAsync("events", "-o", "json")).Stdout + a.LogTail(1000);
         Assert.DoesNotContain("secret", shown, StringComparison.Ordinal);
 

@@ -73,7 +73,11 @@ public sealed partial class NeighbourTests
     private static async Task AllowAsync(SystemdHost host, params string[] networks)
     {
         string[] commands = [.. networks.SelectMany(RulesOf).Select(rule => $"iptables -I {rule}")];
-        await SaysAsync(host, commands);
+        await Until.SeenAsync(Patience, "kctl doctor lists the commands", async () =>
+        {
+            string report = (await host.TryAsync("kctl", "doctor")).Stdout;
+            return commands.All(command => report.Contains(command, StringComparison.Ordinal)) ? null : report;
+        });
         await host.RunAsync("sh", "-ec", string.Join('\n', commands));
     }
 

@@ -21,7 +21,7 @@ public sealed class UnconnectedInstallTests
         Assert.True(installed.ExitCode == 0, installed.ToString());
         Assert.Contains("kcored is running", installed.Stdout, StringComparison.Ordinal);
         Assert.Equal("active\n", await host.RunAsync("systemctl", "is-active", "kcored.service"));
-        Assert.Contains("this node waits for an address to advertise", (await host.TryAsync("kctl", "status")).Stdout, StringComparison.Ordinal);
+        Assert.Contains("waits for an address to advertise", (await host.TryAsync("kctl", "status")).Stdout, StringComparison.Ordinal);
         Assert.Contains("waits for an address", await host.RunAsync("systemctl", "show", "kcored.service", "--property=StatusText"), StringComparison.Ordinal);
 
         // Without a key file the node founded a cluster of its own, so networks of this host can be made.

@@ -91,7 +91,8 @@ public sealed class RotationTests(ITestOutputHelper output)
         await Until.SeenAsync(TimeSpan.FromSeconds(40), "the locked out node says so and what helps", async () =>
         {
             StatusReport status = await away.StatusAsync();
-            return status.Degraded.Any(d => d.Contains("another key", StringComparison.Ordinal) && d.Contains("kctl cluster join", StringComparison.Ordinal))
+            return status.Degraded.Any(d => d.Contains("another key", StringComparison.Ordinal)
+                && d.Contains("create a token", StringComparison.Ordinal))
                 ? null
                 : string.Join("; ", status.Degraded);
         });

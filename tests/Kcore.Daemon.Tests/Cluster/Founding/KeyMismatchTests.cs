@@ -19,7 +19,7 @@ public sealed class KeyMismatchTests
     }
 
     [Theory]
-    [InlineData(true, "the node at 192.0.2.2 has another key for this cluster: run `kctl cluster token` on the one whose key is right")]
+    [InlineData(true, "the node at 192.0.2.2 has another key for this cluster: create a token on the one whose key is right")]
     [InlineData(false, "the cluster has moved to another key")]
     public void A_node_that_has_met_nobody_since_its_start_may_have_been_away(bool decides, string expected) =>
         Assert.StartsWith(expected, Find(decides, Members()), StringComparison.Ordinal);

@@ -19,7 +19,7 @@ public sealed class SharedAddressesTests
     [Fact]
     public void A_dead_member_whose_address_is_in_use_may_have_been_replaced() =>
         Assert.EndsWith(
-            "if b was replaced: kctl node remove b",
+            "if b was replaced, remove it",
             Assert.Single(SharedAddresses.Of(View(At("a", "10.0.0.1"), At("b", "10.0.0.1", MemberStatus.Dead)))),
             StringComparison.Ordinal);
 

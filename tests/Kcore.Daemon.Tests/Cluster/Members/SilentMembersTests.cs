@@ -17,9 +17,11 @@ public sealed class SilentMembersTests
     {
         Member[] members = [.. states.Select((s, i) => At(i + 1, s))];
 
+        const string Text = "no other member answers this node: check its link, and that port 7946 is open; "
+            + "tcpdump -ni eth0 udp port 7946 shows whether their packets arrive at this host";
         Assert.Equal(
-            isSilent ? "no other member answers this node: tcpdump -ni eth0 udp port 7946 shows whether their packets arrive at this host" : null,
-            SilentMembers.Of(new MembershipView(1, members[0].Id, [.. members]), isIsolated, "eth0"));
+            isSilent ? Text : null,
+            SilentMembers.Of(new MembershipView(1, members[0].Id, [.. members]), isIsolated, "eth0")?.TextInCheck);
     }
 
     private static Member At(int number, char state) => new()

@@ -19,7 +19,7 @@ public sealed class KernelFindingsTests
         Assert.Equal(old.Text, recent.TextInCheck);
         Assert.Equal(Severity.Failure, recent.Severity);
         Assert.Equal(
-            "NIC plain-b on plain sends from a MAC that is not its own, and these frames are dropped: kctl get nics --network plain shows the MAC and the address that the guest must use",
+            "NIC plain-b on plain sends from a MAC that is not its own, and these frames are dropped",
             recent.Text);
     }
 }

@@ -9,8 +9,8 @@ public sealed class MtuDifferenceTests
     private static readonly IPAddress Peer = IPAddress.Parse("192.0.2.2");
 
     [Theory]
-    [InlineData(1300, "eth0 has MTU 1300, 2 other nodes have 1500", 1500, 1500, 9000)]
-    [InlineData(1300, "eth0 has MTU 1300, 1 other node has 1500", 1500)]
+    [InlineData(1300, "the device eth0 has MTU 1300, 2 other nodes have 1500", 1500, 1500, 9000)]
+    [InlineData(1300, "the device eth0 has MTU 1300, 1 other node has 1500", 1500)]
     [InlineData(1500, null, 1500, 1500, 9000)]
     [InlineData(9000, null, 1500, 1500)]
     [InlineData(1500, null, 0)]

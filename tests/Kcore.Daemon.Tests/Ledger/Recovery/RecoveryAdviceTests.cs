@@ -17,6 +17,7 @@ public sealed class RecoveryAdviceTests
     [Fact]
     public void The_command_names_lost_voters_and_lost_learners() => Assert.Equal(
         new RecoveryAdvice(
+            "if node-b and node-c are lost for good",
             "if node-b and node-c are lost for good: kcored recover --lost node-b --lost node-c",
             Remedy.Run("kcored recover --lost node-b --lost node-c")),
         RecoveryAdvice.Of(With(MemberStatus.Dead), [B], [A, C]));
