@@ -12,18 +12,18 @@ internal static class FindingTitles
     private const int TitleBytes = 160;
 
     /// <summary>Findings with the same id are shown as one.</summary>
-    public static string IdOf(FindingInfo finding) => FindingKinds.Find(finding.Check, finding.Kind) switch
+    public static string IdOf(FindingInfo finding) => finding.KnownKind() switch
     {
         null => $"{finding.Check}-{FindingMarks.OfKey(finding)}",
         var kind when kind.Title.Contains("{name}", StringComparison.Ordinal) =>
-            $"{kind.Check}-{kind.Kind}-{NameOf(finding).Replace('/', '.')}",
-        var kind => $"{kind.Check}-{kind.Kind}",
+            $"{kind.Check}-{kind.Name}-{NameOf(finding).Replace('/', '.')}",
+        var kind => $"{kind.Check}-{kind.Name}",
     };
 
     /// <param name="self">The node that has derived the findings of the whole cluster.</param>
     public static string TitleOf(IReadOnlyList<FindingInfo> same, string self)
     {
-        if (FindingKinds.Find(same[0].Check, same[0].Kind) is not { Title: var title })
+        if (same[0].KnownKind() is not { Title: var title })
         {
             return FactText.Shortened(same[0].Text, TitleBytes)!;
         }
@@ -38,7 +38,7 @@ internal static class FindingTitles
             .Replace("{name}", NameOf(same[0]), StringComparison.Ordinal);
     }
 
-    /// <summary>Returns each text once. It names its nodes unless all nodes of the title have it.</summary>
+    /// <summary>Returns each text once, as a sentence. It names its nodes unless all nodes of the title have it.</summary>
     public static IEnumerable<string> DetailsOf(IReadOnlyList<FindingInfo> same)
     {
         int all = same.DistinctBy(f => f.Node).Count();
@@ -46,8 +46,8 @@ internal static class FindingTitles
                group finding by finding.OwnText ?? finding.Text into text
                let nodes = text.Select(f => f.Node).OfType<string>().Distinct(StringComparer.Ordinal).ToArray()
                let isClear = nodes.Length == 0 || (nodes.Length == all && all <= NamesMax)
-                   || FindingKinds.Find(same[0].Check, same[0].Kind) is { NamesItsNode: true }
-               select isClear ? text.Key : $"{Listed(nodes, most: 10 * NamesMax)}: {text.Key}";
+                   || same[0].KnownKind() is { NamesItsNode: true }
+               select FindingSentence.Of(text.Key, isClear ? null : Listed(nodes, most: 10 * NamesMax));
     }
 
     /// <summary>The node that a finding is about, such as the other end of a tunnel.</summary>
