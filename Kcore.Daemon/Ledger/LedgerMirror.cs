@@ -150,13 +150,13 @@ internal sealed class LedgerMirror(LedgerState state, uint epoch, EventLog event
         if (status.Leader != MemberId.None && status.Leader != _leader)
         {
             NodeId leader = NodeOf(status.Leader);
-            events.Add("LeaderChanged", $"is the new leader (term {status.Term})", leader.ToString());
+            events.Add(EventTypes.LeaderChanged, $"is the new leader (term {status.Term})", leader.ToString());
         }
 
         if (status.Fault == LedgerFault.TooOld && !_isTooOld)
         {
             _isTooOld = true;
-            events.Add("UpgradeNeeded", status.FaultText ?? "", NodeOf(status.Self).ToString());
+            events.Add(EventTypes.UpgradeNeeded, status.FaultText ?? "", NodeOf(status.Self).ToString());
         }
 
         _leader = status.Leader;
@@ -168,15 +168,15 @@ internal sealed class LedgerMirror(LedgerState state, uint epoch, EventLog event
         {
             if (!_voters.IsEmpty)
             {
-                Tell("VoterAdded", "is a voter now", status.Voters.Except(_voters), status.Voters.Length);
-                Tell("VoterRemoved", "is no voter any more", _voters.Except(status.Voters), status.Voters.Length);
+                Tell(EventTypes.VoterAdded, "is a voter now", status.Voters.Except(_voters), status.Voters.Length);
+                Tell(EventTypes.VoterRemoved, "is no voter any more", _voters.Except(status.Voters), status.Voters.Length);
             }
 
             _voters = status.Voters;
         }
     }
 
-    private void Tell(string type, string what, IEnumerable<MemberId> members, int voters)
+    private void Tell(EventType type, string what, IEnumerable<MemberId> members, int voters)
     {
         foreach (MemberId member in members)
         {
@@ -219,7 +219,7 @@ internal sealed class LedgerMirror(LedgerState state, uint epoch, EventLog event
         foreach (LedgerChange.StateDiffers differs in changes.OfType<LedgerChange.StateDiffers>())
         {
             events.Add(
-                "StateDiverged",
+                EventTypes.StateDiverged,
                 $"the state of this node at log index {differs.Index} is not the leader's; nothing repairs it, see kctl cluster status",
                 null,
                 null,

@@ -112,7 +112,8 @@ internal sealed partial class AdoptionLoop(
         {
             Log.Adopted(Logger, made.Device, made.Name, made.NetworkName);
             events.Add(
-                "PortAdopted", $"{made.Device}, which another program added to {port.Bridge}, is NIC {made.Name} now", self.Id.ToString(), made.NetworkName,
+                EventTypes.PortAdopted, $"{made.Device}, which another program added to {port.Bridge}, is NIC {made.Name} now",
+                self.Id.ToString(), made.NetworkName,
                 ("mac", DerivedNames.MacText(mac)));
         }
     }

@@ -88,10 +88,12 @@ internal sealed partial class LeaseLoop(
             case (NicStep.Commit, LedgerResult.Granted):
                 await StoreAsync(nic, () => table.Change(nic.Id, present => present with { Grant = null }), token);
                 faults.AskAgain(nic.Id);
-                Tell("ReserveCommitted", nic, $"{nic.Address} of NIC {nic.Name} on {nic.NetworkName}, from the emergency reserve, is a lease now");
+                Tell(
+                    EventTypes.ReserveCommitted, nic,
+                    $"{nic.Address} of NIC {nic.Name} on {nic.NetworkName}, from the emergency reserve, is a lease now");
                 return null;
             case (NicStep.Adopt, LedgerResult.Granted):
-                Tell("AddressAdopted", nic, $"{nic.Address} of NIC {nic.Name} was not in the recovered log and is now");
+                Tell(EventTypes.AddressAdopted, nic, $"{nic.Address} of NIC {nic.Name} was not in the recovered log and is now");
 
                 // The catalog follows the log with a short delay. Without this pause the same report would be sent again.
                 await Task.Delay(RetryPause, Time, token);
@@ -125,7 +127,7 @@ internal sealed partial class LeaseLoop(
             // The log was recovered from a copy that lacked this lease, and another NIC got the address in the meantime. This NIC needs a new one.
             case (NicStep.Adopt, LedgerResult.Refused refused):
                 await StoreAsync(nic, () => table.Change(nic.Id, present => present.State == NicState.Releasing ? null : present with { Address = null, Grant = null }), token);
-                Tell("AddressLost", nic, $"NIC {nic.Name} lost {nic.Address} and requests another address: {refused.Text}");
+                Tell(EventTypes.AddressLost, nic, $"NIC {nic.Name} lost {nic.Address} and requests another address: {refused.Text}");
                 Log.Lost(Logger, nic.Name, nic.NetworkName, nic.Address!, refused.Text);
                 return null;
 
@@ -142,7 +144,8 @@ internal sealed partial class LeaseLoop(
         }
     }
 
-    private void Tell(string type, AttachmentRecord nic, string text) => events.Add(type, text, self.Id.ToString(), nic.NetworkName, ("attachment", nic.Key));
+    private void Tell(EventType type, AttachmentRecord nic, string text) =>
+        events.Add(type, text, self.Id.ToString(), nic.NetworkName, ("attachment", nic.Key));
 
     /// <summary>
     /// Stores what the log has decided. If the disk refuses, only the write is repeated, because each new proposal would add an entry to the log.

@@ -84,7 +84,8 @@ internal sealed class MoveService(
         {
             (string network, string from, string to) = (NetworkOf(move, now), now.NameOf(move.Nic.From), now.NameOf(move.Nic.To));
             events.Add(
-                "NicHandedOver", $"NIC {move.Nic.Name} on {network} is handed over from node {from} to node {to}", move.Nic.To.ToString(), network,
+                EventTypes.NicHandedOver, $"NIC {move.Nic.Name} on {network} is handed over from node {from} to node {to}",
+                move.Nic.To.ToString(), network,
                 ("nic", move.Nic.Name), ("from", from), ("to", to));
         }
     }
@@ -237,7 +238,9 @@ internal sealed class MoveService(
         await ProposeAsync(new LedgerCommand.AbortMove(move.Move), move.Nic.Name, token);
         CatalogSnapshot now = catalog.Current.Current;
         (string network, string to) = (NetworkOf(move, now), now.NameOf(move.Nic.To));
-        events.Add("MoveAborted", $"the move of NIC {move.Nic.Name} on {network} to node {to} was aborted", move.Nic.From.ToString(), network, ("to", to));
+        events.Add(
+            EventTypes.MoveAborted, $"the move of NIC {move.Nic.Name} on {network} to node {to} was aborted", move.Nic.From.ToString(),
+            network, ("to", to));
         now = await WaitAsync(
             s => s.View.Moves.All(m => m.Move != move.Move) && Stated(move, move.Nic.To, s) is null
                 && s.View.ArrivingBy(move.Move, move.Nic.Attachment) is null,

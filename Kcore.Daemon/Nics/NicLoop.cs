@@ -157,7 +157,7 @@ internal sealed partial class NicLoop(
         {
             string from = catalog.Current.Current.NameOf(move.Nic.From);
             events.Add(
-                "NicMoved",
+                EventTypes.NicMoved,
                 $"NIC {move.Nic.Name} on {taken.NetworkName}{(move.Nic.Address is null ? "" : $", with {move.Nic.Address},")} came from node {from} to node {self.Name}",
                 self.Id.ToString(),
                 taken.NetworkName,

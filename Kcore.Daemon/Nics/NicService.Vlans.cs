@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Storage.Events;
 
 namespace Kcore.Daemon.Nics;
 
@@ -32,7 +33,9 @@ internal sealed partial class NicService
 
         TrunkRules.Check(name, vlans, now.View.Find(network, self.Id), now);
         AttachmentRecord changed = table.Change(nic.Id, present => present with { Vlans = vlans }) ?? throw NotHere(name, network);
-        events.Add("NicChanged", $"NIC {name} on {network} was changed: VLANs {vlans} instead of {nic.Vlans}", self.Id.ToString(), network, ("nic", name));
+        events.Add(
+            EventTypes.NicChanged, $"NIC {name} on {network} was changed: VLANs {vlans} instead of {nic.Vlans}", self.Id.ToString(),
+            network, ("nic", name));
 
         // A timeout is no error, because the answer has the state of the NIC. A move that follows takes the VLANs from the catalog.
         await kernel.Status.WhenAsync(s => s.Of(changed)?.Vlans == vlans, DevicePatience, time, token);

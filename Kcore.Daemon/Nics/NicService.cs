@@ -71,7 +71,9 @@ internal sealed partial class NicService(
 
         if (record.Address is not null)
         {
-            events.Add("AddressAllocated", $"NIC {record.Name} on {record.NetworkName} has {record.Address}", self.Id.ToString(), record.NetworkName, ("mac", DerivedNames.MacText(record.Mac)));
+            events.Add(
+                EventTypes.AddressAllocated, $"NIC {record.Name} on {record.NetworkName} has {record.Address}", self.Id.ToString(),
+                record.NetworkName, ("mac", DerivedNames.MacText(record.Mac)));
         }
 
         return await ReadyAsync(record, network, token);
@@ -99,7 +101,7 @@ internal sealed partial class NicService(
             ?? throw NotHere(name, network);
         bool isKept = released.Keep && released.Address is not null;
         events.Add(
-            "AddressReleased",
+            EventTypes.AddressReleased,
             $"NIC {name} on {network} detached{(released.Local ? "" : $"; {released.Address} is {(isKept ? "reserved for it" : IsReused(released) ? "assigned again after a quarantine" : "not assigned to other NICs")}")}",
             self.Id.ToString(),
             network);

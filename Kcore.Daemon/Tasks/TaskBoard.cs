@@ -18,7 +18,7 @@ internal sealed record TaskPlan(string Kind, string Subject, string Text, Func<D
     public Func<RefusedException?>? TooLate { get; init; }
 
     /// <summary>The types of the events that the loop of the VM records for the work. They name the user of the task.</summary>
-    public ImmutableArray<string> Events { get; init; } = [];
+    public ImmutableArray<EventType> Events { get; init; } = [];
 
     /// <summary>Whether a running task with the same text is used instead of a new one.</summary>
     public bool IsIdempotent { get; init; }

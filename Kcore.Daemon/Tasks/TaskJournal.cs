@@ -9,8 +9,6 @@ namespace Kcore.Daemon.Tasks;
 /// <summary>Stores the running tasks, so that the next daemon can tell which of them were interrupted.</summary>
 internal sealed class TaskJournal(StateDatabase database, EventLog events)
 {
-    public const string Interrupted = "TaskInterrupted";
-
     private const string Key = "running-tasks";
 
     private readonly MetaStore _meta = new(database);
@@ -23,7 +21,9 @@ internal sealed class TaskJournal(StateDatabase database, EventLog events)
         ImmutableArray<TaskInfo> left = Read();
         foreach (TaskInfo task in left)
         {
-            events.Add(Interrupted, $"the task '{task.Text}' was interrupted, because kcored has ended", details: ("task", task.Id));
+            events.Add(
+                EventTypes.TaskInterrupted, $"the task '{task.Text}' was interrupted, because kcored has ended",
+                details: ("task", task.Id));
         }
 
         if (!left.IsEmpty)

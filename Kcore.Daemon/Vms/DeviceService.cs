@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
@@ -108,7 +109,7 @@ internal sealed class DeviceService(LocalNode self, ICatalog catalog, VmTable ta
         LocalVm local = locals.Of(vm);
         foreach (VmDevice added in stored.Devices.Where(d => !d.IsLeaving).Except(vm.Devices))
         {
-            local.Event("VmDeviceAttached", $" has got the device {added.Title} of its host");
+            local.Event(EventTypes.VmDeviceAttached, $" has got the device {added.Title} of its host");
         }
 
         // A booting host starts the VM from files, so wait until the change is in them.

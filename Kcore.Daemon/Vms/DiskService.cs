@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
@@ -93,7 +94,7 @@ internal sealed class DiskService(
             return changed;
         }, token);
         LocalVm local = locals.Of(vm);
-        local.Event("VmDiskAttached", $" has a new disk {added!.Name}");
+        local.Event(EventTypes.VmDiskAttached, $" has a new disk {added!.Name}");
         await TimeLimit.TryAsync(t => local.Status.WhenAsync(s => s.Disks?.Wanted.Contains(added) == true, t), Timeout, time, token);
         return Describe(vm, added.Name) with { Warnings = warnings };
     }
@@ -141,7 +142,8 @@ internal sealed class DiskService(
         string? cause = await GrowAsync(vm, found, bytes, token);
         if (bytes != found.Bytes)
         {
-            locals.Of(vm).Event("VmDiskResized", $" has a larger disk {disk}: {ByteSize.Text(found.Bytes)} → {ByteSize.Text(bytes)}");
+            locals.Of(vm).Event(
+                EventTypes.VmDiskResized, $" has a larger disk {disk}: {ByteSize.Text(found.Bytes)} → {ByteSize.Text(bytes)}");
         }
 
         DiskInfo changed = Describe(vm, disk) with { Warnings = warnings };

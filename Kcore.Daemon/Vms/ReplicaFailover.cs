@@ -7,6 +7,7 @@ using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
@@ -91,7 +92,9 @@ internal sealed class ReplicaFailover(
         if (!row.IsClaimed)
         {
             await ClaimAsync(row, token);
-            locals.Of(vm).Event("VmClaimed", $" is about to start on node {self.Name} on request{(warnings is [var text, ..] ? $"; {text}" : "")}");
+            locals.Of(vm).Event(
+                EventTypes.VmClaimed,
+                $" is about to start on node {self.Name} on request{(warnings is [var text, ..] ? $"; {text}" : "")}");
         }
 
         now = await catalog.Current.WhenAsync(s => s.View.Protections.GetValueOrDefault(vm.Id) is not { IsClaimed: true }, token);

@@ -32,7 +32,9 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
             await ownership.ProposeAsync(command, CancellationToken.None);
             if (command is LedgerCommand.EndCopy)
             {
-                events.Add("VmAbandoned", $"VM {name} of the dead node {node} was abandoned for a restore", self.Id.ToString(), null, ("vm", name));
+                events.Add(
+                    EventTypes.VmAbandoned, $"VM {name} of the dead node {node} was abandoned for a restore", self.Id.ToString(), null,
+                    ("vm", name));
             }
 
             // The node may have returned and taken its row back. Then the VM stays there.

@@ -73,7 +73,8 @@ internal sealed class VmApply(
         }
 
         await prechecks.CheckNewAsync(body, request, options, token);
-        using IDisposable onBehalf = events.Actors.Begin(EventActors.Current, request.Name, options.IsDryRun ? [] : ["VmCreated", "VmStarted"]);
+        using IDisposable onBehalf = events.Actors.Begin(
+            EventActors.Current, request.Name, options.IsDryRun ? [] : [EventTypes.VmCreated, EventTypes.VmStarted]);
         await vms.CreateAsync(request, options.IsDryRun, report, token, options.Replaces);
     }
 

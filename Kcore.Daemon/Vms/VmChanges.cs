@@ -194,7 +194,7 @@ internal sealed class VmChanges(
             if (table.Current.Current.Find(vm.Id) is { } now
                 && ChangeText.Of(ChangedSettings.Of(vm, now, fields, catalog.Current.Current.NameOf)) is { Length: > 0 } text)
             {
-                locals.Of(now).Event("VmChanged", $" was changed: {text}");
+                locals.Of(now).Event(EventTypes.VmChanged, $" was changed: {text}");
             }
         }
     }

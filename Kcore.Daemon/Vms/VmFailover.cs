@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
@@ -154,7 +155,7 @@ internal sealed class VmFailover(
         local.Status.Current.Process?.EndAtOnce();
         await ownership.ProposeAsync(new LedgerCommand.PutProtection(row with { IsComplete = true, IsClaimed = true }, row.ChangedIndex), token);
         string cause = recordStep is null ? "on request" : "as an automatic step";
-        local.Event("VmClaimed", $" is about to go to node {now.NameOf(peer)} with its replica, {cause}");
+        local.Event(EventTypes.VmClaimed, $" is about to go to node {now.NameOf(peer)} with its replica, {cause}");
         return warnings;
     }
 

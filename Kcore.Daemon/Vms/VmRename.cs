@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
@@ -71,7 +72,7 @@ internal sealed class VmRename(
         await references.RenameAsync(vm, token);
 
         // After a crash, no caller gets the warnings.
-        local.Event("VmRenamed", string.Join("; ", [$" was renamed to {newName}", .. ReferencesOf(vm, newName).Stale]));
+        local.Event(EventTypes.VmRenamed, string.Join("; ", [$" was renamed to {newName}", .. ReferencesOf(vm, newName).Stale]));
         table.Rename(vm);
         return TimeSpan.Zero;
     }

@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
@@ -91,7 +92,7 @@ internal sealed class VmSnapshots(
         SnapshotFiles.Date(snapshot.Unfinished, date);
         Change(vm, () => Host.Files.Move(snapshot.Unfinished, snapshot.Disk));
         Host.Files.FlushDirectory(snapshot.Vm.Directory);
-        local.Event("VmSnapshotCreated", $" has a new snapshot {snapshot.Name}{(isRestored ? ", restored from a backup" : "")}");
+        local.Event(EventTypes.VmSnapshotCreated, $" has a new snapshot {snapshot.Name}{(isRestored ? ", restored from a backup" : "")}");
     }
 
     public async Task DeleteAsync(string name, string snapshot, CancellationToken token)
@@ -115,7 +116,7 @@ internal sealed class VmSnapshots(
             // With another name it is no snapshot any more, and the rest is deleted in any case.
             DiskRules.Demand(DiskWarrant.Named, label: null, wasStarted: true, found.Disk);
             Change(vm, () => Host.Files.Move(found.Disk, found.Unfinished));
-            local.Event("VmSnapshotDeleted", $" no longer has the snapshot {snapshot}");
+            local.Event(EventTypes.VmSnapshotDeleted, $" no longer has the snapshot {snapshot}");
             return Task.FromResult(true);
         }, token);
     }

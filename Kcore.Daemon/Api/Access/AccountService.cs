@@ -67,7 +67,7 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
             DateTimeOffset end = Account.EndOf(request.ExpiresAfterSeconds, time.GetUtcNow()) ?? time.GetUtcNow() + TokenLife;
             await store.SetAsync(account with { ExpiresAt = end });
             string text = string.Create(CultureInfo.InvariantCulture, $"token '{account.Name}' works until {end.UtcDateTime:u}");
-            events.Add("TokenRenewed", text, self.Id.ToString());
+            events.Add(EventTypes.TokenRenewed, text, self.Id.ToString());
             return new ChangeReceipt("renewed", nameof(AccountKind.Token), account.Name, self.Name) { Warnings = [text] };
         },
         token);
@@ -130,7 +130,8 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
 
         await store.SetAsync(account);
         string text = $"{Word(kind)} '{account.Name}': {account.Rights()}";
-        events.Add(present is null ? $"{kind}Created" : "LoginLinkCreated", text, self.Id.ToString());
+        EventType created = kind == AccountKind.User ? EventTypes.UserCreated : EventTypes.TokenCreated;
+        events.Add(present is null ? created : EventTypes.LoginLinkCreated, text, self.Id.ToString());
         return receipt;
     }
 
@@ -148,7 +149,7 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
         await store.SetAsync(user);
         if (user.Totp != before.Totp)
         {
-            events.Add("SecondFactorRemoved", $"the second factor of user '{user.Name}' was reset", self.Id.ToString());
+            events.Add(EventTypes.SecondFactorRemoved, $"the second factor of user '{user.Name}' was reset", self.Id.ToString());
         }
 
         if (keepsRights)
@@ -156,7 +157,7 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
             return receipt;
         }
 
-        events.Add("RoleChanged", $"user '{user.Name}' is now {user.Rights()}, and was {before.Rights()}", self.Id.ToString());
+        events.Add(EventTypes.RoleChanged, $"user '{user.Name}' is now {user.Rights()}, and was {before.Rights()}", self.Id.ToString());
         ImmutableArray<string> warnings =
         [
             .. Listed("the tokens of this user keep their roles", Stored.TokensOf(user.Name)),
@@ -219,7 +220,8 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
             await store.SetAsync(setting, "");
         }
 
-        events.Add($"{kind}Deleted", $"{Word(kind)} '{account.Name}' deleted", self.Id.ToString());
+        EventType deleted = kind == AccountKind.User ? EventTypes.UserDeleted : EventTypes.TokenDeleted;
+        events.Add(deleted, $"{Word(kind)} '{account.Name}' deleted", self.Id.ToString());
     }
 
     private ChangeReceipt Deleted(AccountKind kind, string name, IEnumerable<string> notes)

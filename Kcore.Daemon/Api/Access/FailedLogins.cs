@@ -33,7 +33,7 @@ internal sealed partial class FailedLogins(LocalNode self, EventLog events, Time
         if (_budgets[wrong].Take($"failed login: wrong {what} for {who} from {client}", time.GetElapsedTime(_start)) is { } message)
         {
             using IDisposable byNobody = events.Actors.Begin(null, "", []);
-            events.Add("LoginFailed", message, self.Id.ToString());
+            events.Add(EventTypes.LoginFailed, message, self.Id.ToString());
         }
     }
 

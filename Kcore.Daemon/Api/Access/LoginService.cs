@@ -68,7 +68,7 @@ internal sealed class LoginService(
             }
 
             await EndAsync(user, login);
-            events.Add("LoginEnded", $"login {login.Id} of user '{user.Name}' was ended", self.Id.ToString());
+            events.Add(EventTypes.LoginEnded, $"login {login.Id} of user '{user.Name}' was ended", self.Id.ToString());
             ImmutableArray<string> warnings = [.. store.StillAccepting("the login")];
             return new ChangeReceipt("deleted", "Login", login.Id, self.Name) { Warnings = warnings.IsEmpty ? null : warnings };
         },
@@ -116,7 +116,7 @@ internal sealed class LoginService(
         async () =>
         {
             await EndAsync(user, login);
-            events.Add("UserLoggedOut", $"user '{user.Name}' logged out", self.Id.ToString());
+            events.Add(EventTypes.UserLoggedOut, $"user '{user.Name}' logged out", self.Id.ToString());
             return new ChangeReceipt("logged out", nameof(AccountKind.User), user.Name, self.Name);
         },
         token);
@@ -252,7 +252,7 @@ internal sealed class LoginService(
         var reply = new LoginReply(StoredAccounts.NewSecret(user.Name), EndFor(user));
         await store.SetAsync(StoredAccounts.LoginSettingOf(user, slot), setting(StoredAccounts.HashOf(reply.Token), reply.ExpiresAt));
         using IDisposable onBehalf = events.Actors.Begin(new EventActor(user.Name, null, self.Name, "page"), "", []);
-        events.Add("UserLoggedIn", $"user '{user.Name}' logged in", self.Id.ToString());
+        events.Add(EventTypes.UserLoggedIn, $"user '{user.Name}' logged in", self.Id.ToString());
         return reply;
     }
 
@@ -269,7 +269,7 @@ internal sealed class LoginService(
         }
 
         await store.SetAsync(StoredAccounts.PasswordSettingOf(user), JsonSerializer.Serialize(password, AccountJson.Default.UserPassword));
-        events.Add("PasswordChanged", $"user '{user.Name}' has set a password", self.Id.ToString());
+        events.Add(EventTypes.PasswordChanged, $"user '{user.Name}' has set a password", self.Id.ToString());
         return new ChangeReceipt("set", "Password", user.Name, self.Name);
     }
 
@@ -283,7 +283,7 @@ internal sealed class LoginService(
 
         await store.SetAsync(LoggedIn(user.Name, own.TokenHash) with { Totp = wanted });
         string verb = wanted is null ? "removed" : "added", text = $"user '{user.Name}' has {verb} the second factor";
-        events.Add(wanted is null ? "SecondFactorRemoved" : "SecondFactorAdded", text, self.Id.ToString());
+        events.Add(wanted is null ? EventTypes.SecondFactorRemoved : EventTypes.SecondFactorAdded, text, self.Id.ToString());
         return new ChangeReceipt(verb, "SecondFactor", user.Name, self.Name);
     }
 

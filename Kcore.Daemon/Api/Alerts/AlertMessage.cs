@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Findings;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Api.Alerts;
@@ -38,7 +38,7 @@ internal sealed record AlertMessage(string Id, string Type, string Alert, string
             OneLine((finding.Next is null ? Remedy.ShowStatus : Remedy.Run(finding.Next)).Line()),
         ];
         string text = string.Join('\n', lines.OfType<string>().Prepend(headline).Append(Footer(alert, sender, time)));
-        string type = isEnd ? FindingEvents.Solved : incident.HasUpdate ? "ProblemChanged" : FindingEvents.Found;
+        string type = isEnd ? nameof(EventTypes.ProblemSolved) : incident.HasUpdate ? "ProblemChanged" : nameof(EventTypes.ProblemFound);
         return new AlertMessage(incident.Id, type, alert, sender, time, FactText.Shortened(headline, TitleBytes)!, text, finding)
         {
             Objects = incident.Objects,

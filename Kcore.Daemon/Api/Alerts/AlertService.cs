@@ -60,7 +60,7 @@ internal sealed class AlertService(
         if (present is null)
         {
             await store.SetAsync(name, alert, token);
-            events.Add("AlertCreated", $"alert '{name}' sends to {to}", self.Id.ToString());
+            events.Add(EventTypes.AlertCreated, $"alert '{name}' sends to {to}", self.Id.ToString());
         }
 
         return new ChangeReceipt(present is null ? "created" : "unchanged", "Alert", name, self.Name) { Warnings = [note] };
@@ -100,7 +100,7 @@ internal sealed class AlertService(
     {
         string name = Existing(text).Spec.Name;
         await store.SetAsync(name, null, token);
-        events.Add("AlertDeleted", $"alert '{name}' deleted", self.Id.ToString());
+        events.Add(EventTypes.AlertDeleted, $"alert '{name}' deleted", self.Id.ToString());
         return new ChangeReceipt("deleted", "Alert", name, self.Name);
     }
 

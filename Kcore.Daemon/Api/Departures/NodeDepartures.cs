@@ -63,7 +63,7 @@ internal sealed class NodeDepartures(
         {
             identity.Duty = wanted;
             events.Add(
-                request.Undo ? "NodeUndrained" : "NodeDrained",
+                request.Undo ? EventTypes.NodeUndrained : EventTypes.NodeDrained,
                 request.Undo
                     ? $"node {self.Name} has left maintenance mode: it accepts new NICs again"
                     : $"node {self.Name} is in maintenance mode: it accepts no new NICs",
@@ -99,7 +99,7 @@ internal sealed class NodeDepartures(
         await PrepareAsync(request.Force, before, token);
         await RemoveAsync(request.Force, before);
         identity.Depart();
-        events.Add("NodeLeft", $"node {self.Name} has left its cluster", self.Id.ToString());
+        events.Add(EventTypes.NodeLeft, $"node {self.Name} has left its cluster", self.Id.ToString());
         await TryAsync(t => cluster.State.WhenAsync(s => s.Phase != ClusterPhase.Member, t), LogPatience, token);
         await KernelIsEmptyAsync(token);
         return new ChangeReceipt("left", "Node", self.Name, self.Name);

@@ -118,7 +118,7 @@ internal sealed class HostReboot(
 
             _isHandedOver = true;
             token.ThrowIfCancellationRequested();
-            events.Add("NodeRebooting", $"node {self.Name} asks its host to reboot", self.Id.ToString());
+            events.Add(EventTypes.NodeRebooting, $"node {self.Name} asks its host to reboot", self.Id.ToString());
 
             // The shutdown can stop the daemon before systemctl has ended. That must not count as an interruption.
             await unit.RebootAsync(refills, CancellationToken.None);

@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms;
 using Kcore.Gossip;
 using static Kcore.Daemon.Api.Requests.Audience;
@@ -24,7 +25,8 @@ internal sealed class DeviceEndpoints(VmRoutes vmRoutes, DeviceService devices, 
             .Answers((call, request) => devices.AttachAsync(call.Name, request, call.Token)).Through(vmRoutes.OwnerAsync),
         Delete<DeviceInfo>(Admin, "/v1/vms/{name}/devices?id", "detachDevice",
             "Returns a device to the host. Its state is `Detaching` while the guest has it.")
-            .Answers(call => devices.DetachAsync(call.Name, call.Text("id"), call.Token)).Through(vmRoutes.OwnerAsync).Causes("VmDeviceDetached"),
+            .Answers(call => devices.DetachAsync(call.Name, call.Text("id"), call.Token))
+            .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmDeviceDetached),
     ];
 
     private async Task<DeviceReport> ListAsync(ApiCall call)

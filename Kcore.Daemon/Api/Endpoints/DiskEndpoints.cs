@@ -3,6 +3,7 @@ using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms;
 using Microsoft.AspNetCore.Http;
 using static Kcore.Daemon.Api.Requests.Audience;
@@ -30,7 +31,7 @@ internal sealed class DiskEndpoints(VmRoutes vmRoutes, DiskService disks, DiskLi
             "Detaches and keeps a data disk. Its state is `Detaching` while the guest uses it, or `Lost` if its file was missing. "
             + "`suffix` is added to the name of the detached disk.")
             .Answers(call => disks.DetachAsync(call.Name, call.Value("disk"), call.Text("suffix"), call.Token))
-            .Through(vmRoutes.OwnerAsync).Causes("VmDiskDetached"),
+            .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmDiskDetached),
         Delete<ChangeReceipt>(Operator, "/v1/kept-disks/{disk}?targetNode", "deleteKeptDisk", "Deletes a detached disk with its data.")
             .Answers(call => disks.Delete(call.Value("disk"))).Through(HolderAsync).Shows(Shown.All),
     ];

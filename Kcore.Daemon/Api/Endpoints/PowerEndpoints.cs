@@ -3,6 +3,7 @@ using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Placement;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms;
 using static Kcore.Daemon.Api.Requests.Audience;
 using static Kcore.Daemon.Api.Requests.Declaration;
@@ -17,15 +18,15 @@ internal sealed class PowerEndpoints(
     public IEnumerable<ApiRoute> Declare() =>
     [
         Post<VmReceipt>(Operator, "/v1/vms/{name}/start", "startVm", "Starts a VM.")
-            .Answers(call => power.StartAsync(call.Name, call.Token)).Through(vmRoutes.OwnerAsync).Causes("VmStarted"),
+            .Answers(call => power.StartAsync(call.Name, call.Token)).Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmStarted),
         Post<StopVmRequest, VmReceipt>(Operator, "/v1/vms/{name}/stop", "stopVm", "Shuts a VM down, and answers when it is off.")
             .ByDefault(new StopVmRequest()).Answers((call, request) => power.StopAsync(call.Name, request, call.Token))
-            .Through(vmRoutes.OwnerAsync).Causes("VmStopped", "VmKilled"),
+            .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmStopped, EventTypes.VmKilled),
         Post<StopVmRequest, VmReceipt>(Operator, "/v1/vms/{name}/restart?dryRun!", "restartVm",
             "Checks that a VM can start again, shuts it down, and starts it.")
             .ByDefault(new StopVmRequest())
             .Answers((call, request) => power.RestartAsync(call.Name, request, call.Token, call.Flag("dryRun")))
-            .Through(vmRoutes.OwnerAsync).Causes("VmStopped", "VmKilled", "VmStarted"),
+            .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmStopped, EventTypes.VmKilled, EventTypes.VmStarted),
         Post<MoveVmRequest, VmProgress>(Operator, "/v1/vms/{name}/move?dryRun!", "moveVm",
             "Moves a VM to another node. The receipt of a dry run names the node that would get the VM.")
             .Writes(MoveAsync),

@@ -3,6 +3,7 @@ using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Records;
@@ -49,7 +50,7 @@ internal sealed class SnapshotEndpoints(
         async (task, token) =>
             task.Keep(new VmProgress { Vm = await snapshots.RollBackAsync(vm, snapshot, force, task.Report, token, daemon.ApplicationStopping) }))
     {
-        Events = ["VmRolledBack"],
+        Events = [EventTypes.VmRolledBack],
         TooLate = () => locals.Find(vm).Phase != VmPhase.RollingBack ? null : Errors.Precondition(
             $"the disks of VM '{vm}' are already being replaced",
             Remedy.ListSnapshots(vm), "the present disks become a snapshot, to which the VM can be rolled back"),

@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Placement;
 using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Running;
 using static Kcore.Daemon.Api.Requests.Audience;
@@ -43,18 +44,21 @@ internal sealed class VmEndpoints(
             .Through(vmRoutes.OwnerAsync),
         Delete<VmReceipt>(Operator, "/v1/vms/{name}?force!&keepDisk!", "deleteVm", "Deletes a VM. `force` also deletes a running one.")
             .Answers(call => vms.DeleteAsync(call.Name, call.Flag("force"), call.Flag("keepDisk"), call.Token))
-            .Through(vmRoutes.OwnerAsync).Causes("VmDeleted"),
+            .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmDeleted),
         Post<RenameVmRequest, VmReceipt>(Operator, "/v1/vms/{name}/rename", "renameVm", "Renames a stopped VM.")
-            .Answers((call, request) => rename.RunAsync(call.Name, request, call.Token)).Through(vmRoutes.OwnerAsync).Causes("VmRenamed"),
+            .Answers((call, request) => rename.RunAsync(call.Name, request, call.Token))
+            .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmRenamed),
         Get<VmPing>(Viewer, "/v1/vms/{name}/ping", "pingVm", "Tells whether the guest answers at its address within 1 s.")
             .Answers(call => reports.PingAsync(locals.Find(call.Name), call.Token)).Through(vmRoutes.OwnerAsync),
         Post<VmNicRequest, NicInfo>(Operator, "/v1/vms/{name}/nics", "attachVmNic",
             "Attaches a NIC to a VM. Its state is `Waiting` while the guest does not have it. A repeated request returns the same NIC. "
             + "A new `macAddress` gives the VM a further NIC on a network.")
-            .Answers((call, request) => nics.AttachAsync(call.Name, request, call.Token)).Through(vmRoutes.OwnerAsync).Causes("VmNicAttached"),
+            .Answers((call, request) => nics.AttachAsync(call.Name, request, call.Token))
+            .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmNicAttached),
         Delete<NicInfo>(Operator, "/v1/vms/{name}/nics/{nic}", "detachVmNic",
             "Detaches the NIC with this network, MAC, address or device. Its state is `Detaching` while the guest still has it.")
-            .Answers(call => nics.DetachAsync(call.Name, call.Value("nic"), call.Token)).Through(vmRoutes.OwnerAsync).Causes("VmNicDetached"),
+            .Answers(call => nics.DetachAsync(call.Name, call.Value("nic"), call.Token))
+            .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmNicDetached),
     ];
 
     private Task CreateAsync(ApiCall call, CreateVmRequest request) => creation.ServeAsync(call, request, new ApplyOptions

@@ -48,7 +48,7 @@ internal sealed class AcknowledgementService(
         string setting = Stored.SettingFor(id) ?? throw Errors.Exhausted(
             $"at most {Acknowledgements.Capacity} warnings can be acknowledged", Remedy.ShowStatus);
         await ClusterSetting.SetAsync(self, cluster, catalog, setting, value, token);
-        events.Add("WarningAcknowledged", $"acknowledged: {group.Summary.Title}", details: [("id", id)]);
+        events.Add(EventTypes.WarningAcknowledged, $"acknowledged: {group.Summary.Title}", details: [("id", id)]);
         string[] older = [.. catalog.Current.Current.Lacking(Feature.Acknowledgements).Select(node => node.Value.Name)];
         return new ChangeReceipt("acknowledged", Kind, id, self.Name)
         {
@@ -70,7 +70,7 @@ internal sealed class AcknowledgementService(
             await ClusterSetting.SetAsync(self, cluster, catalog, setting, "", token);
         }
 
-        events.Add("WarningUnacknowledged", $"warning '{id}' is no longer acknowledged", details: [("id", id)]);
+        events.Add(EventTypes.WarningUnacknowledged, $"warning '{id}' is no longer acknowledged", details: [("id", id)]);
         return new ChangeReceipt("unacknowledged", Kind, id, self.Name);
     }
 

@@ -8,8 +8,6 @@ namespace Kcore.Daemon.Api.Findings;
 /// <summary>Notices that the host has restarted while the daemon ran, as after a power cut. A shutdown stops the daemon first.</summary>
 internal sealed class BootRecord(LocalNode self, StateDatabase database, EventLog events, TimeProvider time)
 {
-    public const string Unclean = "HostStartedUncleanly";
-
     /// <summary>Has the id of the boot for as long as the daemon runs.</summary>
     private const string Key = "running-boot";
 
@@ -21,7 +19,9 @@ internal sealed class BootRecord(LocalNode self, StateDatabase database, EventLo
         await Task.Yield();
         if (_meta.Text(Key) is { } boot && boot != Host.Current.BootId)
         {
-            events.Add(Unclean, $"node {self.Name} has started after a power cut or a crash of its host", self.Id.ToString());
+            events.Add(
+                EventTypes.HostStartedUncleanly, $"node {self.Name} has started after a power cut or a crash of its host",
+                self.Id.ToString());
         }
 
         Store(Host.Current.BootId);

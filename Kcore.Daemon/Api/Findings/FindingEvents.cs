@@ -11,16 +11,14 @@ namespace Kcore.Daemon.Api.Findings;
 /// </summary>
 internal sealed class FindingEvents(NodeFindings findings, EventLog events, TimeProvider time, ILogger logger) : HostUpkeep("the events for problems", time, logger)
 {
-    public const string Found = "ProblemFound";
-    public const string Solved = "ProblemSolved";
-
     private static readonly TimeSpan _pace = TimeSpan.FromSeconds(5);
 
     private readonly FindingChanges _changes = new(events.Since(0, EventLog.Kept));
 
     protected override Task CheckAsync(Watch read, CancellationToken token)
     {
-        foreach ((string type, FindingKey key, string text) in _changes.Next(findings.Current.Where(f => f.Nature != FindingNature.Event), Now))
+        IEnumerable<Finding> problems = findings.Current.Where(f => f.Nature != FindingNature.Event);
+        foreach ((EventType type, FindingKey key, string text) in _changes.Next(problems, Now))
         {
             events.Add(type, text, details: [("check", key.Check), ("kind", key.Kind), ("object", key.Object)]);
         }
@@ -45,12 +43,13 @@ internal sealed class FindingChanges
     /// <param name="past">The stored events, oldest first.</param>
     public FindingChanges(IEnumerable<EventInfo> past)
     {
-        foreach (EventInfo item in past.Where(e => e.Type is FindingEvents.Found or FindingEvents.Solved && e.Details.ContainsKey("check")))
+        IEnumerable<EventInfo> changes = past.Where(e => e.Type is nameof(EventTypes.ProblemFound) or nameof(EventTypes.ProblemSolved));
+        foreach (EventInfo item in changes.Where(e => e.Details.ContainsKey("check")))
         {
             FindingKey key = item.Details.GetValueOrDefault("kind") is { Length: > 0 } kind
                 ? new FindingKey(item.Details["check"], kind, item.Details.GetValueOrDefault("object", ""))
                 : FindingKey.OfOlder(item.Details["check"], item.Message);
-            if (item.Type == FindingEvents.Found)
+            if (item.Type == nameof(EventTypes.ProblemFound))
             {
                 _reported[key] = item.Message;
             }
@@ -63,7 +62,7 @@ internal sealed class FindingChanges
     }
 
     /// <returns>The events to record: type, key and text.</returns>
-    public IEnumerable<(string Type, FindingKey Key, string Text)> Next(IEnumerable<Finding> findings, TimeSpan now)
+    public IEnumerable<(EventType Type, FindingKey Key, string Text)> Next(IEnumerable<Finding> findings, TimeSpan now)
     {
         var present = findings.ToDictionary(f => f.Key, f => f.Text);
         foreach ((FindingKey key, string text) in present)
@@ -77,17 +76,17 @@ internal sealed class FindingChanges
 
         _present.Update(present.Keys, now);
         _absent.Update(_reported.Keys.Where(k => !present.ContainsKey(k)), now);
-        List<(string, FindingKey, string)> changes = [];
+        List<(EventType, FindingKey, string)> changes = [];
         foreach ((FindingKey key, string text) in present.Where(p => !_reported.ContainsKey(p.Key) && _present.IsFor(p.Key, Lasting, now)).ToArray())
         {
             _reported[key] = text;
-            changes.Add((FindingEvents.Found, key, text));
+            changes.Add((EventTypes.ProblemFound, key, text));
         }
 
         foreach ((FindingKey key, string text) in _reported.Where(r => _absent.IsFor(r.Key, Lasting, now)).ToArray())
         {
             _reported.Remove(key);
-            changes.Add((FindingEvents.Solved, key, text));
+            changes.Add((EventTypes.ProblemSolved, key, text));
         }
 
         return changes;

@@ -4,9 +4,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
-using Kcore.Daemon.Tasks;
-using Kcore.Daemon.Vms.Protection;
-using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Api.Findings;
 
@@ -39,7 +36,7 @@ internal sealed class RecentEvents : IFindingSource
     /// <param name="exists">Whether a VM of this name still exists.</param>
     internal static IEnumerable<Finding> Of(IEnumerable<EventInfo> events, Func<string, bool> exists) =>
         from item in events
-        where item.Type == TaskJournal.Interrupted || VmOf(item) is not { } vm || exists(vm)
+        where item.Type == nameof(EventTypes.TaskInterrupted) || VmOf(item) is not { } vm || exists(vm)
         group item by KeyOf(item)!.Value into same
         select FindingOf(same.Key.Kind, same.Key.Name, [.. same]);
 
@@ -48,11 +45,11 @@ internal sealed class RecentEvents : IFindingSource
     /// <returns>Null for the events that are no findings.</returns>
     private static (FindingKind Kind, string Name)? KeyOf(EventInfo item) => item.Type switch
     {
-        CrashWatch.Crashed => (FindingKinds.VmCrashed, VmOf(item) ?? ""),
-        "VmTakenOver" when item.Details.GetValueOrDefault("from") is { } node => (FindingKinds.FailedOver, node),
-        AutomaticSteps.Taken => (FindingKinds.AutomaticStep, $"{VmOf(item)}/{item.Time.ToUnixTimeSeconds()}"),
-        BootRecord.Unclean => (FindingKinds.UncleanStart, item.Reporter),
-        TaskJournal.Interrupted => (FindingKinds.TaskInterrupted, item.Details.GetValueOrDefault("task") ?? ""),
+        nameof(EventTypes.VmCrashed) => (FindingKinds.VmCrashed, VmOf(item) ?? ""),
+        nameof(EventTypes.VmTakenOver) when item.Details.GetValueOrDefault("from") is { } node => (FindingKinds.FailedOver, node),
+        nameof(EventTypes.AutomaticStep) => (FindingKinds.AutomaticStep, $"{VmOf(item)}/{item.Time.ToUnixTimeSeconds()}"),
+        nameof(EventTypes.HostStartedUncleanly) => (FindingKinds.UncleanStart, item.Reporter),
+        nameof(EventTypes.TaskInterrupted) => (FindingKinds.TaskInterrupted, item.Details.GetValueOrDefault("task") ?? ""),
         _ => null,
     };
 
@@ -67,8 +64,8 @@ internal sealed class RecentEvents : IFindingSource
             : $"{last.Message} ({times})";
         Remedy next = last.Type switch
         {
-            CrashWatch.Crashed => Remedy.ShowVm(vms[0]),
-            TaskJournal.Interrupted => Remedy.ListTasks,
+            nameof(EventTypes.VmCrashed) => Remedy.ShowVm(vms[0]),
+            nameof(EventTypes.TaskInterrupted) => Remedy.ListTasks,
             _ => Remedy.ListVms,
         };
         return kind.For(name, text, next) with { Vms = vms };

@@ -27,7 +27,7 @@ internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, Confi
         await confirmed.ReadAsync(ConfirmedCatalog.Patience, token);
         string text = $"the released addresses of network '{network.Name}' can be assigned again"
             + (isImmediate ? "" : " after 10 minutes, because a node has an older version");
-        events.Add("AddressesReclaimed", text, self.Id.ToString(), network.Name);
+        events.Add(EventTypes.AddressesReclaimed, text, self.Id.ToString(), network.Name);
         return new ChangeReceipt("reclaimed", "Network", network.Name, self.Name) { Warnings = isImmediate ? null : [text] };
     }
 
@@ -53,7 +53,9 @@ internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, Confi
         {
             // Release by attachment id, because the address may belong to another NIC by now.
             await ProposeAsync(new LedgerCommand.ReleaseOrphan(lease.AttachmentId), network.Name, token);
-            events.Add("AddressReleased", $"orphaned {lease.Address} of NIC {lease.NicName} released", lease.Node.ToString(), network.Name);
+            events.Add(
+                EventTypes.AddressReleased, $"orphaned {lease.Address} of NIC {lease.NicName} released", lease.Node.ToString(),
+                network.Name);
         }
 
         return new ReleasedOrphans(network.Name, [.. meant.Select(l => l.Address.ToString())]);
@@ -67,7 +69,9 @@ internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, Confi
             throw new RefusedException(refused.Code, refused.Text, next: Remedy.ShowVoters);
         }
 
-        events.Add("RecoveryFinalized", "the recovery is finished: the addresses that it had blocked can be assigned again, after 10 minutes", self.Id.ToString());
+        events.Add(
+            EventTypes.RecoveryFinalized,
+            "the recovery is finished: the addresses that it had blocked can be assigned again, after 10 minutes", self.Id.ToString());
         return new ChangeReceipt("finalized", "Recovery", self.Name, self.Name);
     }
 

@@ -54,7 +54,9 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
         LeaseFact lease = seen.View.Leases.GetValueOrDefault(id) ?? throw Errors.Unavailable(
             $"an address of network '{network.Name}' was reserved for NIC '{request.Name}', but this node's catalog does not show it",
             Remedy.ListAddresses(network.Name));
-        events.Add("AddressReserved", $"{lease.Address} of network {network.Name} is reserved for NIC {lease.NicName}", self.Id.ToString(), network.Name, ("mac", DerivedNames.MacText(mac)));
+        events.Add(
+            EventTypes.AddressReserved, $"{lease.Address} of network {network.Name} is reserved for NIC {lease.NicName}",
+            self.Id.ToString(), network.Name, ("mac", DerivedNames.MacText(mac)));
         return Describe(lease, network);
     }
 
@@ -67,7 +69,9 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
             $"no address of network '{network.Name}' is reserved for NIC '{name}'", Remedy.ListAddresses(network.Name));
         await ProposeAsync(new LedgerCommand.Release(lease.AttachmentId, default, network.Uid), network, token);
         _ = await SeenAsync(s => !s.View.Leases.ContainsKey(lease.AttachmentId), token);
-        events.Add("AddressReleased", $"{lease.Address} of network {network.Name} is no longer reserved for NIC {name}", self.Id.ToString(), network.Name);
+        events.Add(
+            EventTypes.AddressReleased, $"{lease.Address} of network {network.Name} is no longer reserved for NIC {name}",
+            self.Id.ToString(), network.Name);
         return new ChangeReceipt("unreserved", "NIC", name, self.Name);
     }
 

@@ -131,7 +131,7 @@ internal sealed class ClusterAddressSetting(
         string value = TextOf(address);
         await ClusterSetting.SetAsync(self, cluster, catalog, ClusterAddress.Setting, value, token);
         string change = $"address of the cluster: {TextOf(before)} -> {value}";
-        events.Add("ClusterSettingChanged", change, self.Id.ToString(), ClusterAddress.Setting, ("value", value));
+        events.Add(EventTypes.ClusterSettingChanged, change, self.Id.ToString(), ClusterAddress.Setting, ("value", value));
         return new ChangeReceipt("set", Kind, value, self.Name);
     }
 }

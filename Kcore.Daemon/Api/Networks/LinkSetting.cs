@@ -38,7 +38,7 @@ internal sealed class LinkSetting(LocalNode self, ClusterLoop cluster, CatalogHu
 
         await ClusterSetting.SetAsync(self, cluster, catalog, ClusterLinks.Setting, value, token);
         string change = $"links of the cluster: {ClusterLinks.TextOf(before)} -> {value}";
-        events.Add("ClusterSettingChanged", change, self.Id.ToString(), ClusterLinks.Setting, ("value", value));
+        events.Add(EventTypes.ClusterSettingChanged, change, self.Id.ToString(), ClusterLinks.Setting, ("value", value));
         await catalog.Current.WhenAsync(facts => LinkReports.OfCluster(facts).All(link => link.Problem is null), _timeout, time, token);
         return new ChangeReceipt("set", Kind, value, self.Name);
     }

@@ -24,7 +24,7 @@ internal sealed class MeshReports(LocalNode self, MeshKeys keys, Published<MeshS
         try
         {
             MeshKey key = keys.Rotate();
-            events.Add("WireguardKeyRotated", $"node {self.Name} has a new WireGuard key, {key.Public}", self.Id.ToString());
+            events.Add(EventTypes.WireguardKeyRotated, $"node {self.Name} has a new WireGuard key, {key.Public}", self.Id.ToString());
             return new ChangeReceipt("rotated", "WireGuardKey", key.Public.ToString(), self.Name);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -5,6 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Running;
@@ -71,7 +72,7 @@ internal sealed class MoveTasks(
         (task, token) => moves.MoveAsync(locals.Find(vm), request, line => Write(task, line), token))
     {
         IsIdempotent = true,
-        Events = ["VmMoved", "VmMoveFailed"],
+        Events = [EventTypes.VmMoved, EventTypes.VmMoveFailed],
         Cancel = token => moves.MoveAsync(locals.Find(vm), new MoveVmRequest { To = self.Id.ToString() }, _ => Task.CompletedTask, token),
     };
 

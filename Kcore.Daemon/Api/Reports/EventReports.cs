@@ -69,7 +69,8 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
     public static IEnumerable<EventInfo> WithoutSteps(IReadOnlyList<EventInfo> events)
     {
         ILookup<string?, EventInfo> byGuest = events.ToLookup(e => Detail(e, "vm") ?? Detail(e, "nic"), StringComparer.Ordinal);
-        return events.Except(events.Where(e => e.Type == "VmMoved").SelectMany(move => StepsOf(move, byGuest[Detail(move, "vm")])));
+        IEnumerable<EventInfo> moves = events.Where(e => e.Type == nameof(EventTypes.VmMoved));
+        return events.Except(moves.SelectMany(move => StepsOf(move, byGuest[Detail(move, "vm")])));
     }
 
     private static IEnumerable<EventInfo> StepsOf(EventInfo move, IEnumerable<EventInfo> ofGuest)
@@ -78,19 +79,21 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
         bool hasJustArrived = false;
         foreach (EventInfo e in ofGuest.Where(e => (e.Time - move.Time).Duration() <= Spread))
         {
-            if (e.Type is "NicHandedOver" or "NicMoved" && Detail(e, "from") == move.Reporter && Detail(e, "to") == target)
+            if (e.Type is nameof(EventTypes.NicHandedOver) or nameof(EventTypes.NicMoved)
+                && Detail(e, "from") == move.Reporter && Detail(e, "to") == target)
             {
                 yield return e;
             }
             else if (e.Reporter == target)
             {
                 // A start by a user, or after a failure, is not part of the move.
-                if (e.Type == "VmArrived" || (e.Type == "VmStarted" && hasJustArrived && Detail(e, "user") is null))
+                if (e.Type == nameof(EventTypes.VmArrived)
+                    || (e.Type == nameof(EventTypes.VmStarted) && hasJustArrived && Detail(e, "user") is null))
                 {
                     yield return e;
                 }
 
-                hasJustArrived = e.Type == "VmArrived";
+                hasJustArrived = e.Type == nameof(EventTypes.VmArrived);
             }
         }
     }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Storage.Events;
 using Microsoft.AspNetCore.Http;
 
 namespace Kcore.Daemon.Api.Requests;
@@ -49,7 +50,7 @@ internal sealed record ApiRoute(string Method, Audience Audience, string Target,
     public bool Revokes { get; init; }
 
     /// <summary>The types of the events that the loop of the VM records for the request. They name its user.</summary>
-    public ImmutableArray<string> Events { get; init; } = [];
+    public ImmutableArray<EventType> Events { get; init; } = [];
 
     /// <summary>What viewers and operators see of the answer. The <see cref="RouteTable"/> demands it, unless the path names a VM of the caller.</summary>
     public AnswerFilter? Filter { get; init; }
@@ -79,7 +80,7 @@ internal sealed record ApiRoute(string Method, Audience Audience, string Target,
 
     public ApiRoute Shows(AnswerFilter filter) => this with { Filter = filter };
 
-    public ApiRoute Causes(params ImmutableArray<string> events) => this with { Events = events };
+    public ApiRoute Causes(params ImmutableArray<EventType> events) => this with { Events = events };
 
     /// <summary>Refuses parameters without the one that gives them an effect.</summary>
     public ApiRoute OnlyWith(string other, params string[] parameters) => this with { Needs = [.. Needs, .. parameters.Select(p => (p, other))] };

@@ -65,7 +65,9 @@ internal sealed class HttpsSetting(
         if (port != before)
         {
             await ClusterSetting.SetAsync(self, cluster, catalog, Name, port is null ? "" : value, token);
-            events.Add("ClusterSettingChanged", $"port for HTTPS: {TextOf(before)} -> {value}", self.Id.ToString(), Name, ("value", value));
+            events.Add(
+                EventTypes.ClusterSettingChanged, $"port for HTTPS: {TextOf(before)} -> {value}", self.Id.ToString(), Name,
+                ("value", value));
         }
 
         await web.Status.WhenAsync(status => status.Port == port && (port is null || status.SharedCertificate == certificate), Patience, time, token);
@@ -80,7 +82,9 @@ internal sealed class HttpsSetting(
         if (url != before)
         {
             await ClusterSetting.SetAsync(self, cluster, catalog, PublicUrl.Setting, url ?? "", token);
-            events.Add("ClusterSettingChanged", $"public URL: {before ?? Off} -> {url ?? Off}", self.Id.ToString(), PublicUrl.Setting, ("value", url ?? Off));
+            events.Add(
+                EventTypes.ClusterSettingChanged, $"public URL: {before ?? Off} -> {url ?? Off}", self.Id.ToString(), PublicUrl.Setting,
+                ("value", url ?? Off));
         }
 
         await web.Status.WhenAsync(status => status.Url == url, Patience, time, token);

@@ -38,7 +38,7 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         using Turn turn = await Turn.TakeAsync(_turn, token);
         Group group = catalog.Current.Current.View.FindGroup(name.Trim());
         await ClusterSetting.SetAsync(self, cluster, catalog, Group.SettingOf(group.Name), "", token);
-        events.Add("GroupDeleted", $"firewall group '{group.Name}' deleted", self.Id.ToString(), group.Name);
+        events.Add(EventTypes.GroupDeleted, $"firewall group '{group.Name}' deleted", self.Id.ToString(), group.Name);
         return new ChangeReceipt("deleted", "Group", group.Name, self.Name);
     }
 
@@ -80,7 +80,9 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
             await ClusterSetting.SetAsync(self, cluster, catalog, Group.SettingOf(wanted.Name), wanted.Text, token);
             CreateGroupRequest before = present?.Spec ?? new CreateGroupRequest { Name = wanted.Name };
             string changes = ChangeText.Between(before, wanted.Spec, ApiJson.Default.CreateGroupRequest);
-            events.Add(present is null ? "GroupCreated" : "GroupChanged", $"firewall group '{wanted.Name}': {changes}", self.Id.ToString(), wanted.Name);
+            events.Add(
+                present is null ? EventTypes.GroupCreated : EventTypes.GroupChanged, $"firewall group '{wanted.Name}': {changes}",
+                self.Id.ToString(), wanted.Name);
         }
 
         return Receipt((isDry, present) switch { (true, null) => "would create", (true, _) => "would update", (_, null) => "created", _ => "updated" }, wanted, now);

@@ -56,7 +56,7 @@ internal sealed partial class NetworkService
         {
             await ClaimAsync(decision.Name, decision.Home, decision.Existing?.Uid ?? new NetworkUid(Uid.NewRandom()), spec, decision.Existing?.Created, now.View, token);
             events.Add(
-                decision.Existing is null ? "NetworkCreated" : "NetworkChanged",
+                decision.Existing is null ? EventTypes.NetworkCreated : EventTypes.NetworkChanged,
                 decision.Existing is not { } before ? $"network '{decision.Name}' created" : $"network '{decision.Name}' changed: " + ChangeText.Between(
                     Described(before.Spec), Described(spec), ApiJson.Default.CreateNetworkRequest),
                 (decision.Home ?? self.Id).ToString(),

@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 
 namespace Kcore.Daemon.Catalog.Networks;
 
@@ -77,7 +78,7 @@ internal sealed partial class NetworkService
         if (!_toldNoSubnet)
         {
             _toldNoSubnet = true;
-            events.Add("NetworkFailed", $"network 'default' was not created: {Cause}", self.Id.ToString(), DefaultName);
+            events.Add(EventTypes.NetworkFailed, $"network 'default' was not created: {Cause}", self.Id.ToString(), DefaultName);
         }
 
         return new StepFailure(Cause);

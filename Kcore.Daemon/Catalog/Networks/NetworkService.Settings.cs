@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 
 namespace Kcore.Daemon.Catalog.Networks;
 
@@ -84,7 +85,9 @@ internal sealed partial class NetworkService
 
         setting.Check(catalog.Current.Current);
         await ClusterSetting.SetAsync(self, cluster, catalog, setting.Name, setting.Value, token);
-        events.Add("ClusterSettingChanged", $"{setting.Text}: {before} -> {setting.Value}", self.Id.ToString(), setting.Name, ("value", setting.Value));
+        events.Add(
+            EventTypes.ClusterSettingChanged, $"{setting.Text}: {before} -> {setting.Value}", self.Id.ToString(), setting.Name,
+            ("value", setting.Value));
         return new ChangeReceipt("set", setting.Kind, setting.Value, self.Name);
     }
 }

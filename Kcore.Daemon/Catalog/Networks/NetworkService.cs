@@ -60,11 +60,13 @@ internal sealed partial class NetworkService(
         await ClaimAsync(network.Name, network.Home, network.Uid, rest is null ? null : network.Spec with { Nodes = rest }, network.Created, now.View, token);
         if (rest is not null)
         {
-            events.Add("NetworkDeleted", $"network '{name}' removed from node {now.NameOf(place!.Value)}", place.Value.ToString(), name);
+            events.Add(
+                EventTypes.NetworkDeleted, $"network '{name}' removed from node {now.NameOf(place!.Value)}", place.Value.ToString(),
+                name);
             return new ChangeReceipt("deleted", "Network", network.Name, now.NameOf(place.Value));
         }
 
-        events.Add("NetworkDeleted", $"network '{name}' deleted", (network.Home ?? self.Id).ToString(), name);
+        events.Add(EventTypes.NetworkDeleted, $"network '{name}' deleted", (network.Home ?? self.Id).ToString(), name);
         return new ChangeReceipt("deleted", "Network", network.Name, network.Home is { } home ? now.NameOf(home) : self.Name);
     }
 

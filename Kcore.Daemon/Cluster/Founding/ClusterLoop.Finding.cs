@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Streams;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Founding;
@@ -200,7 +201,7 @@ internal sealed partial class ClusterLoop
         Log.Founded(_logger, cluster.Id);
         if (!_ended.IsEmpty)
         {
-            Event("ClusterFounded", $"this node founded cluster {cluster.Id:x32}, because no other one admitted it");
+            Event(EventTypes.ClusterFounded, $"this node founded cluster {cluster.Id:x32}, because no other one admitted it");
         }
 
         return cluster;

@@ -1,6 +1,7 @@
 using System.Net;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 
@@ -110,7 +111,7 @@ internal sealed partial class ClusterLoop
             parts.Identity.JoinCluster(cluster);
             parts.Identity.TokenCluster = null;
             Log.Joined(_logger, cluster.Id, contact);
-            Event("ClusterJoined", $"this node joined cluster {cluster.Id:x32}, epoch {cluster.Epoch}, through {contact}");
+            Event(EventTypes.ClusterJoined, $"this node joined cluster {cluster.Id:x32}, epoch {cluster.Epoch}, through {contact}");
             return cluster;
         }
         catch (Exception e) when (e is IOException or WireFormatException)

@@ -6,6 +6,7 @@ using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Founding;
@@ -284,7 +285,7 @@ internal sealed partial class ClusterLoop
     {
         _ended = [cluster.Id, .. _ended.Take(HelloMessage.EndedMax - 1)];
         Log.Dissolved(_logger, cluster.Id, target);
-        Event("ClusterDissolved", $"cluster {cluster.Id:x32} has dissolved, and its nodes join cluster {target:x32}");
+        Event(EventTypes.ClusterDissolved, $"cluster {cluster.Id:x32} has dissolved, and its nodes join cluster {target:x32}");
     }
 
     /// <summary>

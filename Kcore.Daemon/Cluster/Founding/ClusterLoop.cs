@@ -8,6 +8,7 @@ using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
@@ -206,7 +207,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
             ? gossip.ServeStreamAsync(origin.Node, body, reply, token)
             : throw new IOException("this node is in no cluster");
 
-    private void Event(string type, string message) => parts.Events.Add(type, message, parts.Identity.Id.ToString());
+    private void Event(EventType type, string message) => parts.Events.Add(type, message, parts.Identity.Id.ToString());
 
     private GossipView NoMembers => NoMembersOf(parts);
 

@@ -65,7 +65,7 @@ internal sealed partial class DuplicateNodeDetector(NodeIdentity identity, strin
         bool yields = isOurs == isTheirs ? identity.BootNonce > bootNonce : isTheirs;
         Log.Twin(logger, endpoint, yields ? "this one becomes a new node" : "that one becomes a new node");
         events.Add(
-            "Conflict",
+            EventTypes.Conflict,
             $"another node runs with this node's identity at {endpoint}, a copied disk: {(yields ? "this one becomes a new node and joins again" : "that one becomes a new node")}",
             identity.Id.ToString());
         if (yields)

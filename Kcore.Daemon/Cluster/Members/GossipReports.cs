@@ -38,30 +38,37 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
                 break;
             case GossipEffect.MemberForgotten forgotten:
                 Volatile.Write(ref _differing, _differing.Remove(forgotten.Member.Id));
-                events.Add("MemberRemoved", $"node {forgotten.Member.Name} was removed", forgotten.Member.Id.ToString());
+                events.Add(EventTypes.MemberRemoved, $"node {forgotten.Member.Name} was removed", forgotten.Member.Id.ToString());
                 break;
             case GossipEffect.DigestDiverged diverged:
                 Volatile.Write(ref _differing, _differing.SetItem(diverged.Peer, time.GetUtcNow()));
                 events.AddRoutine(
-                    "DigestDiverged",
+                    EventTypes.DigestDiverged,
                     $"node {diverged.Peer.Short} knows other facts about the cluster; the nodes compare and repair them",
                     diverged.Peer.ToString());
                 break;
             case GossipEffect.DigestAgreed agreed:
                 Volatile.Write(ref _differing, _differing.Remove(agreed.Peer));
-                events.AddRoutine("DigestAgreed", $"node {agreed.Peer.Short} knows the same facts about the cluster again", agreed.Peer.ToString());
+                events.AddRoutine(
+                    EventTypes.DigestAgreed, $"node {agreed.Peer.Short} knows the same facts about the cluster again",
+                    agreed.Peer.ToString());
                 break;
             case GossipEffect.ContentDiverged content:
                 Log.ContentDiverged(logger, content.Peer.Short, content.Origin.Short);
-                events.Add("CatalogDamaged", $"facts of node {content.Origin.Short} differ on node {content.Peer.Short} at the same version", content.Origin.ToString());
+                events.Add(
+                    EventTypes.CatalogDamaged,
+                    $"facts of node {content.Origin.Short} differ on node {content.Peer.Short} at the same version",
+                    content.Origin.ToString());
                 break;
             case GossipEffect.NameConflict conflict:
                 Log.NameConflict(logger, conflict.Name, conflict.First.Short, conflict.Second.Short);
-                events.Add("Conflict", $"two nodes are named {conflict.Name}: {conflict.First} and {conflict.Second}");
+                events.Add(EventTypes.Conflict, $"two nodes are named {conflict.Name}: {conflict.First} and {conflict.Second}");
                 break;
             case GossipEffect.CloneDetected clone:
                 Log.Clone(logger, clone.Id.ToString(), clone.Other.ToString());
-                events.Add("Conflict", $"node {clone.Id.Short} seems to run twice, the second time at {clone.Other}: a copied disk", clone.Id.ToString());
+                events.Add(
+                    EventTypes.Conflict, $"node {clone.Id.Short} seems to run twice, the second time at {clone.Other}: a copied disk",
+                    clone.Id.ToString());
                 onTwin(clone.Id, clone.Other);
                 break;
             case GossipEffect.Yielded:
@@ -69,7 +76,9 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
                 break;
             case GossipEffect.Isolated isolated:
                 IsIsolated = isolated.IsIsolated;
-                events.Add(isolated.IsIsolated ? "Isolated" : "Reconnected", isolated.IsIsolated ? "no other member answers this node" : "other members answer again");
+                events.Add(
+                    isolated.IsIsolated ? EventTypes.Isolated : EventTypes.Reconnected,
+                    isolated.IsIsolated ? "no other member answers this node" : "other members answer again");
                 break;
             default:
                 // Catalog changes are visible in the published view.
@@ -102,7 +111,7 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
         string id = member.Id.ToString();
         if (change.Before is { } before && !before.Endpoint.Equals(member.Endpoint))
         {
-            events.Add("AddressChanged", $"node {member.Name} moved from {before.Endpoint} to {member.Endpoint}", id);
+            events.Add(EventTypes.AddressChanged, $"node {member.Name} moved from {before.Endpoint} to {member.Endpoint}", id);
         }
 
         if (change.Before?.Status == member.Status)
@@ -119,18 +128,22 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
         {
             case MemberStatus.Alive:
                 events.AddRoutine(
-                    change.Before is null or { Status: MemberStatus.Left } ? "MemberJoined" : "MemberAlive",
+                    change.Before is null or { Status: MemberStatus.Left } ? EventTypes.MemberJoined : EventTypes.MemberAlive,
                     $"node {member.Name} is alive at {member.Endpoint}",
                     id);
                 break;
             case MemberStatus.Suspect:
-                events.AddRoutine("MemberSuspected", $"node {member.Name} does not answer", id, ("accuser", change.Accuser?.ToString() ?? ""));
+                events.AddRoutine(
+                    EventTypes.MemberSuspected, $"node {member.Name} does not answer", id,
+                    ("accuser", change.Accuser?.ToString() ?? ""));
                 break;
             case MemberStatus.Dead:
-                events.Add("MemberDead", $"node {member.Name} is considered dead; its VMs and networks stay listed", id, null, ("accuser", change.Accuser?.ToString() ?? ""));
+                events.Add(
+                    EventTypes.MemberDead, $"node {member.Name} is considered dead; its VMs and networks stay listed", id, null,
+                    ("accuser", change.Accuser?.ToString() ?? ""));
                 break;
             case MemberStatus.Left:
-                events.Add("MemberLeft", $"node {member.Name} left", id);
+                events.Add(EventTypes.MemberLeft, $"node {member.Name} left", id);
                 break;
             default:
                 break;

@@ -70,7 +70,7 @@ internal sealed partial class KeyLoop(
                 return Change(own, own with { Active = key.Id, Keys = [.. own.Keys.Select(k => k.Name == key ? k with { ActiveSince = now } : k)] }, () =>
                 {
                     Log.Used(Logger, key.Text);
-                    events.Add("KeyActivated", $"this node encrypts with cluster key {key.Text}", identity.Id.ToString());
+                    events.Add(EventTypes.KeyActivated, $"this node encrypts with cluster key {key.Text}", identity.Id.ToString());
                 });
             case KeyStep.Retire when own.ActiveKey is { ActiveSince: null } active:
                 // The key file was created elsewhere and has no activation time, so the overlap starts now.
@@ -81,7 +81,7 @@ internal sealed partial class KeyLoop(
                     foreach (KeyName key in retire.Keys)
                     {
                         Log.Retired(Logger, key.Text);
-                        events.Add("KeyRetired", $"cluster key {key.Text} is no longer accepted", identity.Id.ToString());
+                        events.Add(EventTypes.KeyRetired, $"cluster key {key.Text} is no longer accepted", identity.Id.ToString());
                     }
                 });
             default:

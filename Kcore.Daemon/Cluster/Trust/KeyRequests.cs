@@ -36,7 +36,7 @@ internal sealed partial class KeyRequests(
         }
 
         Log.Staged(logger, key.Name.Text);
-        events.Add("KeyStaged", $"a rotation to cluster key {key.Name.Text} begins", identity.Id.ToString());
+        events.Add(EventTypes.KeyStaged, $"a rotation to cluster key {key.Name.Text} begins", identity.Id.ToString());
         return null;
     }
 

@@ -97,7 +97,9 @@ internal sealed partial class UplinkCards(
 
         if (last is { Named: not null, Mac: not null } && next?.Named == last.Named && next.Mac == last.Mac && next.Device != last.Device)
         {
-            events.Add("UplinkRenamed", $"network '{network.Name}': its uplink {last.Device} is now called {next.Device}", self.Id.ToString(), network.Name);
+            events.Add(
+                EventTypes.UplinkRenamed, $"network '{network.Name}': its uplink {last.Device} is now called {next.Device}",
+                self.Id.ToString(), network.Name);
         }
 
         // The network is not ready before its bridge has passed the checks.

@@ -96,12 +96,15 @@ internal sealed class ClusterAddressLoop(
         if (before is { Holds: true } && (now is not { Holds: true } || !now.Address.Equals(before.Address)))
         {
             string reason = now?.Obstacle is { } obstacle ? $": {obstacle}" : "";
-            events.Add("ClusterAddressReleased", $"node {self.Name} has released the address {before.Address} of the cluster{reason}", self.Id.ToString());
+            events.Add(
+                EventTypes.ClusterAddressReleased, $"node {self.Name} has released the address {before.Address} of the cluster{reason}",
+                self.Id.ToString());
         }
 
         if (now is { Holds: true })
         {
-            events.Add("ClusterAddressTaken", $"node {self.Name} has the address {now.Address} of the cluster", self.Id.ToString());
+            events.Add(
+                EventTypes.ClusterAddressTaken, $"node {self.Name} has the address {now.Address} of the cluster", self.Id.ToString());
         }
     }
 

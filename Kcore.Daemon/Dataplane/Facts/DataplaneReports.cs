@@ -64,7 +64,7 @@ internal sealed partial class DataplaneReports(LocalNode self, EventLog events, 
         Log.Repaired(logger, repair.Object, took, repair.Count);
 
         events.Add(
-            fight is null ? "DriftRepaired" : "DriftFight",
+            fight is null ? EventTypes.DriftRepaired : EventTypes.DriftFight,
             fight is null
                 ? $"{repair.Object} was changed by {repair.By ?? "another program"} and repaired"
                 : $"{fight}; repaired at most once a second",
@@ -97,27 +97,33 @@ internal sealed partial class DataplaneReports(LocalNode self, EventLog events, 
             bool known = before.Networks.TryGetValue(network, out NetworkHealth? last);
             if (health is { Failure: { } failure, IsPending: false } && (!known || last!.Failure != failure))
             {
-                events.Add("NetworkFailed", $"network '{network}': {failure}", self.Id.ToString(), network);
+                events.Add(EventTypes.NetworkFailed, $"network '{network}': {failure}", self.Id.ToString(), network);
             }
             else if (health.IsReady && health.Outage is null && (!known || !last!.IsReady || (health.Shortfalls.IsEmpty && !last.Shortfalls.IsEmpty)))
             {
-                events.Add("NetworkReady", $"network '{network}' is ready on node {self.Name}", self.Id.ToString(), network);
+                events.Add(EventTypes.NetworkReady, $"network '{network}' is ready on node {self.Name}", self.Id.ToString(), network);
             }
 
             foreach (string shortfall in health.Shortfalls.Except(known ? last!.Shortfalls : []))
             {
-                events.Add("NetworkDegraded", $"network '{network}': {shortfall}", self.Id.ToString(), network);
+                events.Add(EventTypes.NetworkDegraded, $"network '{network}': {shortfall}", self.Id.ToString(), network);
             }
         }
 
         foreach (FirewallBlock block in status.Blocks.Except(before.Blocks))
         {
-            events.Add("FirewallBlocks", block.ToString(), self.Id.ToString(), null, ("table", $"{block.Family} {block.Table}"), ("chain", block.Chain), ("hook", block.Hook), ("rule", block.Rule));
+            events.Add(
+                EventTypes.FirewallBlocks, block.ToString(), self.Id.ToString(), null, ("table", $"{block.Family} {block.Table}"),
+                ("chain", block.Chain), ("hook", block.Hook), ("rule", block.Rule));
         }
 
         foreach (FirewallBlock block in before.Blocks.Except(status.Blocks))
         {
-            events.Add("FirewallCleared", $"{block.Traffic}: no longer dropped by {block.Rule} of chain {block.Chain} in table {block.Family} {block.Table}", self.Id.ToString(), null, ("table", $"{block.Family} {block.Table}"), ("chain", block.Chain), ("hook", block.Hook), ("rule", block.Rule));
+            events.Add(
+                EventTypes.FirewallCleared,
+                $"{block.Traffic}: no longer dropped by {block.Rule} of chain {block.Chain} in table {block.Family} {block.Table}",
+                self.Id.ToString(), null, ("table", $"{block.Family} {block.Table}"), ("chain", block.Chain), ("hook", block.Hook),
+                ("rule", block.Rule));
         }
 
         if (status.Error is null)
@@ -129,7 +135,7 @@ internal sealed partial class DataplaneReports(LocalNode self, EventLog events, 
         {
             Log.Dropped(logger, drop.Nic, drop.Network, drop.Reason, drop.Count.Packets);
             events.Add(
-                "SpoofingDropped",
+                EventTypes.SpoofingDropped,
                 $"NIC '{drop.Nic}' sends {SpoofingEvents.Describe(drop.Reason)}; {drop.Count.Packets} frames were dropped at its port since it was attached",
                 self.Id.ToString(),
                 drop.Network,

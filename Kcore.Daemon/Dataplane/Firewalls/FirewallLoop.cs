@@ -93,7 +93,9 @@ internal sealed partial class FirewallLoop(
         }
         else if (failure is null && isNew)
         {
-            events.Add("FirewallRuleAdded", $"{rule.Permit}, because the firewall dropped {string.Join(", ", rule.Traffic)}", self.Id.ToString());
+            events.Add(
+                EventTypes.FirewallRuleAdded, $"{rule.Permit}, because the firewall dropped {string.Join(", ", rule.Traffic)}",
+                self.Id.ToString());
         }
     }
 
@@ -115,7 +117,7 @@ internal sealed partial class FirewallLoop(
         }
 
         Save([.. _added.Where(a => a.Permit != rule.Permit)]);
-        events.Add("FirewallRuleRemoved", $"{rule.Permit} is no longer needed", self.Id.ToString());
+        events.Add(EventTypes.FirewallRuleRemoved, $"{rule.Permit} is no longer needed", self.Id.ToString());
     }
 
     /// <summary>iptables adds a rule again that it has already, and removes one copy at a time.</summary>

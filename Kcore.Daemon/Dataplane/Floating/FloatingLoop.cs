@@ -50,7 +50,7 @@ internal sealed class FloatingLoop(
 
         foreach ((string network, string text) in steps.Moves)
         {
-            events.Add("FloatingAddressMoved", text, self.Id.ToString(), network);
+            events.Add(EventTypes.FloatingAddressMoved, text, self.Id.ToString(), network);
         }
 
         foreach (Task frames in _listeners.Pending)

@@ -97,7 +97,7 @@ internal sealed partial class HostBridgeLoop(
         }
 
         Save(moved with { MovedAt = Environment.TickCount64 });
-        events.Add("HostAddressMoved", $"the address of {card} moved to {bridge}", self.Id.ToString(), name);
+        events.Add(EventTypes.HostAddressMoved, $"the address of {card} moved to {bridge}", self.Id.ToString(), name);
         return request with { MoveHostIp = null, Uplink = bridge };
     }
 
@@ -142,7 +142,10 @@ internal sealed partial class HostBridgeLoop(
         else if (!present.IsConfirmed && TimeSpan.FromMilliseconds(Environment.TickCount64 - present.MovedAt) >= ConfirmWithin)
         {
             Log.NotConfirmed(Logger, present.Card, present.Bridge);
-            events.Add("HostAddressReturned", $"the address moved back from {present.Bridge} to {present.Card}, because nobody confirmed the change", self.Id.ToString(), present.Network);
+            events.Add(
+                EventTypes.HostAddressReturned,
+                $"the address moved back from {present.Bridge} to {present.Card}, because nobody confirmed the change",
+                self.Id.ToString(), present.Network);
             await BackAsync(present, token);
             await GiveUpAsync(present, token);
         }

@@ -211,7 +211,7 @@ internal sealed class LanBridgeLoop(
             case null:
                 records.Put(bridge with { IsProven = true });
                 string message = $"the address of {bridge.Card} moved to {bridge.Bridge}";
-                events.Add("HostAddressMoved", message, self.Id.ToString(), bridge.Network);
+                events.Add(EventTypes.HostAddressMoved, message, self.Id.ToString(), bridge.Network);
                 break;
             case { IsFinal: true } failure:
                 await FailAsync(bridge, failure.Cause, token);
@@ -240,7 +240,8 @@ internal sealed class LanBridgeLoop(
     }
 
     private void Report(LanBridge bridge, string cause) => events.Add(
-        "HostAddressReturned", $"the address moved back from {bridge.Bridge} to {bridge.Card}, because {cause}", self.Id.ToString(), bridge.Network);
+        EventTypes.HostAddressReturned, $"the address moved back from {bridge.Bridge} to {bridge.Card}, because {cause}",
+        self.Id.ToString(), bridge.Network);
 
     private sealed record Seen(CardObstacle Obstacle, TimeSpan Since, TimeSpan At)
     {

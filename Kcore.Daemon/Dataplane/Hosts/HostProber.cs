@@ -120,7 +120,9 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
     {
         if (isSilent)
         {
-            events.Add("HostSilent", $"node {name} does not answer at all; other nodes send no more packets to its guests", node.ToString());
+            events.Add(
+                EventTypes.HostSilent, $"node {name} does not answer at all; other nodes send no more packets to its guests",
+                node.ToString());
             if (_storm.Admits("silent", Now))
             {
                 Log.Silent(logger, name);
@@ -128,7 +130,7 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
         }
         else
         {
-            events.Add("HostBack", $"the host of node {name} answers again; its guests can be reached again", node.ToString());
+            events.Add(EventTypes.HostBack, $"the host of node {name} answers again; its guests can be reached again", node.ToString());
             if (_storm.Admits("back", Now))
             {
                 Log.Back(logger, name);

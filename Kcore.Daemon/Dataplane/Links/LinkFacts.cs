@@ -31,7 +31,7 @@ internal sealed class LinkFacts(
         Volatile.Write(ref _findings, [.. LinkTexts.Findings(links, now.NameOf)]);
         foreach (string change in LinkTexts.Changes(loop.TakeChanges(), now.NameOf))
         {
-            events.Add("LinkChanged", change, self.Id.ToString());
+            events.Add(EventTypes.LinkChanged, change, self.Id.ToString());
         }
 
         LinksFact? published = Of(self.Id, now), fact = FactOf(links.Sights);

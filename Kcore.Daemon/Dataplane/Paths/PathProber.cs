@@ -292,7 +292,11 @@ internal sealed partial class PathProber(
                     Log.Restored(logger, name);
                 }
 
-                events.Add("PathRestored", $"{(way.IsEncrypted ? "the encrypted path" : $"UDP {PathPacket.Port}")} to node {name} ({sight.Address}) passes again, with packets of {sight.Full} bytes", node.ToString());
+                events.Add(
+                    EventTypes.PathRestored,
+                    $"{(way.IsEncrypted ? "the encrypted path" : $"UDP {PathPacket.Port}")} to node {name} ({sight.Address}) "
+                        + $"passes again, with packets of {sight.Full} bytes",
+                    node.ToString());
             }
             else
             {
@@ -302,7 +306,7 @@ internal sealed partial class PathProber(
                 }
 
                 events.Add(
-                    sight.State == PathState.Broken ? "PathBroken" : "PathTooSmall", finding.What, node.ToString(),
+                    sight.State == PathState.Broken ? EventTypes.PathBroken : EventTypes.PathTooSmall, finding.What, node.ToString(),
                     details: [("remedy", finding.Advice), ("next", finding.Next.Command)]);
             }
         }

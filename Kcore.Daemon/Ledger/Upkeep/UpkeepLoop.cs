@@ -89,14 +89,15 @@ internal sealed class UpkeepLoop(ClusterLedger ledger, CatalogHub catalog, Propo
         switch (done)
         {
             case LedgerCommand.MarkOrphaned orphaned:
-                TellOfLease("AddressOrphaned", "has lost its NIC and stays held; see kctl get ips", orphaned.Attachment, facts.View);
+                TellOfLease(
+                    EventTypes.AddressOrphaned, "has lost its NIC and stays held; see kctl get ips", orphaned.Attachment, facts.View);
                 break;
             case LedgerCommand.Adopt adopted:
-                TellOfLease("AddressAdopted", "has its NIC again", adopted.Attachment, facts.View);
+                TellOfLease(EventTypes.AddressAdopted, "has its NIC again", adopted.Attachment, facts.View);
                 break;
             case LedgerCommand.AbortMove abort when facts.View.Moves.FirstOrDefault(m => m.Move == abort.Move) is { } move:
                 events.Add(
-                    "MoveAborted",
+                    EventTypes.MoveAborted,
                     $"the move of NIC {move.Nic.Name} to node {facts.NameOf(move.Nic.To)} did not finish and is cancelled",
                     move.Nic.From.ToString(),
                     facts.View.NetworksByUid.GetValueOrDefault(move.Nic.Network)?.Name);
@@ -104,7 +105,7 @@ internal sealed class UpkeepLoop(ClusterLedger ledger, CatalogHub catalog, Propo
         }
     }
 
-    private void TellOfLease(string type, string what, AttachmentId attachment, CatalogView view)
+    private void TellOfLease(EventType type, string what, AttachmentId attachment, CatalogView view)
     {
         if (view.Leases.TryGetValue(attachment, out LeaseFact? lease))
         {

@@ -40,7 +40,9 @@ internal sealed partial class ReserveHelp(
 
         Log.FromReserve(logger, helped.Name, helped.NetworkName, helped.Address!);
         events.Add(
-            "ReserveUsed", $"NIC {helped.Name} on {helped.NetworkName} has {helped.Address} from the emergency reserve: there is no quorum", self.Id.ToString(), helped.NetworkName, ("attachment", helped.Key));
+            EventTypes.ReserveUsed,
+            $"NIC {helped.Name} on {helped.NetworkName} has {helped.Address} from the emergency reserve: there is no quorum",
+            self.Id.ToString(), helped.NetworkName, ("attachment", helped.Key));
         return true;
     }
 

@@ -110,7 +110,10 @@ internal sealed partial class ReserveLoop(
         int more = store.Current.Current.CountOf(network) - before;
         if (more > 0 && catalog.Current.Current.View.NetworksByUid.TryGetValue(network, out Network? known))
         {
-            events.Add("ReserveFilled", $"node {self.Name} has {more} more address{(more == 1 ? "" : "es")} of {known.Name} in its emergency reserve", self.Id.ToString(), known.Name);
+            events.Add(
+                EventTypes.ReserveFilled,
+                $"node {self.Name} has {more} more address{(more == 1 ? "" : "es")} of {known.Name} in its emergency reserve",
+                self.Id.ToString(), known.Name);
         }
 
         // Every request adds an entry to the log. So if the network has no more addresses, the next one follows after a pause.

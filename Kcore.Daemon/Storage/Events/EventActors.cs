@@ -33,7 +33,7 @@ internal sealed class EventActors(TimeProvider time)
 
     /// <summary>Lets the calling method work for a user, until the result is disposed.</summary>
     /// <param name="types">The next event of each of these types for the VM counts for the user, too.</param>
-    public IDisposable Begin(EventActor? actor, string vm, ImmutableArray<string> types)
+    public IDisposable Begin(EventActor? actor, string vm, ImmutableArray<EventType> types)
     {
         var scope = new Scope(actor, vm, [.. types], time);
         if (!types.IsEmpty)
@@ -45,9 +45,9 @@ internal sealed class EventActors(TimeProvider time)
     }
 
     /// <summary>Returns the user who has caused an event. Call this once for each event.</summary>
-    public EventActor? Of(string type, string? vm) => Current ?? _expecting.FindLast(s => s.TryTake(type, vm))?.Actor;
+    public EventActor? Of(EventType type, string? vm) => Current ?? _expecting.FindLast(s => s.TryTake(type, vm))?.Actor;
 
-    private sealed class Scope(EventActor? actor, string vm, HashSet<string> types, TimeProvider time) : IDisposable
+    private sealed class Scope(EventActor? actor, string vm, HashSet<EventType> types, TimeProvider time) : IDisposable
     {
         private readonly Lock _taking = new();
 
@@ -57,7 +57,7 @@ internal sealed class EventActors(TimeProvider time)
 
         public bool IsOver => EndedAt is { } end && time.GetElapsedTime(end) > Lingering;
 
-        public bool TryTake(string type, string? subject)
+        public bool TryTake(EventType type, string? subject)
         {
             lock (_taking)
             {

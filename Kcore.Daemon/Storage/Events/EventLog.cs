@@ -43,7 +43,9 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
 
     public EventActors Actors { get; } = new(time);
 
-    public void Add(string type, string message, string? node = null, string? network = null, params ReadOnlySpan<(string Key, string Value)> details)
+    public void Add(
+        EventType type, string message, string? node = null, string? network = null,
+        params ReadOnlySpan<(string Key, string Value)> details)
     {
         Enqueue(type, message, node, network, details);
         _urged.Writer.TryWrite(true);
@@ -52,7 +54,7 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
     /// <summary>
     /// Adds an event about another node that all members record. It is stored with the next other event or after some seconds. Readers get it at once.
     /// </summary>
-    public void AddRoutine(string type, string message, string node, params ReadOnlySpan<(string Key, string Value)> details)
+    public void AddRoutine(EventType type, string message, string node, params ReadOnlySpan<(string Key, string Value)> details)
     {
         Enqueue(type, message, node, null, details);
         if (Volatile.Read(ref _followers) > 0)
@@ -71,7 +73,7 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
     /// <summary>Passes each further event to a function, before it is stored. The function must not block.</summary>
     public void Observe(Action<EventInfo> observer) => ImmutableInterlocked.Update(ref _observers, all => all.Add(observer));
 
-    private void Enqueue(string type, string message, string? node, string? network, ReadOnlySpan<(string Key, string Value)> details)
+    private void Enqueue(EventType type, string message, string? node, string? network, ReadOnlySpan<(string Key, string Value)> details)
     {
         ImmutableSortedDictionary<string, string>.Builder more = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
         foreach ((string key, string value) in details)
@@ -91,7 +93,7 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
         // The API shows times in RFC 3339 with microseconds, so cut off smaller units.
         DateTimeOffset now = time.GetUtcNow();
         now = new DateTimeOffset(now.Ticks - (now.Ticks % TimeSpan.TicksPerMicrosecond), TimeSpan.Zero);
-        EventInfo item = Shown(new EventInfo(0, now, type, node, reporter, network, message, more.ToImmutable()));
+        EventInfo item = Shown(new EventInfo(0, now, type.Name, node, reporter, network, message, more.ToImmutable()));
         _queue.Writer.TryWrite(item);
         foreach (Action<EventInfo> observer in _observers)
         {

@@ -72,7 +72,9 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
         DiskFile[] kept = [.. _files.Kept.All().Except(before)];
         if (kept.Length > 0)
         {
-            events.Add("VmCopyKept", $"VM {note.Vm}{Text(reason, kept.Select(k => k.Path))}", self.Id.ToString(), null, ("vm", note.Vm));
+            events.Add(
+                EventTypes.VmCopyKept, $"VM {note.Vm}{Text(reason, kept.Select(k => k.Path))}", self.Id.ToString(), null,
+                ("vm", note.Vm));
             Array.ForEach(kept, note.Write);
         }
     }

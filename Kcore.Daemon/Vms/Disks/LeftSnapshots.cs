@@ -75,7 +75,7 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
             _snapshots.DeleteUnfinished(folder.Files);
             string[] moved = MoveAll(files, folder.Files);
             Additions.Replace(new object());
-            Report("VmSnapshotsLeft", vm.Name, $"is on another node now, and its snapshots stay on node {self.Name}", moved);
+            Report(EventTypes.VmSnapshotsLeft, vm.Name, $"is on another node now, and its snapshots stay on node {self.Name}", moved);
             Detach(files, vm.Name, vm.Id, "they could not be moved out of its replica");
             Tidy(folder);
         }
@@ -90,7 +90,9 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
             // Without the label, the file system may not be mounted, or the snapshots would pass to an earlier VM of this name.
             if (_store.IsClaimed(vm, VmDisk.ForBoot(0)) && disks.Owns(vm))
             {
-                Report("VmSnapshotsReturned", vm.Name, $"has its snapshots on node {self.Name} again", MoveAll(folder.Files, files));
+                Report(
+                    EventTypes.VmSnapshotsReturned, vm.Name, $"has its snapshots on node {self.Name} again",
+                    MoveAll(folder.Files, files));
                 Tidy(folder);
             }
         }
@@ -110,7 +112,7 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
             }
 
             _snapshots.Delete(snapshot);
-            events.Add("VmSnapshotDeleted", $"VM {vm} no longer has the snapshot {name}", self.Id.ToString(), null, ("vm", vm));
+            events.Add(EventTypes.VmSnapshotDeleted, $"VM {vm} no longer has the snapshot {name}", self.Id.ToString(), null, ("vm", vm));
             Tidy(folder);
             return true;
         }
@@ -172,12 +174,12 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
     }
 
     private void Detach(VmFiles files, string vm, UInt128 id, string reason) => Report(
-        "VmSnapshotsKept",
+        EventTypes.VmSnapshotsKept,
         vm,
         $"has snapshots that are detached disks on node {self.Name} now, because {reason}",
         [.. disks.KeepSnapshots(files, vm, id)]);
 
-    private void Report(string type, string vm, string what, string[] snapshots)
+    private void Report(EventType type, string vm, string what, string[] snapshots)
     {
         if (snapshots.Length > 0)
         {

@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 
 namespace Kcore.Daemon.Vms.Images;
 
@@ -96,7 +97,7 @@ internal sealed partial class ImageStore
     {
         foreach (ImageName name in Directory.Exists(_directory) ? Folder().Remove(isMeant) : [])
         {
-            events.Add("ImageDeleted", $"image {Changed(name).Name} was deleted from the cache of node {node}");
+            events.Add(EventTypes.ImageDeleted, $"image {Changed(name).Name} was deleted from the cache of node {node}");
         }
     }
 

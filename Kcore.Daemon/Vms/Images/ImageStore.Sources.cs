@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
 
 namespace Kcore.Daemon.Vms.Images;
 
@@ -71,7 +72,9 @@ internal sealed partial class ImageStore
 
     private CachedImage Announced(CachedImage image)
     {
-        events.Add("ImagePulled", $"image {image.Name} is in the cache of node {node}", details: [("source", image.Source), ("sha256", image.Sha256)]);
+        events.Add(
+            EventTypes.ImagePulled, $"image {image.Name} is in the cache of node {node}",
+            details: [("source", image.Source), ("sha256", image.Sha256)]);
         return Changed(image);
     }
 

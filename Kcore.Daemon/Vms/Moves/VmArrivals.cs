@@ -433,7 +433,7 @@ internal sealed class VmArrivals(
             ?? throw Missing(vm.Id);
         _heardAt.TryRemove(vm.Id, out _);
         string from = vm.Move is { } move ? $" from node {catalog.Current.Current.NameOf(move.Peer)}" : "";
-        events.Add("VmArrived", $"VM {vm.Name} moved{from} to node {self.Name}", self.Id.ToString(), null, ("vm", vm.Name));
+        events.Add(EventTypes.VmArrived, $"VM {vm.Name} moved{from} to node {self.Name}", self.Id.ToString(), null, ("vm", vm.Name));
         return ready;
     }
 

@@ -11,6 +11,7 @@ using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
@@ -360,7 +361,7 @@ internal sealed class VmDeparture(
             {
                 Reason = Reasons.Cancelled,
             };
-        local.Event("VmMoveFailed", $" stays on node {self.Name}: {reason.Message}");
+        local.Event(EventTypes.VmMoveFailed, $" stays on node {self.Name}: {reason.Message}");
         await local.CloseMonitorAsync();
 
         // The shutdown may have failed too. Without the process, a further move or the mirror would take the VM for one that is off.
@@ -458,7 +459,7 @@ internal sealed class VmDeparture(
             disposal.Discard(vm, new DiskWarrant.Moved(move.History), $"it is not the disk that has moved to node {NameOf(move)}");
         }
 
-        local.Event("VmMoved", $" moved from node {self.Name} to node {NameOf(move)}", ("from", self.Name), ("to", NameOf(move)));
+        local.Event(EventTypes.VmMoved, $" moved from node {self.Name} to node {NameOf(move)}", ("from", self.Name), ("to", NameOf(move)));
         if (staysAsCopy)
         {
             var protection = new VmProtection(move.Peer, move.Attempt);

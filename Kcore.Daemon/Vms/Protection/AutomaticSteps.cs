@@ -14,8 +14,6 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class AutomaticSteps(LocalNode self, ICatalog catalog, IOwnFacts cluster, EventLog events, TimeProvider time)
 {
-    public const string Taken = "AutomaticStep";
-
     /// <inheritdoc cref="StepRule.WaitOf"/>
     public TimeSpan WaitOf(UInt128 vm, StepReason reason) => StepRule.WaitOf(
         vm, reason, catalog.Current.Current.View.Origins.Values.SelectMany(o => o.Others.OfType<StepFact>()), time.GetUtcNow());
@@ -24,7 +22,7 @@ internal sealed class AutomaticSteps(LocalNode self, ICatalog catalog, IOwnFacts
     /// <param name="message">What has moved, and the cause.</param>
     public async Task RecordAsync(VmRecord vm, StepReason reason, string message, CancellationToken token)
     {
-        events.Add(Taken, message, self.Id.ToString(), null, ("vm", vm.Name), ("reason", reason.ToString()));
+        events.Add(EventTypes.AutomaticStep, message, self.Id.ToString(), null, ("vm", vm.Name), ("reason", reason.ToString()));
         var step = new StepFact(vm.Id, reason, time.GetUtcNow());
         IEnumerable<StepFact> expired = (catalog.Current.Current.View.Origins.GetValueOrDefault(self.Id)?.Others ?? []).OfType<StepFact>()
             .Where(own => (own.Vm, own.Reason) != (vm.Id, reason) && !StepRule.IsRecent(own, step.At));

@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -95,11 +96,15 @@ internal sealed class ComparisonLoop(
         if (repaired is null)
         {
             known.Lose(ReplicaChecks.Differs);
-            local.Event("VmReplicaDiffered", " had a replica that differed from its disks; the VM is protected again when the replica is repaired");
+            local.Event(
+                EventTypes.VmReplicaDiffered,
+                " had a replica that differed from its disks; the VM is protected again when the replica is repaired");
         }
         else if (repaired > 0)
         {
-            local.Event("VmReplicaDiffered", $" had a replica that differed from its disks in {repaired} blocks, which were sent again");
+            local.Event(
+                EventTypes.VmReplicaDiffered,
+                $" had a replica that differed from its disks in {repaired} blocks, which were sent again");
         }
     }
 }

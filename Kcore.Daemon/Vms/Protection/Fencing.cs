@@ -2,6 +2,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
@@ -139,7 +140,7 @@ internal sealed class Fencing(
         watchdog.End(vm.Name, status.Process);
         if (wasRunning)
         {
-            local.Event("VmFrozen", " is paused until the Raft log confirms that no other node runs it");
+            local.Event(EventTypes.VmFrozen, " is paused until the Raft log confirms that no other node runs it");
         }
     }
 }

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Microsoft.Extensions.Logging;
@@ -8,8 +9,6 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <summary>Records each change of the <see cref="HaState"/> of this node's VMs as an event and as a line of the log.</summary>
 internal sealed partial class HaEvents(LocalVms locals, ProtectedVms vms, ILogger logger)
 {
-    public const string Changed = "VmHaStateChanged";
-
     /// <summary>Returns to the caller before it writes anything, so that a hanging drive cannot delay the pause of a guest.</summary>
     public async Task RecordAsync(VmRecord vm, HaStatus status)
     {
@@ -23,7 +22,8 @@ internal sealed partial class HaEvents(LocalVms locals, ProtectedVms vms, ILogge
 
         string text = TextOf(status);
         (string, string)[] reason = status.Cause is null ? [] : [("reason", status.Cause.Reason)];
-        locals.Of(vm).Event(Changed, $" {text}", [("from", before.ToString()), ("state", status.State.ToString()), .. reason]);
+        locals.Of(vm).Event(
+            EventTypes.VmHaStateChanged, $" {text}", [("from", before.ToString()), ("state", status.State.ToString()), .. reason]);
         await Task.Yield();
         Log.StateChanged(logger, vm.Name, text);
     }

@@ -5,6 +5,7 @@ using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Requests;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
@@ -234,7 +235,7 @@ internal sealed class VmOwnership(
         if (after?.Phase == VmPhase.Standby)
         {
             local.Status.Current.Process?.EndAtOnce();
-            local.Event("VmGivenUp", $" {cause}, so node {self.Name} has ended it");
+            local.Event(EventTypes.VmGivenUp, $" {cause}, so node {self.Name} has ended it");
         }
     }
 

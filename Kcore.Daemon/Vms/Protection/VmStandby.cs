@@ -10,6 +10,7 @@ using Kcore.Daemon.Ledger.Requests;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -151,7 +152,7 @@ internal sealed class VmStandby(
         {
             string condition = inputs.OwnerFault is null ? "stays silent" : $"keeps reporting that {inputs.OwnerFault}";
             local.Event(
-                "VmClaimed", $" fails over to node {self.Name} if node {now.NameOf(inputs.Row!.Owner)} {condition}",
+                EventTypes.VmClaimed, $" fails over to node {self.Name} if node {now.NameOf(inputs.Row!.Owner)} {condition}",
                 ("state", nameof(HaState.FailingOver)), ("reason", ReplicaRules.WhyClaim(inputs)!.Reason));
         }
     }
@@ -284,8 +285,10 @@ internal sealed class VmStandby(
         _claims.TryRemove(vm.Id, out SeenClaim? claim);
         local.Report(s => s with { State = VmState.Starting, Reason = null });
         string what = role == DiskRole.Disk ? "its own" : "the replica of its";
-        local.Event("VmTakenOver", $" {(vm.IsWanted ? "starts" : "is now")} on node {self.Name} with {what} {(vm.Disks.IsEmpty ? "disk" : "disks")}"
-            + (role == DiskRole.Disk ? ", because the Raft log names this node" : $", instead of node {former}"),
+        local.Event(
+            EventTypes.VmTakenOver,
+            $" {(vm.IsWanted ? "starts" : "is now")} on node {self.Name} with {what} {(vm.Disks.IsEmpty ? "disk" : "disks")}"
+                + (role == DiskRole.Disk ? ", because the Raft log names this node" : $", instead of node {former}"),
             role == DiskRole.Disk ? [] : [("from", former)]);
         if (role != DiskRole.Disk && claim?.OwnerFault is not null)
         {

@@ -90,7 +90,7 @@ internal sealed class VmWatchdog(LocalNode self, VmRunner runner, VmUnits units,
             if (Host.Uptime >= deadline)
             {
                 events.Add(
-                    "VmFenced",
+                    EventTypes.VmFenced,
                     $"VM {vm} was fenced (killed), because kcored on node {self.Name} did not work while the VM could fail over to another node",
                     self.Id.ToString(), null, ("vm", vm));
             }

@@ -1,3 +1,4 @@
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 
@@ -6,8 +7,6 @@ namespace Kcore.Daemon.Vms.Running;
 /// <summary>Records that a hypervisor has ended unexpectedly and was started again. A VM that stays off has a finding instead.</summary>
 internal sealed class CrashWatch(LocalVm local)
 {
-    public const string Crashed = "VmCrashed";
-
     /// <summary>The <see cref="VmRecord.Starts"/> at the crash. A start by a user changes them.</summary>
     private int? _starts;
 
@@ -25,7 +24,7 @@ internal sealed class CrashWatch(LocalVm local)
             _starts = null;
             if (starts == vm.Starts)
             {
-                local.Event(Crashed, " has crashed or was killed, and was started again");
+                local.Event(EventTypes.VmCrashed, " has crashed or was killed, and was started again");
             }
         }
     }

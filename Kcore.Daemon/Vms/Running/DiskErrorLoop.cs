@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
@@ -138,7 +139,7 @@ internal sealed class DiskErrorLoop(
 
         if (local.DiskMark.Clear(evidence))
         {
-            local.Event("VmDiskReadable", " has no disk error any more: all data of its disks was read");
+            local.Event(EventTypes.VmDiskReadable, " has no disk error any more: all data of its disks was read");
         }
     }
 }

@@ -2,6 +2,7 @@ using System.Net;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 
@@ -88,7 +89,7 @@ internal sealed class GuestAddresses(
 
         if (addresses.Switch(attached) is { } switched)
         {
-            local.Event("VmChanged", $" has the address {next} on network {nic.Network} now");
+            local.Event(EventTypes.VmChanged, $" has the address {next} on network {nic.Network} now");
             await addresses.ReserveAsync(switched, next: null, token);
         }
     }

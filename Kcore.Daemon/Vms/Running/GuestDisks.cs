@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -167,7 +168,7 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
         DiskFile? file = files.Of(vm.Name).FirstOrDefault(f => (f.Name, f.Storage) == (disk.Name, disk.Storage));
         string end = file is null ? "whose file is missing" : $"which is kept as {files.Kept.Keep(file, local.First.Name, disk.KeptAs!)}";
         table.Change(vm, v => v with { Disks = [.. v.Disks.Where(d => d.Port != disk.Port || !d.IsLeaving)] });
-        local.Event("VmDiskDetached", $" has lost its disk {disk.Name}, {end}");
+        local.Event(EventTypes.VmDiskDetached, $" has lost its disk {disk.Name}, {end}");
     }
 
     /// <summary>Returns the description of a disk for the hypervisor.</summary>

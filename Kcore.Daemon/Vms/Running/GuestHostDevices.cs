@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -68,7 +69,7 @@ internal sealed class GuestHostDevices(LocalVm local, VmTable table, HostDevices
         {
             string outcome = Return(vm, lost);
             table.Change(vm, v => v with { Devices = v.Devices.Remove(lost) });
-            local.Event("VmDeviceDetached", outcome);
+            local.Event(EventTypes.VmDeviceDetached, outcome);
         }
 
         DeviceReadings? readings = vm.Devices.IsEmpty ? null : new(vm.Devices, waiting.ToImmutable());
@@ -84,7 +85,7 @@ internal sealed class GuestHostDevices(LocalVm local, VmTable table, HostDevices
         ReturnUsb(vm);
         foreach (VmDevice card in vm.Devices.Where(d => d.IsPci))
         {
-            local.Event("VmDeviceDetached", Return(vm, card));
+            local.Event(EventTypes.VmDeviceDetached, Return(vm, card));
         }
     }
 

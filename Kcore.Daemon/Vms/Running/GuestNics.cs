@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
@@ -73,7 +74,7 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
                 await nics.DetachAsync(vm, nic, token);
                 await runner.LeaveAsync(vm, nic, table.Current.Current.Records.Values, token);
                 table.Change(vm, v => v with { Nics = [.. v.Nics.Where(n => n.Key != nic.Key || n.Stage != VmNicStage.Leaving)] });
-                local.Event("VmNicDetached", $" has lost its NIC on network {nic.Network}");
+                local.Event(EventTypes.VmNicDetached, $" has lost its NIC on network {nic.Network}");
             }
         }
         catch (Exception e) when (e is IOException or RefusedException)
@@ -102,7 +103,7 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
             if (await TimeLimit.TryAsync(t => nics.AttachAsync(vm, nic, t), Timeout, time, token))
             {
                 table.Change(vm, v => v with { Nics = [.. v.Nics.Select(n => n == nic ? n with { Stage = VmNicStage.Attached } : n)] });
-                local.Event("VmNicAttached", $" has a new NIC on network {nic.Network}");
+                local.Event(EventTypes.VmNicAttached, $" has a new NIC on network {nic.Network}");
             }
             else
             {

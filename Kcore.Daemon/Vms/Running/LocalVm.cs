@@ -35,7 +35,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
     public bool HasUnrecordedDisks { get; set; }
 
     public DiskErrorMark DiskMark =>
-        LazyInitializer.EnsureInitialized(ref _diskMark, () => new DiskErrorMark(error => Event("VmDiskFailed", $": {error}")));
+        LazyInitializer.EnsureInitialized(ref _diskMark, () => new DiskErrorMark(error => Event(EventTypes.VmDiskFailed, $": {error}")));
 
     /// <summary>Freezes the file systems of the guest for backups and snapshots.</summary>
     public GuestAgent Agent { get; } = new(time);
@@ -212,7 +212,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
 
     /// <param name="type">The type of the event.</param>
     /// <param name="what">The text after the name of the VM.</param>
-    public void Event(string type, string what, params ReadOnlySpan<(string Key, string Value)> details) =>
+    public void Event(EventType type, string what, params ReadOnlySpan<(string Key, string Value)> details) =>
         events.Add(type, $"VM {first.Name}{what}", self.Id.ToString(), null, [("vm", first.Name), .. details]);
 
     /// <summary>Whether neither the host nor the request explains a failure, so that the log needs its stack trace.</summary>
@@ -232,7 +232,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
         if (Status.Current.Reason != reason)
         {
             Log.Failed(logger, first.Name, reason);
-            Event("VmFailed", $": {reason}");
+            Event(EventTypes.VmFailed, $": {reason}");
         }
 
         Report(s => s with { State = VmState.Failed, Reason = reason });

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
@@ -47,7 +48,7 @@ internal sealed class ShortDiskWatch(LocalVm local, VmDirectories directories)
                 || (await guest.Blocks.NodesAsync(token)).Any(n => n.File == disk.Path && n.Bytes > disk.Length)))
         {
             _harmed = status.Process;
-            local.Event("VmPaused", $" is paused: {disk.Fault}");
+            local.Event(EventTypes.VmPaused, $" is paused: {disk.Fault}");
         }
 
         if (_harmed != status.Process)

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
@@ -24,7 +25,7 @@ internal sealed class StartDelay(LocalVm local, GuestPing ping, TimeProvider tim
                 return false;
             }
 
-            local.Event("VmStartsAnyway", $" starts although VM {order.Vm} has not answered for {order.Seconds} s");
+            local.Event(EventTypes.VmStartsAnyway, $" starts although VM {order.Vm} has not answered for {order.Seconds} s");
         }
 
         Reset();

@@ -9,6 +9,7 @@ using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -45,7 +46,7 @@ internal sealed class VmBuilder(
             if (await local.WhileAsync(r => r.Phase == VmPhase.Creating, t => MakeAsync(vm, local, t), token))
             {
                 table.Change(vm, r => r.Phase == VmPhase.Creating ? r with { Phase = VmPhase.Ready } : r);
-                local.Event("VmCreated", origin switch
+                local.Event(EventTypes.VmCreated, origin switch
                 {
                     { Backup: { } backup } => $" was restored on node {self.Name} from backup {backup}",
                     { CopyOf: { } original } => $" was cloned from {original} to node {self.Name}",
@@ -252,7 +253,9 @@ internal sealed class VmBuilder(
         }) ?? vm;
         if (before is not null && before != vm.Spec.Processor)
         {
-            local.Event("VmCpuChanged", $" starts on node {self.Name} with the CPU {ProcessorChoice.ChangeOf(before, vm.Spec.Processor)}");
+            local.Event(
+                EventTypes.VmCpuChanged,
+                $" starts on node {self.Name} with the CPU {ProcessorChoice.ChangeOf(before, vm.Spec.Processor)}");
         }
 
         return vm;

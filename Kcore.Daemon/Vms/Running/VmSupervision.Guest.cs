@@ -1,5 +1,6 @@
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 
@@ -67,13 +68,13 @@ internal sealed partial class VmSupervision
             switch (before.State, obstacle)
             {
                 case (VmState.Paused, null):
-                    local.Event("VmResumed", " continues");
+                    local.Event(EventTypes.VmResumed, " continues");
                     break;
                 case (not VmState.Running, null):
-                    local.Event("VmStarted", " runs");
+                    local.Event(EventTypes.VmStarted, " runs");
                     break;
                 case (not VmState.Paused, not null) when report.State == GuestState.DiskFull:
-                    local.Event("VmPaused", $" is paused: {obstacle}");
+                    local.Event(EventTypes.VmPaused, $" is paused: {obstacle}");
                     break;
             }
 

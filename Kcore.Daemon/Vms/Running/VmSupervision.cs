@@ -6,6 +6,7 @@ using Kcore.Daemon.Nics;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Disks;
@@ -101,7 +102,7 @@ internal sealed partial class VmSupervision(
         {
             if (_stopping is { IsKilled: false } && run.Process is null)
             {
-                local.Event("VmStopped", " was shut down on request");
+                local.Event(EventTypes.VmStopped, " was shut down on request");
             }
 
             _stopping = null;
@@ -148,7 +149,7 @@ internal sealed partial class VmSupervision(
                 return Soon;
             case VmStep.AcceptEnd:
                 table.Change(vm, r => r.Starts == vm.Starts ? r with { IsWanted = false } : r);
-                local.Event("VmStopped", VmEnds.OfGuest(vm.Hypervisor));
+                local.Event(EventTypes.VmStopped, VmEnds.OfGuest(vm.Hypervisor));
                 return TimeSpan.Zero;
             case VmStep.AcceptRestart:
                 // Clear the old end first. Otherwise, it would cancel the requested start if the daemon restarts in between.
@@ -201,7 +202,7 @@ internal sealed partial class VmSupervision(
         table.Remove(vm);
         if (local.Status.Current.Refusal is null)
         {
-            local.Event("VmDeleted", " was deleted");
+            local.Event(EventTypes.VmDeleted, " was deleted");
         }
 
         return TimeSpan.Zero;
@@ -340,7 +341,9 @@ internal sealed partial class VmSupervision(
             case StopStep.Kill:
                 string cause = process.IsStopped ? "the guest was paused, and could not shut down within" : "the guest ignored the power button for";
                 process.EndAtOnce();
-                local.Event("VmKilled", timeout == TimeSpan.Zero ? " was killed on request" : $" was killed: {cause} {timeout.TotalSeconds:0} s");
+                local.Event(
+                    EventTypes.VmKilled,
+                    timeout == TimeSpan.Zero ? " was killed on request" : $" was killed: {cause} {timeout.TotalSeconds:0} s");
                 break;
         }
     }

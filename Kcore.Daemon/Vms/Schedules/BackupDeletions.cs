@@ -46,7 +46,7 @@ internal sealed class BackupDeletions(
         {
             task.Keep(new VmProgress { State = "Deleting" });
             DeletedBackups deleted = (await workers.RunAsync(new WorkerOrder { Deletion = job }, JobGrant.OfDaemon, task, token)).Deleted!;
-            events.Add("VmBackupsDeleted", $"VM {vm}: {what} deleted in {job.Origin.From}", self.Id.ToString(), null, ("vm", vm));
+            events.Add(EventTypes.VmBackupsDeleted, $"VM {vm}: {what} deleted in {job.Origin.From}", self.Id.ToString(), null, ("vm", vm));
             await schedules.UpdateAsync(state.Schedule.Name, [job.Vm], Note, token);
             await surveys.RunAsync(state.Schedule.Name, token);
             task.Keep(new VmProgress { Deleted = deleted with { Warnings = [.. deleted.Warnings, .. elsewhere] } });

@@ -78,7 +78,9 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         }
 
         await ForgetLoginAsync(schedule, token);
-        events.Add("BackupDeleted", $"schedule '{schedule.Name}' deleted; its files stay in {schedule.Spec.To}", self.Id.ToString(), schedule.Name);
+        events.Add(
+            EventTypes.BackupDeleted, $"schedule '{schedule.Name}' deleted; its files stay in {schedule.Spec.To}", self.Id.ToString(),
+            schedule.Name);
         return Receipt("deleted", schedule.Name);
     }
 
@@ -251,7 +253,9 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
             login is null ? "" : $"new password for {login.Address.Login}",
         ];
         string text = string.Join(", ", texts.Where(part => part.Length > 0));
-        events.Add(present is null ? "BackupCreated" : "BackupChanged", $"schedule '{wanted.Name}': {text}", self.Id.ToString(), wanted.Name);
+        events.Add(
+            present is null ? EventTypes.BackupCreated : EventTypes.BackupChanged, $"schedule '{wanted.Name}': {text}",
+            self.Id.ToString(), wanted.Name);
     }
 
     private Task ForgetLoginAsync(BackupSchedule? former, CancellationToken token) =>

@@ -73,7 +73,7 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
                 ImmutableArray<VmBackupState> affected = e is StuckException ? due : [next];
                 string? host = e is StuckException ? null : next.Host;
                 await schedules.UpdateAsync(name, affected.Select(IdentityOf), Failed(e.Problem, time.GetUtcNow(), host), token);
-                Event("VmBackupFailed", next.Vm, $"was not backed up: {e.Problem.Message}");
+                Event(EventTypes.VmBackupFailed, next.Vm, $"was not backed up: {e.Problem.Message}");
                 failures.AddRange(affected.Select(vm => $"VM '{vm.Vm}': {e.Problem.Message}"));
                 tried.UnionWith(affected.Select(vm => vm.Vm));
             }
@@ -123,8 +123,9 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
 
         Func<BackupFact, BackupFact> change = Made(made, begun, time.GetUtcNow(), failedCheck);
         await schedules.UpdateAsync(schedule.Name, [identity], fact => change(fact) with { MadeSerial = serial }, token);
-        Event("VmBackedUp", vm.Vm, $"was backed up to {schedule.Spec.To}");
+        Event(EventTypes.VmBackedUp, vm.Vm, $"was backed up to {schedule.Spec.To}");
     }
 
-    private void Event(string type, string vm, string result) => events.Add(type, $"VM {vm} {result}", self.Id.ToString(), null, ("vm", vm));
+    private void Event(EventType type, string vm, string result) =>
+        events.Add(type, $"VM {vm} {result}", self.Id.ToString(), null, ("vm", vm));
 }

@@ -29,7 +29,7 @@ internal sealed class ScheduledCopies(
         Dictionary<string, string?> failures = await CopyAsync(schedule, due, task, token);
         foreach (string warning in task.Warnings)
         {
-            events.Add("BackupCopyWarning", $"schedule '{name}': {warning}", self.Id.ToString(), name);
+            events.Add(EventTypes.BackupCopyWarning, $"schedule '{name}': {warning}", self.Id.ToString(), name);
         }
 
         if (task.Warnings.FirstOrDefault() is { } text)
@@ -43,11 +43,13 @@ internal sealed class ScheduledCopies(
         if (failures.Values.OfType<string>().ToArray() is [var first, ..] failed)
         {
             string message = $"the backups of {failed.Length} of {due.Length} VMs were not copied to {schedule.Spec.CopyTo}: {first}";
-            events.Add("BackupCopyFailed", $"schedule '{name}': {message}", self.Id.ToString(), name);
+            events.Add(EventTypes.BackupCopyFailed, $"schedule '{name}': {message}", self.Id.ToString(), name);
             throw Errors.Precondition(message, Remedy.ShowSchedule(name));
         }
 
-        events.Add("BackupCopied", $"schedule '{name}': the backups of {due.Length} VMs were copied to {schedule.Spec.CopyTo}", self.Id.ToString(), name);
+        events.Add(
+            EventTypes.BackupCopied, $"schedule '{name}': the backups of {due.Length} VMs were copied to {schedule.Spec.CopyTo}",
+            self.Id.ToString(), name);
     }
 
     /// <summary>Records that a user has cancelled the copy. It begins again after <see cref="ScheduleState.Retry"/>.</summary>

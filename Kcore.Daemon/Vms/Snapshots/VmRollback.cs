@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -56,7 +57,7 @@ internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRun
             .. vm.Disks.SelectMany(old => disks.Where(d => d.Name == old.Name).SelectMany(d => RollbackDisks.Shrinking(d.Name, old.Bytes, d.Bytes))),
             $"its previous state is snapshot {before.Name}",
         ];
-        local.Event("VmRolledBack", string.Join("; ", facts));
+        local.Event(EventTypes.VmRolledBack, string.Join("; ", facts));
         return TimeSpan.Zero;
     }
 }

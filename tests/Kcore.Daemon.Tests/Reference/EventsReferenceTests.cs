@@ -1,41 +1,33 @@
-using System.Text.RegularExpressions;
-using Kcore.Daemon.Api.Access;
+using System.Reflection;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tests.Architecture;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Reference;
 
-/// <summary>The daemon has no list of its event types, so this test reads them from the calls that record events.</summary>
-public sealed partial class EventsReferenceTests
+public sealed class EventsReferenceTests
 {
+    /// <summary>In the order of their declarations.</summary>
+    private static readonly FieldInfo[] Fields = [.. typeof(EventTypes).GetFields().OrderBy(field => field.MetadataToken)];
+
     [Fact]
-    public void The_page_lists_the_types_that_are_recorded()
-    {
-        var page = new ReferencePage("events");
-        IEnumerable<string> recorded = Repository.Sources("Kcore.Daemon").Select(Repository.Read).SelectMany(TypesIn);
-        string? difference = page.Difference(recorded, page.Rows("Type").SelectMany(row => ReferencePage.CodeIn(row[0])));
+    public void The_page_lists_each_type() => Assert.Null(new ReferencePage("events").DifferenceFromGenerated(
+        Fields.Select(field => (EventType)field.GetValue(null)!).GroupBy(type => type.Topic, StringComparer.Ordinal).SelectMany(Section)));
 
-        Assert.True(difference is null, difference);
+    [Fact]
+    public void The_daemon_uses_each_type_and_creates_no_other()
+    {
+        MemberInfo[] used =
+        [
+            .. typeof(EventTypes).Assembly.GetTypes().Except([typeof(EventTypes), typeof(EventType)]).SelectMany(TypeReferences.MembersOf),
+        ];
+
+        Assert.Empty(Fields.Except(used).Select(field => field.Name));
+        Assert.DoesNotContain(used, member => member is ConstructorInfo && member.DeclaringType == typeof(EventType));
     }
 
-    private static IEnumerable<string> TypesIn(string source)
-    {
-        string[] arguments = [.. FirstArgument().Matches(source).Select(call => call.Groups["type"].Value)];
+    private static IEnumerable<string> Section(IGrouping<string, EventType> types) =>
+        [$"## {types.Key}", "", .. ReferencePage.Table(["Type", "Meaning"], types.Select(Row)), ""];
 
-        // If a variable or a constant has the type, its value is in the same file.
-        IEnumerable<Match> named = arguments.Any(argument => !argument.Contains('"', StringComparison.Ordinal)) ? NamedType().Matches(source) : [];
-        return
-            from match in arguments.SelectMany(argument => Literal().Matches(argument)).Concat(named)
-            from kind in Enum.GetNames<AccountKind>()
-            select match.Groups["type"].Value.Replace("{kind}", kind, StringComparison.Ordinal);
-    }
-
-    /// <summary>Matches calls of the event log, and of the methods that wrap it.</summary>
-    [GeneratedRegex(@"\b(events\.Add(Routine)?|Event|Tell\w*)\((?<type>[^,;]+),", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 5000)]
-    private static partial Regex FirstArgument();
-
-    [GeneratedRegex("\"(?<type>(\\{kind\\})?([A-Z][a-z]+)+)\"", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 5000)]
-    private static partial Regex Literal();
-
-    [GeneratedRegex("(?<!cref=|name=)\"(?<type>([A-Z][a-z]+){2,})\"", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 5000)]
-    private static partial Regex NamedType();
+    private static IReadOnlyList<string> Row(EventType type) => [$"`{type.Name}`", type.Meaning];
 }

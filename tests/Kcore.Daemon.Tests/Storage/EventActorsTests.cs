@@ -35,13 +35,13 @@ public sealed class EventActorsTests
     public void A_request_gets_one_event_of_each_expected_type_of_its_VM_until_shortly_after_its_end()
     {
         var actors = new EventActors(_time);
-        actors.Begin(_root, "db", ["VmStopped", "VmStarted"]).Dispose();
+        actors.Begin(_root, "db", [EventTypes.VmStopped, EventTypes.VmStarted]).Dispose();
 
-        Assert.Null(actors.Of("VmStopped", "web"));
-        Assert.Null(actors.Of("VmFailed", "db"));
-        Assert.Equal(_root, actors.Of("VmStopped", "db"));
-        Assert.Null(actors.Of("VmStopped", "db"));
+        Assert.Null(actors.Of(EventTypes.VmStopped, "web"));
+        Assert.Null(actors.Of(EventTypes.VmFailed, "db"));
+        Assert.Equal(_root, actors.Of(EventTypes.VmStopped, "db"));
+        Assert.Null(actors.Of(EventTypes.VmStopped, "db"));
         _time.Advance(2 * EventActors.Lingering);
-        Assert.Null(actors.Of("VmStarted", "db"));
+        Assert.Null(actors.Of(EventTypes.VmStarted, "db"));
     }
 }

@@ -12,7 +12,7 @@ namespace Kcore.VmSimulation.Transitions;
 /// </summary>
 internal sealed class Transcript
 {
-    private static readonly string[] Events = ["VmClaimed", "VmTakenOver", "VmGivenUp", "VmFrozen", "VmFenced", AutomaticSteps.Taken];
+    private static readonly string[] Events = ["VmClaimed", "VmTakenOver", "VmGivenUp", "VmFrozen", "VmFenced", "AutomaticStep"];
 
     /// <summary>A healthy replica answers much sooner.</summary>
     private static readonly TimeSpan LongWait = TimeSpan.FromSeconds(1);

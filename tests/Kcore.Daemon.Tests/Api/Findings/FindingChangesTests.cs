@@ -63,6 +63,6 @@ public sealed class FindingChangesTests
     private static string[] At(FindingChanges changes, int second, params string[] findings) =>
     [
         .. changes.Next(findings.Select(f => FindingKinds.LogStopped.ForSubject(f)), TimeSpan.FromSeconds(second))
-            .Select(c => string.Create(CultureInfo.InvariantCulture, $"{c.Type} {c.Key.Check} {c.Text}")),
+            .Select(c => string.Create(CultureInfo.InvariantCulture, $"{c.Type.Name} {c.Key.Check} {c.Text}")),
     ];
 }

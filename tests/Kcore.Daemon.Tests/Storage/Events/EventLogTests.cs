@@ -19,7 +19,7 @@ public sealed class EventLogTests : IDisposable
         EventLog log = NewLog();
         _time.Advance(TimeSpan.FromTicks(12_345_678));
 
-        log.Add("NetworkCreated", "network 'prod' created", "a", "prod", ("type", "vxlan"), ("cidr", "10.88.0.0/24"));
+        log.Add(EventTypes.NetworkCreated, "network 'prod' created", "a", "prod", ("type", "vxlan"), ("cidr", "10.88.0.0/24"));
         await WrittenAsync(log, "NetworkCreated");
 
         EventInfo read = Assert.Single(log.Since(0, 10));
@@ -34,12 +34,12 @@ public sealed class EventLogTests : IDisposable
     public async Task Events_are_numbered_on_across_restarts_and_read_in_pages()
     {
         EventLog log = NewLog();
-        log.Add("One", "1");
-        log.Add("Two", "2");
+        log.Add(Named("One"), "1");
+        log.Add(Named("Two"), "2");
         await WrittenAsync(log, "Two");
         _test.Reopen();
         log = NewLog();
-        log.Add("Three", "3");
+        log.Add(Named("Three"), "3");
         await WrittenAsync(log, "Three");
 
         Assert.Equal([1L, 2L], log.Since(0, 2).Select(e => e.Sequence));
@@ -51,10 +51,10 @@ public sealed class EventLogTests : IDisposable
     public async Task The_latest_events_are_read_also_those_of_one_VM()
     {
         EventLog log = NewLog();
-        log.Add("VmStarted", "VM web runs", details: ("vm", "web"));
-        log.Add("VmStarted", "VM web-01 runs", details: ("vm", "web-01"));
-        log.Add("VmStopped", "VM web was shut down", details: ("vm", "web"));
-        log.Add("NodeDrained", "node a takes no new NICs");
+        log.Add(EventTypes.VmStarted, "VM web runs", details: ("vm", "web"));
+        log.Add(EventTypes.VmStarted, "VM web-01 runs", details: ("vm", "web-01"));
+        log.Add(EventTypes.VmStopped, "VM web was shut down", details: ("vm", "web"));
+        log.Add(EventTypes.NodeDrained, "node a takes no new NICs");
         await WrittenAsync(log, "NodeDrained");
 
         Assert.Equal([4L, 3L], log.Last(2, vm: null).Select(e => e.Sequence));
@@ -71,7 +71,7 @@ public sealed class EventLogTests : IDisposable
             c, "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < $0) INSERT INTO event (body) SELECT $1 FROM n", (long)Old, body));
         EventLog log = NewLog();
 
-        log.Add("New", "new");
+        log.Add(Named("New"), "new");
         await WrittenAsync(log, "New");
 
         List<EventInfo> all = log.Since(0, int.MaxValue);
@@ -85,13 +85,13 @@ public sealed class EventLogTests : IDisposable
     {
         EventLog log = NewLog();
         _test.Database.Write(c => SqlStatement.Run(c, "ALTER TABLE event RENAME TO hidden"));
-        log.Add("Lost", "lost");
+        log.Add(Named("Lost"), "lost");
         using var stop = new CancellationTokenSource();
         Task running = log.RunAsync(stop.Token);
         Assert.False(running.IsFaulted);
 
         _test.Database.Write(c => SqlStatement.Run(c, "ALTER TABLE hidden RENAME TO event"));
-        log.Add("Kept", "kept");
+        log.Add(Named("Kept"), "kept");
         await log.Latest.WhenAsync(t => t == "Kept", stop.Token).WaitAsync(TimeSpan.FromSeconds(30));
         Assert.Equal("Kept", log.Since(0, 10)[^1].Type);
 
@@ -105,11 +105,11 @@ public sealed class EventLogTests : IDisposable
         EventLog log = NewLog();
         using var stop = new CancellationTokenSource();
         long commits = _test.Database.Commits;
-        log.AddRoutine("First", "1", "b");
+        log.AddRoutine(Named("First"), "1", "b");
         Task running = log.RunAsync(stop.Token);
         foreach (int number in Enumerable.Range(0, 49))
         {
-            log.AddRoutine("MemberJoined", $"{number}", "b");
+            log.AddRoutine(EventTypes.MemberJoined, $"{number}", "b");
         }
 
         Assert.Equal(commits, _test.Database.Commits);
@@ -118,11 +118,11 @@ public sealed class EventLogTests : IDisposable
 
         using (log.Follow())
         {
-            log.AddRoutine("Followed", "f", "b");
+            log.AddRoutine(Named("Followed"), "f", "b");
             await log.Latest.WhenAsync(t => t == "Followed", stop.Token).WaitAsync(Until.Patience);
         }
 
-        log.AddRoutine("Last", "l", "b");
+        log.AddRoutine(Named("Last"), "l", "b");
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);
         Assert.Equal("Last", NewLog().Last(1, vm: null)[0].Type);
@@ -140,4 +140,6 @@ public sealed class EventLogTests : IDisposable
     }
 
     private EventLog NewLog() => new(_test.Database, _time, "node-a", NullLogger.Instance);
+
+    private static EventType Named(string name) => new("Tests", "", name);
 }

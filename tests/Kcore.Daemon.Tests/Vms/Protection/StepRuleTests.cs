@@ -33,7 +33,7 @@ public sealed class StepRuleTests
     public void Each_step_is_a_finding_of_its_own_with_its_cause()
     {
         var details = ImmutableSortedDictionary<string, string>.Empty.Add("vm", "db");
-        var first = new EventInfo(0, _noon, AutomaticSteps.Taken, null, "node-a", null, "it moved, because of a cable", details);
+        var first = new EventInfo(0, _noon, "AutomaticStep", null, "node-a", null, "it moved, because of a cable", details);
 
         Finding[] found = [.. RecentEvents.Of([first, first with { Time = _noon.AddMinutes(20) }], _ => true)];
 

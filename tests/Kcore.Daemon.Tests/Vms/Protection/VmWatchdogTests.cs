@@ -85,7 +85,7 @@ public sealed class VmWatchdogTests : IAsyncLifetime
     /// <summary>Returns the types of the VM's events. They are stored in order, so a later one shows that none is missing.</summary>
     private async Task<string[]> EventsAsync()
     {
-        _node.Events.Add("End", "", null, null, ("vm", "other"));
+        _node.Events.Add(new("Tests", "", "End"), "", null, null, ("vm", "other"));
         await Until.SeenAsync("the events are stored", () => Task.FromResult(_node.Events.Last(1, "other").Count == 1 ? null : "not yet"));
         return [.. _node.Events.Last(10, Vm).Select(e => e.Type)];
     }
