@@ -37,6 +37,14 @@ internal static partial class FindingSentence
         return isComplete ? sentence : $"{sentence}.";
     }
 
+    /// <summary>
+    /// Removes the commands at the ends of clauses. Causes that <c>kctl describe</c> shows have them, and so do the texts of older nodes.
+    /// </summary>
+    public static string WithoutCommands(string text) => CommandAtEnd().Replace(text, "");
+
+    [GeneratedRegex("(: |; |, then )(kctl|systemctl|apt) [^;]*", RegexOptions.ExplicitCapture, Timeout.Infinite)]
+    private static partial Regex CommandAtEnd();
+
     /// <summary>Scripts search the text for these released codes.</summary>
     [GeneratedRegex("^(ClusterConflict|DriftFight|HostFirewallBlocks): ", RegexOptions.ExplicitCapture, Timeout.Infinite)]
     private static partial Regex LeadingCode();

@@ -38,7 +38,10 @@ internal static class FindingTitles
             .Replace("{name}", NameOf(same[0]), StringComparison.Ordinal);
     }
 
-    /// <summary>Returns each text once, as a sentence. It names its nodes unless all nodes of the title have it.</summary>
+    /// <summary>
+    /// Returns each text once, as a sentence. It names its nodes unless all nodes of the title have it. It keeps a command only if the
+    /// finding has no other one.
+    /// </summary>
     public static IEnumerable<string> DetailsOf(IReadOnlyList<FindingInfo> same)
     {
         int all = same.DistinctBy(f => f.Node).Count();
@@ -47,7 +50,8 @@ internal static class FindingTitles
                let nodes = text.Select(f => f.Node).OfType<string>().Distinct(StringComparer.Ordinal).ToArray()
                let isClear = nodes.Length == 0 || (nodes.Length == all && all <= NamesMax)
                    || same[0].KnownKind() is { NamesItsNode: true }
-               select FindingSentence.Of(text.Key, isClear ? null : Listed(nodes, most: 10 * NamesMax));
+               let clause = text.Any(f => f.Next is not null) ? FindingSentence.WithoutCommands(text.Key) : text.Key
+               select FindingSentence.Of(clause, isClear ? null : Listed(nodes, most: 10 * NamesMax));
     }
 
     /// <summary>The node that a finding is about, such as the other end of a tunnel.</summary>

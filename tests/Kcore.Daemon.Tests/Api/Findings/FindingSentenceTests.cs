@@ -23,6 +23,13 @@ public sealed partial class FindingSentenceTests
     public void A_text_becomes_a_sentence_in_which_names_keep_their_case(string text, string sentence) =>
         Assert.Equal(sentence, FindingSentence.Of(text));
 
+    [Theory]
+    [InlineData("eth1 overlaps; choose another range: kctl cluster set transit-range 10.X.0.0/18", "eth1 overlaps; choose another range")]
+    [InlineData("set wireguardPort: 51821 in the file, then systemctl restart kcored", "set wireguardPort: 51821 in the file")]
+    [InlineData("it has no password; kctl set schedule a --password-file FILE stores it; it waits", "it has no password; it waits")]
+    [InlineData("events cannot be stored, so kctl events lacks them", "events cannot be stored, so kctl events lacks them")]
+    public void A_stored_cause_loses_its_command(string text, string plain) => Assert.Equal(plain, FindingSentence.WithoutCommands(text));
+
     [Fact]
     public void The_nodes_precede_the_text() =>
         Assert.Equal("Node a: kbr-lan is changed back.", FindingSentence.Of("DriftFight: kbr-lan is changed back", "node a"));
