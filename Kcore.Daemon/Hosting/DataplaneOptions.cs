@@ -25,7 +25,7 @@ internal sealed class DataplaneOptions
     [Range(1, 65535, ErrorMessage = "dataplane.wireguardPort: 1 to 65535")]
     public int WireguardPort { get; set; } = 51820;
 
-    [Setting("The node creates the `nat` network `default`. The flag turns this off", Flag = "--no-default-network")]
+    [Setting("With the flag, or with `false`, the node creates no `nat` network `default`", Flag = "--no-default-network")]
     public bool DefaultNetwork { get; set; } = true;
 
     [Setting("The host may [forward between its NICs](networks.md#hosts-with-several-nics)")]

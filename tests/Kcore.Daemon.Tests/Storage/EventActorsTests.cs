@@ -17,7 +17,7 @@ public sealed class EventActorsTests
         Task<EventActor?> loop;
         using (actors.Begin(_root, "", []))
         {
-            Assert.Equal(_root, actors.Of("GroupCreated", null));
+            Assert.Equal(_root, actors.Of(EventTypes.GroupCreated, null));
             loop = LoopAsync();
         }
 
@@ -27,7 +27,7 @@ public sealed class EventActorsTests
         async Task<EventActor?> LoopAsync()
         {
             await later.Task;
-            return actors.Of("GroupCreated", null);
+            return actors.Of(EventTypes.GroupCreated, null);
         }
     }
 

@@ -94,7 +94,7 @@ public sealed class ShownUrlTests
         await bench.RunAsync($"{VmBench.CreateWords("shop-1", "a.raw")} --disk 16M --stopped");
         await bench.RunAsync(
             $"{VmBench.CreateWords("shop-2", Url)} --disk 16M --stopped --image-sha256 {sha256} --user-data {bench.PathOf("user-data")}");
-        bench.Services.GetRequiredService<EventLog>().Add("ImagePulled", Url, details: [("source", Url)]);
+        bench.Services.GetRequiredService<EventLog>().Add(EventTypes.ImagePulled, Url, details: [("source", Url)]);
         texts.Add((await root.SendAsync($"POST /v1/images {{'image':'{Url}'}}")).Text);
         texts.Add((await root.SendAsync($"POST /v1/images {{'image':'https://me:{Secret}#@127.0.0.1:1/a.raw'}}")).Text);
         Assert.Contains("%23", texts[^1], StringComparison.Ordinal);
