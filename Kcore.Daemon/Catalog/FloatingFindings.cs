@@ -60,6 +60,6 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
 
     private static bool IsAssignable(IPAddress address, Network network, CatalogView view) => network.Spec.IsTranslated
         ? GuestRange.Of(network.Spec).Contains(address)
-        : !network.Spec.Excluded.Ranges.Any(r => r.First <= Ipv4.ToNumber(address) && Ipv4.ToNumber(address) <= r.Last)
+        : !network.Spec.Excluded.Contains(address)
             && !(view.Origins.GetValueOrDefault(NodeId.Raft)?.Reserved ?? []).Any(l => l.Network == network.Uid && l.Address.Equals(address));
 }

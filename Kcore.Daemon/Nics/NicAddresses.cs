@@ -87,6 +87,11 @@ internal sealed class NicAddresses(LocalNode self, ICatalog catalog, AttachmentT
         {
             now.Require(Feature.AddressChanges, $"NIC '{nic.Name}' cannot get another address");
             NicService.CheckAddress(next, network, now.View);
+            if (network.Spec.Excluded.Contains(next))
+            {
+                throw Errors.Precondition($"{next} is excluded on network '{network.Name}'", Remedy.ListAddresses(network.Name));
+            }
+
             string? holder = HolderOf(next, network, set.Without(nic.Id), now)
                 ?? now.View.LeasesOf(network.Uid).FirstOrDefault(lease => IsOfOther(lease, next))?.NicName;
             if (holder is not null)

@@ -73,7 +73,7 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
             new UploadOrigin { CloneOf = Source });
 
         // The disks may be encrypted with a key in the TPM.
-        disks = disks with { Tpm = VmFromDisk.Optional(() => context.Client.GetTpm(Source)) };
+        disks = disks with { Tpm = VmFromDisk.Optional(() => context.Client.GetTpm(Source)), NeedsAddresses = true };
         var warnings = new ReceiptWarnings(context.Report);
         foreach (VmDeviceRequest device in original.Devices ?? [])
         {

@@ -22,6 +22,9 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
     /// <summary>Removes a VM that has the name and the addresses now. It is called when the disks have arrived.</summary>
     public Action? MakeWay { get; init; }
 
+    /// <summary>The user has named the addresses. Otherwise they are stored ones, and the VM gets others if they are taken.</summary>
+    public bool NeedsAddresses { get; init; }
+
     /// <summary>Asks the node whether it would create the VM.</summary>
     /// <param name="bytes">The data on each disk. Null if it is not known yet.</param>
     /// <exception cref="ProblemException">The node refuses.</exception>
@@ -83,13 +86,15 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
             {
                 return upload.Create(request);
             }
-            catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.AlreadyExists && (request.Nics ?? []).Any(n => n.Ip is not null))
+            catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.AlreadyExists && MayDropAddresses(request))
             {
                 context.Report.Warn($"VM '{request.Name}' gets a new address: {failure.Problem.Message}");
                 return upload.Create(request with { Nics = [.. request.Nics!.Value.Select(n => n with { Ip = null })] });
             }
         });
     }
+
+    private bool MayDropAddresses(CreateVmRequest request) => !NeedsAddresses && (request.Nics ?? []).Any(nic => nic.Ip is not null);
 
     private CreateVmRequest Checkable(CreateVmRequest request) => MakeWay is null ? request : StandIn(request);
 

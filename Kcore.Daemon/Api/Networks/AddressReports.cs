@@ -94,14 +94,17 @@ internal static class AddressReports
         NetworkAddresses addresses = Report(
             network,
             LocalUsage(network, now),
-            now.View.NicsOf(network.Uid).Where(n => n.Fact.Address is not null).Select(n => (n.Fact.Address!, new AddressLease(
-                n.Fact.Address!.ToString(),
-                n.Fact.Name,
-                now.NameOf(n.Node),
-                n.Node.ToString(),
-                DerivedNames.MacText(n.Fact.Mac),
-                IsMember(n.Node, now) ? "held" : "orphaned",
-                n.Fact.AttachmentId.ToString()))));
+            from nic in now.View.NicsOf(network.Uid)
+            from address in AddressesOf(nic.Fact)
+            let state = address.Equals(nic.Fact.Address) ? "held" : "reserved"
+            select (address, new AddressLease(
+                address.ToString(),
+                nic.Fact.Name,
+                now.NameOf(nic.Node),
+                nic.Node.ToString(),
+                DerivedNames.MacText(nic.Fact.Mac),
+                IsMember(nic.Node, now) ? state : "orphaned",
+                nic.Fact.AttachmentId.ToString())));
         return addresses with { DhcpRange = $"{range.First} - {range.Last}", Orphaned = addresses.Leases.Count(l => l.State == "orphaned") };
     }
 
@@ -109,9 +112,11 @@ internal static class AddressReports
     internal static PoolUsage LocalUsage(Network network, CatalogSnapshot now)
     {
         var range = GuestRange.Of(network.Spec);
-        HashSet<IPAddress> taken = [.. now.View.NicsOf(network.Uid).Select(n => n.Fact.Address).OfType<IPAddress>().Where(range.Contains)];
+        HashSet<IPAddress> taken = [.. now.View.NicsOf(network.Uid).SelectMany(n => AddressesOf(n.Fact)).Where(range.Contains)];
         return new PoolUsage(range.Size, taken.Count, range.Size - taken.Count, range.Free(taken)?.ToString());
     }
+
+    private static IEnumerable<IPAddress> AddressesOf(NicFact nic) => new[] { nic.Address, nic.NextAddress }.OfType<IPAddress>();
 
     private static NetworkAddresses Report(Network network, PoolUsage usage, IEnumerable<(IPAddress Address, AddressLease Lease)> leases) => new()
     {

@@ -72,6 +72,12 @@ internal sealed record AddressRanges
         }
     }
 
+    public bool Contains(IPAddress address)
+    {
+        uint number = Ipv4.ToNumber(address);
+        return Ranges.Any(range => range.First <= number && number <= range.Last);
+    }
+
     public bool Equals(AddressRanges? other) => other is not null && Ranges.AsSpan().SequenceEqual(other.Ranges.AsSpan());
 
     public override int GetHashCode() => Ranges.Length;

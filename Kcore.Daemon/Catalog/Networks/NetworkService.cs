@@ -92,7 +92,8 @@ internal sealed partial class NetworkService(
     private static Remedy Release(Network network, NodeId? place, CatalogSnapshot now)
     {
         HostedNic? nic = now.View.NicsOf(network.Uid).FirstOrDefault(n => place is null || n.Node == place);
-        LeaseFact? lease = now.View.Leases.Values.FirstOrDefault(l => l.Network == network.Uid && (l.Orphaned || l.IsReserved) && (place is null || l.Node == place));
+        LeaseFact? lease = now.View.Leases.Values.Where(l => l.Network == network.Uid && !l.IsNextAddress)
+            .FirstOrDefault(l => (l.Orphaned || l.IsReserved) && (place is null || l.Node == place));
         HostedVm? vm = nic is null ? null : now.View.Vms.FirstOrDefault(v => v.Node == nic.Node && v.Fact.Attachments.Contains(nic.Fact.AttachmentId));
         return vm is not null ? Remedy.ListVmsOn(network.Name)
             : nic is not null
@@ -111,7 +112,8 @@ internal sealed partial class NetworkService(
         .. now.View.NicsOf(network.Uid).Concat(now.View.Arriving.Values.Where(n => n.Fact.Network == network.Uid))
             .Where(n => place is null || n.Node == place)
             .Select(n => $"NIC {n.Fact.Name} on node {now.NameOf(n.Node)}")
-            .Concat(now.View.LeasesOf(network.Uid).Where(l => place is null || l.Node == place).Select(l => l.Orphaned
+            .Concat(now.View.LeasesOf(network.Uid).Where(l => !l.IsNextAddress)
+                .Where(l => place is null || l.Node == place).Select(l => l.Orphaned
                 ? $"orphaned {l.Address} of NIC {l.NicName}: {Remedy.Run($"kctl network release-orphans {network.Name}")}"
                 : l.IsReserved
                 ? $"reserved {l.Address} for NIC {l.NicName}: kctl unreserve nic {l.NicName} --network {network.Name}"

@@ -24,9 +24,18 @@ internal sealed class GuestAddresses(
     /// <param name="isOff">No hypervisor runs, and only the daemon can start one.</param>
     public async Task TurnAsync(VmRecord vm, bool isOff, CancellationToken token)
     {
-        bool isPaused = ReferenceEquals(vm, _failed) && time.GetElapsedTime(_failedAt) < RetryPause;
-        if (isPaused || !vm.Nics.Any(nic => IsDue(vm, nic, isOff)))
+        if (ReferenceEquals(vm, _failed) && time.GetElapsedTime(_failedAt) < RetryPause)
         {
+            return;
+        }
+
+        if (!vm.Nics.Any(nic => IsDue(vm, nic, isOff)))
+        {
+            if (local.Status.Current.AddressProblem is not null)
+            {
+                local.Report(s => s with { AddressProblem = null });
+            }
+
             return;
         }
 

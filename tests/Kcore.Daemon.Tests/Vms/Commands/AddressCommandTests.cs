@@ -44,6 +44,26 @@ public sealed class AddressCommandTests
     }
 
     [SkippableFact]
+    public async Task A_clone_is_refused_a_released_address_and_a_dry_run_an_excluded_one()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.RunAsync("create network tight --type vxlan --gateway-ip 10.213.78.1 --exclude 10.213.78.9 --wait");
+        await bench.CreateAsync("db", $"--ip {Old} --network tight --stopped");
+        await bench.RunAsync($"set vm db --network private --ip {New}");
+        await bench.RunAsync("set vm db --network tight --ip 10.213.78.77");
+        string manifest = (await bench.RunAsync("get vm db -o yaml")).Stdout;
+        string excluded = manifest.Replace("10.213.78.77", "10.213.78.9", StringComparison.Ordinal);
+        await File.WriteAllTextAsync(bench.PathOf("db.yaml"), excluded);
+
+        KctlResult clone = await bench.TryAsync($"clone vm db twin --ip {Old} --stopped");
+        KctlResult dryRun = await bench.TryAsync($"apply -f {bench.PathOf("db.yaml")} --dry-run");
+
+        Assert.NotEqual(0, clone.ExitCode);
+        Assert.Contains("was the address of NIC 'db'", clone.Stderr, StringComparison.Ordinal);
+        Assert.Contains("10.213.78.9 is excluded", dryRun.Stderr, StringComparison.Ordinal);
+    }
+
+    [SkippableFact]
     public async Task Changes_that_a_crash_has_interrupted_are_undone_or_completed()
     {
         await using VmBench bench = await VmBench.StartAsync();
