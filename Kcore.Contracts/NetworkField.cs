@@ -90,7 +90,6 @@ public sealed record NetworkField(string Member, string? Flag, NetworkFieldKind 
         {
             Placeholder = "LENGTH",
             Help = "routed: prefix length of the subnet of a node (default 24)",
-            SuggestedType = Routed,
         },
         new("externalIp", "--external-ip", Word, Nat | Bridge | Vxlan, Changeable)
         {

@@ -14,7 +14,8 @@ public sealed class BridgeNetfilterTests
         var pods = new RoutedIntent("pods", IPNetwork.Parse("10.244.0.0/16"), OutboundNat: true, HasSubnet: true, []);
 
         Assert.Empty(KernelReader.Advisories(devices, bridgedPasses: true, [pods]));
-        Assert.Contains("modprobe br_netfilter", Assert.Single(KernelReader.Advisories(devices, bridgedPasses: false, [pods])), StringComparison.Ordinal);
+        string advice = Assert.Single(KernelReader.Advisories(devices, bridgedPasses: false, [pods]));
+        Assert.Contains("load the kernel module br_netfilter", advice, StringComparison.Ordinal);
         Assert.Empty(KernelReader.Advisories(devices, bridgedPasses: false, []));
         Assert.StartsWith("bridged frames pass", Assert.Single(KernelReader.Advisories(devices, bridgedPasses: true, [])), StringComparison.Ordinal);
     }

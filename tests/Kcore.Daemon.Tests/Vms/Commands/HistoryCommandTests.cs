@@ -78,7 +78,7 @@ public sealed class HistoryCommandTests
         Assert.Equal(3, (await bench.TryAsync("cancel task node-a-000000x")).ExitCode);
         await Until.SeenAsync("the status names the VM", async () => (await bench.TryAsync("status")).Stdout is var status
             && status.Contains("warning: VMs still run in maintenance mode on node node-a\n", StringComparison.Ordinal)
-            && status.Contains("node node-a is in maintenance mode, but VMs still run on it: db", StringComparison.Ordinal)
+            && status.Contains("Node node-a is in maintenance mode, but VMs still run on it: db", StringComparison.Ordinal)
             ? null : status);
     }
 
