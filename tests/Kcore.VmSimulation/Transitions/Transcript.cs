@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Vms.Protection;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Qemu;
 
