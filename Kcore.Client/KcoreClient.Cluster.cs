@@ -40,6 +40,8 @@ public sealed partial class KcoreClient
 
     public Reply<JoinTokenReply> GetJoinToken() => Post(Routes.ClusterToken, [], Json.JoinTokenReply);
 
+    public Reply<ChangeReceipt> InviteHosts(InviteRequest request) => Post(Routes.ClusterInvitations, Body(request, Json.InviteRequest));
+
     public Reply<ChangeReceipt> JoinCluster(JoinClusterRequest request) => Post(Routes.ClusterJoin, Body(request, Json.JoinClusterRequest));
 
     public Reply<ImmutableArray<LanNeighbour>> ListNeighbours() => List(Routes.Neighbours, Json.ImmutableArrayLanNeighbour);

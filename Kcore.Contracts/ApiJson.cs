@@ -47,6 +47,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(RotateKeyRequest))]
 [JsonSerializable(typeof(JoinTokenReply))]
 [JsonSerializable(typeof(JoinClusterRequest))]
+[JsonSerializable(typeof(InviteRequest))]
 [JsonSerializable(typeof(ImmutableArray<LanNeighbour>))]
 [JsonSerializable(typeof(VersionInfo))]
 [JsonSerializable(typeof(CreateAccountRequest))]

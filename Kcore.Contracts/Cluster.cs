@@ -21,6 +21,9 @@ public sealed record ClusterReport
     /// <summary>The further networks between hosts, in the order of preference. Null if there are none.</summary>
     public ImmutableArray<ClusterLink>? Links { get; init; }
 
+    /// <summary>Null if the cluster does not use the mesh, and no change to it has failed.</summary>
+    public MeshInfo? Mesh { get; init; }
+
     /// <summary>Name of the leader. Null if no leader is known.</summary>
     public string? Leader { get; init; }
 
@@ -145,6 +148,9 @@ public sealed record ClusterSettingsRequest
 
     /// <summary>The subnets of further networks between hosts, with commas and in the order of preference, or <c>off</c>.</summary>
     public string? Links { get; init; }
+
+    /// <summary><c>on</c> lets the nodes reach each other through the mesh, and <c>off</c> ends that. The answer comes before the change ends.</summary>
+    public string? Mesh { get; init; }
 
     /// <summary>Default encryption of <c>vxlan</c> networks that are created from now on: <c>none</c> or <c>wireguard</c>.</summary>
     public string? Encryption { get; init; }

@@ -14,7 +14,7 @@ public sealed record JoinClusterRequest
 /// <summary>Why a node cannot join. It keeps asking, and joins when the cause is gone.</summary>
 /// <param name="Reason">
 /// <c>name-taken</c>, <c>version-too-old</c>, <c>behind-nat</c>, <c>unreachable</c>, <c>member-behind-nat</c>, <c>member-unreachable</c>,
-/// or <c>other</c> for a cause that may end by itself.
+/// <c>needs-mesh</c>, or <c>other</c> for a cause that may end by itself.
 /// </param>
 /// <param name="Text">The cause and its solution.</param>
 /// <param name="Member">The name of the member that was asked.</param>
@@ -34,6 +34,7 @@ public static class JoinReasons
     public const string Other = "other", NameTaken = "name-taken", VersionTooOld = "version-too-old";
     public const string BehindNat = "behind-nat", Unreachable = "unreachable";
     public const string MemberBehindNat = "member-behind-nat", MemberUnreachable = "member-unreachable";
+    public const string NeedsMesh = "needs-mesh";
 }
 
 /// <summary>A node that announces itself on the LAN. The announcement is not authenticated, so treat the values as hints.</summary>

@@ -60,6 +60,8 @@ public sealed partial record Remedy
 
     public static Remedy FinalizeRecovery => Kctl($"cluster recover-finalize").Button("Release the addresses", "finalizeRecovery");
 
+    public static Remedy TurnMeshOn => Kctl($"set cluster --mesh on");
+
     public static Remedy ServeHttps =>
         Kctl($"set cluster --https 8443").Button("Serve HTTPS on port 8443", "setCluster").Sending(("https", "8443"));
 

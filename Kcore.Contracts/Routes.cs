@@ -156,6 +156,7 @@ public static class Routes
     public const string RecentEvents = "/v1/events/recent";
     public const string ClusterKeys = "/v1/cluster/keys";
     public const string ClusterToken = "/v1/cluster/token";
+    public const string ClusterInvitations = "/v1/cluster/invitations";
     public const string ClusterJoin = "/v1/cluster/join";
     public const string Neighbours = "/v1/neighbours";
     public const string Usage = "/v1/usage";

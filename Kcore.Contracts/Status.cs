@@ -54,6 +54,9 @@ public sealed record StatusReport
 
     /// <summary>Why the latest attempt to join has failed. Null for a member, and from 0.3.0 and older.</summary>
     public JoinRefusalInfo? JoinRefusal { get; init; }
+
+    /// <inheritdoc cref="ClusterReport.Mesh"/>
+    public MeshInfo? Mesh { get; init; }
 }
 
 public sealed record VmCount(string State, int Count);

@@ -107,13 +107,24 @@ internal static class ClusterCommands
 
     private static Command Token(Func<ParseResult, Session> open)
     {
+        var invite = new Option<string?>("--invite")
+        {
+            Description = "a new host that cannot reach any member, such as a rented one. This node calls it for an hour",
+            HelpName = "HOST",
+        };
         var command = new CommandWithExamples(
             "token",
             "Print a token that lets other nodes join. It works for any number of nodes, until the cluster key is replaced (kctl cluster rotate-key). Keep it secret.",
             "kctl cluster token",
-            "kctl cluster token | ssh node-c kctl cluster join -");
-        return command.Does(open, (_, session) =>
+            "kctl cluster token --invite witness.example.org",
+            "kctl cluster token | ssh node-c kctl cluster join -") { invite };
+        return command.Does(open, (parsed, session) =>
         {
+            if (parsed.GetValue(invite) is not null)
+            {
+                session.Client.InviteHosts(new InviteRequest { Hosts = parsed.Required(invite) });
+            }
+
             Reply<JoinTokenReply> body = session.Client.GetJoinToken();
             session.Print(body, (output, reply) => output.WriteLine(Printable.Of(reply.Token)), reply => reply.Token);
         });

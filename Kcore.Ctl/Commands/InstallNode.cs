@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Net;
 using System.Text;
 using Kcore.Client;
 using Kcore.Contracts;
@@ -106,8 +107,16 @@ internal static class InstallNode
         Reply<StatusReport> body = AwaitMembership(session, joined);
         session.Print(
             body,
-            (output, status) => output.WriteLine(
-                Printable.Of($"node {status.Node} is {(IsWitness(status) ? "a witness " : "")}in cluster {status.ClusterId}, with {Others(status)}")),
+            (output, status) =>
+            {
+                string role = IsWitness(status) ? "a witness " : "";
+                output.WriteLine(Printable.Of($"node {status.Node} is {role}in cluster {status.ClusterId}, with {Others(status)}"));
+                if (status.Mesh is { State: MeshInfo.On })
+                {
+                    string verb = status.Mesh.ChangedForNode == true ? "has changed to the mesh for this node" : "uses the mesh";
+                    output.WriteLine($"the cluster {verb}: nodes reach each other through WireGuard at UDP port {status.Mesh.Port}");
+                }
+            },
             status => status.Node);
         return ExitCode.Done;
     }
@@ -217,7 +226,10 @@ internal static class InstallNode
         Surroundings around = session.Surroundings;
         StatusReport status = session.Client.GetStatus().Value;
         string token = session.Client.GetJoinToken().Value.Token;
-        string? hosts = settings.Hosts ?? status.Members.OrEmpty().FirstOrDefault(m => m.Id == status.NodeId)?.Address;
+
+        // Nobody outside reaches an address in the mesh, but the token then names members.
+        string? own = status.Mesh is { State: MeshInfo.On } ? null : status.Members.OrEmpty().FirstOrDefault(m => m.Id == status.NodeId)?.Address;
+        string? hosts = settings.Hosts ?? (own == IPAddress.Loopback.ToString() ? null : own);
 
         // A witness does not get the recommended programs for VMs and tunnels.
         string[] aptOptions = settings.IsWitness == true ? ["--no-install-recommends"] : [];
@@ -233,8 +245,10 @@ internal static class InstallNode
             Subscribe(session, shell, aptOptions);
         }
 
+        SshInvitation.Send(session, target);
+
         // The token is a secret, so it must not appear in the process list.
-        string options = $"{(hosts is null ? "" : $" --join {hosts}")}{(settings.DisableVxlan ? " --disable-vxlan" : "")}"
+        string options = $"{(hosts is null ? "" : $" --join {ShellWord.Of(hosts)}")}{(settings.DisableVxlan ? " --disable-vxlan" : "")}"
             + settings.IsWitness switch { true => " --witness", false => " --witness=false", null => "" }
             + (session.IsText ? "" : $" -o {session.Format.ToString().ToLowerInvariant()}");
         Run(around, "ssh", ["--", target, $"kctl node install --token -{options}"], new MemoryStream(Encoding.ASCII.GetBytes(token + "\n")));

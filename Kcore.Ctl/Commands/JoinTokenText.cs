@@ -1,13 +1,11 @@
 using System.Text;
+using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;
 
 /// <summary>Reads a join token. Terminals and mail programs break it into several lines or words, so blanks and line breaks inside it are ignored.</summary>
 internal static class JoinTokenText
 {
-    /// <summary>Length of a complete token. Input from a terminal does not end by itself, so reading stops here. The daemon validates the token.</summary>
-    private const int Length = 97;
-
     /// <param name="words">The words of the command line. A single <c>-</c> stands for standard input.</param>
     public static string Read(Surroundings surroundings, string[] words)
     {
@@ -18,8 +16,19 @@ internal static class JoinTokenText
 
         using var reader = new StreamReader(surroundings.Input());
         var token = new StringBuilder();
-        while (token.Length < Length && reader.Read() is var next && next >= 0)
+
+        // Input from a terminal does not end by itself, so reading stops at the end of the token. The daemon validates it.
+        for (int next = reader.Read(); next >= 0 && token.Length < JoinTokenFormat.LengthMax; next = reader.Read())
         {
+            bool hasEndpoints = token.Length > JoinTokenFormat.KeyLength;
+            bool isComplete = hasEndpoints
+                ? token[^1] == JoinTokenFormat.EndpointsEnd
+                : token.Length == JoinTokenFormat.KeyLength && next != JoinTokenFormat.EndpointsStart;
+            if (isComplete)
+            {
+                break;
+            }
+
             if (!char.IsWhiteSpace((char)next))
             {
                 token.Append((char)next);

@@ -26,13 +26,19 @@ internal static class SetCluster
             Description = "a further network between hosts, such as a direct cable, or off; repeatable, in the order of preference",
             HelpName = "SUBNET",
         };
+        var mesh = new Option<string?>("--mesh")
+        {
+            Description = "on lets the nodes reach each other through WireGuard at one UDP port, also behind NAT. off is the reverse",
+            HelpName = "on|off",
+        };
         var command = new CommandWithExamples(
             "cluster",
-            "Give the cluster one address or further links, or serve the web UI and the API over HTTPS. "
+            "Give the cluster one address, further links or the mesh, or serve the web UI and the API over HTTPS. "
                 + "kctl cluster set has the settings for networks.",
             "kctl set cluster --https 8443 --url https://kcore.example.org",
             "kctl set cluster --address 192.168.40.50",
-            "kctl set cluster --link 10.99.0.0/24") { https, address, link, url };
+            "kctl set cluster --link 10.99.0.0/24",
+            "kctl set cluster --mesh on") { https, address, link, mesh, url };
         return command.Does(open, (parsed, session) =>
         {
             // The address comes first, because it is refused more often. Nothing has changed then.
@@ -48,6 +54,11 @@ internal static class SetCluster
                 changes.Add(("links", session.Client.SetCluster(new ClusterSettingsRequest { Links = string.Join(',', links) })));
             }
 
+            if (parsed.GetValue(mesh) is not null)
+            {
+                changes.Add(("mesh", SetMesh.Run(session, parsed.Required(mesh))));
+            }
+
             if (parsed.GetValue(url) is not null)
             {
                 changes.Add(("url", session.Client.SetCluster(new ClusterSettingsRequest { Url = parsed.Required(url) })));
@@ -60,7 +71,7 @@ internal static class SetCluster
 
             if (changes.Count == 0)
             {
-                throw CommandFailure.Invalid("--https, --address, --link or --url is required", parsed.HelpCommand());
+                throw CommandFailure.Invalid("--https, --address, --link, --mesh or --url is required", parsed.HelpCommand());
             }
 
             ClusterReport report = session.Client.GetCluster().Value;

@@ -29,6 +29,12 @@ internal static class ClusterText
             .Add("Source", report.Source == "leader" ? "the leader" : $"{report.Node} alone: the leader does not answer")
             .Add("Observers", observers.IsEmpty ? "(none)" : string.Join(", ", observers))
             .Add("Defaults", report.DefaultEncryption is { } encryption ? $"encryption {encryption} for new vxlan networks" : null);
+        if (report.Mesh is not null)
+        {
+            labels.Add("Mesh", report.Mesh.State == MeshInfo.Off ? MeshInfo.Off : $"{report.Mesh.State}, UDP port {report.Mesh.Port}")
+                .Indent(report.Mesh.Problem is null ? [] : [report.Mesh.Problem]);
+        }
+
         if (report.TransitRange is { } range)
         {
             labels.Add("Transit", range);

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using System.Net;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
@@ -34,6 +35,9 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
 
     public string NameOf(NodeId node) =>
         Gossip.Members.Find(node)?.Name ?? View.Nodes.GetValueOrDefault(node)?.Name ?? View.Admissions.FirstOrDefault(a => a.Node == node)?.Name ?? node.Short;
+
+    /// <summary>The address at which the LAN reaches a member. In the mesh, it differs from the one that other nodes use.</summary>
+    public IPAddress HostAddressOf(Member member) => View.Nodes.GetValueOrDefault(member.Id)?.AddressBesideMesh ?? member.Endpoint.Address;
 
     public bool IsWitness(NodeId node) => View.Nodes.GetValueOrDefault(node) is { IsWitness: true };
 

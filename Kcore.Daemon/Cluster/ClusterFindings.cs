@@ -76,7 +76,7 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
                 .WithHint("kctl cluster token creates a token, and kctl cluster join TOKEN uses it");
         }
 
-        if (SilentMembers.Of(members, gossip.IsIsolated, underlay.Current.Advertised.Interface) is { } silence)
+        if (SilentMembers.Of(members, gossip.IsIsolated, underlay.Current.NodeDevice) is { } silence)
         {
             yield return silence;
         }

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Cryptography;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
@@ -23,9 +24,12 @@ internal sealed partial class NodeIdentity
     private const string DutyKey = "node.duty";
     private const string DepartureKey = "node.departure";
     private const string ResetKey = "node.reset";
+    private const string MeshKey = "mesh.address";
+    private const string EndpointsKey = "mesh.token";
     private const string MachineIdFile = "/etc/machine-id";
 
     private readonly MetaStore _meta;
+    private readonly Lock _storing = new();
     private int _departure;
 
     // Boxed, so that other threads read either value completely.
@@ -41,6 +45,7 @@ internal sealed partial class NodeIdentity
         MachineId = machine;
         Duties = new(new NodeDuty((Duty)(meta.Number(DutyKey) ?? 0)));
         _tokenCluster = meta.Id(TokenKey);
+        Mesh = new(StoredMesh.Parse(meta.Text(MeshKey), meta.Text(EndpointsKey)));
         _departure = (int)(meta.Number(DepartureKey) ?? 0);
         _cluster = meta.Id(ClusterKey) is { } cluster ? new ClusterRef(cluster, (uint)(meta.Number(EpochKey) ?? 1)) : null;
     }
@@ -95,6 +100,23 @@ internal sealed partial class NodeIdentity
         }
     }
 
+    /// <summary>Publishes <see cref="MeshAddress"/> and <see cref="TokenEndpoints"/>.</summary>
+    public Published<StoredMesh> Mesh { get; }
+
+    /// <summary>The address in the mesh that this member advertises. Null if it advertises that of its host.</summary>
+    public IPAddress? MeshAddress
+    {
+        get => Mesh.Current.Address;
+        set => Store(mesh => mesh with { Address = value });
+    }
+
+    /// <summary>The endpoints of members that the last token has named.</summary>
+    public ValueList<IPEndPoint> TokenEndpoints
+    {
+        get => Mesh.Current.TokenEndpoints;
+        set => Store(mesh => mesh with { TokenEndpoints = value });
+    }
+
     /// <summary>A node that was a member founds no cluster automatically, except after <see cref="LeaveCluster"/>.</summary>
     public bool WasEverMember => _meta.Number(EverKey) is > 0;
 
@@ -135,8 +157,10 @@ internal sealed partial class NodeIdentity
         return new NodeIdentity(meta, id, boot, ((ulong)boot << 32) | BitConverter.ToUInt32(bytes[16..]), machine);
     }
 
-    public void JoinCluster(ClusterRef cluster)
+    /// <param name="meshAddress">Null if the cluster does not use the mesh.</param>
+    public void JoinCluster(ClusterRef cluster, IPAddress? meshAddress = null)
     {
+        MeshAddress = meshAddress;
         _meta.Set((ClusterKey, cluster.Id), (EpochKey, (ulong)cluster.Epoch), (EverKey, 1UL));
         _cluster = cluster;
     }
@@ -188,7 +212,7 @@ internal sealed partial class NodeIdentity
             case ResetScope.JoinAnew:
                 List<string> contacts = meta.Contacts();
                 deleteFiles(false);
-                meta.StartAfresh((EverKey, 1UL), (TokenKey, meta.Id(TokenKey)));
+                meta.StartAfresh((EverKey, 1UL), (TokenKey, meta.Id(TokenKey)), (EndpointsKey, meta.Text(EndpointsKey)));
                 meta.SetContacts(contacts);
                 break;
             case var scope:
@@ -212,6 +236,7 @@ internal sealed partial class NodeIdentity
     {
         _meta.Set((ClusterKey, null), (EpochKey, null), (EverKey, TokenCluster is null ? 0UL : 1UL));
         _cluster = null;
+        MeshAddress = null;
     }
 
     public void RaiseBootEpoch(uint epoch)
@@ -224,6 +249,17 @@ internal sealed partial class NodeIdentity
     public void RememberContacts(IReadOnlyCollection<string> addresses) => _meta.SetContacts(addresses);
 
     public List<string> RememberedContacts() => _meta.Contacts();
+
+    private void Store(Func<StoredMesh, StoredMesh> change)
+    {
+        using Lock.Scope one = _storing.EnterScope();
+        StoredMesh next = change(Mesh.Current);
+        if (next != Mesh.Current)
+        {
+            _meta.Set((MeshKey, next.Address?.ToString()), (EndpointsKey, next.TokenEndpoints is [] ? null : string.Join(',', next.TokenEndpoints)));
+            Mesh.Replace(next);
+        }
+    }
 
     private static string ReadMachineId()
     {

@@ -78,7 +78,7 @@ internal sealed record DhcpServer(
         network.Gateway,
         network.PrefixLength,
         null,
-        network.Encrypted ? KernelFacts.EncryptedMtu(self.UnderlayMtu, self.Vtep) : KernelFacts.OverlayMtu(self.UnderlayMtu, self.Vtep),
+        self.GuestMtu(network.Encrypted),
         Reserved(network.LocalNics))
     {
         Prefix6 = network.Prefix6,

@@ -3,6 +3,7 @@ using System.Net;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Ledger.Replication;
@@ -265,6 +266,21 @@ internal sealed partial class ClusterLedger(
         {
             return JoinRefusal.Other(e.Problem.Message);
         }
+    }
+
+    public async Task<IPAddress?> AssignMeshAddressAsync(NodeId node, CancellationToken token)
+    {
+        try
+        {
+            await _proposals!.ProposeAsync(new LedgerCommand.JoinMesh(node), _patience, token);
+        }
+        catch (RefusedException)
+        {
+            return null;
+        }
+
+        CatalogSnapshot now = await _catalog!.Current.WhenAsync(facts => facts.View.Mesh.ContainsKey(node), _patience, time, token);
+        return now.View.Mesh.TryGetValue(node, out IPAddress? numbered) ? MeshAddresses.In(MeshAddresses.Range, numbered) : null;
     }
 
     /// <summary>

@@ -412,8 +412,8 @@ internal sealed partial class NicService(
     private static int MtuOf(NodeId node, Network? network, CatalogSnapshot now) =>
         !now.View.Nodes.TryGetValue(node, out NodeFact? host) ? 0
         : network is { IsOverlay: false } ? host.UnderlayMtu
-        : network is not null && IntentBuilder.IsEncrypted(network) ? KernelFacts.EncryptedMtu(PathMtu.Limit(host.UnderlayMtu, now.View), host.Vtep)
-        : KernelFacts.OverlayMtu(PathMtu.Limit(host.UnderlayMtu, now.View), host.Vtep);
+        : KernelFacts.GuestMtu(
+            PathMtu.Limit(host.UnderlayMtu, now.View), host.Vtep, network is not null && IntentBuilder.IsEncrypted(network), host.IsInMesh);
 
     private RefusedException NotHere(string name, string network)
     {

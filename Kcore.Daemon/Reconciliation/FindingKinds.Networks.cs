@@ -186,6 +186,25 @@ internal static partial class FindingKinds
         Advice = "Open the named UDP port, or `kctl cluster set path-mtu`",
     });
 
+    public static readonly FindingKind MeshDown = Declare(new("paths", "mesh-down", Severity.Failure)
+    {
+        Title = "the mesh is down on {nodes}",
+        Rank = 43,
+        Topic = FindingTopic.Nodes,
+        Meaning = "The node cannot set up the WireGuard device through which it reaches the others",
+        Advice = "The finding names the cause, such as a port that another WireGuard has",
+    });
+
+    public static readonly FindingKind NoMemberReachable = Declare(new("paths", "no-member-reachable", Severity.Failure)
+    {
+        Title = "{nodes} reaches no member",
+        Rank = 46,
+        Follows = Causes.Link,
+        Topic = FindingTopic.Nodes,
+        Meaning = "No member answers at its WireGuard port",
+        Advice = "Open the named UDP port on one host",
+    });
+
     public static readonly FindingKind TunnelsNotProbed = Declare(new("paths", "not-probed", Severity.Warning)
     {
         Title = "tunnels cannot be probed",

@@ -56,6 +56,8 @@ internal static class ApiRoom
             .AddSingleton<HttpsSetting>()
             .AddSingleton<ClusterAddressSetting>()
             .AddSingleton<LinkSetting>()
+            .AddSingleton<MeshSwitch>()
+            .AddSingleton<Invitations>()
             .AddSingleton<TargetNode>()
             .AddSingleton(Proxy)
             .AddSingleton<NetworkReports>()

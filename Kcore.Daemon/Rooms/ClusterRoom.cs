@@ -93,7 +93,7 @@ internal static class ClusterRoom
         DaemonOptions options = p.GetRequiredService<DaemonOptions>();
         return new UnderlayWatch(
             options.Node.Advertise,
-            LastAdvertised(p.GetRequiredService<CatalogStore>(), p.GetRequiredService<LocalNode>().Id),
+            LastAdvertised(p.GetRequiredService<CatalogStore>(), p.GetRequiredService<NodeIdentity>()),
             p.GetRequiredService<TimeProvider>(),
             p.GetRequiredService<ILogger>(),
             options.Dataplane.GatewayInterface,
@@ -107,14 +107,18 @@ internal static class ClusterRoom
     private static LinkDemands? DemandsOf(CatalogView view, NodeId self) =>
         view.Nodes.ContainsKey(self) ? new LinkDemands(ClusterLinks.Of(view), PathMtu.Of(view)) : null;
 
-    /// <summary>Returns the address that this node last advertised to the others. Null if it was never a member.</summary>
-    private static Underlay? LastAdvertised(CatalogStore store, NodeId self) =>
-        store.Find(self, FactKeys.Node) is { } entry && FactCodec.TryDecode(entry, out NodeFact? fact)
-            ? new Underlay(new AdvertisedAddress.Chosen(fact.Vtep, fact.UnderlayInterface, "this node has advertised it before"), fact.UnderlayMtu)
-            {
-                Links = fact.Links,
-            }
-            : null;
+    /// <summary>Returns the addresses that this node last advertised to the others.</summary>
+    private static Underlay LastAdvertised(CatalogStore store, NodeIdentity identity)
+    {
+        Underlay host = Underlay.None;
+        if (store.Find(identity.Id, FactKeys.Node) is { } entry && FactCodec.TryDecode(entry, out NodeFact? fact))
+        {
+            var address = new AdvertisedAddress.Chosen(fact.HostAddress, fact.UnderlayInterface, "this node has advertised it before");
+            host = new Underlay(address, fact.UnderlayMtu) { Links = fact.Links };
+        }
+
+        return identity.MeshAddress is null ? host : host with { Mesh = new MeshUse(identity.MeshAddress, IsAdvertised: true) };
+    }
 
     private static GossipReports Reports(IServiceProvider p)
     {

@@ -10,6 +10,8 @@ using Kcore.Daemon.Dataplane.HostBridges;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Links;
 using Kcore.Daemon.Dataplane.Mesh;
+using Kcore.Daemon.Dataplane.MeshPaths;
+using Kcore.Daemon.Dataplane.MeshRoles;
 using Kcore.Daemon.Dataplane.Paths;
 using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Daemon.Dhcp;
@@ -75,7 +77,18 @@ internal static class DataplaneRoom
         .AddUpkeep<CheckedSubnets>()
         .AddUpkeep<FirewallLoop>()
         .AddUpkeep<ReloadCheck>()
-        .AddUpkeep<MeshLoop>();
+        .AddMesh();
+
+    private static IServiceCollection AddMesh(this IServiceCollection services) => services
+        .AddSingleton(new Published<MeshTask>(MeshTask.Unknown))
+        .AddSingleton(new Published<WantedRoutes>(new WantedRoutes(IsKnown: false, Routes: null)))
+        .AddSingleton<IFindingSource, MeshFindings>()
+        .AddUpkeep<MeshLoop>()
+        .AddLoop<MeshPathLoop>((paths, token) => paths.RunAsync(token))
+        .AddUpkeep<MeshSeeds>()
+        .AddUpkeep<MeshRoleLoop>()
+        .AddUpkeep<MeshChangeLoop>()
+        .AddUpkeep<MeshFacts>();
 
     private static IServiceCollection AddHostBridges(this IServiceCollection services, NodeOptions options) => services
         .AddSingleton(new JsonRecordFile<HostBridge>(Path.Combine(options.DataDir, "host-bridge.json"), HostBridgeJson.Default.HostBridge))

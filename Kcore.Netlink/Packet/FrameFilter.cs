@@ -3,7 +3,6 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
-using Kcore.Netlink.Interop;
 
 namespace Kcore.Netlink.Packet;
 
@@ -16,8 +15,6 @@ public sealed class FrameFilter
     /// <summary>Frames are cut to this length, which is enough for a DHCP message of the usual maximum (RFC 2131, section 2).</summary>
     internal const int FrameBytes = 590;
 
-    /// <summary>SO_ATTACH_FILTER.</summary>
-    private const int AttachFilter = 26;
     private const ushort Word = 0x20, Half = 0x28, Octet = 0x30, JumpIfEqual = 0x15, Return = 0x06;
 
     /// <summary>The offset is SKF_AD_OFF + SKF_AD_VLAN_TAG_PRESENT.</summary>
@@ -68,17 +65,7 @@ public sealed class FrameFilter
             [.. icmp6, new(Octet, 54, AddressFrames.Advertisement), .. own]);
     }
 
-    internal unsafe void AttachTo(SafeSocketHandle handle)
-    {
-        fixed (Instruction* first = CollectionsMarshal.AsSpan(_program))
-        {
-            FilterProgram program = new((ushort)_program.Count, (nint)first);
-            if (LibC.SetOption(handle, LibC.SOL_SOCKET, AttachFilter, &program, (uint)sizeof(FilterProgram)) != 0)
-            {
-                throw NetlinkException.FromLastError("attach a filter to a packet socket");
-            }
-        }
-    }
+    internal void AttachTo(SafeSocketHandle handle) => SocketFilter.Attach(handle, CollectionsMarshal.AsSpan(_program));
 
     private static Test[] ArpTests(IPAddress ignored) =>
         [new(Half, 12, ArpFrame.EtherType), new(Word, 28, WordAt(ignored.GetAddressBytes(), 0), IsNegated: true)];
@@ -87,12 +74,4 @@ public sealed class FrameFilter
 
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Test(ushort Load, uint Offset, uint Value, bool IsNegated = false);
-
-    /// <summary><c>struct sock_filter</c>.</summary>
-    [StructLayout(LayoutKind.Sequential)]
-    private readonly record struct Instruction(ushort Code, byte IfTrue, byte IfFalse, uint Value);
-
-    /// <summary><c>struct sock_fprog</c>.</summary>
-    [StructLayout(LayoutKind.Sequential)]
-    private readonly record struct FilterProgram(ushort Length, nint Instructions);
 }

@@ -183,7 +183,7 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
         CatalogSnapshot now = catalog.Current.Current;
         return HttpsSetting.PortOf(now) is { } port
             && now.Gossip.Members.Find(self.Id) is { } member
-                ? $"{HttpsSetting.UrlOf(now, member.Endpoint.Address, port)}/login"
+                ? $"{HttpsSetting.UrlOf(now, now.HostAddressOf(member), port)}/login"
                 : throw Errors.Precondition("a user cannot log in, because HTTPS is off", Remedy.ServeHttps);
     }
 

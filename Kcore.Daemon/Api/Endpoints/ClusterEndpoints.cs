@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// <summary>The routes of the cluster as a whole: members, settings, keys, joining and recovery.</summary>
 internal sealed class ClusterEndpoints(
     ClusterReports cluster, NetworkService networks, AddressDecisions addresses, KeyReports keys, NodeDepartures departures, HttpsSetting https,
-    ClusterAddressSetting address, LinkSetting links) : IApiEndpoints
+    ClusterAddressSetting address, LinkSetting links, MeshSwitch mesh, Invitations invitations) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -25,6 +25,7 @@ internal sealed class ClusterEndpoints(
                 Https = https.Report(),
                 Address = address.Report(),
                 Links = links.Report(),
+                Mesh = mesh.Report(),
             }).Shows(Shown.All),
         Post<ClusterSettingsRequest, ChangeReceipt>(Admin, "/v1/cluster/settings", "setCluster", "Changes a setting of the cluster.")
             .Answers((call, request) => SetAsync(request, call.Caller, call.Token)),
@@ -38,6 +39,8 @@ internal sealed class ClusterEndpoints(
             .Answers((_, request) => keys.Rotate(request)),
         Post<JoinTokenReply>(Admin, "/v1/cluster/token", "getJoinToken", "Returns the token for another node, which contains the cluster key.")
             .Answers(_ => keys.Token()),
+        Post<InviteRequest, ChangeReceipt>(Admin, "/v1/cluster/invitations", "inviteHosts", "Calls hosts that are about to join, for an hour.")
+            .Answers((call, request) => invitations.InviteAsync(request, call.Token)),
         Post<JoinClusterRequest, ChangeReceipt>(Admin, "/v1/cluster/join", "joinCluster", "Moves this node into the cluster of a token.")
             .Answers((_, request) => keys.Join(request) is var receipt && departures.JoinAnew() ? receipt with { Verb = "joining" } : receipt),
         Get<ImmutableArray<LanNeighbour>>(Admin, "/v1/neighbours", "listNeighbours", "Lists the nodes on the LAN, also of other clusters.")
@@ -46,11 +49,12 @@ internal sealed class ClusterEndpoints(
 
     private Task<ChangeReceipt> SetAsync(ClusterSettingsRequest request, ApiCaller? caller, CancellationToken token) => request switch
     {
-        { Https: null, Address: null, Url: null, Links: null } => networks.SetAsync(request, token),
+        { Https: null, Address: null, Url: null, Links: null, Mesh: null } => networks.SetAsync(request, token),
         { Https: { } port } when request == new ClusterSettingsRequest { Https = port } => https.SetAsync(port, token),
         { Url: { } url } when request == new ClusterSettingsRequest { Url = url } => https.SetUrlAsync(url, token),
         { Address: { } text } when request == new ClusterSettingsRequest { Address = text } => address.SetAsync(text, caller, token),
         { Links: { } text } when request == new ClusterSettingsRequest { Links = text } => links.SetAsync(text, token),
+        { Mesh: { } text } when request == new ClusterSettingsRequest { Mesh = text } => mesh.SetAsync(text, token),
         _ => throw Errors.Invalid("the request has two settings", "each setting needs a request of its own"),
     };
 }

@@ -106,7 +106,7 @@ internal sealed class ClusterAddressSetting(
             from node in now.View.Nodes
             where caller?.ForwardedBy is null && node.Key != self.Id && !node.Value.IsWitness
             where now.Gossip.Members.Find(node.Key) is { Status: MemberStatus.Alive }
-            orderby BitOperations.Log2(Ipv4.ToNumber(node.Value.Vtep.MapToIPv4()) ^ Ipv4.ToNumber(address)), node.Key
+            orderby BitOperations.Log2(Ipv4.ToNumber(node.Value.HostAddress.MapToIPv4()) ^ Ipv4.ToNumber(address)), node.Key
             select node.Key;
         foreach (NodeId server in servers.Take(AskedMax))
         {

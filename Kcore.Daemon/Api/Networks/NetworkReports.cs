@@ -212,8 +212,8 @@ internal sealed class NetworkReports(
     /// <summary>The MTU that guests get; null if unknown. Of the devices on another node, only the MTU of its underlay is known.</summary>
     private int? Mtu(Network network, string? parent, Underlay link, CatalogSnapshot now) => network switch
     {
-        { Home: null } when IntentBuilder.IsEncrypted(network) => KernelFacts.EncryptedMtu(PathMtu.Limit(link.Mtu, now.View), link.Advertised.Address),
-        { Home: null } => KernelFacts.OverlayMtu(PathMtu.Limit(link.Mtu, now.View), link.Advertised.Address),
+        { Home: null } =>
+            KernelFacts.GuestMtu(PathMtu.Limit(link.Mtu, now.View), link.NodeAddress, IntentBuilder.IsEncrypted(network), link.IsInMesh),
         { Home: { } home } when home == self.Id => parent == link.Advertised.Interface ? link.Mtu : UnderlayWatch.MtuOf(parent!) ?? link.Mtu,
         { Home: { } home, Spec.Type: NetworkType.Nat } when now.View.Nodes.TryGetValue(home, out NodeFact? host) => host.UnderlayMtu,
         _ => null,

@@ -1,13 +1,31 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Dataplane.MeshRoles;
 
 namespace Kcore.Daemon.Api.Reports;
 
 /// <summary>Reports why this node cannot join.</summary>
 internal static class JoinReports
 {
-    public static JoinRefusalInfo? RefusalOf(ClusterState state)
+    /// <summary>A refusal because of the path does not count while the node may still join through the mesh.</summary>
+    public static JoinRefusalInfo? RefusalOf(ClusterState state, Entrance entrance, DateTimeOffset now)
+    {
+        JoinRefusalInfo? plain = RefusalOf(state);
+        return entrance.Step switch
+        {
+            EntranceStep.Refused when plain?.Translated is null => new JoinRefusalInfo(
+                JoinReasons.NeedsMesh,
+                $"it answers only at its WireGuard port, {entrance.Member!.Endpoint}. On a member, run: {Remedy.TurnMeshOn.Command}",
+                entrance.Member.From.Name,
+                now),
+            EntranceStep.Waiting or EntranceStep.Entering when plain?.Advertised is not null => null,
+            EntranceStep.Knocking when plain?.Translated is not null => null,
+            _ => plain,
+        };
+    }
+
+    private static JoinRefusalInfo? RefusalOf(ClusterState state)
     {
         if (state is not { Phase: not ClusterPhase.Member, Refused: { Refusal: var refusal } refused })
         {

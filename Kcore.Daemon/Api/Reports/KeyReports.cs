@@ -4,6 +4,7 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Gossip;
@@ -11,7 +12,9 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Api.Reports;
 
 /// <summary>Reports the cluster keys for <c>kctl cluster keys</c>, and starts the rotation of the key.</summary>
-internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys peers, ClusterLoop cluster, RingFingerprints fingerprints, CatalogHub catalog, LocalNode self)
+internal sealed class KeyReports(
+    KeyRequests requests, OwnKeys keys, PeerKeys peers, ClusterLoop cluster, RingFingerprints fingerprints, CatalogHub catalog,
+    LocalNode self, NodeIdentity identity, Invitations invitations)
 {
     public ClusterKeys Rotate(RotateKeyRequest request)
     {
@@ -38,7 +41,7 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
 
         try
         {
-            return new JoinTokenReply(new JoinToken(keys.Content.ActiveKey, own.Id).Print());
+            return new JoinTokenReply(new JoinToken(keys.Content.ActiveKey, own.Id) { Endpoints = invitations.Endpoints() }.Print());
         }
         catch (ObjectDisposedException)
         {
@@ -65,7 +68,13 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
         }
 
         bool there = cluster.State.Current.Cluster?.Id == joining.Cluster && keys.Content.Active == joining.Key.Secret.KeyId;
-        return requests.Join(joining) is { } refusal
+        KeyRefusal? refusal = requests.Join(joining);
+        if (refusal is null)
+        {
+            identity.TokenEndpoints = joining.Endpoints;
+        }
+
+        return refusal is not null
             ? throw Errors.Precondition(
                 $"this node does not take the key of another cluster: {refusal.Text}",
                 refusal.IsAtHome ? Forgetting() : Remedy.Run("kctl cluster keys"),

@@ -1,12 +1,14 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Findings;
+using Kcore.Daemon.Api.Networks;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Dataplane.MeshRoles;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Replication;
 using Kcore.Daemon.Reconciliation;
@@ -28,6 +30,8 @@ internal sealed class StatusReports(
     DataplaneReports kernel,
     AllFindings findings,
     BackupReports backups,
+    MeshRoleLoop role,
+    MeshSwitch mesh,
     TimeProvider time)
 {
     private static readonly TimeSpan DigestWait = TimeSpan.FromSeconds(30);
@@ -68,7 +72,8 @@ internal sealed class StatusReports(
             Next = FindingOrder.MostUrgent(all, self.Name)?.Next,
             Vms = [.. CountVms(now)],
             Schedules = backups.Status(),
-            JoinRefusal = JoinReports.RefusalOf(state),
+            JoinRefusal = JoinReports.RefusalOf(state, role.Entrance.Current, time.GetUtcNow()),
+            Mesh = mesh.Report(),
         };
     }
 

@@ -103,7 +103,7 @@ internal sealed class HttpsSetting(
         (string Name, IPAddress Address)[] nodes =
         [
             .. now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left).OrderBy(m => m.Name, StringComparer.Ordinal)
-                .Take(WebCertificate.NodesMax).Select(m => (m.Name, m.Endpoint.Address)),
+                .Take(WebCertificate.NodesMax).Select(m => (m.Name, now.HostAddressOf(m))),
         ];
         IPAddress[] addresses = [.. nodes.Select(n => n.Address).Append(ClusterAddress.Of(now.View)).OfType<IPAddress>()];
         string certificate = WebCertificate.ForSetting(

@@ -11,6 +11,10 @@ internal static partial class FactCodec
 
     private static AdvertisedFact Advertised(ref MapFields f, AdvertisedFact? v) => new(f.Flag(1, v?.IsIsolated), f.Flag(2, v?.IsLost));
 
+    private static MeshEndsFact MeshEnds(ref MapFields f, MeshEndsFact? v) => new(EndpointList.Field(ref f, 1, v?.Candidates));
+
+    private static MeshTestFact MeshTest(ref MapFields f, MeshTestFact? v) => new(f.Number(1, v?.Step), f.OptionalText(2, v?.Obstacle));
+
     private static LinkUse Use(ref MapFields f, LinkUse? v) => new(
         LinkSubnet(ref f, v?.Subnet),
         f.Flag(3, v?.IsInUse),

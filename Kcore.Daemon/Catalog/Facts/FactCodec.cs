@@ -34,6 +34,8 @@ internal static partial class FactCodec
         new FactType<HostBridgeFact>(FactKind.HostBridge, _ => FactKeys.HostBridge, HostBridge),
         new FactType<LinksFact>(FactKind.Links, _ => FactKeys.Links, Links),
         new FactType<AdvertisedFact>(FactKind.Advertised, _ => FactKeys.Advertised, Advertised),
+        new FactType<MeshEndsFact>(FactKind.MeshEnds, _ => FactKeys.MeshEnds, MeshEnds),
+        new FactType<MeshTestFact>(FactKind.MeshTest, _ => FactKeys.MeshTest, MeshTest),
         new FactType<ImageFact>(FactKind.Image, f => FactKeys.Image(f.Name), Image),
         new FactType<PoolFact>(FactKind.Pool, f => FactKeys.Pool(f.Network), Pool),
         new FactType<LeaseFact>(FactKind.Lease, f => FactKeys.Lease(f.AttachmentId), Lease),
@@ -108,11 +110,7 @@ internal static partial class FactCodec
             f.Flag(7, v?.Votes),
             f.OptionalId(12, v?.Store == 0 ? null : v?.Store) ?? 0,
             f.OptionalFlag(13, v?.Drained));
-        WireguardKey? key = f.Value(
-            16,
-            v?.Wireguard?.Key,
-            static (ref writer, value) => writer.WriteBinary(value.Bytes),
-            static (ref reader) => WireguardKey.TryFrom(reader.ReadBinary(WireguardKey.ByteCount)) ?? throw new WireFormatException("not a WireGuard key"));
+        WireguardKey? key = WireguardKey.Field(ref f, 16, v?.Wireguard?.Key);
         ushort port = (ushort)f.OptionalNumber(17, v?.Wireguard?.Port, ushort.MaxValue);
         return node with
         {
@@ -131,6 +129,7 @@ internal static partial class FactCodec
                     ? new IPAddress(bytes)
                     : throw new WireFormatException("not an IPv4 address")) ?? []]),
             Links = Maps(ref f, 30, v?.Links, LinkEnd.Max, End),
+            AddressBesideMesh = f.OptionalAddress(31, v?.AddressBesideMesh),
             Exposure = ExposureOf(ref f, v?.Exposure),
         };
     }

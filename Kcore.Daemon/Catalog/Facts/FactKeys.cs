@@ -14,6 +14,8 @@ internal static class FactKeys
     public const string HostBridge = "hb";
     public const string Links = "hl";
     public const string Advertised = "hv";
+    public const string MeshEnds = "he";
+    public const string MeshTest = "ht";
 
     public static string Participation(NetworkUid network) => "p" + Hex(network.Value);
 

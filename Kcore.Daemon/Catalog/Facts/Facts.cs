@@ -37,6 +37,8 @@ internal enum FactKind : ushort
     Links = 50,
     Image = 51,
     Advertised = 54,
+    MeshEnds = 55,
+    MeshTest = 56,
 
     /// <summary>The cluster keys that a node holds: <see cref="Cluster.Trust.KeyHolding"/>. The catalog ignores this kind.</summary>
     Keys = Cluster.Trust.KeyHolding.Kind,
@@ -78,6 +80,14 @@ internal sealed record NodeFact(
 
     /// <summary>The connections of the node to further networks between hosts.</summary>
     public ValueList<LinkEnd> Links { get; init; } = [];
+
+    /// <summary>The address of the host while <see cref="Vtep"/> is one in the mesh. Otherwise null.</summary>
+    public IPAddress? AddressBesideMesh { get; init; }
+
+    public bool IsInMesh => AddressBesideMesh is not null;
+
+    /// <summary>The address at which the LAN reaches the host. It is the loopback address if the host has no IPv4 address.</summary>
+    public IPAddress HostAddress => AddressBesideMesh ?? Vtep;
 
     /// <summary>Has no public NICs for versions that do not know them.</summary>
     public Exposure Exposure { get; init; } = Exposure.None;

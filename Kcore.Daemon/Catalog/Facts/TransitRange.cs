@@ -17,9 +17,9 @@ internal static class TransitRange
     /// </summary>
     public static IPNetwork Default { get; } = IPNetwork.Parse("198.19.192.0/18");
 
-    /// <summary>All ranges for benchmarks, for suggestions. The default comes first.</summary>
+    /// <summary>The ranges for benchmarks that the mesh does not need, for suggestions. The default comes first.</summary>
     public static IEnumerable<IPNetwork> Others() =>
-        Enumerable.Range(0, 8).Select(i => new IPNetwork(At(Default.BaseAddress, (uint)-(i << (32 - PrefixLength))), PrefixLength));
+        Enumerable.Range(0, 6).Select(i => new IPNetwork(At(Default.BaseAddress, (uint)-(i << (32 - PrefixLength))), PrefixLength));
 
     /// <summary>Parses a range such as 10.99.0.0/18. The address before the prefix length can be any address of the range.</summary>
     public static bool TryParse(string text, [NotNullWhen(true)] out IPNetwork? range)

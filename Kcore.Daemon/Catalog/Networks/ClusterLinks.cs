@@ -43,10 +43,10 @@ internal static class ClusterLinks
     /// <exception cref="RefusedException">FailedPrecondition: the cluster uses the subnet for something else.</exception>
     public static void Check(IPNetwork link, CatalogView view)
     {
-        if (view.Nodes.Values.Where(n => link.Contains(n.Vtep)).MinBy(n => n.Name, StringComparer.Ordinal) is { } node)
+        if (view.Nodes.Values.Where(n => link.Contains(n.HostAddress)).MinBy(n => n.Name, StringComparer.Ordinal) is { } node)
         {
             throw Errors.Precondition(
-                $"{link} contains {node.Vtep}, the advertised address of node {node.Name}",
+                $"{link} contains {node.HostAddress}, the advertised address of node {node.Name}",
                 Remedy.ListNodes,
                 "the advertised network is always the last link; name only further networks");
         }

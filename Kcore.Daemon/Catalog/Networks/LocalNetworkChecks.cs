@@ -2,6 +2,7 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Networks;
@@ -50,9 +51,14 @@ internal static class LocalNetworkChecks
 
         foreach (NodeFact node in now.View.Nodes.Values.OrderBy(n => n.Name, StringComparer.Ordinal))
         {
-            if (subnet.Contains(node.Vtep))
+            if (node.IsInMesh && HostSubnets.Overlap(subnet, MeshAddresses.Range))
             {
-                throw Overlaps(subnet, $"the tunnel address of node {node.Name}", new IPNetwork(node.Vtep, 32));
+                throw Overlaps(subnet, "the addresses of the nodes in the mesh", MeshAddresses.Range);
+            }
+
+            if (subnet.Contains(node.HostAddress))
+            {
+                throw Overlaps(subnet, $"the tunnel address of node {node.Name}", new IPNetwork(node.HostAddress, 32));
             }
         }
     }
@@ -66,7 +72,7 @@ internal static class LocalNetworkChecks
     /// <summary>The address of published ports: the configured one, otherwise the address of the node.</summary>
     public static IPAddress? ExternalOf(NetworkSpec spec, NodeId home, CatalogView view) =>
         spec.HasExternalIp ? spec.ExternalIp
-        : view.Nodes.TryGetValue(home, out NodeFact? host) ? host.Vtep
+        : view.Nodes.TryGetValue(home, out NodeFact? host) ? host.HostAddress
         : null;
 
     /// <summary>A device can be a port of only one bridge, and each VLAN id can exist only once on a device.</summary>

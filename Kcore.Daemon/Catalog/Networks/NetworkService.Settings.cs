@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
 
@@ -70,7 +71,9 @@ internal sealed partial class NetworkService
     private static (string Name, IPNetwork Taken)? UserOf(IPNetwork range, CatalogSnapshot now) =>
         MeshPool.Overlaps(range) ? ("the tunnel addresses of encrypted networks", MeshPool.Network)
         : now.View.AllNetworks.FirstOrDefault(n => n.Spec.Type != NetworkType.Bridge && HostSubnets.Overlap(n.Spec.Subnet, range)) is { } network ? ($"network '{network.Name}'", network.Spec.Subnet)
-        : now.View.Nodes.Values.FirstOrDefault(n => range.Contains(n.Vtep)) is { } node ? ($"the tunnel address of node {node.Name}", new IPNetwork(node.Vtep, 32))
+        : HostSubnets.Overlap(range, MeshAddresses.Range) && now.View.Nodes.Values.Any(n => n.IsInMesh) ? ("the mesh", MeshAddresses.Range)
+        : now.View.Nodes.Values.FirstOrDefault(n => range.Contains(n.HostAddress)) is { } node
+            ? ($"the tunnel address of node {node.Name}", new IPNetwork(node.HostAddress, 32))
         : null;
 
     private async Task<ChangeReceipt> SetAsync(Setting setting, CancellationToken token)

@@ -24,7 +24,7 @@ internal static class PortAddresses
 
     /// <summary>Returns the addresses of any node, as far as the catalog has them. It lacks those of IPv6.</summary>
     public static IEnumerable<IPAddress> Of(PublishRule rule, NetworkSpec spec, NodeId host, CatalogView view) =>
-        view.Nodes.TryGetValue(host, out NodeFact? node) ? Of(rule, spec, node.Vtep, [], node.CardAddresses, hasIpv6: false)
+        view.Nodes.TryGetValue(host, out NodeFact? node) ? Of(rule, spec, node.HostAddress, [], node.CardAddresses, hasIpv6: false)
         : spec.HasExternalIp ? [spec.ExternalIp!]
         : [];
 }

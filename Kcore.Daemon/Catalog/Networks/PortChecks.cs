@@ -47,7 +47,7 @@ internal static class PortChecks
 
                 bool udp = rule.Protocol == TransportProtocol.Udp;
                 if (now.Gossip.Members.Find(host) is { } member
-                    && Equals(external, member.Endpoint.Address)
+                    && Equals(external, now.HostAddressOf(member))
                     && (rule.Port == member.Endpoint.Port || (udp ? rule.Port == VxlanPort : rule.Port == member.RaftPort)))
                 {
                     throw InUse(ErrorCode.FailedPrecondition, rule, $"port {rule.Port}/{rule.ProtocolName} of {external} is Kcore's own");

@@ -14,9 +14,9 @@ internal static class LinkedAddress
         ImmutableArray<HostInterface> interfaces, string? advertise, ImmutableArray<PeerRoute> routes, Underlay last)
     {
         (IPAddress current, string name) = (last.Advertised.Address, last.Advertised.Interface);
-        if (last.Links is [] || !last.HasAddress || !string.IsNullOrEmpty(advertise))
+        if (last.Links is [] || !last.HasHostAddress || !string.IsNullOrEmpty(advertise))
         {
-            return AdvertisedAddress.Choose(interfaces, advertise, routes, last.HasAddress ? current : null);
+            return AdvertisedAddress.Choose(interfaces, advertise, routes, last.HasHostAddress ? current : null);
         }
 
         // Without the devices of the links, the routes through them do not count either.

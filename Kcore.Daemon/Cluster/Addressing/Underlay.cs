@@ -16,6 +16,18 @@ internal sealed record Underlay(AdvertisedAddress.Chosen Advertised, int Mtu)
     /// </summary>
     public ImmutableArray<IPAddress> Addresses6 { get; init; } = [];
 
+    /// <summary>Null while the mesh is not up.</summary>
+    public MeshUse? Mesh { get; init; }
+
+    /// <summary>True if other nodes reach this one through the mesh. <see cref="Advertised"/> is then only the address of the host.</summary>
+    public bool IsInMesh => Mesh is { IsAdvertised: true };
+
+    /// <summary>The address that other nodes use for gossip, the Raft log and tunnels.</summary>
+    public IPAddress NodeAddress => IsInMesh ? Mesh!.Address : Advertised.Address;
+
+    /// <summary>The device of <see cref="NodeAddress"/>.</summary>
+    public string NodeDevice => IsInMesh ? MeshAddresses.Device : Advertised.Interface;
+
     public HostCards Cards { get; init; } = HostCards.None;
 
     public Exposure Exposure { get; init; } = Exposure.None;
@@ -46,7 +58,9 @@ internal sealed record Underlay(AdvertisedAddress.Chosen Advertised, int Mtu)
     public (IPAddress Address, string Device)? DeadGateway { get; init; }
 
     /// <summary>False until the host has had an address. Without one, other nodes cannot answer, so this node does not contact them.</summary>
-    public bool HasAddress => Obstacle is null || !IPAddress.IsLoopback(Advertised.Address);
+    public bool HasAddress => IsInMesh || HasHostAddress;
+
+    public bool HasHostAddress => Obstacle is null || !IPAddress.IsLoopback(Advertised.Address);
 
     /// <summary>The devices that matter for links, also while they have no address.</summary>
     public IEnumerable<string> LinkedDevices => Links is [] ? [] : [Advertised.Interface, .. Links.Select(end => end.Device)];

@@ -72,7 +72,8 @@ internal sealed partial class UnderlayWatch : HostUpkeep
         _news ??= KernelNews.Open();
         PeerAddress[] others = [.. _peers().Take(LargeCluster.Above)];
         LinkDemands? demands = Demands();
-        if (_news.Take() || Current.Current.Obstacle is not null || Now - _lookedAt >= LongestPause || !others.SequenceEqual(_asked)
+        bool lacksAddress = Current.Current is { Obstacle: not null, IsInMesh: false };
+        if (_news.Take() || lacksAddress || Now - _lookedAt >= LongestPause || !others.SequenceEqual(_asked)
             || demands != _demands)
         {
             (_asked, _demands, _lookedAt) = (others, demands, Now);
@@ -83,14 +84,15 @@ internal sealed partial class UnderlayWatch : HostUpkeep
             Look(RenewGateway);
         }
 
-        read.Within(Current.Current.Obstacle is null ? Pace : PaceWithoutAddress);
+        read.Within(Current.Current is { Obstacle: null } or { IsInMesh: true } ? Pace : PaceWithoutAddress);
         return Task.CompletedTask;
     }
 
     /// <summary>Reasons why other nodes may not reach this one, and why this host does not reach external networks.</summary>
     internal static IEnumerable<Finding> Of(Underlay underlay)
     {
-        if (underlay.Obstacle is { } obstacle)
+        // The mesh needs no IPv4 address.
+        if (underlay is { Obstacle: { } obstacle } and not { IsInMesh: true, Cards.Addresses.All.IsEmpty: false })
         {
             yield return FindingKinds.AddressMissing.For($"this node waits for an address to advertise: {obstacle}");
         }
@@ -142,6 +144,13 @@ internal sealed partial class UnderlayWatch : HostUpkeep
     /// <param name="peers">Known and possible addresses of other nodes.</param>
     public void Look(IEnumerable<PeerAddress> peers) => Look(socket => Read(socket, Current.Current, peers));
 
+    /// <summary>Takes this node's part in the mesh. Thread-safe.</summary>
+    public void UseMesh(MeshUse? mesh)
+    {
+        using Lock.Scope one = _looking.EnterScope();
+        Take(Current.Current with { Mesh = mesh });
+    }
+
     private void Look(Func<RouteSocket, Underlay> read)
     {
         using Lock.Scope one = _looking.EnterScope();
@@ -164,11 +173,15 @@ internal sealed partial class UnderlayWatch : HostUpkeep
             return;
         }
 
-        if (now.Obstacle is { } obstacle)
+        if (now.IsInMesh && !now.NodeAddress.Equals(last.NodeAddress))
+        {
+            Log.Advertising(Logger, now.NodeAddress, now.NodeDevice, "the cluster uses the mesh");
+        }
+        else if (now.Obstacle is { } obstacle)
         {
             Log.NoAddress(Logger, obstacle);
         }
-        else if (now.Advertised != last.Advertised || last.Obstacle is not null)
+        else if (now.Advertised != last.Advertised || last.Obstacle is not null || last.IsInMesh != now.IsInMesh)
         {
             Log.Advertising(Logger, now.Advertised.Address, now.Advertised.Interface, now.Advertised.Reason);
         }
@@ -194,7 +207,8 @@ internal sealed partial class UnderlayWatch : HostUpkeep
     private Underlay Read(RouteSocket socket, Underlay last, IEnumerable<PeerAddress> peers)
     {
         IReadOnlyList<AddressInfo> addresses = socket.DumpAddresses();
-        ImmutableArray<PeerRoute> routes = HostInterfaceReader.ReadRoutes(socket, peers.OrderByDescending(p => p.Answers).Take(PeersMax));
+        ImmutableArray<PeerRoute> routes = HostInterfaceReader.ReadRoutes(
+            socket, last.IsInMesh ? [] : peers.OrderByDescending(p => p.Answers).Take(PeersMax));
 
         // The cards of a host that uses BGP can be without an address, and the address of the host is on the loopback device.
         LinkInfo[] links = HostInterfaceReader.Relevant(

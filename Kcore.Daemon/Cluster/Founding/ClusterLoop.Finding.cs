@@ -171,6 +171,7 @@ internal sealed partial class ClusterLoop
         TimeSpan begun = Now();
         List<Encounter> encounters = await _rendezvous.AskAsync(calls, OwnHello(), due, longestPause, begun, token);
         _rendezvous.Rest(begun, Now());
+        encounters.ForEach(NoteForMesh);
         return encounters;
     }
 

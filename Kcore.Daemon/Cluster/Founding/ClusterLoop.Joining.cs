@@ -22,6 +22,9 @@ internal sealed partial class ClusterLoop
     /// <summary>How long connections must fail before that is reported. It is longer than one attempt.</summary>
     private static readonly TimeSpan ConfirmedAfter = PeerConnector.ConnectLimit + TimeSpan.FromSeconds(2);
 
+    /// <summary>How long a new member waits for its final address in the mesh, so that gossip never knows the temporary one.</summary>
+    private static readonly TimeSpan AddressTimeout = TimeSpan.FromSeconds(5);
+
     private readonly JoinPaths _paths = new(parts.Connector, parts.Time);
 
     /// <summary>Clusters that refused this node. All members give the same answer, so the pause applies to all.</summary>
@@ -55,6 +58,12 @@ internal sealed partial class ClusterLoop
             return JoinReply.Refused(JoinRefusal.Other("this node is about to move to another cluster"));
         }
 
+        bool isInMesh = parts.Underlay.Current.IsInMesh;
+        if (request.IsInMesh != isInMesh)
+        {
+            return JoinReply.Refused(JoinRefusal.ForOtherMesh(request, isInMesh));
+        }
+
         JoinRefusal? refusal = await _paths.CheckNewNodeAsync(origin, request, token);
         refusal ??= await parts.Ledger.AdmitAsync(origin.Node, request, token);
         if (refusal is not null)
@@ -62,9 +71,18 @@ internal sealed partial class ClusterLoop
             return JoinReply.Refused(refusal);
         }
 
+        IPAddress? meshAddress = isInMesh ? await parts.Ledger.AssignMeshAddressAsync(origin.Node, token) : null;
+        if (isInMesh && meshAddress is null)
+        {
+            return JoinReply.Refused(JoinRefusal.Other("the Raft log has not assigned an address in the mesh yet"));
+        }
+
         // Admission can take a while. If this node has left the cluster meanwhile, the new node would be alone in it.
         return State.Current.Cluster == cluster
             ? new JoinReply(cluster, [.. View.Current.Members.Members.Where(m => m.IsActive).Select(m => m.Endpoint.ToString())], null)
+            {
+                MeshAddress = meshAddress,
+            }
             : JoinReply.Refused(JoinRefusal.Other("this node has just changed to another cluster"));
     }
 
@@ -86,7 +104,8 @@ internal sealed partial class ClusterLoop
     private async Task<ClusterRef?> TryJoinAsync(PeerCalls calls, Encounter member, ClusterRef wanted, CancellationToken token)
     {
         IPEndPoint contact = member.Endpoint;
-        if (!_refused.IsDue(wanted.Id, Now()) || !_unreached.IsDue(contact, Now()))
+        if (member.Hello.IsInMesh != parts.Underlay.Current.IsInMesh || !_refused.IsDue(wanted.Id, Now())
+            || !_unreached.IsDue(contact, Now()))
         {
             return null;
         }
@@ -95,7 +114,8 @@ internal sealed partial class ClusterLoop
         try
         {
             // A member that follows a recovery is not checked. It must learn what happened to its VMs, whatever its network is like.
-            JoinReply reply = parts.Identity.Cluster is null
+            // The probes of the mesh have checked both directions already.
+            JoinReply reply = parts.Identity.Cluster is null && !member.Hello.IsInMesh
                 ? await RequestAsNewNodeAsync(calls, member, token)
                 : await RequestAsync(calls, contact, advertised: null, token);
             if (reply.Cluster is not { } cluster)
@@ -108,10 +128,15 @@ internal sealed partial class ClusterLoop
             _unreached.RemoveFailed();
             _failingSince.Clear();
             parts.Identity.RememberContacts([contact.ToString(), .. reply.Contacts]);
-            parts.Identity.JoinCluster(cluster);
+            parts.Identity.JoinCluster(cluster, reply.MeshAddress);
             parts.Identity.TokenCluster = null;
             Log.Joined(_logger, cluster.Id, contact);
             Event(EventTypes.ClusterJoined, $"this node joined cluster {cluster.Id:x32}, epoch {cluster.Epoch}, through {contact}");
+            if (reply.MeshAddress is not null)
+            {
+                await parts.Underlay.WhenAsync(host => host.NodeAddress.Equals(reply.MeshAddress), AddressTimeout, parts.Time, token);
+            }
+
             return cluster;
         }
         catch (Exception e) when (e is IOException or WireFormatException)
@@ -142,7 +167,11 @@ internal sealed partial class ClusterLoop
 
     private async Task<JoinReply> RequestAsync(PeerCalls calls, IPEndPoint member, IPEndPoint? advertised, CancellationToken token)
     {
-        var request = new JoinRequest(parts.NodeName, parts.Ledger.NextStore, parts.Software) { Endpoint = advertised };
+        var request = new JoinRequest(parts.NodeName, parts.Ledger.NextStore, parts.Software)
+        {
+            Endpoint = advertised,
+            IsInMesh = parts.Underlay.Current.IsInMesh,
+        };
         (_, ReadOnlyMemory<byte> body) = await calls.CallAsync(
             member, StreamKind.Join, local => (request with { LocalAddress = local }).Encode(), token);
         return JoinReply.Decode(body);

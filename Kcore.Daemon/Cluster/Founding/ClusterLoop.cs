@@ -44,7 +44,10 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     private readonly ILogger _logger = parts.Logger;
     private readonly long _started = parts.Time.GetTimestamp();
     private readonly RingFingerprints _fingerprints = new(parts.Ring);
-    private readonly Rendezvous _rendezvous = new(parts.Connector, parts.Identity.Id, new RingFingerprints(parts.Ring), parts.Twins, new Random(RandomNumberGenerator.GetInt32(int.MaxValue)), parts.Logger);
+    private readonly Rendezvous _rendezvous = new(parts.Connector, parts.Identity.Id, new RingFingerprints(parts.Ring), parts.Twins, new Random(RandomNumberGenerator.GetInt32(int.MaxValue)), parts.Logger)
+    {
+        IsInMesh = () => parts.Underlay.Current.IsInMesh,
+    };
     private readonly Channel<Caller> _callers = Channel.CreateBounded<Caller>(
         new BoundedChannelOptions(256) { FullMode = BoundedChannelFullMode.DropOldest });
 
@@ -181,9 +184,9 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         {
             parts.Twins.Met(hello.Endpoint, hello.Name, hello.BootNonce);
         }
-        else if (!origin.IsTranslated(hello.LocalAddress))
+        else if (!origin.IsTranslated(hello.LocalAddress) && !(hello.IsInMesh && MeshAddresses.IsTemporary(hello.Endpoint.Address)))
         {
-            // The address of a sender behind NAT is useless here, and this node would greet it forever.
+            // An address behind NAT is useless here, and so is a temporary one in the mesh. This node would greet it forever.
             NoteCaller(hello);
         }
 
@@ -228,7 +231,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         }
     }
 
-    private IPEndPoint OwnEndpoint => new(parts.Underlay.Current.Advertised.Address, parts.Options.GossipPort);
+    private IPEndPoint OwnEndpoint => new(parts.Underlay.Current.NodeAddress, parts.Options.GossipPort);
 
     private HelloMessage OwnHello() => new(
         parts.NodeName,
@@ -242,6 +245,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         Moves = IsMoving,
         Target = parts.Identity.TokenCluster,
         Voters = parts.Ledger.VoterCount,
+        IsInMesh = parts.Underlay.Current.IsInMesh,
     };
 
     /// <summary>Ends this start if a new one is needed.</summary>
@@ -318,7 +322,11 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     {
         while (_callers.Reader.TryRead(out Caller? caller))
         {
-            if (caller.IsJoining)
+            if (caller.IsExpected)
+            {
+                _rendezvous.AddUrgent(caller.Endpoint);
+            }
+            else if (caller.IsJoining)
             {
                 _rendezvous.Expect(caller.Endpoint, Now());
             }
@@ -341,7 +349,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         OtherFingerprints = _fingerprints.Others,
     });
 
-    private sealed record Caller(IPEndPoint Endpoint, bool IsJoining);
+    private sealed record Caller(IPEndPoint Endpoint, bool IsJoining, bool IsExpected = false);
 
     private static partial class Log
     {

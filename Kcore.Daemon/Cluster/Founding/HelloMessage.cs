@@ -61,6 +61,9 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
     /// <summary>The sender's end of the connection. If the receiver sees another address, NAT is between them. Null up to 0.3.0.</summary>
     public IPAddress? LocalAddress { get; init; }
 
+    /// <summary>True if <see cref="Endpoint"/> is an address in the mesh.</summary>
+    public bool IsInMesh { get; init; }
+
     public Standing Standing => new(Cluster?.Id ?? 0, IsInUse: !Virgin, Voters, Moves && Virgin, Target);
 
     /// <summary>Whether the sender is in this cluster, or was in it until it dissolved.</summary>
@@ -88,6 +91,7 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
         Voters = (int)f.OptionalNumber(15, (ulong?)v?.Voters, int.MaxValue),
         Target = f.OptionalId(16, v?.Target),
         LocalAddress = f.OptionalAddress(17, v?.LocalAddress),
+        IsInMesh = f.OptionalFlag(18, v?.IsInMesh),
     };
 
     private static ImmutableArray<UInt128> Ids(ref MapFields f, ulong key, ImmutableArray<UInt128>? ids, int max) =>

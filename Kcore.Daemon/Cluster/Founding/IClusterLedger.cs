@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Founding;
@@ -55,6 +56,9 @@ internal interface IClusterLedger
 
     /// <summary>Asks the leader to admit a node. Returns null if it was admitted, otherwise the reason.</summary>
     Task<JoinRefusal?> AdmitAsync(NodeId node, JoinRequest request, CancellationToken token);
+
+    /// <summary>Returns the address in the mesh of an admitted node. Null if the log has not assigned one in time.</summary>
+    Task<IPAddress?> AssignMeshAddressAsync(NodeId node, CancellationToken token);
 
     /// <summary>Asks the leader to dissolve this cluster for the target. The log refuses if the cluster has allocated anything.</summary>
     Task DissolveAsync(UInt128 target, CancellationToken token);

@@ -19,6 +19,9 @@ internal sealed record JoinRequest(string Name, UInt128 Store, NodeSoftware Soft
     /// <inheritdoc cref="HelloMessage.LocalAddress"/>
     public IPAddress? LocalAddress { get; init; }
 
+    /// <summary>True if the sender is in the mesh.</summary>
+    public bool IsInMesh { get; init; }
+
     public ReadOnlyMemory<byte> Encode() => MapFields.Write(this, Fields);
 
     /// <exception cref="WireFormatException">The bytes are not a valid join request.</exception>
@@ -31,6 +34,7 @@ internal sealed record JoinRequest(string Name, UInt128 Store, NodeSoftware Soft
     {
         Endpoint = f.OptionalEndpoint(5, v?.Endpoint),
         LocalAddress = f.OptionalAddress(6, v?.LocalAddress),
+        IsInMesh = f.OptionalFlag(7, v?.IsInMesh),
     };
 }
 
@@ -39,6 +43,9 @@ internal sealed record JoinReply(ClusterRef? Cluster, ImmutableArray<string> Con
 {
     /// <summary>Maximum number of addresses, because the new node does not need more.</summary>
     private const int MaxContacts = 32;
+
+    /// <summary>The address that the new node must take in the mesh. Null if the cluster does not use it.</summary>
+    public IPAddress? MeshAddress { get; init; }
 
     public static JoinReply Refused(JoinRefusal refusal) => new(null, [], refusal);
 
@@ -50,7 +57,10 @@ internal sealed record JoinReply(ClusterRef? Cluster, ImmutableArray<string> Con
     private static JoinReply Fields(ref MapFields f, JoinReply? v) => new(
         f.Cluster(1, v?.Cluster),
         [.. f.List<string>(3, v?.Contacts.Take(MaxContacts).ToArray(), MaxContacts, static (ref writer, contact) => writer.WriteString(contact), static (ref reader) => reader.ReadString(64)) ?? []],
-        RefusalFields(ref f, v?.Refusal));
+        RefusalFields(ref f, v?.Refusal))
+    {
+        MeshAddress = f.OptionalAddress(8, v?.MeshAddress),
+    };
 
     /// <summary>Versions up to 0.3.0 write and read only the text.</summary>
     private static JoinRefusal? RefusalFields(ref MapFields f, JoinRefusal? v)

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Founding;
 
@@ -47,7 +46,7 @@ internal sealed class JoinPaths(PeerConnector connector, TimeProvider time)
         // A node in the member's own network can reach the advertised address, although it has asked the NAT router.
         bool isTranslated = member.Hello.LocalAddress is not null && !member.Hello.LocalAddress.Equals(contact.Address);
         bool isOutside = isTranslated && AddressScope.IsPublic(own) && !AddressScope.IsPublic(advertised.Address);
-        if (!isOutside && await TryOpenAsync(calls, advertised, member.Peer, token))
+        if (!isOutside && await calls.TryOpenAsync(advertised, member.Peer, token))
         {
             return null;
         }
@@ -63,7 +62,7 @@ internal sealed class JoinPaths(PeerConnector connector, TimeProvider time)
         {
             // Another machine may have this address in the member's network, so the node must prove its identity.
             using var calls = new PeerCalls(connector);
-            return await TryOpenAsync(calls, advertised, origin.Node, token);
+            return await calls.TryOpenAsync(advertised, origin.Node, token);
         }
 
         // The node has just proved its identity from this address. Its kernel accepts a connection even while the host is busy.
@@ -74,19 +73,6 @@ internal sealed class JoinPaths(PeerConnector connector, TimeProvider time)
             return true;
         }
         catch (Exception e) when (e is SocketException or IOException or OperationCanceledException && !token.IsCancellationRequested)
-        {
-            return false;
-        }
-    }
-
-    private static async Task<bool> TryOpenAsync(PeerCalls calls, IPEndPoint endpoint, NodeId expected, CancellationToken token)
-    {
-        try
-        {
-            await calls.OpenAsync(endpoint, expected, token);
-            return true;
-        }
-        catch (IOException)
         {
             return false;
         }

@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Contracts;
 
 namespace Kcore.Daemon.Cluster.Founding;
 
@@ -30,6 +31,9 @@ internal enum RefusalReason
 /// <param name="Text">The cause and its solution, for people. At most 512 bytes.</param>
 internal sealed record JoinRefusal(RefusalReason Reason, string Text)
 {
+    private const string UseMesh = "The mesh passes NAT, if the WireGuard port of one host is open (UDP 51820 by default). "
+        + "On a member, run: kctl set cluster --mesh on";
+
     /// <summary>The advertised address that cannot be used. Null if the reason is not an address.</summary>
     public IPAddress? Advertised { get; init; }
 
@@ -44,10 +48,15 @@ internal sealed record JoinRefusal(RefusalReason Reason, string Text)
 
     public static JoinRefusal Other(string text) => new(RefusalReason.Other, text);
 
+    /// <summary>Refuses a node that is outside of the cluster's mesh, or in one that the cluster has just left.</summary>
+    public static JoinRefusal ForOtherMesh(JoinRequest request, bool isInMesh) => isInMesh && request.Software.Level < Feature.Mesh.Level
+        ? new(RefusalReason.VersionTooOld, $"the cluster uses the mesh, and node {request.Name} {Feature.Mesh.Lack}; upgrade kcored there")
+        : Other("the cluster is changing to or from the mesh");
+
     public static JoinRefusal BehindNat(string node, IPAddress advertised, IPAddress translated) => new(
         RefusalReason.BehindNat,
         $"node {node} is behind NAT: it advertises {advertised}, but its connection arrives from {translated}. "
-            + "Connect the hosts by a VPN, and join by the member's address in it")
+            + UseMesh)
     {
         Advertised = advertised,
         Translated = translated,
@@ -65,7 +74,7 @@ internal sealed record JoinRefusal(RefusalReason Reason, string Text)
     public static JoinRefusal MemberBehindNat(string member, IPAddress advertised, IPAddress translated) => new(
         RefusalReason.MemberBehindNat,
         $"member {member} is behind NAT: it answers at {translated}, but advertises {advertised}, which this host cannot reach. "
-            + "Connect the hosts by a VPN, and join by the member's address in it")
+            + UseMesh)
     {
         Advertised = advertised,
         Translated = translated,

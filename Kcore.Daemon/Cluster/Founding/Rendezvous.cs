@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Contracts;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Discovery;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
@@ -79,6 +80,9 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
 
     public IReadOnlyCollection<Candidate> Candidates => _candidates.Values;
 
+    /// <summary>A node in the mesh greets only addresses in it, because it could not work with a node at another one.</summary>
+    public Func<bool> IsInMesh { get; init; } = () => false;
+
     private bool IsCrowded => LargeCluster.Is(_candidates.Count);
 
     /// <summary>The addresses of the candidates. A change creates a new object. Thread-safe.</summary>
@@ -91,6 +95,13 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     {
         Add(endpoint);
         _callers.Add(endpoint);
+    }
+
+    /// <summary>Like <see cref="AddCaller"/>, and ends the pause after earlier failures.</summary>
+    public void AddUrgent(IPEndPoint endpoint)
+    {
+        AddCaller(endpoint);
+        _candidates.GetValueOrDefault(endpoint)?.NextTry = TimeSpan.Zero;
     }
 
     /// <summary>Adds the address of a node that is about to join this cluster. It is greeted only if it does not arrive.</summary>
@@ -224,13 +235,16 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
         _restUntil = IsCrowded ? now + (rest < LongestRetry ? rest : LongestRetry) : TimeSpan.Zero;
     }
 
-    private static List<Candidate> Due(IEnumerable<Candidate> candidates, TimeSpan now) =>
-        [.. candidates.Where(c => c.NextTry <= now).OrderBy(c => c.NextTry).Take(AskedAtOnce)];
+    private bool IsDue(Candidate candidate, TimeSpan now) =>
+        candidate.NextTry <= now && (!IsInMesh() || MeshAddresses.Contains(candidate.Endpoint.Address));
+
+    private List<Candidate> Due(IEnumerable<Candidate> candidates, TimeSpan now) =>
+        [.. candidates.Where(c => IsDue(c, now)).OrderBy(c => c.NextTry).Take(AskedAtOnce)];
 
     /// <summary>Returns at most one candidate, and prefers one that announces a cluster. Those that announce none will call by themselves.</summary>
     private IEnumerable<Candidate> OneOfMany(IEnumerable<Candidate> candidates, TimeSpan now) => now < _restUntil
         ? []
-        : candidates.Where(c => c.NextTry <= now && c.Hint is not { ClusterId: null }).OrderBy(c => (c.Hint is null, c.NextTry, random.Next())).Take(1);
+        : candidates.Where(c => IsDue(c, now) && c.Hint is not { ClusterId: null }).OrderBy(c => (c.Hint is null, c.NextTry, random.Next())).Take(1);
 
     /// <summary>Sends a greeting to candidates and returns the answers. The pause before the next one grows up to <paramref name="longestPause"/>.</summary>
     public async Task<List<Encounter>> AskAsync(

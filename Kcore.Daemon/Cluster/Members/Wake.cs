@@ -17,7 +17,7 @@ internal sealed class Wake : IDisposable
     private const int Interrupted = 4;
 
     private readonly SafeFileHandle _event;
-    private readonly Poll[] _polls = new Poll[2];
+    private readonly Poll[] _polls = new Poll[3];
     private int _isSet;
 
     /// <exception cref="Win32Exception">The process has no free file descriptor.</exception>
@@ -54,10 +54,12 @@ internal sealed class Wake : IDisposable
     /// <summary>Waits until woken, until the time is over, or until the socket has data. Can also return early without a reason.</summary>
     /// <param name="atMost">The longest wait.</param>
     /// <param name="socket">Null to ignore the socket.</param>
-    public void Sleep(TimeSpan atMost, SafeHandle? socket = null)
+    /// <param name="second">A further socket, or null.</param>
+    public void Sleep(TimeSpan atMost, SafeHandle? socket = null, SafeHandle? second = null)
     {
         _polls[0] = new Poll { Descriptor = (int)_event.DangerousGetHandle(), Events = Readable };
         _polls[1] = new Poll { Descriptor = socket is null ? -1 : (int)socket.DangerousGetHandle(), Events = Readable };
+        _polls[2] = new Poll { Descriptor = second is null ? -1 : (int)second.DangerousGetHandle(), Events = Readable };
         var limit = new Time(Math.Max(0, Math.Min(atMost.Ticks, TimeSpan.TicksPerHour)));
         if (PPoll(_polls, (nuint)_polls.Length, in limit, IntPtr.Zero) < 0 && Marshal.GetLastPInvokeError() is var error and not Interrupted)
         {

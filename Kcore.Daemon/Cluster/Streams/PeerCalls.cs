@@ -56,6 +56,20 @@ internal sealed class PeerCalls(PeerConnector connector) : IDisposable
         _idle[endpoint] = opened;
     }
 
+    /// <summary>Like <see cref="OpenAsync"/>, but returns false instead of an exception.</summary>
+    public async Task<bool> TryOpenAsync(IPEndPoint endpoint, NodeId expected, CancellationToken token)
+    {
+        try
+        {
+            await OpenAsync(endpoint, expected, token);
+            return true;
+        }
+        catch (IOException)
+        {
+            return false;
+        }
+    }
+
     public void Dispose()
     {
         foreach (PeerStream stream in _opened)

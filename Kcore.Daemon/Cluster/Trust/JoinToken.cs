@@ -1,86 +1,67 @@
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
+using System.Net;
 using System.Security.Cryptography;
+using Kcore.Contracts;
 using Kcore.Gossip.Wire.Sealing;
 
 namespace Kcore.Daemon.Cluster.Trust;
 
 /// <summary>
-/// A cluster key as one line of text that an operator can copy. The format is <c>kcore1-</c> followed by lower-case base32 without padding (RFC
-/// 4648). The encoded bytes are generation (4), secret (32), cluster id (16) and the first 4 bytes of SHA-256 over these 52 bytes, all big-endian.
+/// A cluster key as one line of text that an operator can copy. <see cref="JoinTokenFormat"/> has the layout of the text. Each part is
+/// base32 of big-endian bytes, followed by the first 4 bytes of their SHA-256. The first part has generation (4), secret (32) and cluster
+/// id (16). The second has for each endpoint the length of its address (1), the address and the port (2).
 /// Anyone with the token can join, so it is as secret as the key.
 /// </summary>
 /// <param name="Key">The active key of the cluster.</param>
 /// <param name="Cluster">The cluster that the token is for. It lets a node detect a wrong token early.</param>
 internal sealed record JoinToken(RingKey Key, UInt128 Cluster)
 {
-    private const string Prefix = "kcore1-";
-    private const string Alphabet = "abcdefghijklmnopqrstuvwxyz234567";
-    private const int Body = 4 + ClusterSecret.Size + 16;
-    private const int Size = Body + 4;
-    private const int Characters = ((Size * 8) + 4) / 5;
+    public const int EndpointsMax = 5;
+
+    private const int Body = 4 + ClusterSecret.Size + 16, SumSize = 4;
+
+    /// <summary>The WireGuard ports of members that a new node may reach.</summary>
+    public ValueList<IPEndPoint> Endpoints { get; init; } = [];
 
     public string Print()
     {
-        Span<byte> bytes = stackalloc byte[Size];
+        Span<byte> bytes = stackalloc byte[Body];
         BinaryPrimitives.WriteUInt32BigEndian(bytes, Key.Generation);
         Key.Secret.CopyTo(bytes[4..]);
         BinaryPrimitives.WriteUInt128BigEndian(bytes[(4 + ClusterSecret.Size)..], Cluster);
-        CheckSum(bytes[..Body], bytes[Body..]);
-        Span<char> text = stackalloc char[Characters];
-        for (int i = 0; i < Characters; i++)
-        {
-            int value = 0;
-            for (int bit = i * 5; bit < (i * 5) + 5; bit++)
-            {
-                value = (value << 1) | (bit < Size * 8 ? (bytes[bit / 8] >> (7 - (bit % 8))) & 1 : 0);
-            }
-
-            text[i] = Alphabet[value];
-        }
-
+        string key = JoinTokenFormat.Prefix + Encode(bytes);
         CryptographicOperations.ZeroMemory(bytes);
-        return string.Concat(Prefix, text);
+        byte[] endpoints = [.. Endpoints.SelectMany(BytesOf)];
+        return endpoints is [] ? key : key + JoinTokenFormat.EndpointsStart + Encode(endpoints) + JoinTokenFormat.EndpointsEnd;
     }
 
     /// <summary>Parses a token. Returns false if it is incomplete or a character is wrong, because the checksum then differs.</summary>
     public static bool TryParse(string text, [NotNullWhen(true)] out JoinToken? token)
     {
         token = null;
-        string trimmed = text.Trim();
-        if (trimmed.Length != Prefix.Length + Characters || !trimmed.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase))
+        ReadOnlySpan<char> trimmed = text.AsSpan().Trim();
+        if (trimmed.Length is < JoinTokenFormat.KeyLength or > JoinTokenFormat.LengthMax
+            || !trimmed.StartsWith(JoinTokenFormat.Prefix, StringComparison.OrdinalIgnoreCase))
         {
             return false;
         }
 
-        Span<byte> bytes = stackalloc byte[Size + 1];
-        bytes.Clear();
-        for (int i = 0; i < Characters; i++)
+        byte[]? bytes = Decode(trimmed[JoinTokenFormat.Prefix.Length..JoinTokenFormat.KeyLength]);
+        ValueList<IPEndPoint>? endpoints = trimmed[JoinTokenFormat.KeyLength..] switch
         {
-            int value = Alphabet.IndexOf(char.ToLowerInvariant(trimmed[Prefix.Length + i]), StringComparison.Ordinal);
-            if (value < 0)
-            {
-                return false;
-            }
-
-            for (int bit = 0; bit < 5; bit++)
-            {
-                int at = (i * 5) + bit;
-                bytes[at / 8] |= (byte)(((value >> (4 - bit)) & 1) << (7 - (at % 8)));
-            }
-        }
-
-        Span<byte> sum = stackalloc byte[4];
-        CheckSum(bytes[..Body], sum);
-        uint generation = BinaryPrimitives.ReadUInt32BigEndian(bytes);
-        if (!sum.SequenceEqual(bytes[Body..Size]) || bytes[Size] != 0 || generation > KeyName.MaxGeneration)
+            [] => [],
+            [JoinTokenFormat.EndpointsStart, .. var part, JoinTokenFormat.EndpointsEnd] => EndpointsIn(Decode(part)),
+            _ => null,
+        };
+        uint generation = bytes is null ? uint.MaxValue : BinaryPrimitives.ReadUInt32BigEndian(bytes);
+        if (bytes is null || endpoints is null || generation > KeyName.MaxGeneration)
         {
             return false;
         }
 
-        token = new JoinToken(
-            new RingKey(generation, new ClusterSecret(bytes.Slice(4, ClusterSecret.Size)), RingKey.DefaultOverlap, null),
-            BinaryPrimitives.ReadUInt128BigEndian(bytes[(4 + ClusterSecret.Size)..]));
+        var key = new RingKey(generation, new ClusterSecret(bytes.AsSpan(4, ClusterSecret.Size)), RingKey.DefaultOverlap, null);
+        token = new JoinToken(key, BinaryPrimitives.ReadUInt128BigEndian(bytes.AsSpan(4 + ClusterSecret.Size))) { Endpoints = endpoints };
         CryptographicOperations.ZeroMemory(bytes);
         return true;
     }
@@ -88,10 +69,32 @@ internal sealed record JoinToken(RingKey Key, UInt128 Cluster)
     /// <summary>Omits the key, so that it cannot appear in a log.</summary>
     public override string ToString() => $"token for cluster {Cluster:x32}";
 
-    private static void CheckSum(ReadOnlySpan<byte> body, Span<byte> sum)
+    private static byte[] BytesOf(IPEndPoint endpoint)
     {
-        Span<byte> hash = stackalloc byte[32];
-        SHA256.HashData(body, hash);
-        hash[..4].CopyTo(sum);
+        byte[] address = endpoint.Address.GetAddressBytes();
+        return [(byte)address.Length, .. address, (byte)(endpoint.Port >> 8), (byte)endpoint.Port];
+    }
+
+    private static ValueList<IPEndPoint>? EndpointsIn(ReadOnlySpan<byte> bytes)
+    {
+        List<IPEndPoint> endpoints = [];
+        while (bytes is [4 or 16, ..] && bytes.Length >= bytes[0] + 3)
+        {
+            int length = bytes[0];
+            endpoints.Add(new IPEndPoint(new IPAddress(bytes.Slice(1, length)), BinaryPrimitives.ReadUInt16BigEndian(bytes[(1 + length)..])));
+            bytes = bytes[(length + 3)..];
+        }
+
+        return bytes.IsEmpty && endpoints is not [] ? [.. endpoints] : null;
+    }
+
+    private static string Encode(ReadOnlySpan<byte> body) => Base32.Encode([.. body, .. SHA256.HashData(body).AsSpan(0, SumSize)]);
+
+    private static byte[]? Decode(ReadOnlySpan<char> text)
+    {
+        byte[]? bytes = Base32.Decode(text);
+        bool isIntact = bytes is { Length: > SumSize }
+            && SHA256.HashData(bytes.AsSpan(..^SumSize)).AsSpan(0, SumSize).SequenceEqual(bytes.AsSpan(^SumSize));
+        return isIntact ? bytes![..^SumSize] : null;
     }
 }

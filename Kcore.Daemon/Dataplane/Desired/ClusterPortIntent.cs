@@ -38,7 +38,7 @@ internal sealed record ClusterPortIntent(PublishedPort Port, bool IsRelayed)
         {
             if (PortChecks.IsOpenOn(port.Rule, port.Network, intent.Self.Uid, now))
             {
-                return Array.Find(own, p => p.Key.Equals((intent.Self.Vtep, port.Rule.Protocol, port.Rule.Port))) is { } here
+                return Array.Find(own, p => p.Key.Equals((intent.Self.HostAddress, port.Rule.Protocol, port.Rule.Port))) is { } here
                     ? new ClusterPortIntent(here with { External = address }, IsRelayed: false)
                     : null;
             }
@@ -47,7 +47,7 @@ internal sealed record ClusterPortIntent(PublishedPort Port, bool IsRelayed)
                 from node in now.View.Nodes
                 where PortChecks.IsOpenOn(port.Rule, port.Network, node.Key, now)
                 orderby now.Gossip.Members.Find(node.Key) is not { Status: MemberStatus.Alive or MemberStatus.Suspect }, node.Key
-                select node.Value.Vtep;
+                select node.Value.HostAddress;
             return nodes.FirstOrDefault() is { } other
                 ? new ClusterPortIntent(new PublishedPort(address, port.Rule.Protocol, port.Rule.Port, other, port.Rule.Port), IsRelayed: true)
                 : null;

@@ -64,6 +64,18 @@ internal sealed record NodeIntent
     /// <summary>The device of the advertised address, which receives the packets of other nodes. Null if it is not known.</summary>
     public string? UnderlayInterface { get; init; }
 
+    /// <inheritdoc cref="Underlay.Mesh"/>
+    public MeshUse? Mesh { get; init; }
+
+    /// <inheritdoc cref="NodeFact.AddressBesideMesh"/>
+    public IPAddress? AddressBesideMesh { get; init; }
+
+    /// <inheritdoc cref="NodeFact.HostAddress"/>
+    public IPAddress HostAddress => AddressBesideMesh ?? Vtep;
+
+    /// <summary>The device of <see cref="HostAddress"/>. Null if it is not known.</summary>
+    public string? HostInterface { get => field ?? UnderlayInterface; init; }
+
     /// <summary>The further networks between hosts, in the order of preference.</summary>
     public ValueList<LinkEnd> Links { get; init; } = [];
 
@@ -99,6 +111,8 @@ internal sealed record NodeIntent
 
     /// <summary>The size of the largest tunnel packet in bytes. Overlays have 50 bytes less, or 70 with IPv6.</summary>
     public required int UnderlayMtu { get; init; }
+
+    public int GuestMtu(bool isEncrypted) => KernelFacts.GuestMtu(UnderlayMtu, Vtep, isEncrypted, isInMesh: Mesh is { IsAdvertised: true });
 
     /// <summary>True if <see cref="UnderlayMtu"/> comes from the setting of the cluster, and not from the card of this host.</summary>
     public bool HasPathMtu { get; init; }

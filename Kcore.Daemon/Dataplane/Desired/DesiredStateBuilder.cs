@@ -66,8 +66,8 @@ internal sealed partial class DesiredStateBuilder
             }
         }
 
-        _encryptedMtu = KernelFacts.EncryptedMtu(self.UnderlayMtu, self.Vtep);
-        _mtu = KernelFacts.OverlayMtu(self.UnderlayMtu, self.Vtep);
+        _encryptedMtu = self.GuestMtu(isEncrypted: true);
+        _mtu = self.GuestMtu(isEncrypted: false);
     }
 
     /// <param name="last">An earlier result. Its objects for unchanged overlays are used again.</param>
@@ -121,6 +121,11 @@ internal sealed partial class DesiredStateBuilder
         }
 
         networks.AddRange(intent.Self.Links is [] ? Array.Empty<WantedNetwork>() : [builder.AddLinks()]);
+        if (intent.Self.Mesh is not null)
+        {
+            networks.Add(builder.AddRelay());
+        }
+
         return new DesiredState
         {
             Of = intent,

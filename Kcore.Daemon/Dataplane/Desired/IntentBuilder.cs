@@ -62,10 +62,13 @@ internal sealed class IntentBuilder
         {
             Name = self.Name,
             Uid = self.Id,
-            Vtep = underlay.Advertised.Address,
-            UnderlayInterface = underlay.Advertised.Interface,
+            Vtep = underlay.NodeAddress,
+            UnderlayInterface = underlay.NodeDevice,
+            Mesh = underlay.Mesh,
+            AddressBesideMesh = underlay.IsInMesh ? underlay.Advertised.Address : null,
+            HostInterface = underlay.Advertised.Interface,
             Links = underlay.Links,
-            BesideUnderlay = underlay.Cards.BesideAdvertised,
+            BesideUnderlay = underlay.IsInMesh ? [] : underlay.Cards.BesideAdvertised,
             PublicNics = underlay.Exposure.PublicNics,
             EgressInterface = egress,
             MissingGateway = underlay.MissingGateway,
@@ -79,7 +82,7 @@ internal sealed class IntentBuilder
             ClusterPorts = (self.GossipPort, self.RaftPort),
             DeletionsHeldBack = deletionsHeldBack,
         };
-        var groups = GroupIntent.Of(view, self.Id, node.Vtep, attachments.All.Select(a => a.Name));
+        var groups = GroupIntent.Of(view, self.Id, node.HostAddress, attachments.All.Select(a => a.Name));
         bool sameGroups = groups.HasSameFilters(_groups);
         _groups = groups == _groups ? _groups : groups;
         _absent = [.. ways.Keys.Where(n => catalog.Gossip.Members.Find(n) is not { IsActive: true })];
@@ -228,7 +231,7 @@ internal sealed class IntentBuilder
 
         // Packets to the address of another node must reach that node, because a program there can have the port. A floating address belongs to no node.
         IPAddress own = underlay.Advertised.Address, external = PublishedPort.ExternalOf(spec, own);
-        bool isOfOther = !external.Equals(own) && catalog.View.Nodes.Any(n => n.Key != self && n.Value.Vtep.Equals(external));
+        bool isOfOther = !external.Equals(own) && catalog.View.Nodes.Any(n => n.Key != self && n.Value.HostAddress.Equals(external));
         ImmutableArray<PublishedPort> ports =
         [
             .. from rule in isOfOther ? [] : PortChecks.On(spec, self, catalog)
@@ -252,8 +255,8 @@ internal sealed class IntentBuilder
     /// <summary>Returns why guests cannot have IPv6 because of the MTU of the host, or null.</summary>
     private static string? ObstacleOf(NodeIntent node, bool isEncrypted)
     {
-        int mtu = isEncrypted ? KernelFacts.EncryptedMtu(node.UnderlayMtu, node.Vtep) : KernelFacts.OverlayMtu(node.UnderlayMtu, node.Vtep);
-        string cause = node.HasPathMtu ? "the path-mtu of the cluster" : $"the MTU of {node.UnderlayInterface}";
+        int mtu = node.GuestMtu(isEncrypted);
+        string cause = node.HasPathMtu ? "the path-mtu of the cluster" : $"the MTU of {node.HostInterface}";
         return mtu < Ipv6.MtuMin ? $"{cause} ({node.UnderlayMtu}) leaves {mtu} for guests, and IPv6 needs {Ipv6.MtuMin}" : null;
     }
 

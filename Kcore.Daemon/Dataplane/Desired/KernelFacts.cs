@@ -12,6 +12,9 @@ namespace Kcore.Daemon.Dataplane.Desired;
 /// <summary>Constants and derived values, such as MACs and MTUs. They are the same on every node, or stay the same on one node.</summary>
 internal static class KernelFacts
 {
+    /// <summary>The largest packet that the mesh sends as the underlay.</summary>
+    public const int InternetMtu = 1500;
+
     /// <summary>The VXLAN port assigned by IANA (RFC 7348 §5). The kernel's default is an older one.</summary>
     public const int VxlanPort = 4789;
 
@@ -52,12 +55,18 @@ internal static class KernelFacts
     public static int OverlayMtu(int underlayMtu, IPAddress vtep) =>
         Math.Max(MtuMin, underlayMtu - (vtep.AddressFamily == AddressFamily.InterNetworkV6 ? 70 : 50));
 
-    /// <summary>The MTU inside the mesh. It is smaller by the outer IP header (20 or 40 bytes), the UDP header (8) and WireGuard's own 32 bytes.</summary>
-    public static int MeshMtu(int underlayMtu, IPAddress vtep) =>
-        Math.Max(MtuMin, underlayMtu - (vtep.AddressFamily == AddressFamily.InterNetworkV6 ? 80 : 60));
+    /// <summary>
+    /// The MTU inside the mesh. It is smaller by the outer IP header (20 or 40 bytes), the UDP header (8) and WireGuard's own 32 bytes.
+    /// </summary>
+    /// <param name="isInMesh">If the mesh is the underlay, a path can change to IPv6 or to the internet at any time.</param>
+    public static int MeshMtu(int underlayMtu, IPAddress vtep, bool isInMesh) => isInMesh
+        ? Math.Max(MtuMin, Math.Min(underlayMtu, InternetMtu) - 80)
+        : Math.Max(MtuMin, underlayMtu - (vtep.AddressFamily == AddressFamily.InterNetworkV6 ? 80 : 60));
 
-    /// <summary>Like <see cref="OverlayMtu"/>, but inside the mesh, which uses IPv4 addresses.</summary>
-    public static int EncryptedMtu(int underlayMtu, IPAddress vtep) => OverlayMtu(MeshMtu(underlayMtu, vtep), IPAddress.Any);
+    /// <summary>The MTU of the guests of an overlay. The mesh uses IPv4 addresses inside.</summary>
+    public static int GuestMtu(int underlayMtu, IPAddress vtep, bool isEncrypted, bool isInMesh) => isEncrypted || isInMesh
+        ? OverlayMtu(MeshMtu(underlayMtu, vtep, isInMesh), IPAddress.Any)
+        : OverlayMtu(underlayMtu, vtep);
 
     /// <summary>Derives a locally administered unicast MAC from the input.</summary>
     private static PhysicalAddress Own(ReadOnlySpan<byte> input)

@@ -54,6 +54,9 @@ internal static partial class NftSkeleton
 
         /// <summary>The host has a public NIC, and there is an overlay.</summary>
         PublicNics = 8192,
+
+        /// <summary>The nodes reach each other through the mesh, or are about to.</summary>
+        Relay = 16384,
     }
 
     private static Uses UsesOf(IReadOnlyDictionary<string, ImmutableSortedSet<string>> elements)
@@ -64,6 +67,7 @@ internal static partial class NftSkeleton
             | (Has(ClusterPortIntent.Relayed) ? Uses.ClusterRelays : Uses.None)
             | (Has(MeshRerouting.Ports) ? Uses.Links : Uses.None)
             | (Has(PublicFilter.Nics) ? Uses.PublicNics : Uses.None)
+            | (Has(RelayFilter.Ports) ? Uses.Relay : Uses.None)
             | (Has(Isolated) ? Uses.Isolation : Uses.None)
             | ((Has(Published) || Has(Published6)) && Has(Tunnels) ? Uses.FarPorts : Uses.None)
             | (Has(GroupFilter.Filtered) || Has(OutgoingFilter.Limited) ? Uses.Groups : Uses.None)

@@ -277,6 +277,7 @@ internal static partial class NftSkeleton
         .. TrunkFilter.Sets,
         .. LanGuard.Sets,
         MeshRerouting.Set,
+        RelayFilter.Set,
     ];
 
     public static ImmutableArray<ChainDefinition> Chains { get; } =
@@ -288,6 +289,7 @@ internal static partial class NftSkeleton
         // These rules come before the general tunnel rules. Packets of encrypted networks are accepted only from the mesh, and the mesh carries nothing else.
         new(Inet, "mesh_in", "filter", "input", -20,
         [
+            RelayFilter.AcceptNodes,
             $"iifname \"{MeshIntent.Device}\" meta l4proto icmp accept",
             $"iifname \"{MeshIntent.Device}\" meta l4proto != udp drop",
             $"iifname \"{MeshIntent.Device}\" udp dport != 4789 drop",
@@ -313,8 +315,10 @@ internal static partial class NftSkeleton
             Rules6 = [.. _secretRoutes6, $"oifname \"{TransitIntent.Device}\" icmpv6 type {{ destination-unreachable, packet-too-big, time-exceeded, parameter-problem }} drop"],
         },
         MeshRerouting.Chain,
+        .. RelayFilter.Chains,
         new(Inet, "mesh_forward", "filter", "forward", -20,
         [
+            RelayFilter.AcceptRelayed,
             $"iifname \"{MeshIntent.Device}\" drop",
             $"oifname \"{MeshIntent.Device}\" drop",
             .. _secretRoutes,

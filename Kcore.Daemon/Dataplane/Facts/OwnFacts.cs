@@ -70,7 +70,7 @@ internal static class OwnFacts
     {
         var wanted = new Dictionary<string, LocalWrite>(StringComparer.Ordinal);
         Add(new NodeFact(
-            self.Name, underlay.Advertised.Address, self.VxlanDisabled, self.Version, underlay.Mtu, underlay.Advertised.Interface, votes, store,
+            self.Name, underlay.NodeAddress, self.VxlanDisabled, self.Version, underlay.Mtu, underlay.Advertised.Interface, votes, store,
             duty != Duty.Serving, divergedAt)
         {
             Wireguard = key is null ? null : new WireguardEndpoint(key, self.WireguardPort),
@@ -80,6 +80,7 @@ internal static class OwnFacts
             IsWitness = self.IsWitness,
             CardAddresses = underlay.Cards.Addresses.Ipv4(),
             Links = underlay.Links,
+            AddressBesideMesh = underlay.IsInMesh ? underlay.Advertised.Address : null,
             Exposure = underlay.Exposure,
         });
         foreach (Network network in catalog.View.AllNetworks.Where(n =>

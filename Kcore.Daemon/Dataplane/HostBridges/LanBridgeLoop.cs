@@ -206,7 +206,7 @@ internal sealed class LanBridgeLoop(
         bridge = bridge with { Iaid = HostBridgeMover.IaidOf(bridge.Card) ?? bridge.Iaid };
         records.Put(bridge);
         IEnumerable<Member> others = catalog.Current.Current.Gossip.Members.Members.Where(m => m.Id != self.Id && m.Status == MemberStatus.Alive);
-        switch (await trial.RunAsync(bridge, others.Select(m => m.Endpoint.Address), confirmWithin: null, token))
+        switch (await trial.RunAsync(bridge, others.Select(catalog.Current.Current.HostAddressOf), confirmWithin: null, token))
         {
             case null:
                 records.Put(bridge with { IsProven = true });

@@ -35,7 +35,7 @@ internal static class LinkReports
         IEnumerable<string> suggestions =
             from subnet in subnets
             where links.Count < LinkEnd.Max && subnet.PrefixLength is >= 8 and <= 31 && !links.Any(l => HostSubnets.Overlap(l, subnet))
-            where !now.View.Nodes.Values.Any(node => subnet.Contains(node.Vtep))
+            where !now.View.Nodes.Values.Any(node => subnet.Contains(node.HostAddress))
             from own in now.View.Nodes.GetValueOrDefault(self)?.CardAddresses.All.Where(subnet.Contains) ?? []
             from other in now.View.Nodes.Where(node => node.Key != self).Select(n => n.Value).OrderBy(n => n.Name, StringComparer.Ordinal)
             where other.CardAddresses.All.Any(address => subnet.Contains(address) && !address.Equals(own))

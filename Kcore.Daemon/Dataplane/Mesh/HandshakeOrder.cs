@@ -21,11 +21,13 @@ internal sealed class HandshakeOrder
     /// <summary>Returns the mesh with <see cref="MeshPeer.StartsFirst"/> set for the peers that still have their head start.</summary>
     public MeshIntent Apply(MeshIntent mesh, TimeSpan now)
     {
-        _knownSince = mesh.Peers.Select(p => p.Address).Distinct().ToDictionary(a => a, a => _knownSince.GetValueOrDefault(a, now));
+        _knownSince = mesh.Peers.Where(p => p.Endpoint is not null).Select(p => p.Address).Distinct()
+            .ToDictionary(a => a, a => _knownSince.GetValueOrDefault(a, now));
         return mesh with { Peers = [.. mesh.Peers.Select(p => StartsFirst(p.Address) ? p with { StartsFirst = true } : p)] };
 
         bool StartsFirst(IPAddress peer) =>
-            now - _knownSince[peer] < HeadStart && peer.GetAddressBytes().AsSpan().SequenceCompareTo(mesh.Address.GetAddressBytes()) > 0;
+            _knownSince.TryGetValue(peer, out TimeSpan since) && now - since < HeadStart
+            && peer.GetAddressBytes().AsSpan().SequenceCompareTo(mesh.Address.GetAddressBytes()) > 0;
     }
 
     /// <summary>Forgets all peers, after the mesh was removed.</summary>

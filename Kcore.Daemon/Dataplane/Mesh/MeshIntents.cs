@@ -16,18 +16,46 @@ internal static class MeshIntents
         AddressOf(self.Id, catalog.View) is { } own
             ? new MeshIntent(
                 own,
-                KernelFacts.MeshMtu(PathMtu.Limit(underlay.Mtu, catalog.View), underlay.Advertised.Address),
+                KernelFacts.MeshMtu(PathMtu.Limit(underlay.Mtu, catalog.View), underlay.NodeAddress, underlay.IsInMesh),
                 [
                     .. catalog.View.Nodes
                         .Where(n => n.Key != self.Id && !n.Value.VxlanDisabled && hasNotLeft(n.Key) && AddressOf(n.Key, catalog.View) is not null)
                         .OrderBy(n => n.Key)
                         .Select(n => new MeshPeer(
-                            n.Value.Name, n.Value.Wireguard!.Key, new IPEndPoint(n.Value.Vtep, n.Value.Wireguard.Port), catalog.View.Mesh[n.Key])),
+                            n.Value.Name, n.Value.Wireguard!.Key, new IPEndPoint(n.Value.HostAddress, n.Value.Wireguard.Port), catalog.View.Mesh[n.Key])),
                 ])
             {
                 ListenPort = self.WireguardPort,
             }
             : null;
+
+    /// <summary>Returns the device of a node that reaches the others through the mesh.</summary>
+    /// <param name="networks">Null while it is not known whether this node has encrypted networks.</param>
+    public static MeshIntent Of(MeshRoutes routes, DataplaneIntent? networks, Underlay underlay, ushort port)
+    {
+        IPAddress own = routes.Address;
+        IPAddress[] secret = networks?.Mesh is null ? [] : [networks.Mesh.Address];
+        int mtu = KernelFacts.MeshMtu(networks?.Self.UnderlayMtu ?? underlay.Mtu, underlay.NodeAddress, underlay.IsInMesh);
+        return new MeshIntent(own, mtu, [.. routes.Peers.Select(PeerOf)])
+        {
+            ListenPort = port,
+            IsUnderlay = true,
+            Further = [.. secret, .. routes.Relays.Select(relay => MeshAddresses.Via(relay, own))],
+            KeepsAddresses = !routes.IsSettled || networks?.Self.DeletionsHeldBack is not null,
+        };
+
+        // Every peer may relay for this node, and this node for every peer. So the allowed addresses never change.
+        MeshPeer PeerOf(MeshRoute peer) => new(peer.Node.Short, peer.Key, peer.Endpoint, peer.Address)
+        {
+            Choice = peer.Choice,
+            Further = MeshAddresses.IsTemporary(peer.Address) || MeshAddresses.IsTemporary(own) ? [] :
+            [
+                new IPNetwork(MeshAddresses.In(MeshPool.Network, peer.Address), 32),
+                new IPNetwork(MeshAddresses.Via(own, peer.Address), 32),
+                MeshAddresses.RangeOfRelay(peer.Address),
+            ],
+        };
+    }
 
     /// <summary>Returns the node's tunnel address inside the mesh. Null if it has no address or has not published a key.</summary>
     public static IPAddress? AddressOf(NodeId node, CatalogView view) =>

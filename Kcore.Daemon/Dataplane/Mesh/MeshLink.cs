@@ -1,4 +1,7 @@
+using System.Net;
 using System.Net.Sockets;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Observed;
@@ -65,23 +68,25 @@ internal sealed class MeshLink(RouteSocket socket)
             done.Add(change.Mtu is { } mtu ? $"mtu {seen.Mtu} -> {mtu}" : "mark");
         }
 
-        foreach (AddressInfo other in ours.Where(a => !IsWanted(a)))
+        InterfaceAddress[] wanted = [.. desired.Further.Prepend(desired.Address).Select(a => new InterfaceAddress(seen.Name, a, PrefixOf(a)))];
+        foreach (AddressInfo other in ours.Where(a => !wanted.Any(w => Is(a, w)) && !MayStay(a)))
         {
             batch.DeleteAddress(seen.Index, other.Address, other.PrefixLength);
             done.Add($"-{other.Address}");
         }
 
-        if (!ours.Any(IsWanted))
+        InterfaceAddress[] missing = [.. wanted.Where(w => !ours.Any(a => Is(a, w)))];
+        foreach (InterfaceAddress address in missing)
         {
-            batch.ReplaceAddress(seen.Index, desired.Address, Catalog.Facts.MeshPool.PrefixLength);
-            done.Add($"+{desired.Address}");
+            batch.ReplaceAddress(seen.Index, address.Local, address.PrefixLength);
+            done.Add($"+{address.Local}");
         }
-        else if (seen.IsUp)
+
+        if (seen.IsUp)
         {
-            InterfaceAddress own = new(seen.Name, desired.Address, Catalog.Facts.MeshPool.PrefixLength);
             IReadOnlyList<RouteInfo> routes =
                 [.. socket.DumpRoutes(AddressFamily.InterNetwork, RouteSpec.MainTable), .. socket.DumpRoutes(AddressFamily.InterNetwork, RouteSpec.LocalTable)];
-            foreach (AddressRoute route in AddressRoutes.Missing([(own, seen.Index)], routes))
+            foreach (AddressRoute route in AddressRoutes.Missing([.. wanted.Except(missing).Select(own => (own, seen.Index))], routes))
             {
                 batch.PrependRoute(route.Spec(seen.Index));
                 done.Add($"+route {route.Destination}");
@@ -101,9 +106,27 @@ internal sealed class MeshLink(RouteSocket socket)
 
         return done;
 
-        bool IsWanted(AddressInfo a) =>
-            a.Address.AddressFamily == AddressFamily.InterNetwork && a.Address.Equals(desired.Address) && a.PrefixLength == Catalog.Facts.MeshPool.PrefixLength;
+        // A second address in the range of the nodes would become the source of this node's packets.
+        bool MayStay(AddressInfo a) => desired.KeepsAddresses && !MeshAddresses.Contains(a.Address);
+
+        static bool Is(AddressInfo a, InterfaceAddress wanted) => a.Address.Equals(wanted.Local) && a.PrefixLength == wanted.PrefixLength;
     }
+
+    /// <summary>Lets the device forward the packets that this node relays. The kernel resets this with each change of ip_forward.</summary>
+    /// <exception cref="IOException">The setting cannot be written.</exception>
+    public static bool AllowRelaying()
+    {
+        const string Path = $"/proc/sys/net/ipv4/conf/{MeshIntent.Device}/forwarding";
+        bool isOff = File.ReadAllText(Path).Trim() == "0";
+        if (isOff)
+        {
+            File.WriteAllText(Path, "1");
+        }
+
+        return isOff;
+    }
+
+    private static int PrefixOf(IPAddress address) => MeshAddresses.Contains(address) ? MeshAddresses.Range.PrefixLength : MeshPool.PrefixLength;
 
     public void Delete(LinkInfo seen)
     {

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
 using System.Net;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Programs;
@@ -18,9 +20,12 @@ namespace Kcore.Daemon.Dataplane.Mesh;
 /// programs. Stopping the loop leaves the process and the device unchanged.
 /// </summary>
 internal sealed partial class MeshLoop(
+    LocalNode self,
     MeshKeys keys,
     IProgramSupervisor supervisor,
     Published<IntendedState> intended,
+    Published<WantedRoutes> routes,
+    Published<Underlay> underlay,
     Published<MeshStatus> status,
     HomeNamespace home,
     IDataplaneObserver observer,
@@ -43,7 +48,8 @@ internal sealed partial class MeshLoop(
 
     private readonly DeviceKeeper _keeper = new(supervisor, home, time, logger);
     private readonly MeshPort _port = new(keys.Directory, home, time);
-    private readonly Dictionary<WireguardKey, IPEndPoint> _told = [];
+    private readonly Dictionary<WireguardKey, MeshPeer> _told = [];
+    private readonly Dictionary<WireguardKey, IPEndPoint?> _endpoints = [];
     private readonly RepairThrottle _repairs = new();
     private readonly HandshakeOrder _order = new();
     private MadeDevice? _made;
@@ -56,15 +62,23 @@ internal sealed partial class MeshLoop(
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
         DataplaneIntent? intent = read.Read(intended).Intent;
+        WantedRoutes paths = read.Read(routes);
+        Underlay host = read.Read(underlay);
         MeshKeys.Holding holding = read.Read(keys.Current);
         read.Read(_keeper.Ends.Last);
+        if (!paths.IsKnown)
+        {
+            return;
+        }
+
+        MeshIntent? mesh = paths.Routes is null ? intent?.Mesh : MeshIntents.Of(paths.Routes, intent, host, self.WireguardPort);
         try
         {
-            if (intent?.Mesh is { } mesh)
+            if (mesh is not null)
             {
-                await KeepAsync(mesh, holding, token);
+                await KeepAsync(mesh, paths.Routes, holding, token);
             }
-            else if (intent is { Self.DeletionsHeldBack: null } && !intent.Overlays.Any(o => o.Encrypted))
+            else if (intent is null ? _settled is not null : intent.Self.DeletionsHeldBack is null && !intent.Overlays.Any(o => o.Encrypted))
             {
                 await RemoveAsync(token);
             }
@@ -72,13 +86,13 @@ internal sealed partial class MeshLoop(
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or NetlinkException or DataplaneException)
         {
             bool inUse = e is PortInUseException or NetlinkException { Errno: Errno.EADDRINUSE };
-            Failed(inUse && intent?.Mesh is { } wanted ? InUse(wanted.ListenPort, owner: null) : e.Message);
+            Failed(inUse && mesh is not null ? InUse(mesh.ListenPort, owner: null) : e.Message);
         }
 
-        read.Within(intent is { Mesh: null } && _settled is null && _keeper.IsIdle ? _fullLook : _look);
+        read.Within(mesh is null && _settled is null && _keeper.IsIdle ? _fullLook : _look);
     }
 
-    private async Task KeepAsync(MeshIntent mesh, MeshKeys.Holding holding, CancellationToken token)
+    private async Task KeepAsync(MeshIntent mesh, MeshRoutes? paths, MeshKeys.Holding holding, CancellationToken token)
     {
         if (holding.Key is not { } key)
         {
@@ -102,7 +116,16 @@ internal sealed partial class MeshLoop(
             Repaired($"link {MeshIntent.Device} {string.Join(", ", adjusted)}", Now);
         }
 
-        Publish(new MeshStatus(true, null, _handshakes));
+        if (mesh.IsUnderlay)
+        {
+            home.Run(MeshLink.AllowRelaying);
+        }
+
+        Publish(new MeshStatus(true, null, _handshakes)
+        {
+            Address = paths?.Address,
+            Peers = [.. paths?.Peers.Where(p => _endpoints.ContainsKey(p.Key)).Select(p => p with { Endpoint = _endpoints[p.Key] }) ?? []],
+        });
         if (fresh)
         {
             Log.Up(Logger, MeshIntent.Device, mesh.Address.ToString(), made.ToString());
@@ -128,7 +151,7 @@ internal sealed partial class MeshLoop(
         if (!change.IsEmpty)
         {
             await device.ChangeAsync(change, token);
-            if (!fresh && mesh.Equals(_settled) && key == _settledKey)
+            if (!fresh && mesh.Equals(_settled) && key == _settledKey && !FollowsHandshake(change))
             {
                 Repaired($"wireguard {MeshIntent.Device} {Describe(change)}", Now);
             }
@@ -139,18 +162,30 @@ internal sealed partial class MeshLoop(
         _told.Clear();
         foreach (MeshPeer peer in mesh.Peers)
         {
-            _told[peer.Key] = peer.Endpoint;
+            _told[peer.Key] = peer;
         }
 
         TimeSpan all = _perPeer * mesh.Peers.Length;
         _fullAt = Now + (all > _peersLook ? all : _peersLook);
         _handshakes = Handshakes(seen);
+        _endpoints.Clear();
+        foreach (WireguardPeerInfo peer in seen.Peers)
+        {
+            if (WireguardKey.TryFrom(peer.PublicKey.Span) is { } known)
+            {
+                _endpoints[known] = peer.Endpoint;
+            }
+        }
     }
 
     private static ImmutableDictionary<WireguardKey, DateTimeOffset> Handshakes(WireguardInfo seen) => seen.Peers
         .Where(p => p.LastHandshake is not null && WireguardKey.TryFrom(p.PublicKey.Span) is not null)
         .DistinctBy(p => WireguardKey.TryFrom(p.PublicKey.Span)!)
         .ToImmutableDictionary(p => WireguardKey.TryFrom(p.PublicKey.Span)!, p => p.LastHandshake!.Value);
+
+    /// <summary>A peer that has called first has given the device its endpoint, so completing that peer is no repair.</summary>
+    private bool FollowsHandshake(WireguardChange change) => change is { PrivateKey: null, ListenPort: null }
+        && change.Peers.All(p => WireguardKey.TryFrom(p.PublicKey.Span) is { } key && _told.GetValueOrDefault(key) is { Endpoint: null });
 
     private static string Describe(WireguardChange change) => change switch
     {
@@ -197,7 +232,8 @@ internal sealed partial class MeshLoop(
     private void Publish(MeshStatus next)
     {
         MeshStatus before = status.Current;
-        if (before.IsUp != next.IsUp || before.Failure != next.Failure || before.Handshakes.Count != next.Handshakes.Count
+        if (before.IsUp != next.IsUp || before.Failure != next.Failure || !Equals(before.Address, next.Address)
+            || !before.Peers.Equals(next.Peers) || before.Handshakes.Count != next.Handshakes.Count
             || next.Handshakes.Any(h => !before.Handshakes.TryGetValue(h.Key, out DateTimeOffset at) || at != h.Value))
         {
             status.Replace(next);
@@ -215,7 +251,7 @@ internal sealed partial class MeshLoop(
         [LoggerMessage(6112, LogLevel.Error, "The encrypted mesh is not up: {Cause}")]
         public static partial void Failed(ILogger logger, string cause);
 
-        [LoggerMessage(6113, LogLevel.Information, "{Device} removed: no network is encrypted any more")]
+        [LoggerMessage(6113, LogLevel.Information, "{Device} removed: the cluster no longer needs it")]
         public static partial void Removed(ILogger logger, string device);
     }
 }

@@ -23,10 +23,10 @@ internal static class MeshPlan
     private static readonly TimeSpan _fresh = TimeSpan.FromSeconds(180);
 
     /// <param name="told">
-    /// The published endpoints that were configured before. If a peer's published endpoint has not changed since, the observed one is kept.
+    /// The peers as they were configured before. If the published endpoint or the choice has not changed since, the observed one is kept.
     /// </param>
     public static WireguardChange Between(
-        MeshIntent desired, MeshKey key, WireguardInfo seen, IReadOnlyDictionary<WireguardKey, IPEndPoint> told, DateTimeOffset now)
+        MeshIntent desired, MeshKey key, WireguardInfo seen, IReadOnlyDictionary<WireguardKey, MeshPeer> told, DateTimeOffset now)
     {
         Dictionary<WireguardKey, WireguardPeerInfo> known = [];
         foreach (WireguardPeerInfo peer in seen.Peers)
@@ -61,15 +61,21 @@ internal static class MeshPlan
     }
 
     private static WireguardPeerChange? Difference(
-        MeshPeer wanted, WireguardPeerInfo? seen, IReadOnlyDictionary<WireguardKey, IPEndPoint> told, DateTimeOffset now)
+        MeshPeer wanted, WireguardPeerInfo? seen, IReadOnlyDictionary<WireguardKey, MeshPeer> told, DateTimeOffset now)
     {
-        var only = new IPNetwork(wanted.Address, wanted.Address.GetAddressBytes().Length * 8);
-        bool roamed = seen?.LastHandshake is { } at && now - at < _fresh && told.TryGetValue(wanted.Key, out IPEndPoint? before) && before.Equals(wanted.Endpoint);
+        MeshPeer? before = told.GetValueOrDefault(wanted.Key);
+        bool hasRoamed = wanted.Choice is null
+            ? now - seen?.LastHandshake < _fresh && Equals(before?.Endpoint, wanted.Endpoint)
+            : seen?.Endpoint is not null && before?.Choice == wanted.Choice;
+
+        // A packet for a peer without an endpoint would begin a handshake that is lost, and the next one would follow only after 5 s.
+        bool hasPath = (wanted.Endpoint ?? seen?.Endpoint) is not null;
+        ImmutableArray<IPNetwork> allowed = hasPath ? [new(wanted.Address, wanted.Address.GetAddressBytes().Length * 8), .. wanted.Further] : [];
         var change = new WireguardPeerChange(wanted.Key.Bytes.ToArray())
         {
-            Endpoint = wanted.Endpoint.Equals(seen?.Endpoint) || roamed ? null : wanted.Endpoint,
-            AllowedIps = seen is { AllowedIps: [var allowed] } && allowed.Equals(only) ? null : [only],
-            Keepalive = wanted.StartsFirst || seen?.Keepalive == Keepalive ? null : Keepalive,
+            Endpoint = Equals(wanted.Endpoint, seen?.Endpoint) || hasRoamed ? null : wanted.Endpoint,
+            AllowedIps = seen?.AllowedIps.Length == allowed.Length && allowed.All(seen.AllowedIps.Contains) ? null : allowed,
+            Keepalive = !hasPath || wanted.StartsFirst || seen?.Keepalive == Keepalive ? null : Keepalive,
         };
         return change is { Endpoint: null, AllowedIps: null, Keepalive: null } ? null : change;
     }

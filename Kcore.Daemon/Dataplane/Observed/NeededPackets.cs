@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Mesh;
@@ -47,9 +48,23 @@ internal static class NeededPackets
     public static IEnumerable<NeededPacket> Of(NftTables? tables, bool bridgedPasses, DesiredState? desired) =>
     [
         .. desired is null ? [] : Daemons(desired).SelectMany(packet => OnAllLinks(packet, desired)),
+        .. desired?.Node.Self is { Mesh: not null } self ? InMesh(self) : [],
         .. tables is null ? [] : Networks(tables, bridgedPasses, desired),
         .. bridgedPasses && desired?.Of is { } intent ? Lans(intent) : [],
     ];
+
+    /// <summary>Other nodes can have any address outside of the mesh, so only the port is known.</summary>
+    private static IEnumerable<NeededPacket> InMesh(NodeIntent self)
+    {
+        const string Device = MeshAddresses.Device;
+        string name = string.Create(CultureInfo.InvariantCulture, $"(UDP {self.WireguardPort})");
+        ProbePacket outer = new(null, null, "udp", self.WireguardPort, "new") { V6 = IPAddress.IsLoopback(self.HostAddress) };
+        string? card = outer.V6 ? null : self.HostInterface;
+        yield return new($"packets of the mesh from other hosts {name}", _arriving, outer with { In = card });
+        yield return new($"packets of the mesh to other hosts {name}", _leaving, outer with { Out = card });
+        yield return new("packets that this node relays in the mesh", ["forward"], outer with { In = Device, Out = Device, V6 = false });
+        yield return new("connections of other nodes through the mesh", _arriving, new(Device, null, "tcp", self.ClusterPorts?.Log, "new"));
+    }
 
     /// <summary>The frames of bridge networks, whoever has created the bridge.</summary>
     private static IEnumerable<NeededPacket> Lans(DataplaneIntent intent) =>
@@ -112,7 +127,7 @@ internal static class NeededPackets
             yield return new("tunnel packets to other nodes (UDP 4789)", _leaving, tunnel with { Out = device, To = outside });
         }
 
-        if (!Elements(tables, NftSkeleton.SecretVnis).IsEmpty)
+        if (!Elements(tables, NftSkeleton.SecretVnis).IsEmpty && desired?.Node.Self?.Mesh is null)
         {
             ushort port = desired?.Node.Self?.WireguardPort ?? MeshIntent.Port;
             string name = string.Create(CultureInfo.InvariantCulture, $"(UDP {port})");

@@ -17,7 +17,9 @@ internal static class MtuAdvice
 
     /// <summary>Adds the headers of WireGuard to the size of a packet in the mesh.</summary>
     public static int OnUnderlay(int bytes, PathObservation path, Underlay local) =>
-        path.IsEncrypted ? bytes + local.Mtu - KernelFacts.MeshMtu(local.Mtu, local.Advertised.Address) : bytes;
+        path.IsEncrypted || local.IsInMesh
+            ? bytes + KernelFacts.InternetMtu - KernelFacts.MeshMtu(KernelFacts.InternetMtu, local.NodeAddress, local.IsInMesh)
+            : bytes;
 
     /// <summary>Returns the command that limits all overlays to a size. Null if the size is too small for the setting.</summary>
     public static Remedy? CommandFor(int bytes) =>

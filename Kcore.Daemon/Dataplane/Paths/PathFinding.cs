@@ -18,6 +18,13 @@ internal sealed record PathFinding(string What, string Advice, Remedy Next)
             $"tunnel packets of this node arrive at node {peer} from {own.From} instead of {local.Advertised.Address}", peer, sight, local),
         { State: PathState.Broken, Translation: { } other } => Translated(
             $"tunnel packets of node {peer} arrive here from {other.From} instead of {sight.Address}", peer, sight, local),
+        { State: PathState.Broken } when local.IsInMesh => new(
+            $"tunnel packets to node {peer} ({sight.Address} in the mesh) are not answered",
+            $"check the path to that node, and let UDP {PathPacket.Port} pass on {MeshIntent.Device} of both hosts",
+            Next: Remedy.ShowNode(peer))
+        {
+            Hint = $"kctl doctor on node {peer} names rules of that host",
+        },
         { State: PathState.Broken, IsEncrypted: true } => new(
             $"encrypted packets to node {peer} ({sight.Address} in the mesh) {(sight.Hears ? "do not arrive there, although its own arrive here" : "are not answered, and none of its own arrive here")}",
             $"let the WireGuard ports of both nodes (UDP 51820 unless wireguardPort says otherwise) "

@@ -1,7 +1,9 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -14,8 +16,11 @@ internal sealed class PathFindings(
 {
     private readonly Derived<CatalogView, int[]> _mtus = new(view =>
     [
-        .. view.Nodes.Where(n => n.Key != self.Id && n.Value is { IsWitness: false, UnderlayMtu: > 0 }).Select(n => PathMtu.Limit(n.Value.UnderlayMtu, view)),
+        .. view.Nodes.Where(n => n.Key != self.Id && n.Value is { IsWitness: false, UnderlayMtu: > 0 }).Select(n => SentBy(n.Value, view)),
     ]);
+
+    private static int SentBy(NodeFact node, CatalogView view) =>
+        PathMtu.Limit(node.IsInMesh ? Math.Min(node.UnderlayMtu, KernelFacts.InternetMtu) : node.UnderlayMtu, view);
 
     public IEnumerable<Finding> Findings
     {

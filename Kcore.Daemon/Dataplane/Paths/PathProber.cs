@@ -80,7 +80,8 @@ internal sealed partial class PathProber(
             catch (Exception e) when (e is SocketException or NetlinkException)
             {
                 // Until the mesh is up, its address does not exist on this host. The status already says why the mesh is not up, so do not report this as well.
-                refusal = way.IsEncrypted && e is SocketException { SocketErrorCode: SocketError.AddressNotAvailable } ? null : e.Message;
+                bool needsMesh = way.IsEncrypted || underlay.Current.IsInMesh;
+                refusal = needsMesh && e is SocketException { SocketErrorCode: SocketError.AddressNotAvailable } ? null : e.Message;
             }
 
             if (refusal is not null && told != refusal)

@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Daemon.Cluster.Trust;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 
@@ -7,8 +8,7 @@ namespace Kcore.Daemon.Dataplane.Paths;
 /// <summary>Encodes probes and authenticates received ones with the keys of the cluster. It uses neither a socket nor a clock.</summary>
 internal sealed class PathTalk(NodeId self, KeyRing ring)
 {
-    private readonly Dictionary<uint, byte[]> _keys = [];
-    private int _ringVersion = -1;
+    private readonly DerivedKeys _keys = new(ring, "kcore-path-probe-v1");
 
     /// <summary>Returns the packet without its IPv4 header. Returns an empty array if the key was retired at this moment.</summary>
     public byte[] Question(PathQuestion question, IPAddress local, ClusterRef cluster) =>
@@ -43,14 +43,14 @@ internal sealed class PathTalk(NodeId self, KeyRing ring)
     /// <summary>Returns the message at the start of untrusted bytes, if a member of the cluster has sent it to this node.</summary>
     public PathMessage? Verify(ReadOnlySpan<byte> bytes, ClusterRef cluster) =>
         PathMessage.Read(bytes) is { } message && message.To == self && message.From != self
-        && KeyOf(message.KeyId) is { } key && PathMessage.IsGenuine(bytes, key, cluster)
+        && _keys.Of(message.KeyId) is { } key && PathMessage.IsGenuine(bytes, key, cluster)
             ? message
             : null;
 
     /// <summary>Writes a message with its tag. Returns false if its key was retired at this moment.</summary>
     public bool TrySign(PathMessage message, ClusterRef cluster, Span<byte> destination)
     {
-        if (KeyOf(message.KeyId) is not { } key)
+        if (_keys.Of(message.KeyId) is not { } key)
         {
             return false;
         }
@@ -61,7 +61,7 @@ internal sealed class PathTalk(NodeId self, KeyRing ring)
 
     private byte[] Packet(PathMessage message, int bytes, IPAddress from, IPAddress to, ClusterRef cluster)
     {
-        if (KeyOf(message.KeyId) is not { } key)
+        if (_keys.Of(message.KeyId) is not { } key)
         {
             return [];
         }
@@ -69,28 +69,5 @@ internal sealed class PathTalk(NodeId self, KeyRing ring)
         byte[] datagram = new byte[bytes - PathPacket.IpHeader];
         PathPacket.Write(datagram, from, to, message.Nonce, room => message.Write(room, key, cluster));
         return datagram;
-    }
-
-    private byte[]? KeyOf(uint id)
-    {
-        KeyRing.Content now = ring.Current;
-        if (now.Version != _ringVersion)
-        {
-            _keys.Clear();
-            _ringVersion = now.Version;
-        }
-
-        if (!_keys.TryGetValue(id, out byte[]? key) && now.Secrets.FirstOrDefault(s => s.KeyId == id) is { } secret)
-        {
-            key = new byte[32];
-            if (!secret.TryDerive("kcore-path-probe-v1"u8, key))
-            {
-                return null;
-            }
-
-            _keys[id] = key;
-        }
-
-        return key;
     }
 }

@@ -21,10 +21,13 @@ internal sealed record PathWay(bool IsEncrypted, PathRules Rules)
     public static PathWay Mesh { get; } = new(true, new PathRules { BrokenCount = 24 });
 
     /// <summary>Returns null while this node has no address for this way.</summary>
-    public PathEnd? EndOf(NodeId self, Underlay link, CatalogView view) =>
-        !IsEncrypted ? new PathEnd(link.Advertised.Address, PathMtu.Limit(link.Mtu, view))
-        : view.Mesh.TryGetValue(self, out IPAddress? inside) ? new PathEnd(inside, KernelFacts.MeshMtu(PathMtu.Limit(link.Mtu, view), link.Advertised.Address))
-        : null;
+    public PathEnd? EndOf(NodeId self, Underlay link, CatalogView view)
+    {
+        int carried = PathMtu.Limit(link.Mtu, view);
+        int mtu = IsEncrypted || link.IsInMesh ? KernelFacts.MeshMtu(carried, link.NodeAddress, link.IsInMesh) : carried;
+        IPAddress? address = IsEncrypted ? view.Mesh.GetValueOrDefault(self) : link.NodeAddress;
+        return address is null ? null : new PathEnd(address, mtu);
+    }
 
     public IPAddress? AddressOf(NodeId node, CatalogView view) =>
         IsEncrypted ? MeshIntents.AddressOf(node, view) : view.Nodes.TryGetValue(node, out NodeFact? fact) ? fact.Vtep : null;

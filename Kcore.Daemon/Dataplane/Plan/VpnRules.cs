@@ -1,5 +1,6 @@
 using System.Net;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Observed;
@@ -38,5 +39,6 @@ internal static class VpnRules
         .. ChangeFilter.SubnetsOf(desired.Addresses.Select(a => a.Value)),
         .. (desired.Of?.Routed ?? []).SelectMany(routed => (IPNetwork?[])[routed.Range, routed.Prefix6]).OfType<IPNetwork>(),
         .. desired.Of?.Mesh is null ? [] : (IPNetwork[])[MeshPool.Network],
+        .. desired.Of?.Self.Mesh is null ? [] : (IPNetwork[])[MeshAddresses.Range, MeshAddresses.RelayRange],
     ];
 }

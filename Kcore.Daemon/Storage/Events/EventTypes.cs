@@ -218,6 +218,7 @@ internal static class EventTypes
         Topic.Cluster,
         "After a dissolution, no cluster has admitted this node, so it has founded a new one");
     public static readonly EventType ClusterSettingChanged = new(Topic.Cluster, "A setting of the cluster was changed");
+    public static readonly EventType MeshChanged = new(Topic.Cluster, "The cluster changes to or from the mesh, or has done so");
     public static readonly EventType ClusterAddressTaken = new(Topic.Cluster, "This node has taken the address of the cluster");
     public static readonly EventType ClusterAddressReleased = new(Topic.Cluster, "This node has released the address of the cluster");
     public static readonly EventType LeaderChanged = new(Topic.Cluster, "The Raft log has a new leader");

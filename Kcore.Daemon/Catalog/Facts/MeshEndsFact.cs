@@ -1,0 +1,12 @@
+using System.Net;
+
+namespace Kcore.Daemon.Catalog.Facts;
+
+/// <summary>Where other nodes can reach the WireGuard port of a node. Published only while the cluster uses the mesh.</summary>
+/// <param name="Candidates">The addresses of its host, followed by those under which other nodes see it.</param>
+internal sealed record MeshEndsFact(ValueList<IPEndPoint> Candidates);
+
+/// <summary>Whether a node reaches the others at the addresses to which the cluster is about to change.</summary>
+/// <param name="Step">The counter in the stamp of the setting for which the node has made the test.</param>
+/// <param name="Obstacle">Null if the test has passed.</param>
+internal sealed record MeshTestFact(ulong Step, string? Obstacle);

@@ -1,0 +1,53 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Dataplane.Mesh;
+using Kcore.Daemon.Dataplane.MeshPaths;
+using Kcore.Daemon.Reconciliation;
+
+namespace Kcore.Daemon.Dataplane.MeshRoles;
+
+/// <summary>Finds what keeps this node out of the mesh.</summary>
+internal sealed class MeshFindings(
+    LocalNode self, ICatalog catalog, MeshRoleLoop role, MeshSeeds seeds, MeshPathLoop paths, Published<MeshStatus> device) : IFindingSource
+{
+    private const int NamedMax = 3;
+
+    public IEnumerable<Finding> Findings
+    {
+        get
+        {
+            CatalogSnapshot now = catalog.Current.Current;
+            MeshSetting setting = role.SettingIn(now.View);
+            Entrance entrance = role.Entrance.Current;
+            string? failure = device.Current.Failure ?? paths.News.Current.Failure;
+            if (failure is not null && (setting.Mode != MeshMode.Off || entrance.Step == EntranceStep.Entering))
+            {
+                yield return FindingKinds.MeshDown.For($"this node cannot use the mesh: {failure}");
+            }
+
+            if (entrance.Step == EntranceStep.Unanswered)
+            {
+                string asked = string.Join(", ", seeds.Current.Current.Seeds.Take(NamedMax).Select(e => $"UDP port {e.Port} of {e.Address}"));
+                yield return FindingKinds.NoMemberReachable.For(
+                    $"no member answers at {asked}: open this port in the firewalls on the way, or forward it at the router of a member")
+                    .WithHint("if only this host is reachable, run on a member: kctl cluster token --invite ADDRESS_OF_THIS_HOST");
+            }
+
+            IReadOnlyList<MeshSight> sights = setting.IsAdvertised && paths.Routes.Current.Routes?.IsSettled == true ? paths.Sights() : [];
+            if (sights.Count > 0 && !sights.Any(sight => sight.Answers))
+            {
+                yield return FindingKinds.NoMemberReachable.For(
+                    $"no member answers in the mesh: if they run, open {PortsOf(sights, now)} in the firewalls on the way, "
+                        + $"or let UDP port {self.WireguardPort} of this host be reached from outside",
+                    Remedy.ListVersions);
+            }
+        }
+    }
+
+    private static string PortsOf(IEnumerable<MeshSight> sights, CatalogSnapshot now) => string.Join(
+        " or ",
+        from sight in sights.Take(NamedMax)
+        let port = now.View.Nodes.GetValueOrDefault(sight.Node)?.Wireguard?.Port ?? MeshIntent.Port
+        select $"UDP port {port} of node {now.NameOf(sight.Node)}");
+}

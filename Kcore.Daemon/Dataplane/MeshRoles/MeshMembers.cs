@@ -1,0 +1,76 @@
+using System.Net;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Dataplane.MeshPaths;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Dataplane.MeshRoles;
+
+/// <summary>Reads from the catalog who is in the mesh, and whether a cluster can change to it. Pure.</summary>
+internal static class MeshMembers
+{
+    /// <summary>Returns null until the Raft log has given the node its number.</summary>
+    public static IPAddress? AddressOf(NodeId node, CatalogView view) =>
+        view.Mesh.TryGetValue(node, out IPAddress? numbered) ? MeshAddresses.In(MeshAddresses.Range, numbered) : null;
+
+    public static T? FactOf<T>(NodeId node, CatalogView view) where T : class =>
+        view.Origins.GetValueOrDefault(node)?.Others.OfType<T>().FirstOrDefault();
+
+    /// <summary>The catalog is stored, so this needs neither another node nor a quorum.</summary>
+    public static ValueList<MeshMember> Others(NodeId self, CatalogView view) =>
+    [
+        .. from node in view.Nodes
+           let address = AddressOf(node.Key, view)
+           where node.Key != self && address is not null
+           orderby node.Key
+           select new MeshMember(node.Key, address, node.Value.Wireguard, FactOf<MeshEndsFact>(node.Key, view)?.Candidates ?? []),
+    ];
+
+    /// <summary>Returns the addresses of this host at which other hosts may reach it.</summary>
+    public static ValueList<IPEndPoint> OwnEndpoints(Underlay host, ushort port) =>
+    [
+        .. host.Addresses6.Take(1).Prepend(host.Advertised.Address).Concat(host.Cards.Addresses.All).Concat(host.Addresses6)
+            .Where(address => !IPAddress.IsLoopback(address))
+            .Distinct()
+            .Select(address => new IPEndPoint(address, port)),
+    ];
+
+    public static bool HasGuests(CatalogView view) => !view.Vms.IsEmpty || view.Nics.Any();
+
+    /// <summary>Returns a node that is down. It would miss a change, and return with addresses that the others no longer use.</summary>
+    public static Member? Absent(CatalogSnapshot now) => now.Members.FirstOrDefault(m => m.Status == MemberStatus.Dead) ?? now.Missing.FirstOrDefault();
+
+    /// <summary>Returns what already has addresses of the mesh, or null.</summary>
+    public static string? RangeUser(CatalogView view)
+    {
+        Network? network = view.AllNetworks.FirstOrDefault(n => n.Spec.HasGateway && HostSubnets.Overlap(n.Spec.Subnet, MeshAddresses.Range));
+        if (network is not null)
+        {
+            return $"network '{network.Name}'";
+        }
+
+        if (view.TransitRange is { } transit && HostSubnets.Overlap(transit, MeshAddresses.Range))
+        {
+            return "the transit range";
+        }
+
+        NodeFact? node = view.Nodes.Values.FirstOrDefault(n => n.CardAddresses.All.Append(n.HostAddress).Any(MeshAddresses.Contains));
+        return node is null ? null : $"node {node.Name}";
+    }
+
+    /// <summary>Returns what a member tells a node that wants to join.</summary>
+    public static MeshStance StanceOf(MeshSetting setting, CatalogSnapshot now) => setting.Mode switch
+    {
+        MeshMode.On => MeshStance.On,
+        MeshMode.Off when setting.Failure is null && MayChangeByItself(now) => MeshStance.Off,
+        MeshMode.Off or MeshMode.Undoing => MeshStance.OffUntilTold,
+        _ => MeshStance.Changing,
+    };
+
+    private static bool MayChangeByItself(CatalogSnapshot now) =>
+        !HasGuests(now.View) && Absent(now) is null && !now.AnyLacks(Feature.Mesh) && RangeUser(now.View) is null;
+}
