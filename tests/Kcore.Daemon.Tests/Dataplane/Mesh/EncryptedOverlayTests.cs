@@ -40,9 +40,9 @@ public sealed class EncryptedOverlayTests
     [Fact]
     public void Endpoints_of_the_newer_family_cost_twenty_bytes_more()
     {
-        Assert.Equal(1390, KernelFacts.EncryptedMtu(1500, IPAddress.Parse("192.0.2.1")));
-        Assert.Equal(1370, KernelFacts.EncryptedMtu(1500, IPAddress.Parse("2001:db8::1")));
-        Assert.Equal(8890, KernelFacts.EncryptedMtu(9000, IPAddress.Parse("192.0.2.1")));
+        Assert.Equal(1390, KernelFacts.GuestMtu(1500, IPAddress.Parse("192.0.2.1"), isEncrypted: true, isInMesh: false));
+        Assert.Equal(1370, KernelFacts.GuestMtu(1500, IPAddress.Parse("2001:db8::1"), isEncrypted: true, isInMesh: false));
+        Assert.Equal(8890, KernelFacts.GuestMtu(9000, IPAddress.Parse("192.0.2.1"), isEncrypted: true, isInMesh: false));
     }
 
     [Fact]

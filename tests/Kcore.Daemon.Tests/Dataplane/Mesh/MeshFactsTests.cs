@@ -55,7 +55,7 @@ public sealed class MeshFactsTests
         Assert.Equal(["100.127.192.11", "100.127.192.12"], intent.Overlays[0].RemoteNics.Select(p => p.Vtep.ToString()));
         Assert.Equal("100.127.192.10", intent.Mesh!.Address.ToString());
         Assert.Equal(1440, intent.Mesh.Mtu);
-        Assert.Equal(["192.0.2.11:51820", "192.0.2.12:51820"], intent.Mesh.Peers.Select(p => p.Endpoint.ToString()));
+        Assert.Equal(["192.0.2.11:51820", "192.0.2.12:51820"], intent.Mesh.Peers.Select(p => p.Endpoint?.ToString()));
         Assert.Equal(["192.0.2.11", "192.0.2.12"], intent.VtepMembers.Select(v => v.ToString()));
     }
 

@@ -10,7 +10,7 @@ public sealed class MeshPlanTests
 {
     private static readonly DateTimeOffset Now = DateTimeOffset.FromUnixTimeSeconds(1_700_000_000);
     private static readonly MeshKey Own = MeshKey.Make();
-    private static readonly Dictionary<WireguardKey, IPEndPoint> Nothing = [];
+    private static readonly Dictionary<WireguardKey, MeshPeer> Nothing = [];
 
     private static MeshPeer Peer(int number, string at = "192.0.2.12:51820") => new(
         $"node-{number}", Key(number), IPEndPoint.Parse(at), IPAddress.Parse($"100.127.192.{number}"));
@@ -104,7 +104,7 @@ public sealed class MeshPlanTests
     [Fact]
     public void A_peer_that_was_just_heard_elsewhere_is_left_there_until_it_says_that_it_moved()
     {
-        Dictionary<WireguardKey, IPEndPoint> told = new() { [Key(2)] = Peer(2).Endpoint };
+        Dictionary<WireguardKey, MeshPeer> told = new() { [Key(2)] = Peer(2) };
         WireguardInfo seen = Device(Seen(Peer(2), TimeSpan.FromSeconds(10), at: "198.51.100.9:40000"));
 
         Assert.True(MeshPlan.Between(Mesh(Peer(2)), Own, seen, told, Now).IsEmpty);

@@ -2,6 +2,8 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Mesh;
@@ -32,7 +34,7 @@ public sealed class MeshProcessKernelTests
         DataplaneIntent intent = Intents.With(LabNode.Overlay() with { Encrypted = true }) with { Mesh = new MeshIntent(IPAddress.Parse("100.127.192.1"), 1440, []) };
         CountingSupervisor supervisor = new(new ChildSupervisor(home, TimeProvider.System));
         Published<MeshStatus> status = new(MeshStatus.None);
-        MeshLoop mesh = new(keys, supervisor, new Published<IntendedState>(new IntendedState(intent)), status, home, node, TimeProvider.System, NullLogger.Instance);
+        MeshLoop mesh = LoopOf(keys, supervisor, intent, status, home, node);
         using CancellationTokenSource stop = new();
         Task loop = mesh.RunAsync(stop.Token);
         try
@@ -98,8 +100,7 @@ public sealed class MeshProcessKernelTests
         {
             MeshKeys keys = new(new MeshKeyFile(Path.Combine(lab.Folder, "wireguard.key"), new NodeId(1)), NullLogger.Instance);
             keys.Ensure();
-            MeshLoop mesh = new(
-                keys, new ChildSupervisor(home, TimeProvider.System), new Published<IntendedState>(new IntendedState(intent)), status, home, node, TimeProvider.System, NullLogger.Instance);
+            MeshLoop mesh = LoopOf(keys, new ChildSupervisor(home, TimeProvider.System), intent, status, home, node);
             using CancellationTokenSource stop = new();
             Task loop = mesh.RunAsync(stop.Token);
             try
@@ -141,6 +142,11 @@ public sealed class MeshProcessKernelTests
     [DllImport("libc", EntryPoint = "pidfd_getfd", SetLastError = true)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int TakeDescriptor(int process, int descriptor, uint flags);
+
+    private static MeshLoop LoopOf(
+        MeshKeys keys, IProgramSupervisor supervisor, DataplaneIntent intent, Published<MeshStatus> status, HomeNamespace home, LabNode node) => new(
+        new LocalNode(new NodeId(1), "node-a", VxlanDisabled: false, "0.0.0"), keys, supervisor, new(new IntendedState(intent)),
+        new(new WantedRoutes(IsKnown: true, Routes: null)), new(Underlay.None), status, home, node, TimeProvider.System, NullLogger.Instance);
 
     private sealed class CountingSupervisor(IProgramSupervisor inner) : IProgramSupervisor
     {
