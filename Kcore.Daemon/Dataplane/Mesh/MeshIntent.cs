@@ -25,12 +25,12 @@ internal sealed record MeshIntent(IPAddress Address, int Mtu, ImmutableArray<Mes
     /// <summary>True if the mesh is the underlay. The device then forwards the packets that this node relays.</summary>
     public bool IsUnderlay { get; init; }
 
-    /// <summary>True while it is not known which other addresses the device needs.</summary>
-    public bool KeepsAddresses { get; init; }
+    /// <summary>The ranges in which the device keeps its addresses, because it is not known yet whether it needs them.</summary>
+    public ValueList<IPNetwork> Undecided { get; init; } = [];
 
     public bool Equals(MeshIntent? other) =>
         other is not null && Address.Equals(other.Address) && Mtu == other.Mtu && ListenPort == other.ListenPort && Peers.SequenceEqual(other.Peers)
-        && Further.Equals(other.Further) && KeepsAddresses == other.KeepsAddresses;
+        && Further.Equals(other.Further) && Undecided.Equals(other.Undecided);
 
     public override int GetHashCode() => HashCode.Combine(Address, Mtu, Peers.Length);
 }

@@ -35,13 +35,15 @@ internal static class MeshIntents
     {
         IPAddress own = routes.Address;
         IPAddress[] secret = networks?.Mesh is null ? [] : [networks.Mesh.Address];
+        IPNetwork[] relays = routes.IsSettled ? [] : [MeshAddresses.RelayRange];
+        IPNetwork[] encrypted = networks is { Self.DeletionsHeldBack: null } ? [] : [MeshPool.Network];
         int mtu = KernelFacts.MeshMtu(networks?.Self.UnderlayMtu ?? underlay.Mtu, underlay.NodeAddress, underlay.IsInMesh);
         return new MeshIntent(own, mtu, [.. routes.Peers.Select(PeerOf)])
         {
             ListenPort = port,
             IsUnderlay = true,
             Further = [.. secret, .. routes.Relays.Select(relay => MeshAddresses.Via(relay, own))],
-            KeepsAddresses = !routes.IsSettled || networks?.Self.DeletionsHeldBack is not null,
+            Undecided = [.. relays, .. encrypted],
         };
 
         // Every peer may relay for this node, and this node for every peer. So the allowed addresses never change.

@@ -106,8 +106,7 @@ internal sealed class MeshLink(RouteSocket socket)
 
         return done;
 
-        // A second address in the range of the nodes would become the source of this node's packets.
-        bool MayStay(AddressInfo a) => desired.KeepsAddresses && !MeshAddresses.Contains(a.Address);
+        bool MayStay(AddressInfo a) => desired.Undecided.Any(range => range.Contains(a.Address));
 
         static bool Is(AddressInfo a, InterfaceAddress wanted) => a.Address.Equals(wanted.Local) && a.PrefixLength == wanted.PrefixLength;
     }

@@ -9,6 +9,7 @@ using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink;
+using Kcore.Netlink.Monitor;
 using Kcore.Netlink.Wireguard;
 using Microsoft.Extensions.Logging;
 
@@ -46,6 +47,12 @@ internal sealed partial class MeshLoop(
 
     private static readonly TimeSpan _perPeer = TimeSpan.FromMilliseconds(5);
 
+    /// <summary>The same for the mesh as the underlay, which every node has. Its probes notice a failed path without this read.</summary>
+    private static readonly TimeSpan _perPeerOfUnderlay = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The longest pause between two reads of the kernel's notifications.</summary>
+    private static readonly TimeSpan _quietLook = TimeSpan.FromSeconds(1);
+
     private readonly DeviceKeeper _keeper = new(supervisor, home, time, logger);
     private readonly MeshPort _port = new(keys.Directory, home, time);
     private readonly Dictionary<WireguardKey, MeshPeer> _told = [];
@@ -58,6 +65,12 @@ internal sealed partial class MeshLoop(
     private ImmutableDictionary<WireguardKey, DateTimeOffset> _handshakes = MeshStatus.None.Handshakes;
     private MeshIntent? _settled;
     private MeshKey? _settledKey;
+    private KernelNews? _news;
+    private Inputs? _checked;
+
+    private sealed record Inputs(MeshRoutes? Routes, MeshIntent? Encrypted, NodeIntent? Self, Underlay Host, MeshKeys.Holding Key);
+
+    private bool IsSettledUnderlay => status.Current.IsUp && _settled is { IsUnderlay: true } && !_settled.Peers.Any(p => p.StartsFirst);
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
@@ -71,12 +84,21 @@ internal sealed partial class MeshLoop(
             return;
         }
 
+        var inputs = new Inputs(paths.Routes, intent?.Mesh, intent?.Self, host, holding);
+        if (IsQuiet(inputs))
+        {
+            read.Within(_fullAt - Now < _quietLook ? _fullAt - Now : _quietLook);
+            return;
+        }
+
+        _checked = null;
         MeshIntent? mesh = paths.Routes is null ? intent?.Mesh : MeshIntents.Of(paths.Routes, intent, host, self.WireguardPort);
         try
         {
             if (mesh is not null)
             {
                 await KeepAsync(mesh, paths.Routes, holding, token);
+                _checked = inputs;
             }
             else if (intent is null ? _settled is not null : intent.Self.DeletionsHeldBack is null && !intent.Overlays.Any(o => o.Encrypted))
             {
@@ -89,7 +111,20 @@ internal sealed partial class MeshLoop(
             Failed(inUse && mesh is not null ? InUse(mesh.ListenPort, owner: null) : e.Message);
         }
 
-        read.Within(mesh is null && _settled is null && _keeper.IsIdle ? _fullLook : _look);
+        TimeSpan look = IsSettledUnderlay ? _peersLook : _look;
+        read.Within(mesh is null && _settled is null && _keeper.IsIdle ? _fullLook : look);
+    }
+
+    /// <summary>Returns true if nothing has changed and the peers are not due. Every node of the mesh is in this state nearly always.</summary>
+    private bool IsQuiet(Inputs inputs)
+    {
+        if (!IsSettledUnderlay)
+        {
+            return false;
+        }
+
+        _news ??= home.Run(KernelNews.Open);
+        return !_news.Take() && inputs == _checked && Now < _fullAt && _made?.Process is null or { IsAlive: true };
     }
 
     private async Task KeepAsync(MeshIntent mesh, MeshRoutes? paths, MeshKeys.Holding holding, CancellationToken token)
@@ -165,7 +200,7 @@ internal sealed partial class MeshLoop(
             _told[peer.Key] = peer;
         }
 
-        TimeSpan all = _perPeer * mesh.Peers.Length;
+        TimeSpan all = (mesh.IsUnderlay ? _perPeerOfUnderlay : _perPeer) * mesh.Peers.Length;
         _fullAt = Now + (all > _peersLook ? all : _peersLook);
         _handshakes = Handshakes(seen);
         _endpoints.Clear();

@@ -22,7 +22,9 @@ internal sealed record TunnelProcess(int Pid, ulong StartTime) : RunningProcess(
         "kcore-wireguard.service", "Kcore encrypted mesh (WireGuard in user space)", ProgramPath.Find(Program) ?? Program, ["-f", MeshIntent.Device])
     {
         Environment = [("LOG_LEVEL", "error"), ("WG_PROCESS_FOREGROUND", "1")],
-        UnitLines = ["StartLimitIntervalSec=0"],
+
+        // At a shutdown, the daemon and its VMs need the other nodes until they have stopped.
+        UnitLines = ["StartLimitIntervalSec=0", "Before=kcored.service"],
 
         // The daemon restarts the process earlier than this. systemd does it only while the daemon does not run.
         ServiceLines = ["Restart=always", "RestartSec=1s", .. UnitText.Hardening],

@@ -295,10 +295,11 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
                 new("ufw", $"{scope}{rule} comment kcore", $"{scope}delete {rule}"));
         }
 
-        if (chain.Hook == "forward" && bridge is not null && Array.Exists(names, n => n.StartsWith("DOCKER", StringComparison.Ordinal)))
+        bool isRelayed = packet is { In: MeshIntent.Device, Out: MeshIntent.Device };
+        string? own = isRelayed ? MeshIntent.Device : needed.Via ?? bridge;
+        if (chain.Hook == "forward" && own is not null && Array.Exists(names, n => n.StartsWith("DOCKER", StringComparison.Ordinal)))
         {
-            string own = needed.Via ?? bridge;
-            string devices = needed.IsOnLan ? $"-i {own} -o {own}" : packet.In == own ? $"-i {own}" : $"-o {own}";
+            string devices = needed.IsOnLan || isRelayed ? $"-i {own} -o {own}" : packet.In == own ? $"-i {own}" : $"-o {own}";
             FirewallPermit permit = DockerRules.Accept(packet.V6, devices);
             return ("Docker", permit.ToString(), Next: Remedy.Run(permit.ToString()), permit);
         }
