@@ -23,6 +23,9 @@ public sealed record NodeSummary(
     /// <summary>True if the node only votes and takes no guests, otherwise null.</summary>
     public bool? Witness { get; init; }
 
+    /// <summary>The name of the node's site, by default its subnet. Null for nodes that do not know sites.</summary>
+    public string? Site { get; init; }
+
     /// <summary>Its networks to other hosts, in the order of preference. Null if it has only the advertised one.</summary>
     public ImmutableArray<NodeLink>? Links { get; init; }
 }

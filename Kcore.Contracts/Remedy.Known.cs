@@ -22,6 +22,8 @@ public sealed partial record Remedy
 
     public static Remedy ListNodes => Kctl($"get nodes").Anywhere().Button("Show the nodes", "listNodes");
 
+    public static Remedy ListSites => ListVersions;
+
     public static Remedy ListVersions => Kctl($"get nodes -o wide").Anywhere().Button("Show the nodes", "listNodes");
 
     public static Remedy ListNetworks => Kctl($"get networks").Button("Show the networks", "listNetworks");

@@ -18,7 +18,7 @@ internal static class InstallNode
     private const string JoinFile = "systemd/system/kcored.service.d/join.conf", WitnessFile = "systemd/system/kcored.service.d/witness.conf";
 
     /// <param name="IsWitness">Null keeps the role of the node.</param>
-    private sealed record Settings(string? Hosts, bool DisableVxlan, bool? IsWitness);
+    private sealed record Settings(string? Hosts, bool DisableVxlan, bool? IsWitness, string? Site = null);
 
     public static Command Build(Func<ParseResult, Session> open)
     {
@@ -30,6 +30,7 @@ internal static class InstallNode
             Description = "the host takes no guests, and only votes, so that two servers can offer high availability. "
                 + "--witness=false makes it an ordinary node",
         };
+        Option<string?> site = SiteOption.Create();
         var ssh = new Option<string?>("--ssh") { Description = "install another host, as root, and let it join the cluster of this one", HelpName = "ROOT@HOST" };
         var package = new Option<string?>("--package")
         {
@@ -41,12 +42,12 @@ internal static class InstallNode
             "Add this host, or another one by ssh, to a cluster.",
             "kctl node install --ssh root@node-b --package out/kcore.deb",
             "kctl node install --token kcore1-aaaaaab4xq --join 192.0.2.11",
-            "kctl node install --ssh root@node-c --witness") { token, join, disableVxlan, witness, ssh, package };
+            "kctl node install --ssh root@node-c --witness") { token, join, disableVxlan, witness, site, ssh, package };
         return command.Does(open, (parsed, session) =>
         {
             string? hosts = ReadHosts(parsed.GetValue(join));
             bool? isWitness = parsed.GetResult(witness) is { Implicit: false } ? parsed.GetValue(witness) : null;
-            var settings = new Settings(hosts, parsed.GetValue(disableVxlan), isWitness);
+            var settings = new Settings(hosts, parsed.GetValue(disableVxlan), isWitness, SiteOption.Checked(parsed.GetValue(site)));
             if (parsed.GetValue(ssh)?.Trim() is not { } target)
             {
                 return parsed.GetValue(package) is not { } own
@@ -128,6 +129,11 @@ internal static class InstallNode
         if (settings.IsWitness is not null)
         {
             files[WitnessFile] = settings.IsWitness.Value ? "[Service]\nEnvironment=KCORE_NODE__WITNESS=true\n" : null;
+        }
+
+        if (settings.Site is not null)
+        {
+            files[SiteOption.File] = SiteOption.ContentOf(settings.Site);
         }
 
         DaemonFiles.Apply(around, files);
@@ -236,6 +242,7 @@ internal static class InstallNode
         // The token is a secret, so it must not appear in the process list.
         string options = $"{(hosts is null ? "" : $" --join {hosts}")}{(settings.DisableVxlan ? " --disable-vxlan" : "")}"
             + settings.IsWitness switch { true => " --witness", false => " --witness=false", null => "" }
+            + (settings.Site is null ? "" : $" --site '{settings.Site}'")
             + (session.IsText ? "" : $" -o {session.Format.ToString().ToLowerInvariant()}");
         Run(around, "ssh", ["--", target, $"kctl node install --token -{options}"], new MemoryStream(Encoding.ASCII.GetBytes(token + "\n")));
         return ExitCode.Done;

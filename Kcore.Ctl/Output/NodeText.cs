@@ -13,9 +13,10 @@ internal static class NodeText
             [new("ID"), new("HOSTNAME"), new("ADDRESS"), new("STATUS"), new("ROLE"), new("NETWORKS", Right: true)];
         // Show the feature levels only if they differ, which is the case while nodes are being upgraded.
         bool levels = nodes.Select(n => n.FeatureLevel).Distinct().Count() > 1;
+        ImmutableArray<Column> level = levels ? [new("LEVEL", Right: true)] : [];
         Table.Write(
             output,
-            !wide ? columns : [.. columns, new Column("VXLAN"), new Column("VERSION"), .. levels ? [new Column("LEVEL", Right: true)] : Array.Empty<Column>()],
+            !wide ? columns : [.. columns, new("VXLAN"), new("VERSION"), .. level, new("SITE")],
             nodes.Select(n => Row(n, wide, levels)));
     }
 
@@ -35,6 +36,11 @@ internal static class NodeText
             .Add("Underlay", node.UnderlayInterface is null ? "-" : $"{node.UnderlayInterface}, MTU {node.UnderlayMtu}")
             .Add("Gossip port", node.GossipPort == 0 ? "-" : $"{node.GossipPort}")
             .Add("Raft port", node.RaftPort == 0 ? "-" : $"{node.RaftPort}");
+        if (summary.Site is { } site)
+        {
+            labels.Add("Site", site);
+        }
+
         if (node.PublicInterfaces is { } nics)
         {
             labels.Add("Public NICs", string.Join(", ", nics.OrEmpty()));
@@ -91,7 +97,7 @@ internal static class NodeText
         string id = n.Id ?? "";
         ImmutableArray<string> row =
             [wide || id.Length <= 8 ? id : id[..8], n.Name ?? "", n.Address ?? "", StatusOf(n), RoleOf(n), $"{n.Networks}"];
-        row = wide ? [.. row, n.VxlanDisabled ? "disabled" : "enabled", n.Version ?? ""] : row;
-        return wide && levels ? [.. row, $"{n.FeatureLevel}"] : row;
+        ImmutableArray<string> level = levels ? [$"{n.FeatureLevel}"] : [];
+        return wide ? [.. row, n.VxlanDisabled ? "disabled" : "enabled", n.Version ?? "", .. level, n.Site ?? "-"] : row;
     }
 }

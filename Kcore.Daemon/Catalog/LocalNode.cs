@@ -11,4 +11,7 @@ internal sealed record LocalNode(
 {
     /// <summary>The node only votes. It takes no VMs, copies, NICs or networks, and <see cref="VxlanDisabled"/> is set.</summary>
     public bool IsWitness { get; init; }
+
+    /// <summary>The setting <c>node.site</c>. Null if the site follows from the subnet.</summary>
+    public string? Site { get; init; }
 }

@@ -20,6 +20,10 @@ internal sealed class NodeOptions
         Otherwise = "[chosen by the daemon](cluster.md#the-address-of-a-node)")]
     public string? Advertise { get; set; }
 
+    [Setting("Name of the [site](cluster.md#sites) of the node", Flag = "--site", Otherwise = "the subnet of the host")]
+    [RegularExpression(Contracts.SiteName.Pattern, ErrorMessage = $"node.site: {Contracts.SiteName.Rule}")]
+    public string? Site { get; set; }
+
     [Setting("Directory for the state of the node", Flag = "--data-dir")]
     [Required]
     public string DataDir { get; set; } = "/var/lib/kcore";

@@ -30,6 +30,15 @@ internal static partial class FindingKinds
         Advice = "Start the missing voters, or see [disaster recovery](../guide/disaster-recovery.md)",
     });
 
+    public static readonly FindingKind QuorumAtSmallerSite = Declare(new("quorum", "sites", Severity.Warning)
+    {
+        Title = "the larger site would lose the quorum with its line",
+        Rank = 595,
+        Topic = FindingTopic.Cluster,
+        Meaning = "If the line of one [site](cluster.md#sites) fails, the side with more nodes has no quorum. No node there can take a vote",
+        Advice = "Start the nodes of that side, or end their maintenance mode. If the sites are wrong, name them with `node.site`",
+    });
+
     public static readonly FindingKind RecoveryUnfinished = Declare(new("log", "recovered", Severity.Failure)
     {
         Title = "the recovery of the cluster is not finished",

@@ -45,7 +45,7 @@ internal static class CatalogRoom
         var self = new LocalNode(
             identity.Id, NameOf(options.Node), vxlanDisabled, version, (ushort)options.Dataplane.WireguardPort, (ushort)options.Cluster.GossipPort, (ushort)options.Cluster.RaftPort);
         NodeLog.Starting(logger, version, self.Name, self.Id.ToString(), vxlanDisabled);
-        return self with { IsWitness = isWitness };
+        return self with { IsWitness = isWitness, Site = options.Node.Site is "" ? null : options.Node.Site };
     }
 
     private static string NameOf(NodeOptions options)

@@ -19,6 +19,11 @@ node:
   # KCORE_NODE__ADVERTISE, --advertise
   #advertise: eth1                    # e.g.
 
+  # Site of this node, such as an office. Replicas stay in their site, and the larger site gets the majority of the
+  # votes. Give all nodes of a site the same name. Default: the subnet of the host.
+  # KCORE_NODE__SITE, --site
+  #site: main-office                  # e.g.
+
   # Directory for durable data: the node's identity, its copy of the catalog, its leases and its log. Mode 0700.
   # KCORE_NODE__DATADIR, --data-dir
   #dataDir: /var/lib/kcore

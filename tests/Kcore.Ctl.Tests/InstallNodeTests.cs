@@ -74,6 +74,23 @@ public sealed class InstallNodeTests : IDisposable
     }
 
     [Fact]
+    public void The_site_is_checked_stored_and_passed_on()
+    {
+        string file = Path.Combine(_etc, "systemd/system/kcored.service.d/site.conf");
+        using var daemon = new FakeDaemon(Answer);
+        using Kctl kctl = Start();
+
+        Assert.NotEqual(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--site", "main office"));
+        Assert.False(File.Exists(file));
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--site", "main"));
+        Assert.Equal("[Service]\nEnvironment=KCORE_NODE__SITE=main\n", File.ReadAllText(file));
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--site", ""));
+        Assert.False(File.Exists(file));
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@pi", "--site", "branch"));
+        Assert.EndsWith($" --site 'branch'<{Token}\n", _calls[^1], StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_witness_keeps_its_role_until_the_flag_ends_it()
     {
         string witness = Samples.Status().Replace("\"alive\"", "\"alive\",\"witness\":true", StringComparison.Ordinal);

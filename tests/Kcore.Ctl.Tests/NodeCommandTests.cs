@@ -28,9 +28,9 @@ public sealed class NodeCommandTests
         Assert.DoesNotContain("LEVEL", Kctl.Against(_ => Reply(Samples.Nodes), "get", "nodes", "-o", "wide").Out, StringComparison.Ordinal);
         Assert.DoesNotContain("LEVEL", Kctl.Against(_ => Reply(mixed), "get", "nodes").Out, StringComparison.Ordinal);
         string[] lines = Kctl.Against(_ => Reply(mixed), "get", "nodes", "-o", "wide").Out.Split('\n');
-        Assert.EndsWith("LEVEL", lines[0], StringComparison.Ordinal);
-        Assert.EndsWith(" 0", lines[1], StringComparison.Ordinal);
-        Assert.EndsWith(" 1", lines[2], StringComparison.Ordinal);
+        Assert.EndsWith("LEVEL  SITE", lines[0], StringComparison.Ordinal);
+        Assert.EndsWith(" 0  -", lines[1], StringComparison.Ordinal);
+        Assert.EndsWith(" 1  -", lines[2], StringComparison.Ordinal);
     }
 
     [Theory]

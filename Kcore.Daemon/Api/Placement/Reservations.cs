@@ -31,9 +31,12 @@ internal sealed class Reservations(Func<CatalogSnapshot> catalog, TimeProvider t
 
     /// <summary>Returns the nodes, the best one first. Each is reserved until the caller asks for the next one.</summary>
     /// <param name="preferred">Comes before nodes that only have more capacity.</param>
+    /// <param name="near">The nodes at the site of this node come before the preferred one.</param>
     public IEnumerable<NodeId> Rank(
-        Reservation reservation, string vm, VmSpec spec, IEnumerable<(NodeId Id, NodeUsage Usage)> nodes, NodeId? preferred = null)
+        Reservation reservation, string vm, VmSpec spec, IEnumerable<(NodeId Id, NodeUsage Usage)> nodes, NodeId? preferred = null,
+        NodeId? near = null)
     {
+        var sites = new Sites(catalog());
         List<(NodeId Id, NodeUsage Usage)> left = [.. nodes];
         while (left.Count > 0)
         {
@@ -49,8 +52,9 @@ internal sealed class Reservations(Func<CatalogSnapshot> catalog, TimeProvider t
 
                     // Companions rather share a node than lack memory.
                     let isFull = capacity < spec.MemoryBytes
+                    let distance = sites.Between(near ?? node.Id, node.Id)
                     orderby isFull, isFull && NodeCapacity.FreeOf(node.Usage) < spec.MemoryBytes,
-                        others.CrowdOn(node.Id), node.Id != preferred, capacity descending
+                        others.CrowdOn(node.Id), distance, node.Id != preferred, capacity descending
                     select node.Id).First();
                 reservation.Vm = new PlannedVm(vm, best, spec.MemoryBytes, spec.Apart);
             }

@@ -44,7 +44,7 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
         var placement = VmPlacement.Of(vm, self.Id, report.Nodes, now);
         ImmutableArray<RefusingNode> refusing = placement.Refusing;
         IEnumerable<(NodeId Id, NodeUsage)> able = Servers(report, now).Where(node => placement.Nodes.Contains(node.Id));
-        foreach (NodeId node in Reservations.Rank(reservation, vm.Name, vm.Spec, able, VmPlacement.PreferredFor(vm, now)))
+        foreach (NodeId node in Reservations.Rank(reservation, vm.Name, vm.Spec, able, VmPlacement.PreferredFor(vm, now), near: self.Id))
         {
             try
             {
@@ -68,7 +68,7 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
     {
         UsageReport report = await usage.AllAsync(caller, token);
         CatalogSnapshot now = catalog.Current.Current;
-        IEnumerable<NodeId> ranked = Reservations.Rank(reservation, vm.Name, vm.Spec, Servers(report, now), preferred);
+        IEnumerable<NodeId> ranked = Reservations.Rank(reservation, vm.Name, vm.Spec, Servers(report, now), preferred, near: preferred);
         return await FirstAcceptingAsync(vm.Name, ranked, report, now, check);
     }
 

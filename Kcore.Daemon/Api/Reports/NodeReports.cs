@@ -19,7 +19,8 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
     public ImmutableArray<NodeSummary> List()
     {
         CatalogSnapshot now = catalog.Current.Current;
-        return [.. now.Members.Select(m => Summary(m, now)).OrderBy(n => n.Name, StringComparer.Ordinal)];
+        Sites? sites = ShownSites(now);
+        return [.. now.Members.Select(m => Summary(m, sites, now)).OrderBy(n => n.Name, StringComparer.Ordinal)];
     }
 
     public NodeDetail Describe(string nameOrId)
@@ -34,7 +35,7 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
         RemovalAdvice? advice = member.Status == MemberStatus.Dead && host != HostState.Answers ? RemovalAdvice.ForDead(member.Id, now) : null;
         return new NodeDetail
         {
-            Summary = Summary(member, now),
+            Summary = Summary(member, ShownSites(now), now),
             AddressReason = isSelf ? underlay.Current.Advertised.Reason : null,
             UnderlayInterface = fact?.UnderlayInterface,
             PublicInterfaces = fact is { Exposure.PublicNics.Count: > 0 } ? [.. fact.Exposure.PublicNics] : null,
@@ -103,7 +104,9 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
         }
     }
 
-    private static NodeSummary Summary(Member member, CatalogSnapshot now)
+    private static Sites? ShownSites(CatalogSnapshot now) => now.AnyLacks(Feature.UnknownMembers) ? null : new Sites(now);
+
+    private static NodeSummary Summary(Member member, Sites? sites, CatalogSnapshot now)
     {
         now.View.Nodes.TryGetValue(member.Id, out NodeFact? fact);
         return new NodeSummary(
@@ -119,6 +122,7 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
             fact?.Level ?? 0)
         {
             Witness = fact is { IsWitness: true } ? true : null,
+            Site = sites?.NameOf(member.Id),
             Links = LinkReports.OfNode(member.Id, now),
         };
     }

@@ -132,7 +132,20 @@ internal static partial class FactCodec
                     : throw new WireFormatException("not an IPv4 address")) ?? []]),
             Links = Maps(ref f, 30, v?.Links, LinkEnd.Max, End),
             Exposure = ExposureOf(ref f, v?.Exposure),
+            Site = SiteOf(ref f, v?.Site),
         };
+    }
+
+    /// <summary>The addresses are text, because they can be of either family.</summary>
+    private static NodeSite? SiteOf(ref MapFields f, NodeSite? v)
+    {
+        string? name = f.OptionalText(42, v?.Name, SiteName.MaxLength);
+        string? subnetText = f.OptionalText(43, v?.Subnet?.ToString(), 64);
+        string? publicText = f.OptionalText(44, v?.PublicAddress?.ToString(), 64);
+        return NodeSite.Of(
+            name is not null && SiteName.IsValid(name) ? name : null,
+            IPNetwork.TryParse(subnetText, out IPNetwork subnet) ? subnet : null,
+            IPAddress.TryParse(publicText, out IPAddress? publicAddress) ? publicAddress : null);
     }
 
     private static Exposure ExposureOf(ref MapFields f, Exposure? v)

@@ -82,6 +82,9 @@ internal sealed record NodeFact(
     /// <summary>Has no public NICs for versions that do not know them.</summary>
     public Exposure Exposure { get; init; } = Exposure.None;
 
+    /// <summary>Null for versions that do not know sites.</summary>
+    public NodeSite? Site { get; init; }
+
     /// <summary>True if strangers may read and forge the tunnel packets of this node.</summary>
     public bool HasPublicTunnels => !VxlanDisabled && AddressScope.IsPublic(Vtep) && !Exposure.TrustsAdvertised;
 }

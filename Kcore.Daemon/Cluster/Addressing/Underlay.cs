@@ -16,6 +16,9 @@ internal sealed record Underlay(AdvertisedAddress.Chosen Advertised, int Mtu)
     /// </summary>
     public ImmutableArray<IPAddress> Addresses6 { get; init; } = [];
 
+    /// <summary>The subnet of the host's own address, which gives the default site. Null until the host has had an address.</summary>
+    public IPNetwork? Subnet { get; init; }
+
     public HostCards Cards { get; init; } = HostCards.None;
 
     public Exposure Exposure { get; init; } = Exposure.None;

@@ -211,7 +211,7 @@ internal sealed partial class UnderlayWatch : HostUpkeep
             AdvertisedAddress.Refused refused => last with { Obstacle = refused.Reason },
             _ => last,
         };
-        next = WithLinks(next, interfaces);
+        next = WithLinks(next, interfaces) with { Subnet = SubnetOf(next.Advertised.Address, addresses) ?? last.Subnet };
         var cards = HostCards.Of(links, interfaces, addresses, next);
 
         // Keep the object while nothing changes, because the data plane compares the array of names by reference.
@@ -222,6 +222,12 @@ internal sealed partial class UnderlayWatch : HostUpkeep
         ImmutableArray<IPAddress> second = HostInterfaceReader.Ipv6Beside(next.Advertised.Address, addresses);
         return WithGateway(next.On(interfaces) with { Addresses6 = second.SequenceEqual(last.Addresses6) ? last.Addresses6 : second });
     }
+
+    private static IPNetwork? SubnetOf(IPAddress own, IReadOnlyList<AddressInfo> addresses) => addresses
+        .Where(a => a.Address.Equals(own) && !IPAddress.IsLoopback(own))
+        .OrderBy(a => a.PrefixLength)
+        .Select(a => (IPNetwork?)Ipv4.Subnet(a.Address, a.PrefixLength))
+        .FirstOrDefault();
 
     private Underlay WithLinks(Underlay underlay, ImmutableArray<HostInterface> interfaces) =>
         _demands is { } demands ? underlay with { Links = LinkEnd.Of(demands, interfaces, underlay) } : underlay;

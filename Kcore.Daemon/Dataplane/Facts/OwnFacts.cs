@@ -81,6 +81,7 @@ internal static class OwnFacts
             CardAddresses = underlay.Cards.Addresses.Ipv4(),
             Links = underlay.Links,
             Exposure = underlay.Exposure,
+            Site = NodeSite.Of(self.Site, underlay.Subnet, publicAddress: null),
         });
         foreach (Network network in catalog.View.AllNetworks.Where(n =>
             n.Spec.AllNodes ? !self.IsWitness :

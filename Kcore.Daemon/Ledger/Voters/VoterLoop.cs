@@ -17,10 +17,16 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
     : Upkeep<OpenLedger>("the voters of the log", time, logger)
 {
     private readonly CatchUpClock _clock = new(rules);
+    private readonly SiteClock _siteClock = new();
     private readonly Dictionary<MemberId, int> _tries = [];
     private ulong _ledTerm;
     private ImmutableArray<MemberId> _voters = [];
     private TimeSpan? _votersChanged;
+    private TimeSpan? _handedOverForSite;
+    private TimeSpan? _siteRiskSince;
+    private volatile Finding? _siteRisk;
+
+    public override IEnumerable<Finding> Findings => ledger.Leads && _siteRisk is { } risk ? [.. base.Findings, risk] : base.Findings;
 
     protected override TimeSpan Settling => TimeSpan.FromSeconds(1);
 
@@ -54,17 +60,20 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
         (ImmutableArray<(MemberId Member, string Name)> admitted, int level) = await open.Loop.ReadAsync(() => (open.State.Nodes, open.State.RequiredLevel), token);
         TimeSpan now = Now;
         Remember(report, now);
+        CatalogSnapshot seen = catalog.Current.Current;
+        var sites = new Sites(seen);
+        ImmutableArray<VoterNode> nodes = [.. Nodes(report, admitted, level, seen, sites, now)];
         var situation = new VoterSituation(
-            report.Status.Self,
-            report.Configuration,
-            [.. Nodes(report, admitted, level, now)],
-            _votersChanged is { } changed ? now - changed : TimeSpan.MaxValue);
+            report.Status.Self, report.Configuration, nodes, _votersChanged is { } changed ? now - changed : TimeSpan.MaxValue)
+        {
+            SinceSiteChange = _siteClock.Observe(nodes, sites.MayBeStale, now),
+        };
+        NoteSiteRisk(situation, now);
         if (VoterPolicy.Decide(situation, rules) is not { } decision)
         {
-            if (VoterPolicy.Successor(situation, rules) is { } successor)
+            if (VoterPolicy.Successor(situation, rules) is { } handover)
             {
-                Log.HandingOver(Logger, successor);
-                await open.Loop.HandOverAsync(successor, QuorumMonitor.ElectionMax, token);
+                await HandOverAsync(open, handover, now, token);
             }
 
             return;
@@ -81,6 +90,31 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
         }
     }
 
+    private async Task HandOverAsync(OpenLedger open, Handover handover, TimeSpan now, CancellationToken token)
+    {
+        if (handover.IsForSite)
+        {
+            // Each attempt delays proposals, and the successor may be unable to lead, for example with a full disk.
+            if (now - _handedOverForSite < rules.ChangePause)
+            {
+                return;
+            }
+
+            _handedOverForSite = now;
+        }
+
+        Log.HandingOver(Logger, handover.To, handover.IsForSite ? "at a remote site" : "in maintenance mode");
+        await open.Loop.HandOverAsync(handover.To, QuorumMonitor.ElectionMax, token);
+    }
+
+    private void NoteSiteRisk(VoterSituation situation, TimeSpan now)
+    {
+        bool areSteady = situation.SinceSiteChange >= rules.SitesSteadyFor;
+        string? risk = areSteady ? new SiteVotes(situation.Nodes).Risk(situation.Configuration.Voters) : null;
+        _siteRiskSince = risk is null ? null : _siteRiskSince ?? now;
+        _siteRisk = now - _siteRiskSince >= rules.SiteRiskFor ? FindingKinds.QuorumAtSmallerSite.For(risk!) : null;
+    }
+
     // Observations from an earlier leadership are outdated. If there are several voters, assume that another leader has just changed them.
     private void Remember(LogReport report, TimeSpan now)
     {
@@ -88,6 +122,7 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
         {
             _ledTerm = report.Status.Term;
             _clock.Reset();
+            _siteClock.Reset();
             _tries.Clear();
             _voters = report.Configuration.Voters;
             _votersChanged = _voters.Length > 1 ? now : null;
@@ -100,9 +135,9 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
         }
     }
 
-    private IEnumerable<VoterNode> Nodes(LogReport report, ImmutableArray<(MemberId Member, string Name)> admitted, int level, TimeSpan now)
+    private IEnumerable<VoterNode> Nodes(
+        LogReport report, ImmutableArray<(MemberId Member, string Name)> admitted, int level, CatalogSnapshot seen, Sites sites, TimeSpan now)
     {
-        CatalogSnapshot seen = catalog.Current.Current;
         Dictionary<MemberId, PeerReport> peers = report.Peers.ToDictionary(p => p.Member);
         foreach ((MemberId member, _) in admitted)
         {
@@ -125,6 +160,8 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
             yield return new VoterNode(member, IsReady(member, status, fact, level), silent, caughtUp, _tries.GetValueOrDefault(member))
             {
                 InMaintenance = fact is { InMaintenance: true },
+                IsWitness = fact is { IsWitness: true },
+                Site = sites.AreInEffect ? sites.NameOf(node) ?? "" : "",
             };
         }
     }
@@ -141,7 +178,7 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
         [LoggerMessage(1240, LogLevel.Information, "Changing the members that hold the Raft log: {Reason}")]
         public static partial void Changing(ILogger logger, string reason);
 
-        [LoggerMessage(1241, LogLevel.Information, "Transferring the leadership to {Successor}, because this node is in maintenance mode")]
-        public static partial void HandingOver(ILogger logger, MemberId successor);
+        [LoggerMessage(1241, LogLevel.Information, "Transferring the leadership to {Successor}, because this node is {Reason}")]
+        public static partial void HandingOver(ILogger logger, MemberId successor, string reason);
     }
 }

@@ -7,6 +7,7 @@ namespace Kcore.Daemon.Ledger.Voters;
 /// Decides which nodes vote. Pure: the input is the leader's view, and the output is at most one change. Calling it again after that change returns
 /// no further change. A failed node never reduces the number of voters. With a smaller majority, both sides of a partition could allocate the same
 /// address. Only nodes that left or were removed reduce the number. A node in maintenance loses its vote only if another node takes it.
+/// <see cref="SiteVotes"/> decides among the nodes that are healthy and not in maintenance.
 /// </summary>
 internal static class VoterPolicy
 {
@@ -34,13 +35,37 @@ internal static class VoterPolicy
             : new VoterDecision(target, Explain(situation.Configuration, target));
     }
 
-    /// <summary>Returns the voter that should lead instead of a leader in maintenance. Null if the leader stays.</summary>
-    public static MemberId? Successor(VoterSituation situation, VoterRules rules) =>
-        !situation.Configuration.IsJoint && situation.Nodes.Any(n => n.Member == situation.Self && n.InMaintenance)
-            ? situation.Nodes
-                .Where(n => !n.InMaintenance && situation.Configuration.IsVoter(n.Member) && IsPromotable(n, rules.SuccessorSteadyFor, rules))
-                .MinBy(n => n.SilentFor)?.Member
-            : null;
+    /// <summary>
+    /// Returns the voter that should lead instead of a leader in maintenance, or of one at a remote site. Null if the leader stays.
+    /// If the line to a remote leader fails, the leases of protected VMs must outlast an election.
+    /// </summary>
+    public static Handover? Successor(VoterSituation situation, VoterRules rules)
+    {
+        VoterNode[] voters = [.. situation.Nodes.Where(n => situation.Configuration.IsVoter(n.Member))];
+        VoterNode? leader = Array.Find(voters, n => n.Member == situation.Self);
+        if (situation.Configuration.IsJoint || leader is null)
+        {
+            return null;
+        }
+
+        string? quorumSite = new SiteVotes(situation.Nodes).SiteWithQuorum(situation.Configuration.Voters);
+        TimeSpan steadyFor = leader.InMaintenance ? rules.SuccessorSteadyFor : rules.UrgentSteadyFor;
+        VoterNode? best = voters
+            .Where(n => !n.InMaintenance && IsPromotable(n, steadyFor, rules))
+            .OrderBy(IsRemote).ThenBy(n => n.SilentFor)
+            .FirstOrDefault();
+        if (best is null)
+        {
+            return null;
+        }
+
+        bool isDue = leader.InMaintenance || (IsRemote(leader) && !IsRemote(best));
+        return isDue ? new Handover(best.Member, IsForSite: !leader.InMaintenance) : null;
+
+        bool IsRemote(VoterNode voter) => quorumSite is null
+            ? voter.IsWitness && !situation.Nodes.Any(n => !n.IsWitness && n.Site == voter.Site)
+            : voter.Site != quorumSite;
+    }
 
     private static ImmutableArray<MemberId> Voters(VoterSituation situation, Dictionary<MemberId, VoterNode> nodes, TimeSpan steadyFor, VoterRules rules)
     {
@@ -67,13 +92,48 @@ internal static class VoterPolicy
             size = Math.Max(size, odd);
         }
 
-        IEnumerable<MemberId> able = sound.Concat(spares).OrderBy(m => nodes[m].InMaintenance);
+        MemberId[] able = [.. sound.Concat(spares).OrderBy(m => nodes[m].InMaintenance)];
 
         // A voter without a replacement stays, even if it is silent or has left. The number of voters prevents both sides of a partition from
         // deciding.
         ImmutableArray<MemberId> chosen = [.. able.Concat(now.Except(sound).OrderByDescending(nodes.ContainsKey).ThenBy(v => v)).Take(size)];
+        chosen = Balanced(situation, nodes, chosen, able, rules);
         bool isHealthy = chosen.Count(v => v == situation.Self || (nodes.TryGetValue(v, out VoterNode? node) && node.SilentFor < rules.HealthyWithin)) > size / 2;
         return isHealthy ? chosen : now;
+    }
+
+    /// <summary>Gives votes to other able nodes as long as this lowers the imbalance between the sites. The leader keeps its vote.</summary>
+    private static ImmutableArray<MemberId> Balanced(
+        VoterSituation situation, Dictionary<MemberId, VoterNode> nodes, ImmutableArray<MemberId> chosen, MemberId[] able, VoterRules rules)
+    {
+        var sites = new SiteVotes(situation.Nodes);
+        int imbalance = sites.Imbalance(chosen);
+        if (imbalance == 0)
+        {
+            return chosen;
+        }
+
+        // The last voter is the least healthy one.
+        foreach (MemberId from in chosen.Reverse().Where(v => v != situation.Self))
+        {
+            foreach (MemberId to in able.Except(chosen))
+            {
+                if (MayReplace(from, to) && sites.ImbalanceAfter(chosen, from, to) < imbalance)
+                {
+                    return Balanced(situation, nodes, chosen.Replace(from, to), able, rules);
+                }
+            }
+        }
+
+        return chosen;
+
+        bool MayReplace(MemberId from, MemberId to)
+        {
+            // Sites that have just changed may decide who gets a free vote, but they take none away.
+            bool takesVoteAway = situation.Configuration.IsVoter(from) && !situation.Configuration.IsVoter(to);
+            return nodes[to] is { InMaintenance: false } node && node.SilentFor < rules.HealthyWithin
+                && (!takesVoteAway || situation.SinceSiteChange >= rules.SitesSteadyFor);
+        }
     }
 
     private static bool IsPromotable(VoterNode node, TimeSpan steadyFor, VoterRules rules) =>
@@ -92,7 +152,16 @@ internal static class VoterPolicy
             .Where(n => n.IsReady && !voters.Contains(n.Member) && !situation.Configuration.Members.Contains(n.Member))
             .OrderBy(n => n.Tries).ThenBy(n => n.Member)
             .Select(n => n.Member);
-        return [.. heard.Concat(fresh).OrderBy(m => nodes[m].InMaintenance).Concat(holding.Except(heard)).Take(rules.SparesMax)];
+        MemberId[] able = [.. heard.Concat(fresh).OrderBy(m => nodes[m].InMaintenance)];
+
+        // One spare is of the site that can best take over any vote. The other place ignores sites, because that node may never catch up.
+        var sites = new SiteVotes(situation.Nodes);
+        IEnumerable<MemberId> forSites = able
+            .Where(m => !nodes[m].InMaintenance && situation.SinceSiteChange >= rules.SitesSteadyFor)
+            .DistinctBy(m => nodes[m].Site, StringComparer.Ordinal)
+            .OrderBy(m => voters.Sum(v => sites.ImbalanceAfter(voters, v, m)))
+            .Take(1);
+        return [.. forSites.Union(able).Concat(holding.Except(heard)).Take(rules.SparesMax)];
     }
 
     private static string Explain(Configuration from, Configuration to)

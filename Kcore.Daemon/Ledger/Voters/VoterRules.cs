@@ -32,6 +32,12 @@ internal sealed record VoterRules
     /// </summary>
     public TimeSpan ChangePause { get; init; } = TimeSpan.FromMinutes(1);
 
+    /// <summary>How long the sites must be unchanged before a working voter or learner is replaced because of its site.</summary>
+    public TimeSpan SitesSteadyFor { get; init; } = TimeSpan.FromSeconds(45);
+
+    /// <summary>How long the votes may be at the wrong sites before this is a finding. The leader usually moves them sooner.</summary>
+    public TimeSpan SiteRiskFor { get; init; } = TimeSpan.FromMinutes(2);
+
     /// <summary>Maximum number of learners, which receive the log but do not vote.</summary>
     public int SparesMax { get; init; } = 2;
 

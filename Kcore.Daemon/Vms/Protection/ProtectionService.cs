@@ -30,8 +30,10 @@ internal sealed class ProtectionService(
         .OfType<Finding>();
 
     /// <summary>Returns what the record of a new VM needs. Null if the VM is not to be protected.</summary>
+    /// <param name="isProtected">The VM has high availability already, so its replica may be at another site.</param>
     /// <exception cref="RefusedException">The VM cannot be protected.</exception>
-    public VmProtection? Begin(string vm, IEnumerable<string> networks, IEnumerable<VmDisk> disks, bool? protect, string? copyOn)
+    public VmProtection? Begin(
+        string vm, IEnumerable<string> networks, IEnumerable<VmDisk> disks, bool? protect, string? copyOn, bool isProtected = false)
     {
         if (protect == false || (protect is null && copyOn is null))
         {
@@ -40,6 +42,10 @@ internal sealed class ProtectionService(
 
         CatalogSnapshot now = catalog.Current.Current;
         ReplicaPlacement.Check(vm, networks, self.Id, now);
+        if (copyOn is null && !isProtected)
+        {
+            ReplicaPlacement.CheckSite(vm, self.Id, now);
+        }
 
         // The log has no row of this VM, or one whose replica does not count.
         NodeId? chosen = copyOn is null ? null : ReplicaPlacement.Named(copyOn, vm, disks, self.Id, now);
@@ -68,9 +74,10 @@ internal sealed class ProtectionService(
     public async Task<ImmutableArray<string>> ChangeAsync(
         VmRecord vm, bool? protect, string? copyOn, bool dryRun, CancellationToken token)
     {
+        bool isProtected = vm.Protection is not null;
         VmProtection? wanted = protect == false
             ? null
-            : Begin(vm.Name, vm.Nics.Select(n => n.Network), vm.Disks, protect ?? (vm.Protection is null ? null : true), copyOn);
+            : Begin(vm.Name, vm.Nics.Select(n => n.Network), vm.Disks, protect ?? (isProtected ? true : null), copyOn, isProtected);
         bool isSame = (wanted is null) == (vm.Protection is null) && (copyOn is null || vm.Protection is { IsChosen: true } p && p.Peer == wanted?.Peer);
         if (isSame || (protect is null && copyOn is null))
         {

@@ -16,6 +16,9 @@ internal static class ReplicaPlacement
     /// <summary>With fewer nodes, the cluster's log cannot decide which node has the VM when one of them fails.</summary>
     private const int MinNodes = 3;
 
+    private const string OtherSiteHint = "--replica-on can name a node at another site; each write of the guest then waits for the line";
+    private const string SameSiteHint = "if the nodes are in one building, give them the same site: kctl node install --site NAME";
+
     /// <summary>Refuses what can never be protected.</summary>
     /// <param name="networks">The networks of the VM.</param>
     /// <param name="self">The node of the VM.</param>
@@ -55,6 +58,19 @@ internal static class ReplicaPlacement
                         ? [LanAdvice.Hint]
                         : ["networks of type vxlan, and of type bridge with --all-nodes, are on all nodes"]);
             }
+        }
+    }
+
+    /// <summary>Refuses to choose the first replica of a VM if all other servers are at other sites.</summary>
+    /// <exception cref="RefusedException">The error names the way out.</exception>
+    public static void CheckSite(string vm, NodeId self, CatalogSnapshot now)
+    {
+        var sites = new Sites(now);
+        if (!now.View.Admissions.Any(a => a.Node != self && !now.IsWitness(a.Node) && sites.Between(self, a.Node) != SiteDistance.Other))
+        {
+            throw Errors.Precondition(
+                $"VM '{vm}' cannot be protected: node {now.NameOf(self)} is the only server at its site {sites.NameOf(self)}",
+                Remedy.ListSites, OtherSiteHint, SameSiteHint);
         }
     }
 
@@ -107,15 +123,22 @@ internal static class ReplicaPlacement
         }
 
         able = [.. able.Except(refused)];
+        var sites = new Sites(now);
         return able.Contains(vm.Protection?.Peer ?? self)
             ? vm.Protection!.Peer!.Value
-            : able.OrderBy(new Occupancy(vm.Name, vm.Spec.Apart, now).CompanionsOn)
+            : able.OrderBy(new Occupancy(vm.Name, vm.Spec.Apart, now).CompanionsOn).ThenBy(n => sites.Between(self, n))
                 .ThenBy(n => now.View.Protections.Values.Count(p => p.Copy == n)).ThenBy(now.NameOf, StringComparer.Ordinal)
                 .Select(n => (NodeId?)n).FirstOrDefault()
-                ?? throw Errors.Precondition(
-                    $"no node can keep a replica of the disk of VM '{vm.Name}'",
-                    Remedy.ListNodes,
-                    "a node for it has the networks of the VM, answers, and is neither in maintenance mode nor a witness");
+                ?? throw NoNode(vm, self, sites, now);
+    }
+
+    private static RefusedException NoNode(VmRecord vm, NodeId self, Sites sites, CatalogSnapshot now)
+    {
+        const string Needs = "a node for it has the networks of the VM, answers, and is neither in maintenance mode nor a witness";
+        string text = $"can keep a replica of the disk of VM '{vm.Name}'";
+        return AbleAtAnySite(vm, self, now).Any(n => sites.Between(self, n) == SiteDistance.Other)
+            ? Errors.Precondition($"no node at its site {text}", Remedy.ListSites, Needs, OtherSiteHint, SameSiteHint)
+            : Errors.Precondition($"no node {text}", Remedy.ListNodes, Needs);
     }
 
     /// <summary>
@@ -152,8 +175,18 @@ internal static class ReplicaPlacement
             vm.Replicated() with { Isos = [], Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Joining)] }, self, node, now);
     }
 
-    /// <summary>Returns the nodes that can keep the replica, as far as the catalog shows.</summary>
+    /// <summary>
+    /// Returns the nodes that can keep the replica, as far as the catalog shows. They are at the site of the VM. A replica that is at
+    /// another site already may also stay there, so that neither an upgrade nor a changed site moves it or ends the protection.
+    /// </summary>
     public static IEnumerable<NodeId> Able(VmRecord vm, NodeId self, CatalogSnapshot now)
+    {
+        var sites = new Sites(now);
+        string? presentSite = vm.Protection?.Peer is { } peer ? sites.NameOf(peer) : null;
+        return AbleAtAnySite(vm, self, now).Where(n => sites.Between(self, n) != SiteDistance.Other || sites.NameOf(n) == presentSite);
+    }
+
+    private static IEnumerable<NodeId> AbleAtAnySite(VmRecord vm, NodeId self, CatalogSnapshot now)
     {
         return now.Gossip.Members.Members.Where(m => m.Id != self && m.Status == MemberStatus.Alive).Select(m => m.Id).Where(IsAble);
 

@@ -95,6 +95,15 @@ public sealed class ReservationTests
         Assert.Equal(Remedy.Migrate("ns-1", "node-b").Command, refusal.Problem.Remedy?.Command);
     }
 
+    [Fact]
+    public void The_own_site_comes_before_the_replica_and_the_capacity_unless_it_is_full()
+    {
+        _facts.Clear();
+        _facts.AddRange(Catalog.SitesTests.NodesAt("branch main main"));
+        _free = [64, 3, 1];
+        Assert.Equal([B, A], Enumerable.Range(0, 2).Select(i => Choose($"web-{i}", preferred: A, near: C)));
+    }
+
     private CatalogSnapshot Now() => Snapshot([.. _facts], Member(A), Member(B), Member(C));
 
     /// <summary>Gives VM 1 of node C its replica on node B.</summary>
@@ -111,11 +120,11 @@ public sealed class ReservationTests
         return Choose("ns-1", apart, _all.Begin(isDryRun: true), VmPlacement.PreferredFor(vm, Now()));
     }
 
-    private NodeId Choose(string vm, string? apart = null, Reservation? reservation = null, NodeId? preferred = null)
+    private NodeId Choose(string vm, string? apart = null, Reservation? reservation = null, NodeId? preferred = null, NodeId? near = null)
     {
         NodeId[] nodes = [A, B, C];
         return _all.Rank(
             reservation ?? _all.Begin(isDryRun: false), vm, VmSpec.Default with { Apart = apart },
-            nodes.Select((id, i) => (id, new NodeUsage($"node-{"abc"[i]}", 1, 0, _free[i] * GiB, 0, 0, 0, []))), preferred).First();
+            nodes.Select((id, i) => (id, new NodeUsage($"node-{"abc"[i]}", 1, 0, _free[i] * GiB, 0, 0, 0, []))), preferred, near).First();
     }
 }

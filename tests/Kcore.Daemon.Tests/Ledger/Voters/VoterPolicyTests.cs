@@ -4,7 +4,7 @@ using Kcore.Raft;
 
 namespace Kcore.Daemon.Tests.Ledger.Voters;
 
-public sealed class VoterPolicyTests
+public sealed partial class VoterPolicyTests
 {
     private static readonly VoterRules Rules = new();
     private static readonly TimeSpan Long = TimeSpan.FromHours(1);
@@ -79,7 +79,7 @@ public sealed class VoterPolicyTests
     [Fact]
     public void A_leader_in_maintenance_hands_over_to_a_healthy_voter_that_is_not_drained()
     {
-        Assert.Equal(Member(3), VoterPolicy.Successor(Situation("123", Drained(1), Drained(2), Node(3)), Rules));
+        Assert.Equal(Member(3), VoterPolicy.Successor(Situation("123", Drained(1), Drained(2), Node(3)), Rules)?.To);
         Assert.Null(VoterPolicy.Successor(Situation("123 +4", Drained(1), Drained(2), Silent(3, 10), Node(4)), Rules));
         Assert.Null(VoterPolicy.Successor(Situation("123", Node(1), Drained(2), Node(3)), Rules));
     }

@@ -126,6 +126,44 @@ public sealed class ReplicaPlacementTests
             Assert.Throws<RefusedException>(() => VmPlacement.CheckTakesTpm(Vm, C, now)).Message);
     }
 
+    [Fact]
+    public void A_new_replica_stays_at_the_site_of_its_VM_even_if_no_node_there_can_keep_it()
+    {
+        CatalogEntry[] nodes = Catalog.SitesTests.NodesAt("10.1.0.0/24 10.2.0.0/24 10.1.0.0/24");
+        CatalogSnapshot now = Now(nodes);
+
+        Assert.Equal(C, ReplicaPlacement.Choose(Vm, A, new HashSet<NodeId>(), now));
+        Assert.Equal(C, ReplicaPlacement.Choose(Vm, A, new HashSet<NodeId> { C }, now));
+        Assert.Equal(
+            "no node at its site can keep a replica of the disk of VM 'web-01'",
+            Assert.Throws<RefusedException>(() => ReplicaPlacement.Choose(Vm, A, new HashSet<NodeId>(), now, n => n == C)).Message);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_replica_at_another_site_stays_there(bool isChosen)
+    {
+        CatalogSnapshot now = Now(Catalog.SitesTests.NodesAt("main branch main"));
+        VmRecord vm = Vm with { Protection = new VmProtection(B, 1) { IsAlone = true, IsChosen = isChosen } };
+
+        Assert.Equal(B, ReplicaPlacement.Choose(vm, A, new HashSet<NodeId>(), now));
+    }
+
+    [Fact]
+    public void The_only_server_of_a_site_needs_a_named_node_but_a_rented_one_does_not()
+    {
+        CatalogSnapshot rented = At("198.51.100.1/32 198.51.100.2/32 203.0.113.3/32");
+        ReplicaPlacement.CheckSite(Vm.Name, A, rented);
+        Assert.Equal(B, ReplicaPlacement.Choose(Vm, A, new HashSet<NodeId>(), rented));
+
+        Assert.Equal(
+            "VM 'web-01' cannot be protected: node node-a is the only server at its site branch",
+            Assert.Throws<RefusedException>(() => ReplicaPlacement.CheckSite(Vm.Name, A, At("branch main main"))).Message);
+
+        static CatalogSnapshot At(string sites) => Now([.. Catalog.SitesTests.NodesAt(sites), Admitted(A), Admitted(B), Admitted(C)]);
+    }
+
     private static NodeId MoveTo(NodeId node, CatalogSnapshot now) => MoveCheck.Check(MoveCheck.Find("web-01", "private", now, node), node, false, force: true, now).To;
 
     private static CatalogEntry Current(NodeId node) =>
