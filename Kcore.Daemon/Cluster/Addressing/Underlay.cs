@@ -28,6 +28,9 @@ internal sealed record Underlay(AdvertisedAddress.Chosen Advertised, int Mtu)
     /// <summary>The device of <see cref="NodeAddress"/>.</summary>
     public string NodeDevice => IsInMesh ? MeshAddresses.Device : Advertised.Interface;
 
+    /// <summary>The subnet of the host's own address, which gives the default site. Null until the host has had an address.</summary>
+    public IPNetwork? Subnet { get; init; }
+
     public HostCards Cards { get; init; } = HostCards.None;
 
     public Exposure Exposure { get; init; } = Exposure.None;
