@@ -28,6 +28,12 @@ public sealed record NodeSummary(
 
     /// <summary>Its networks to other hosts, in the order of preference. Null if it has only the advertised one.</summary>
     public ImmutableArray<NodeLink>? Links { get; init; }
+
+    /// <summary>The IPv4 address of the host, while <see cref="Address"/> is one in the mesh. Null otherwise, and if the host has none.</summary>
+    public string? HostAddress { get; init; }
+
+    /// <summary>The path through the mesh from the serving node. Null without the mesh, and for the serving node.</summary>
+    public MeshPath? MeshPath { get; init; }
 }
 
 /// <summary>Details of a node, as shown by <c>kctl describe node</c>.</summary>
@@ -35,7 +41,7 @@ public sealed record NodeDetail
 {
     public required NodeSummary Summary { get; init; }
 
-    /// <summary>The reason why the node chose this address. Null for all nodes except the serving node.</summary>
+    /// <summary>The reason why the node chose this address, or in the mesh that of its host. Null for all nodes except the serving node.</summary>
     public string? AddressReason { get; init; }
 
     public string? UnderlayInterface { get; init; }
@@ -70,8 +76,11 @@ public sealed record NodeDetail
     /// <summary>The node's public WireGuard key in base64. Null until an encrypted network needs one.</summary>
     public string? WireguardKey { get; init; }
 
-    /// <summary>The node's tunnel address inside the encrypted mesh.</summary>
+    /// <summary>The node's tunnel address for encrypted networks. It is never the address that the node advertises.</summary>
     public string? MeshAddress { get; init; }
+
+    /// <summary>The endpoints at which other nodes try to reach the WireGuard port of the node. Null without the mesh.</summary>
+    public ImmutableArray<string>? Candidates { get; init; }
 
     /// <summary>Time of the last WireGuard handshake with the serving node. Null if there was none, and for the serving node itself.</summary>
     public DateTimeOffset? LastHandshake { get; init; }

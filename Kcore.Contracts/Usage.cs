@@ -16,6 +16,9 @@ public sealed record NodeUsage(
     /// <summary>The other nodes to which tunnel packets of this node do not pass, or only small ones.</summary>
     public ImmutableArray<PathProblem> Paths { get; init; } = [];
 
+    /// <summary>Null without the mesh.</summary>
+    public MeshPathReport? Mesh { get; init; }
+
     /// <summary>
     /// The memory that is given to the VMs of this node that are not stopped. A guest uses less until it has touched all of it. The free memory is
     /// <see cref="MemoryBytes"/> minus <see cref="UsedMemoryBytes"/>. Only in the report of all nodes, and null from older nodes.

@@ -14,19 +14,37 @@ internal static class NodeText
         // Show the feature levels only if they differ, which is the case while nodes are being upgraded.
         bool levels = nodes.Select(n => n.FeatureLevel).Distinct().Count() > 1;
         ImmutableArray<Column> level = levels ? [new("LEVEL", Right: true)] : [];
+        bool hasMesh = wide && nodes.Any(n => n.MeshPath is not null);
         Table.Write(
             output,
-            !wide ? columns : [.. columns, new("VXLAN"), new("VERSION"), .. level, new("SITE")],
-            nodes.Select(n => Row(n, wide, levels)));
+            !wide ? columns : [.. columns, new("VXLAN"), new("VERSION"), .. level, new("SITE"), .. hasMesh ? MeshPathText.Columns : []],
+            nodes.Select(n => Row(n, wide, levels).AddRange(hasMesh ? MeshPathText.Cells(n.MeshPath) : [])));
     }
 
     public static void WriteDetail(TextWriter output, NodeDetail node)
     {
         NodeSummary summary = node.Summary;
+        string reason = node.AddressReason is null ? "" : $" ({node.AddressReason})";
         Labels labels = new Labels()
             .Add("Name", summary.Name)
             .Add("ID", summary.Id)
-            .Add("Address", node.AddressReason is null ? summary.Address : $"{summary.Address} ({node.AddressReason})")
+            .Add("Address", summary.HostAddress is null ? summary.Address + reason : $"{summary.Address} (in the mesh)");
+        if (summary.HostAddress is not null)
+        {
+            labels.Add("Host address", summary.HostAddress + reason);
+        }
+
+        if (node.Candidates is not null)
+        {
+            labels.Add("Candidates", string.Join(", ", node.Candidates.Value.OrEmpty()));
+        }
+
+        if (summary.MeshPath is not null)
+        {
+            labels.Add("Mesh path", MeshPathText.Line(summary.MeshPath));
+        }
+
+        labels
             .Add("Status", StatusOf(summary))
             .Add("Host", HostText(node.Host))
             .Add("Path", PathText(node.Path))
@@ -53,8 +71,11 @@ internal static class NodeText
 
         if (node.WireguardKey is { } key)
         {
+            // In the mesh, readers would take "Mesh address" for the advertised one.
+            string tunnel = node.MeshAddress ?? "none yet";
+            bool isInMesh = node.Candidates is not null;
             labels.Add("WireGuard key", key)
-                .Add("Mesh address", node.MeshAddress ?? "none yet")
+                .Add(isInMesh ? "Tunnel address" : "Mesh address", isInMesh ? $"{tunnel} (only for encrypted networks)" : tunnel)
                 .Add("Last handshake", node.LastHandshake is { } at ? at.ToString("yyyy-MM-dd HH:mm:ss'Z'", CultureInfo.InvariantCulture) : "-");
         }
 

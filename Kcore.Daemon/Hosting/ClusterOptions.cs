@@ -15,7 +15,10 @@ internal sealed class ClusterOptions
     [Range(1, 65535, ErrorMessage = "cluster.raftPort: 1 to 65535")]
     public int RaftPort { get; set; } = 7947;
 
-    [Setting("Members that multicast does not reach: `HOST[:PORT]`, separated by commas, or a list in the file", Flag = "--join")]
+    [Setting(
+        "Members that multicast does not reach: `HOST[:PORT]` or `[IPV6]:PORT`, separated by commas, or a list in the file. "
+            + "The port is that of gossip or of WireGuard",
+        Flag = "--join")]
     public string? Join { get; set; }
 
     [Setting(

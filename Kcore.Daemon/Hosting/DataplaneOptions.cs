@@ -21,7 +21,7 @@ internal sealed class DataplaneOptions
     [RegularExpression("^[^/\\s]{1,15}$", ErrorMessage = "dataplane.gatewayInterface: a device name of at most 15 characters")]
     public string? GatewayInterface { get; set; }
 
-    [Setting("UDP port of encrypted networks. It may differ between nodes", Flag = "--wireguard-port")]
+    [Setting("UDP port of the mesh and of encrypted networks. It may differ between nodes", Flag = "--wireguard-port")]
     [Range(1, 65535, ErrorMessage = "dataplane.wireguardPort: 1 to 65535")]
     public int WireguardPort { get; set; } = 51820;
 

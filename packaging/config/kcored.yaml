@@ -66,6 +66,7 @@ cluster:
   #keyFile: /etc/kcore/cluster.key
 
   # Nodes to contact if mDNS does not reach them, HOST[:PORT][,...]: on other LANs, or on networks without multicast.
+  # HOST can be the router of a member, or an IPv6 address, which needs brackets before a port. PORT is that of gossip or of WireGuard.
   # KCORE_CLUSTER__JOIN, --join
   #join: 192.0.2.11,192.0.2.12        # e.g.
 
@@ -103,7 +104,7 @@ dataplane:
   # KCORE_DATAPLANE__GATEWAYINTERFACE, --gateway-interface
   #gatewayInterface: eth0             # e.g.
 
-  # UDP port for guests' frames of encrypted networks. It may differ between nodes, for example if another WireGuard uses this port.
+  # UDP port of the mesh and of encrypted networks. It may differ between nodes, for example if another WireGuard uses this port.
   # KCORE_DATAPLANE__WIREGUARDPORT, --wireguard-port
   #wireguardPort: 51820
 

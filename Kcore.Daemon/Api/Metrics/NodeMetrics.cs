@@ -9,6 +9,7 @@ using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Links;
+using Kcore.Daemon.Dataplane.MeshPaths;
 using Kcore.Daemon.Dataplane.Paths;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
@@ -20,11 +21,11 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Metrics;
 
-/// <summary>Exports what this node knows as metrics. Names of nodes, networks and NICs are labels; addresses never are.</summary>
+/// <summary>Exports what this node knows as metrics. Names of nodes, networks and NICs are labels. Only one metric has an address.</summary>
 internal sealed class NodeMetrics(
     LocalNode self, StatusReports status, CatalogHub catalog, GossipReports gossip, DataplaneReports kernel, PathObservationSets paths, VmTable vms,
     VmReports reports, ProtectionService protection, BackupSchedules backups, GuestMetrics guests, DataplaneLoop dataplane, StateDatabase database,
-    Published<LinkStatus> links, TimeProvider time)
+    Published<LinkStatus> links, MeshPathLoop mesh, TimeProvider time)
 {
     /// <summary>Number of hexadecimal digits of the digest that a double represents exactly (52 bits).</summary>
     private const int DigestDigits = 13;
@@ -101,6 +102,7 @@ internal sealed class NodeMetrics(
             Asked().Where(p => p.Sight.State != PathState.Broken).Select(p => new Sample(p.Sight.Passes ?? p.Sight.Full, ("peer", NameOf(p.Peer)))));
         text.Gauge("kcore_peer_link_up", "Whether a peer answers the probes on a link.", OfLinks(s => s.State != LinkState.Dead));
         text.Gauge("kcore_peer_link_in_use", "Whether a link carries the traffic to a peer.", OfLinks(s => s.IsInUse));
+        AddMesh(text, [.. MeshPathReports.Of(mesh.Sights(), known).Select(p => p.Value with { To = NameOf(p.Key) })]);
 
         IEnumerable<Sample> OfLinks(Func<LinkSight, bool> holds) => links.Current.Sights.Where(s => s.State != LinkState.Unknown)
             .Select(s => new Sample(holds(s) ? 1 : 0, ("peer", NameOf(s.Peer)), ("link", LinkTexts.NameOf(s.Path.Link))));
@@ -110,6 +112,33 @@ internal sealed class NodeMetrics(
 
         IEnumerable<(NodeId Peer, PathObservation Sight)> Asked() =>
             paths.Direct.Current.Paths.Where(p => p.Value.State != PathState.Unknown).Select(p => (p.Key, p.Value));
+    }
+
+    /// <summary>Each new endpoint or relay begins a new series at the collector, so only one metric has these labels.</summary>
+    internal static void AddMesh(MetricsText text, MeshPath[] peers)
+    {
+        if (peers is [])
+        {
+            return;
+        }
+
+        MeshPath[] found = [.. peers.Where(p => p.Kind != MeshPath.None)];
+        text.Gauge(
+            "kcore_peer_mesh_up",
+            "Whether a peer answers on its path through the mesh.",
+            peers.Select(p => new Sample(p.Answers ? 1 : 0, ("peer", p.To))));
+        text.Gauge(
+            "kcore_peer_mesh_relayed",
+            "Whether another node relays the path to a peer; no value without a path.",
+            found.Select(p => new Sample(p.Kind == MeshPath.Relayed ? 1 : 0, ("peer", p.To))));
+        text.Gauge(
+            "kcore_peer_mesh_round_trip_seconds",
+            "Round trip of the probes to a peer; no value while it does not answer.",
+            peers.Where(p => p.RoundTripSeconds is not null).Select(p => new Sample(p.RoundTripSeconds!.Value, ("peer", p.To))));
+        text.Gauge(
+            "kcore_peer_mesh_path_info",
+            "Always 1; the relay and the endpoint of the path to a peer are labels.",
+            found.Select(p => new Sample(1, ("peer", p.To), ("relay", p.Relay ?? ""), ("endpoint", p.Endpoint ?? ""))));
     }
 
     private static void AddLog(MetricsText text, ConsensusStatus log)

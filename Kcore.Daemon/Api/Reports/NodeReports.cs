@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Api.Networks;
@@ -7,6 +8,8 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Links;
+using Kcore.Daemon.Dataplane.MeshPaths;
+using Kcore.Daemon.Dataplane.MeshRoles;
 using Kcore.Daemon.Dataplane.Paths;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -14,13 +17,16 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Api.Reports;
 
 /// <summary>Reports nodes for <c>kctl</c>, from the local catalog.</summary>
-internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<Underlay> underlay, Published<HostObservations> hosts, PathObservationSets paths, MeshReports mesh, NodeFindings findings)
+internal sealed class NodeReports(
+    LocalNode self, CatalogHub catalog, Published<Underlay> underlay, Published<HostObservations> hosts, PathObservationSets paths,
+    MeshReports mesh, MeshPathLoop meshPaths, NodeFindings findings)
 {
     public ImmutableArray<NodeSummary> List()
     {
         CatalogSnapshot now = catalog.Current.Current;
         Sites? sites = ShownSites(now);
-        return [.. now.Members.Select(m => Summary(m, sites, now)).OrderBy(n => n.Name, StringComparer.Ordinal)];
+        Dictionary<NodeId, MeshPath> inMesh = MeshPathReports.Of(meshPaths.Sights(), now);
+        return [.. now.Members.Select(m => Summary(m, sites, inMesh, now)).OrderBy(n => n.Name, StringComparer.Ordinal)];
     }
 
     public NodeDetail Describe(string nameOrId)
@@ -33,9 +39,10 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
         bool isSelf = member.Id == self.Id;
         HostState host = hosts.Current.Of(member.Id);
         RemovalAdvice? advice = member.Status == MemberStatus.Dead && host != HostState.Answers ? RemovalAdvice.ForDead(member.Id, now) : null;
+        MeshEndsFact? ends = MeshMembers.FactOf<MeshEndsFact>(member.Id, now.View);
         return new NodeDetail
         {
-            Summary = Summary(member, ShownSites(now), now),
+            Summary = Summary(member, ShownSites(now), MeshPathReports.Of(meshPaths.Sights(), now), now),
             AddressReason = isSelf ? underlay.Current.Advertised.Reason : null,
             UnderlayInterface = fact?.UnderlayInterface,
             PublicInterfaces = fact is { Exposure.PublicNics.Count: > 0 } ? [.. fact.Exposure.PublicNics] : null,
@@ -48,6 +55,7 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
             RaftPort = member.RaftPort,
             WireguardKey = fact?.Wireguard?.Key.ToString(),
             MeshAddress = now.View.Mesh.GetValueOrDefault(member.Id)?.ToString(),
+            Candidates = ends is null ? null : [.. ends.Candidates.Select(endpoint => endpoint.ToString())],
             LastHandshake = mesh.LastHandshake(member.Id, fact),
             Networks =
             [
@@ -106,7 +114,7 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
 
     private static Sites? ShownSites(CatalogSnapshot now) => now.AnyLacks(Feature.UnknownMembers) ? null : new Sites(now);
 
-    private static NodeSummary Summary(Member member, Sites? sites, CatalogSnapshot now)
+    private static NodeSummary Summary(Member member, Sites? sites, Dictionary<NodeId, MeshPath> inMesh, CatalogSnapshot now)
     {
         now.View.Nodes.TryGetValue(member.Id, out NodeFact? fact);
         return new NodeSummary(
@@ -124,6 +132,8 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
             Witness = fact is { IsWitness: true } ? true : null,
             Site = sites?.NameOf(member.Id),
             Links = LinkReports.OfNode(member.Id, now),
+            HostAddress = fact is { IsInMesh: true } && !IPAddress.IsLoopback(fact.HostAddress) ? fact.HostAddress.ToString() : null,
+            MeshPath = inMesh.GetValueOrDefault(member.Id),
         };
     }
 }

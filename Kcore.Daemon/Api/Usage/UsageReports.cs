@@ -1,14 +1,16 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Dataplane.MeshPaths;
 using Kcore.Daemon.Dataplane.Paths;
 
 namespace Kcore.Daemon.Api.Usage;
 
 /// <summary>Collects the usage of all nodes.</summary>
-internal sealed class UsageReports(CatalogHub catalog, UsageMeter meter, PathObservationSets paths, NodeSurvey survey)
+internal sealed class UsageReports(CatalogHub catalog, UsageMeter meter, PathObservationSets paths, MeshPathLoop mesh, NodeSurvey survey)
 {
     /// <summary>Leaves out the guests' own figures if an older node asks, because it refuses an answer with an unknown member.</summary>
     public async Task<UsageReport> OwnAsync(ApiCaller? caller, CancellationToken token)
@@ -31,6 +33,7 @@ internal sealed class UsageReports(CatalogHub catalog, UsageMeter meter, PathObs
                     .Select(p => new PathProblem(now.NameOf(p.Key), p.Value.State == PathState.Broken ? "broken" : "too-small"))
                     .OrderBy(p => p.To, StringComparer.Ordinal),
             ],
+            Mesh = MeshPathReports.Summarise(MeshPathReports.Of(mesh.Sights(), now).Values),
         };
     }
 

@@ -34,6 +34,9 @@ const repeatedNames = computed(() => {
 /** Returns the name by which the daemon finds a VM. It includes the node if several nodes have a VM with this name. */
 export const addressOf = (vm: Vm) => repeatedNames.value.has(vm.name) ? `${vm.name}@${vm.node}` : vm.name;
 
+/** The address at which other computers reach a host. Only nodes reach an address in the mesh. */
+export const hostOf = (node: Node) => node.hostAddress ?? node.address;
+
 let answeredAt: Date | undefined;
 
 /** Asks whether the daemon answers at all. Other questions can take longer, because other nodes answer them. */

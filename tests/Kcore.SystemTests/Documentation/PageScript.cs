@@ -78,6 +78,15 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             ],
             After = "kctl delete user admin; kctl set cluster --address off --https off; kctl delete schedule nightly",
         },
+        new("docs/guide/sites.md")
+        {
+            Skipped =
+            [
+                ("kctl set cluster --mesh", "would change the hosts for the other pages"),
+                ("kctl node install", "needs a host at another site"),
+                ("kctl cluster token --invite", "needs a host at another site"),
+            ],
+        },
         new("docs/guide/import.md")
         {
             Skipped =

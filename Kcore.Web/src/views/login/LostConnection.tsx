@@ -1,7 +1,7 @@
 import { Unplug } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
 import { Refusal, get } from "../../api/client";
-import { lost, nodes, servingNode } from "../../api/cluster";
+import { hostOf, lost, nodes, servingNode } from "../../api/cluster";
 import { isHttps } from "../../api/connection";
 import type { Schema } from "../../api/types";
 import { Button } from "../../kit/Button";
@@ -27,8 +27,9 @@ function useCluster() {
 /** Returns the other places that serve the web UI. If only the address of the cluster has ended, the serving node is the best one. */
 function alternativesOf(cluster: Schema<"ClusterReport"> | undefined) {
   const port = cluster?.https?.port ?? Number(location.port || 443), shared = cluster?.address?.address;
-  const serving = nodes.value.filter(node => node.name === servingNode.value);
-  const others = nodes.value.filter(node => node.status === "alive" && node.name !== servingNode.value).slice(0, NODES_MAX);
+  const hosts = nodes.value.map(node => ({ ...node, address: hostOf(node) }));
+  const serving = hosts.filter(node => node.name === servingNode.value);
+  const others = hosts.filter(node => node.status === "alive" && node.name !== servingNode.value).slice(0, NODES_MAX);
   const rest = [...others, ...shared ? [{ name: shared, address: shared }] : []];
   return (shared === location.hostname ? [...serving, ...rest] : [...rest, ...serving])
     .map(({ name, address }) => ({ name, origin: originOf(address, port) })).filter(({ origin }) => origin !== location.origin);
@@ -36,7 +37,7 @@ function alternativesOf(cluster: Schema<"ClusterReport"> | undefined) {
 
 /** Blames a node only at its own address. Any other address can fail while the node works. */
 function causeOf(error: Error) {
-  const server = isHttps ? nodes.value.find(node => node.address === location.hostname)?.name ?? location.hostname : "kctl ui";
+  const server = isHttps ? nodes.value.find(node => hostOf(node) === location.hostname)?.name ?? location.hostname : "kctl ui";
   if (error instanceof TypeError) return `there is no connection to ${server}`;
   return error.name === "TimeoutError" ? `${isHttps ? server : "kcored"} does not answer` : error.message;
 }

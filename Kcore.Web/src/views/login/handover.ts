@@ -1,6 +1,7 @@
 // Takes a login to another node. The token travels in the fragment of the address, which a browser sends to no server.
 
 import { Refusal } from "../../api/client";
+import { hostOf } from "../../api/cluster";
 import { token } from "../../api/connection";
 import type { Node, Problem, Schema } from "../../api/types";
 
@@ -38,7 +39,7 @@ export const ownerOf = (secret: string) => readWith<Schema<"AccountInfo">>(secre
 export async function comesFromCluster(secret: string) {
   try {
     const from = new URL(document.referrer).origin, port = Number(location.port || 443);
-    if ((await readWith<Node[]>(secret, "nodes")).some(node => originOf(node.address, port) === from)) return true;
+    if ((await readWith<Node[]>(secret, "nodes")).some(node => originOf(hostOf(node), port) === from)) return true;
     const { https, address } = await readWith<Schema<"ClusterReport">>(secret, "cluster");
     return from === https?.url || (address !== undefined && from === originOf(address.address, port));
   } catch {

@@ -1,5 +1,5 @@
 import { call } from "../../api/client";
-import { networks, nodes, servingNode } from "../../api/cluster";
+import { hostOf, networks, nodes, servingNode } from "../../api/cluster";
 import type { Schema } from "../../api/types";
 import { Dialog, openDialog } from "../../kit/Dialog";
 import { Checkbox, More, Radios, Row, Select, TextField, useForm } from "../../kit/Form";
@@ -39,7 +39,7 @@ function commandOf(request: Request) {
 function CreateNetwork() {
   const hosts = nodes.value.filter(node => node.status === "alive" && !node.witness).map(node => node.name);
   const { values, field } = useForm({
-    name: "", type: "vxlan", gateway: freeGateway(networks.value, nodes.value.map(node => node.address)), router: "", uplink: "", vlan: "", encryption: "",
+    name: "", type: "vxlan", gateway: freeGateway(networks.value, nodes.value.map(hostOf)), router: "", uplink: "", vlan: "", encryption: "",
     node: hosts.find(name => name === servingNode.value) ?? hosts[0] ?? "", dhcp: true, ipv6: false, isolated: false,
   });
   const { name, type } = values, isBridge = type === "lan" || type === "bridge", isLocal = type === "nat" || type === "bridge";

@@ -2,7 +2,7 @@ import { Eye, EyeOff } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
 import { call } from "../../api/client";
 import { nodes, servingNode } from "../../api/cluster";
-import type { Answer } from "../../api/query";
+import { useQuery, type Answer } from "../../api/query";
 import { Badge } from "../../kit/Badge";
 import { Button, CopyButton } from "../../kit/Button";
 import { Dialog, openDialog } from "../../kit/Dialog";
@@ -22,8 +22,9 @@ function AddNode({ isWitness }: { isWitness: boolean }) {
   const [answer, setAnswer] = useState<Answer<string>>({}), [before] = useState(() => new Set(nodes.value.map(node => node.id)));
   useEffect(() => { call("getJoinToken", {}).then(({ token }) => setAnswer({ value: token }), (error: Error) => setAnswer({ error })); }, []);
 
-  // With --join, the command also works where multicast does not reach the cluster.
-  const address = nodes.value.find(node => node.name === servingNode.value)?.address;
+  // With --join, the command also works where multicast does not reach the cluster. In the mesh, the token names the members.
+  const isInMesh = useQuery("getCluster", {}).value?.mesh?.state === "on";
+  const address = isInMesh ? undefined : nodes.value.find(node => node.name === servingNode.value)?.address;
   const install = (token: string) =>
     command("kctl", "node", "install", "--token", token, address && "--join", address, values.kind === "witness" && "--witness");
   const joined = nodes.value.filter(node => node.status === "alive" && !before.has(node.id)).map(node => node.name);

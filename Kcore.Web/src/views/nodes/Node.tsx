@@ -20,6 +20,7 @@ import { NodeDevices } from "../vms/Devices";
 import { VmList } from "../vms/Vms";
 import { Journal } from "./Journal";
 import { Leftovers, Maintenance } from "./Maintenance";
+import { meshPathText } from "./MeshPaths";
 import { FailedReboot, Reboot } from "./Reboot";
 import { RemoveNode } from "./RemoveNode";
 import { useUsage } from "./usage";
@@ -65,6 +66,9 @@ function Details({ node }: { node: Summary }) {
         <Card id="facts" title="Details" icon={Info}>
           <Facts>
             <Fact name="Address" action={<CopyButton text={node.address} />}>{node.address}</Fact>
+            <Fact name="Host address">{node.hostAddress}</Fact>
+            <Fact name="Candidates">{detail?.candidates?.join(", ")}</Fact>
+            <Fact name="Path in the mesh">{node.meshPath && meshPathText(node.meshPath)}</Fact>
             <Fact name="NIC">{detail?.underlayInterface && `${detail.underlayInterface}${detail.underlayMtu ? `, MTU ${detail.underlayMtu}` : ""}`}</Fact>
             <Fact name="Role">{wordOf(node.role)}</Fact>
             <Fact name="Version">{node.version}</Fact>

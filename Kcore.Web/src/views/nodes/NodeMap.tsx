@@ -13,6 +13,7 @@ import { href, query, setQuery } from "../../kit/route";
 import { List } from "../../kit/Table";
 import { SectionTitle } from "../sections";
 import { ADVERTISED, countFaulty, isDead, LinkLines, LinkList } from "./Links";
+import { MeshPathList, meshPathText, meshSummary, type MeshRow } from "./MeshPaths";
 import { useUsage } from "./usage";
 import "./nodes.css";
 
@@ -21,12 +22,14 @@ const BOXES_MAX = 6, RING_MAX = 12, GUESTS_MAX = 4, LINES_MAX = 200;
 
 const PATHS = {
   works: { tone: "good", text: "Works" },
+  relayed: { tone: "relayed", text: "Relayed by another node" },
   small: { tone: "warn", text: "Only small packets pass" },
   broken: { tone: "bad", text: "No packets pass" },
   unknown: { tone: "quiet", text: "Not known" },
 } as const;
 
-interface Path { from: string; to: string; state: keyof typeof PATHS }
+interface Path { from: string; to: string; state: keyof typeof PATHS; inMesh?: MeshRow[] }
+interface Fault extends Path { state: "broken" | "small" }
 interface Guest { name: string; href: string; state: string }
 
 /** In percent of the picture. */
@@ -86,16 +89,24 @@ export function NodeMap() {
 
   const down = new Set(all.filter(node => node.status !== "alive").map(node => node.name));
   const faults = [...usages.values()].flatMap(({ node, paths }) => paths.filter(({ to }) => places.has(to) && !down.has(to))
-    .map(({ to, state }): Path => ({ from: node, to, state: state === "broken" ? "broken" : "small" })));
+    .map(({ to, state }): Fault => ({ from: node, to, state: state === "broken" ? "broken" : "small" })));
+  const meshRows = [...usages.values()].flatMap(({ node, mesh }) => (mesh?.paths ?? []).map(path => ({ ...path, from: node })));
   const between = (from: string, to: string): Path => {
-    const own = faults.filter(path => [from, to].includes(path.from) && [from, to].includes(path.to));
+    const joins = (path: { from: string; to: string }) => [from, to].includes(path.from) && [from, to].includes(path.to);
+    const own = faults.filter(joins), inMesh = meshRows.filter(joins);
     const isBroken = down.has(from) || down.has(to) || own.some(path => path.state === "broken") || isDead(all, from, to, ADVERTISED);
-    return { from, to, state: isBroken ? "broken" : own.length > 0 ? "small" : usages.has(from) || usages.has(to) ? "works" : "unknown" };
+    if (isBroken || inMesh.some(path => !path.answers)) return { from, to, inMesh, state: "broken" };
+    if (own.length > 0) return { from, to, inMesh, state: "small" };
+    if (inMesh.some(path => path.kind === "relayed")) return { from, to, inMesh, state: "relayed" };
+    return { from, to, inMesh, state: usages.has(from) || usages.has(to) ? "works" : "unknown" };
   };
-  const lines = look === "grid" ? faults.slice(0, LINES_MAX) : all.flatMap((a, i) => all.slice(i + 1).map(b => between(a.name, b.name)));
+  const unanswered = meshRows.filter(({ from, to, answers }) => !answers && places.has(to) && !down.has(to)
+    && !faults.some(fault => fault.from === from && fault.to === to)).map(({ from, to }): Fault => ({ from, to, state: "broken" }));
+  const faulty = [...faults, ...unanswered];
+  const lines: Path[] = look === "grid" ? faulty.slice(0, LINES_MAX) : all.flatMap((a, i) => all.slice(i + 1).map(b => between(a.name, b.name)));
   const silent = all.filter(node => !down.has(node.name) && !usages.has(node.name)).map(node => node.name);
   const faultyLinks = countFaulty(all), drawn = [...lines.map(line => line.state), faultyLinks > 0 && look === "boxes" && "broken"];
-  const reported = [faults.length > 0 && count(faults.length, "faulty path"), faultyLinks > 0 && count(faultyLinks, "faulty link")]
+  const reported = [faulty.length > 0 && count(faulty.length, "faulty path"), faultyLinks > 0 && count(faultyLinks, "faulty link")]
     .filter(Boolean).join(" and ");
   return (
     <>
@@ -108,9 +119,11 @@ export function NodeMap() {
         <div class={`map ${look} ${all.length < 3 ? "flat" : ""}`}
           style={{ height: look === "grid" ? `${rows * (all.length > 100 ? 30 : 48)}px` : undefined }}>
           <svg aria-hidden="true">
-            {lines.map(({ from, to, state }) => (
+            {lines.map(({ from, to, state, inMesh = [] }) => (
               <line key={`${from} ${to}`} class={PATHS[state].tone} data-path={`${from} ${to}`} data-state={state}
-                x1={`${places.get(from)?.x}%`} y1={`${places.get(from)?.y}%`} x2={`${places.get(to)?.x}%`} y2={`${places.get(to)?.y}%`} />
+                x1={`${places.get(from)?.x}%`} y1={`${places.get(from)?.y}%`} x2={`${places.get(to)?.x}%`} y2={`${places.get(to)?.y}%`}>
+                {inMesh.length > 0 && <title>{inMesh.map(path => `${path.from} to ${path.to}: ${meshPathText(path)}`).join("\n")}</title>}
+              </line>
             ))}
             {look === "boxes" && <LinkLines nodes={all} places={places} />}
           </svg>
@@ -123,17 +136,18 @@ export function NodeMap() {
         </ul>
         <p id="map-summary">
           {down.size > 0 && `Not reachable: ${listOf([...down])}. `}{silent.length > 0 && `No report from ${listOf(silent)}. `}
-          {reported ? `The nodes report ${reported}.` : "No node reports a faulty path."}
+          {reported ? `The nodes report ${reported}.` : "No node reports a faulty path."}{meshSummary([...usages.values()])}
         </p>
       </Card>
       <LinkList nodes={all} />
-      {faults.length > 0 && (
-        <List id="paths" label="Faulty paths" placeholder="Node" rows={faults} keyOf={path => `${path.from} ${path.to}`} empty={null} columns={[
+      {faulty.length > 0 && (
+        <List id="paths" label="Faulty paths" placeholder="Node" rows={faulty} keyOf={path => `${path.from} ${path.to}`} empty={null} columns={[
           { title: "From", value: path => path.from, cell: path => <Link page="nodes" name={path.from} /> },
           { title: "To", value: path => path.to, cell: path => <Link page="nodes" name={path.to} /> },
           { title: "State", value: path => PATHS[path.state].text, cell: ({ state }) => <Badge tone={PATHS[state].tone}>{PATHS[state].text}</Badge> },
         ]} />
       )}
+      <MeshPathList rows={meshRows} />
     </>
   );
 }

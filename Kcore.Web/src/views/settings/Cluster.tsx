@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { nodes } from "../../api/cluster";
 import { useQuery } from "../../api/query";
 import type { Schema } from "../../api/types";
-import { Badge, State } from "../../kit/Badge";
+import { Badge, State, wordOf } from "../../kit/Badge";
 import { Button, CopyButton } from "../../kit/Button";
 import { openDialog } from "../../kit/Dialog";
 import { Command, Warning } from "../../kit/Failure";
@@ -11,7 +11,7 @@ import { count, listOf } from "../../kit/format";
 import { Card, Columns, Fact, Facts, Link, Loaded } from "../../kit/Layout";
 import { Table } from "../../kit/Table";
 import { SectionTitle } from "../sections";
-import { ChangeEncryption, ChangeSetting, switchHttpsOn } from "./ClusterSettings";
+import { ChangeEncryption, ChangeMesh, ChangeSetting, switchHttpsOn } from "./ClusterSettings";
 
 interface Props { cluster: Schema<"ClusterReport"> }
 
@@ -49,7 +49,7 @@ function Access({ cluster: { https, address } }: Props) {
   );
 }
 
-const Defaults = ({ cluster: { defaultEncryption = "none", pathMtu } }: Props) => (
+const Defaults = ({ cluster: { defaultEncryption = "none", pathMtu, mesh } }: Props) => (
   <Card id="overlays" title="Networks between the hosts" icon={Network}>
     <Facts>
       <Fact name="Encryption" action={change("the default encryption", <ChangeEncryption initial={defaultEncryption} />)}>
@@ -58,7 +58,11 @@ const Defaults = ({ cluster: { defaultEncryption = "none", pathMtu } }: Props) =
       <Fact name="Path MTU" action={change("the path MTU", <ChangeSetting setting="pathMtu" initial={`${pathMtu ?? ""}`} />)}>
         {pathMtu ? `${pathMtu} bytes` : <Unset />}
       </Fact>
+      <Fact name="Mesh" action={mesh?.state !== "changing" && change("the mesh", <ChangeMesh initial={mesh?.state ?? "off"} />)}>
+        {!mesh || mesh.state === "off" ? "Off" : `${wordOf(mesh.state)}, UDP port ${mesh.port}`}
+      </Fact>
     </Facts>
+    {mesh?.problem && <Warning>Mesh: {mesh.problem}</Warning>}
   </Card>
 );
 

@@ -71,6 +71,21 @@ export function ChangeEncryption({ initial }: { initial: string }) {
   );
 }
 
+export function ChangeMesh({ initial }: { initial: string }) {
+  const { values: { mesh }, field, changes, isChanged } = useEdit({ mesh: initial }, all => all);
+  const begin = async () => notify("The change of the mesh has begun", (await call("setCluster", {}, changes)).warnings);
+  return (
+    <Dialog title="Mesh" submit="Save" command={command("kctl", "set", "cluster", "--mesh", mesh)} disabled={!isChanged} onSubmit={begin}>
+      <Radios label="Nodes reach each other" {...field("mesh")}
+        options={[
+          { value: "off", label: "At the addresses of their hosts", hint: "For hosts that reach each other by IPv4 and without NAT." },
+          { value: "on", label: "Through the mesh", hint: "WireGuard at one UDP port, also behind NAT. It lowers the MTU of the guests." },
+        ]} />
+      {isChanged && <Warning>No guest restarts, but traffic between hosts stops for a moment, and open connections of guests can hang.</Warning>}
+    </Dialog>
+  );
+}
+
 export const switchHttpsOn = () => openDialog(<ChangeSetting setting="https" initial="" proposed="8443" />);
 
 export const HttpsIsOff = ({ children }: { children: ComponentChildren }) =>

@@ -13,6 +13,7 @@ public sealed class ClusterMemberTests
     {
         ["https"] = [],
         ["address"] = [],
+        ["mesh"] = [],
         ["url"] = ["https://kcore.example.org", "https://kcore.example.org:8443"],
         ["links"] = ["10.99.0.0/24", "10.99.0.0/23"],
         ["encryption"] = ["wireguard", "none"],
