@@ -29,7 +29,7 @@ public sealed record NodeSummary(
     /// <summary>Its networks to other hosts, in the order of preference. Null if it has only the advertised one.</summary>
     public ImmutableArray<NodeLink>? Links { get; init; }
 
-    /// <summary>The IPv4 address of the host, while <see cref="Address"/> is one in the mesh. Null otherwise, and if the host has none.</summary>
+    /// <summary>The IPv4 address of the host, while <see cref="Address"/> is one in the mesh. Otherwise null.</summary>
     public string? HostAddress { get; init; }
 
     /// <summary>The path through the mesh from the serving node. Null without the mesh, and for the serving node.</summary>
@@ -41,7 +41,7 @@ public sealed record NodeDetail
 {
     public required NodeSummary Summary { get; init; }
 
-    /// <summary>The reason why the node chose this address, or in the mesh that of its host. Null for all nodes except the serving node.</summary>
+    /// <summary>The reason why the node chose the address of its host. Null for all nodes except the serving node.</summary>
     public string? AddressReason { get; init; }
 
     public string? UnderlayInterface { get; init; }

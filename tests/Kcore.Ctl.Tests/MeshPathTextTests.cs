@@ -5,7 +5,8 @@ namespace Kcore.Ctl.Tests;
 public sealed class MeshPathTextTests
 {
     private const string Direct = """ "kind":"direct","answers":true,"endpoint":"203.0.113.2:51820","roundTripSeconds":0.01234""";
-    private const string Relayed = """ "kind":"relayed","relay":"far","answers":true,"endpoint":"[2001:db8::2]:4000","roundTripSeconds":0.03""";
+    private const string Relayed =
+        """ "kind":"relayed","relay":"far","answers":true,"endpoint":"[2001:db8::2]:4000","roundTripSeconds":0.03""";
     private const string Silent = """ "kind":"direct","answers":false,"endpoint":"203.0.113.2:51820" """;
     private const string None = """ "kind":"none","answers":false""";
 

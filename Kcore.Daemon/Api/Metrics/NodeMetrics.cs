@@ -21,7 +21,7 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Metrics;
 
-/// <summary>Exports what this node knows as metrics. Names of nodes, networks and NICs are labels. Only one metric has an address.</summary>
+/// <summary>Exports what this node knows as metrics. Names are labels, and only one metric has an address.</summary>
 internal sealed class NodeMetrics(
     LocalNode self, StatusReports status, CatalogHub catalog, GossipReports gossip, DataplaneReports kernel, PathObservationSets paths, VmTable vms,
     VmReports reports, ProtectionService protection, BackupSchedules backups, GuestMetrics guests, DataplaneLoop dataplane, StateDatabase database,
