@@ -40,6 +40,10 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     private TimeSpan _inMeshSince;
     private ulong _nonce = firstNonce;
     private int _directPaths;
+    private bool _missesPeer;
+
+    /// <summary>True if the relays and the routes must be derived again, although no path has changed.</summary>
+    private bool _isStale;
 
     private sealed record Pending(NodeId? To, IPEndPoint Endpoint, TimeSpan At);
 
@@ -71,7 +75,7 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     public void Observe(MeshSituation next, TimeSpan now)
     {
         MeshSituation? last = _situation;
-        _situation = next;
+        (_situation, _isStale) = (next, true);
         _removed = [.. next.Removed];
         bool isOtherMesh = !next.Self.IsInMesh || last?.Self.IsInMesh != true
             || (last.Self.IsMember && (last.Self.Cluster != next.Self.Cluster || !next.Self.IsMember));
@@ -129,17 +133,46 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
             }
         }
 
-        PeerPath[] gone = [.. _peers.Values.Where(peer => !_members.ContainsKey(peer.Node) && now - peer.AnsweredAt >= StrangerMemory)];
-        Array.ForEach(gone, peer => _peers.Remove(peer.Node));
-        ChooseRelays(now);
-        NoteSeen(now);
+        if (_peers.Count > _members.Count)
+        {
+            ForgetSilentStrangers(now);
+        }
+
+        // An idle node only compares here, and neither sorts nor allocates for each peer.
+        bool hasChanged = _isStale || Routes is { IsSettled: false };
         foreach (PeerPath peer in _peers.Values)
         {
-            Advance(peer, now);
+            hasChanged |= peer.TakeChange(now);
+        }
+
+        if (hasChanged)
+        {
+            ChooseRelays(now);
+            NoteSeen(now);
+            _missesPeer = _peers.Count == 0 || _peers.Values.Any(peer => !peer.Answers(now));
+        }
+
+        foreach (PeerPath peer in _peers.Values)
+        {
+            hasChanged |= Advance(peer, now);
         }
 
         Knock(now);
-        UpdateRoutes(now);
+        if (hasChanged)
+        {
+            UpdateRoutes(now);
+        }
+
+        _isStale = false;
+    }
+
+    private void ForgetSilentStrangers(TimeSpan now)
+    {
+        PeerPath[] silent = [.. _peers.Values.Where(peer => now - peer.AnsweredAt >= StrangerMemory && !_members.ContainsKey(peer.Node))];
+        foreach (PeerPath peer in silent)
+        {
+            _isStale |= _peers.Remove(peer.Node);
+        }
     }
 
     private void TakeMembers(ValueList<MeshMember> members, TimeSpan now)
@@ -170,6 +203,7 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
         foreach (NodeId node in _removed)
         {
             _peers.Remove(node);
+            _members.Remove(node);
         }
     }
 
@@ -184,8 +218,10 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     private bool IsKnownToDevice(PeerPath peer) =>
         _device.TryGetValue(peer.Node, out MeshRoute? present) && present.Key.Equals(peer.Key) && present.Address.Equals(peer.Address);
 
-    private void Advance(PeerPath peer, TimeSpan now)
+    /// <summary>Returns true if the peer has got another endpoint.</summary>
+    private bool Advance(PeerPath peer, TimeSpan now)
     {
+        int choice = peer.Choice;
         TimeSpan shared = Trial.Pace * _peers.Count;
         bool isWatched = _watched.Contains(peer.Address) || !_members.ContainsKey(peer.Node);
         Questions questions = peer.Advance(now, isWatched || shared < Interval ? Interval : shared, _relays);
@@ -193,12 +229,14 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
         {
             Ask(peer.Node, endpoint, IsKnownToDevice(peer), questions.IsSearch ? Candidates : [], now);
         }
+
+        return peer.Choice != choice;
     }
 
     /// <summary>A member asks its seeds only while it misses a peer, because all hosts may have new addresses.</summary>
     private void Knock(TimeSpan now)
     {
-        bool needsSeeds = _peers.Count == 0 || !Self.IsMember || _peers.Values.Any(peer => !peer.Answers(now));
+        bool needsSeeds = _missesPeer || !Self.IsMember;
         foreach (IPEndPoint endpoint in _knocking.Due(needsSeeds ? _situation!.Seeds.Concat(_situation.Invited) : _situation!.Invited, now))
         {
             Ask(to: null, endpoint, isReady: false, [], now);
@@ -223,7 +261,10 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
             from peer in _peers.Values
             where peer.Key is not null
             select new MeshRoute(peer.Node, peer.Address, peer.Key!, peer.Current?.Endpoint, peer.Choice);
-        var routes = new MeshRoutes(Self.Address!, [.. peers], _relays, IsSettled: now - _inMeshSince >= Settling);
+
+        // The kernel forwards for other nodes only if it has a route to this node's own range, so this node is one of its relays.
+        ValueList<IPAddress> relays = MeshAddresses.IsTemporary(Self.Address!) ? [] : [Self.Address!, .. _relays];
+        var routes = new MeshRoutes(Self.Address!, [.. peers], relays, IsSettled: now - _inMeshSince >= Settling);
         Routes = routes == Routes ? Routes : routes;
     }
 }

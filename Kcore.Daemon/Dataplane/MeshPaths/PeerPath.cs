@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Dataplane.MeshPaths;
 
 /// <summary>The endpoints that a node should probe now.</summary>
 /// <param name="IsSearch">True if the peer should probe this node's candidates too.</param>
-internal readonly record struct Questions(IReadOnlyList<IPEndPoint> Endpoints, bool IsSearch);
+internal readonly record struct Questions(IPEndPoint[] Endpoints, bool IsSearch);
 
 /// <summary>
 /// Chooses the endpoint of one peer. A path fails only relative to another one that answers, so a peer whose daemon is stopped or busy keeps
@@ -43,6 +43,10 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     private TimeSpan _chosenAt = created;
     private bool _isLost = true;
     private int _failures;
+    private Summary _summary;
+
+    /// <summary>All that the relays, the candidates and the routes of this node depend on.</summary>
+    private readonly record struct Summary(Trial? Current, IPAddress Address, IPEndPoint? Seen, int DirectPaths, bool IsLate, bool Answers);
 
     public NodeId Node => node;
 
@@ -69,6 +73,14 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     public bool IsDirect => Current is { Relay: null };
 
     public bool Answers(TimeSpan now) => Current is { AnsweredAt: not null } && !Current.HasFailed(now);
+
+    /// <summary>Returns true if the path or its state has changed since the last call.</summary>
+    public bool TakeChange(TimeSpan now)
+    {
+        Summary before = _summary;
+        _summary = new Summary(Current, Address, Current?.Seen, DirectPaths, Current?.IsLate(now) == true, Answers(now));
+        return _summary != before;
+    }
 
     /// <summary>Takes the candidates from the catalog.</summary>
     public void NoteCandidates(ValueList<IPEndPoint> published, TimeSpan now)
@@ -173,7 +185,11 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
             return new Questions([], IsSearch: false);
         }
 
-        _due.ForEach(trial => trial.NoteQuestion(now));
+        foreach (Trial trial in _due)
+        {
+            trial.NoteQuestion(now);
+        }
+
         IPEndPoint[] due = [.. _due.Select(trial => trial.Endpoint)];
         _due.Clear();
         return new Questions(due, isSearch);
