@@ -36,8 +36,7 @@ internal static class SetCluster
             "Give the cluster one address, further links or the mesh, or serve the web UI and the API over HTTPS. "
                 + "kctl cluster set has the settings for networks.",
             "kctl set cluster --https 8443 --url https://kcore.example.org",
-            "kctl set cluster --address 192.168.40.50",
-            "kctl set cluster --link 10.99.0.0/24",
+            "kctl set cluster --address 192.168.40.50 --link 10.99.0.0/24",
             "kctl set cluster --mesh on") { https, address, link, mesh, url };
         return command.Does(open, (parsed, session) =>
         {

@@ -111,13 +111,16 @@ internal static class ClusterRoom
     private static Underlay LastAdvertised(CatalogStore store, NodeIdentity identity)
     {
         Underlay host = Underlay.None;
+        IPAddress? router = null;
         if (store.Find(identity.Id, FactKeys.Node) is { } entry && FactCodec.TryDecode(entry, out NodeFact? fact))
         {
             var address = new AdvertisedAddress.Chosen(fact.HostAddress, fact.UnderlayInterface, "this node has advertised it before");
             host = new Underlay(address, fact.UnderlayMtu) { Links = fact.Links };
+            router = fact.Site?.PublicAddress;
         }
 
-        return identity.MeshAddress is null ? host : host with { Mesh = new MeshUse(identity.MeshAddress, IsAdvertised: true) };
+        IPAddress? own = identity.MeshAddress;
+        return own is null ? host : host with { Mesh = new MeshUse(own, IsAdvertised: true) { RouterAddress = router } };
     }
 
     private static GossipReports Reports(IServiceProvider p)

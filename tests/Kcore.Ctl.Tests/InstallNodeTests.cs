@@ -25,9 +25,21 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@node-b", "--package", package, "--disable-vxlan"));
 
         Assert.Equal(["GET /v1/status", "POST /v1/cluster/token"], daemon.Requests);
-        Assert.Equal(3, _calls.Count);
-        Assert.Equal(["root@node-b: identity<", "root@node-b: install<the package"], _calls[..2]);
-        Assert.Equal($"ssh -- root@node-b kctl node install --token - --join 10.0.0.1 --disable-vxlan<{Token}\n", _calls[2]);
+        Assert.Equal(4, _calls.Count);
+        Assert.Equal(["root@node-b: identity<", "root@node-b: install<the package", "ssh -G -- root@node-b<"], _calls[..3]);
+        Assert.Equal($"ssh -- root@node-b kctl node install --token - --join 10.0.0.1 --disable-vxlan<{Token}\n", _calls[3]);
+    }
+
+    [Fact]
+    public void The_daemon_calls_the_host_behind_an_alias_of_ssh()
+    {
+        using var daemon = new FakeDaemon(Answer);
+        using Kctl kctl = Start("user root\nhostname 198.51.100.10\nport 22\n");
+
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "witness", "--join", "[2001:db8::1]:7000"));
+
+        Assert.Contains("POST /v1/cluster/invitations", daemon.Requests);
+        Assert.Contains(" --join '[2001:db8::1]:7000'<", _calls[^1], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -59,7 +71,7 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@pi", "--witness"));
 
         Assert.EndsWith(" --no-install-recommends<the source and the key", _calls[2], StringComparison.Ordinal);
-        Assert.Equal($"ssh -- root@pi kctl node install --token - --join 10.0.0.1 --witness<{Token}\n", _calls[3]);
+        Assert.Equal($"ssh -- root@pi kctl node install --token - --join 10.0.0.1 --witness<{Token}\n", _calls[^1]);
     }
 
     [Fact]
@@ -122,7 +134,7 @@ public sealed class InstallNodeTests : IDisposable
     [InlineData("--join", "a;reboot")]
     [InlineData("--join", "")]
     [InlineData("--join", ",")]
-    [InlineData("--join", "[2001:db8:1::1]")]
+    [InlineData("--join", "[fe80::1%eth0]")]
     [InlineData("--join", "node-a:65536")]
     [InlineData("--join", "0.0.0.0")]
     [InlineData("--ssh", "-oProxyCommand=reboot")]
@@ -250,6 +262,7 @@ public sealed class InstallNodeTests : IDisposable
     {
         "GET /v1/nodes" => Reply("""[{"name":"node-a","status":"alive","version":"0.9.0"},{"name":"node-b","status":"dead","version":"0.10.0"}]"""),
         "POST /v1/cluster/token" => Reply($$"""{"token":"{{Token}}"}"""),
+        "POST /v1/cluster/invitations" => Reply("""{"verb":"invited","kind":"Host","name":"198.51.100.10:51820","node":"node-a"}"""),
         "POST /v1/cluster/join" => Reply($$"""{"verb":"joining","kind":"Cluster","name":"c1","node":"node-a"}"""),
         _ => Reply(Samples.Status()),
     };

@@ -5,7 +5,11 @@ namespace Kcore.Daemon.Cluster.Addressing;
 
 /// <summary>This node's part in the mesh, while the mesh is up.</summary>
 /// <param name="IsAdvertised">False while the cluster tests the mesh or leaves it. Other nodes then use the address of the host.</param>
-internal sealed record MeshUse(IPAddress Address, bool IsAdvertised);
+internal sealed record MeshUse(IPAddress Address, bool IsAdvertised)
+{
+    /// <summary>The public address of the NAT router in front of this host, as last seen. Null without one.</summary>
+    public IPAddress? RouterAddress { get; init; }
+}
 
 /// <summary>
 /// The addresses of a cluster whose nodes reach each other through the mesh. All of them follow from the number that the Raft log has

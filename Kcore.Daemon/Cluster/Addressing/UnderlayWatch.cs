@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using System.Net.Sockets;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink;
 using Kcore.Netlink.Monitor;
@@ -225,8 +226,10 @@ internal sealed partial class UnderlayWatch : HostUpkeep
             AdvertisedAddress.Refused refused => last with { Obstacle = refused.Reason },
             _ => last,
         };
-        next = WithLinks(next, interfaces) with { Subnet = SubnetOf(next.Advertised.Address, addresses) ?? last.Subnet };
+        next = WithLinks(next, interfaces);
         var cards = HostCards.Of(links, interfaces, addresses, next);
+        IPAddress? own = next.HasHostAddress ? next.Advertised.Address : cards.Addresses.All.FirstOrDefault();
+        next = next with { Subnet = SubnetOf(own, addresses) ?? last.Subnet };
 
         // Keep the object while nothing changes, because the data plane compares the array of names by reference.
         next = cards == last.Cards ? next : next with { Cards = cards };
@@ -237,11 +240,17 @@ internal sealed partial class UnderlayWatch : HostUpkeep
         return WithGateway(next.On(interfaces) with { Addresses6 = second.SequenceEqual(last.Addresses6) ? last.Addresses6 : second });
     }
 
-    private static IPNetwork? SubnetOf(IPAddress own, IReadOnlyList<AddressInfo> addresses) => addresses
-        .Where(a => a.Address.Equals(own) && !IPAddress.IsLoopback(own))
-        .OrderBy(a => a.PrefixLength)
-        .Select(a => (IPNetwork?)Ipv4.Subnet(a.Address, a.PrefixLength))
-        .FirstOrDefault();
+    /// <summary>An IPv6 address stands for itself, because a public subnet says nothing about the site either.</summary>
+    private static IPNetwork? SubnetOf(IPAddress? own, IReadOnlyList<AddressInfo> addresses)
+    {
+        if (own?.AddressFamily == AddressFamily.InterNetworkV6)
+        {
+            return new IPNetwork(own, 128);
+        }
+
+        AddressInfo? widest = addresses.Where(a => a.Address.Equals(own) && !IPAddress.IsLoopback(a.Address)).MinBy(a => a.PrefixLength);
+        return widest is null ? null : Ipv4.Subnet(widest.Address, widest.PrefixLength);
+    }
 
     private Underlay WithLinks(Underlay underlay, ImmutableArray<HostInterface> interfaces) =>
         _demands is { } demands ? underlay with { Links = LinkEnd.Of(demands, interfaces, underlay) } : underlay;

@@ -82,7 +82,7 @@ internal static class OwnFacts
             Links = underlay.Links,
             AddressBesideMesh = underlay.IsInMesh ? underlay.Advertised.Address : null,
             Exposure = underlay.Exposure,
-            Site = NodeSite.Of(self.Site, underlay.Subnet, publicAddress: null),
+            Site = NodeSite.Of(self.Site, underlay.Subnet, underlay.Mesh?.RouterAddress),
         });
         foreach (Network network in catalog.View.AllNetworks.Where(n =>
             n.Spec.AllNodes ? !self.IsWitness :

@@ -191,7 +191,25 @@ internal sealed class MeshRoleLoop(
         }
         else if (address.Equals(present) || address.Equals(underlay.Current.Current.Mesh?.Address))
         {
-            underlay.UseMesh(new MeshUse(address, isAdvertised));
+            underlay.UseMesh(new MeshUse(address, isAdvertised) { RouterAddress = RouterAddress(situation!) });
         }
+    }
+
+    /// <summary>The address stays while the line is down, because it is a part of the node's site.</summary>
+    private IPAddress? RouterAddress(MeshSituation situation)
+    {
+        Underlay host = underlay.Current.Current;
+        IPAddress? last = host.Mesh?.RouterAddress;
+        IPAddress[] seen =
+        [
+            .. paths.News.Current.Candidates.Except(situation.Own).Select(candidate => candidate.Address)
+                .Where(address => address.AddressFamily == AddressFamily.InterNetwork && AddressScope.IsPublic(address)),
+        ];
+        if (AddressScope.IsPublic(host.Advertised.Address))
+        {
+            return null;
+        }
+
+        return seen is [] || seen.Contains(last) ? last : seen[0];
     }
 }

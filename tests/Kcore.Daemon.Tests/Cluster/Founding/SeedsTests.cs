@@ -18,6 +18,10 @@ public sealed class SeedsTests
         [("192.0.2.1", 7946), ("node-b.example", 7999), ("c", 65535)],
         Seeds.Parse(" 192.0.2.1 , node-b.example:7999,c:65535", 7946));
 
+    [Fact]
+    public void An_IPv6_address_needs_brackets_only_before_a_port() => Assert.Equal(
+        "2001:db8::1,2001:db8::2,[2001:db8::3]:80", Seeds.Normalize("2001:DB8::1, [2001:db8:0::2], [2001:db8::3]:80"));
+
     [Theory]
     [InlineData("a:0")]
     [InlineData("a:65536")]
@@ -27,8 +31,8 @@ public sealed class SeedsTests
     [InlineData("a:+1")]
     [InlineData("a:1:2")]
     [InlineData("fe80::1")]
-    [InlineData("[2001:db8:1::1]")]
-    [InlineData("[2001:db8:1::1]:7946")]
+    [InlineData("[::]:7946")]
+    [InlineData("[2001:db8:1::1]:65536")]
     [InlineData("0.0.0.0")]
     [InlineData("0:7946")]
     [InlineData("a%n")]
@@ -57,7 +61,7 @@ public sealed class SeedsTests
             string normal = Seeds.Normalize(text);
             return Seeds.Parse(text, 7946).All(s => s.Port is > 0 and <= 65535 && s.Host.Length > 0)
                 && Seeds.Parse(normal, 7946).SequenceEqual(Seeds.Parse(text, 7946))
-                && normal.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or ':' or ',');
+                && normal.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or ':' or ',' or '[' or ']');
         }
         catch (FormatException)
         {
