@@ -43,7 +43,11 @@ internal sealed class Sites
 
         // The hosts of one LAN can have different prefix lengths.
         NodeSite[] widestFirst =
-            [.. _sites.Values.Where(s => s.Subnet is { } subnet && !IsSingleAddress(subnet)).Distinct().OrderBy(s => s.Subnet!.Value.PrefixLength)];
+        [
+            .. _sites.Values.Distinct()
+                .Where(site => site.Subnet is { } subnet && !IsSingleAddress(subnet))
+                .OrderBy(site => site.Subnet!.Value.PrefixLength),
+        ];
         _sites = _sites.ToDictionary(s => s.Key, s => Array.Find(widestFirst, wide => Contains(wide, s.Value)) ?? s.Value);
         _sizes = _sites.Values.CountBy(site => site).ToDictionary();
     }

@@ -32,10 +32,11 @@ internal static partial class FindingKinds
 
     public static readonly FindingKind QuorumAtSmallerSite = Declare(new("quorum", "sites", Severity.Warning)
     {
-        Title = "the larger site would lose the quorum with its line",
+        Title = "{nodes} reports that the quorum depends on the line of a site",
         Rank = 595,
         Topic = FindingTopic.Cluster,
-        Meaning = "If the line of one [site](cluster.md#sites) fails, the side with more nodes has no quorum. No node there can take a vote",
+        Meaning = "If the line of one [site](cluster.md#sites) fails, the side with more nodes has no quorum. "
+            + "No node there can take a vote",
         Advice = "Start the nodes of that side, or end their maintenance mode. If the sites are wrong, name them with `node.site`",
     });
 

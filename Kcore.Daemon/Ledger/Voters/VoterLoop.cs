@@ -136,7 +136,8 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
     }
 
     private IEnumerable<VoterNode> Nodes(
-        LogReport report, ImmutableArray<(MemberId Member, string Name)> admitted, int level, CatalogSnapshot seen, Sites sites, TimeSpan now)
+        LogReport report, ImmutableArray<(MemberId Member, string Name)> admitted, int level, CatalogSnapshot seen, Sites sites,
+        TimeSpan now)
     {
         Dictionary<MemberId, PeerReport> peers = report.Peers.ToDictionary(p => p.Member);
         foreach ((MemberId member, _) in admitted)

@@ -102,7 +102,7 @@ internal static class VoterPolicy
         return isHealthy ? chosen : now;
     }
 
-    /// <summary>Gives votes to other able nodes as long as this lowers the imbalance between the sites. The leader keeps its vote.</summary>
+    /// <summary>Gives votes to other able nodes while this lowers the imbalance between the sites. The leader keeps its vote.</summary>
     private static ImmutableArray<MemberId> Balanced(
         VoterSituation situation, Dictionary<MemberId, VoterNode> nodes, ImmutableArray<MemberId> chosen, MemberId[] able, VoterRules rules)
     {

@@ -8,7 +8,8 @@ namespace Kcore.Daemon.Ledger.Voters;
 /// <param name="Configuration">The current configuration.</param>
 /// <param name="Nodes">All admitted nodes that have neither left nor been removed, including dead ones.</param>
 /// <param name="SinceVoterChange">Time since the last change of voters that this leader knows of.</param>
-internal sealed record VoterSituation(MemberId Self, Configuration Configuration, ImmutableArray<VoterNode> Nodes, TimeSpan SinceVoterChange)
+internal sealed record VoterSituation(
+    MemberId Self, Configuration Configuration, ImmutableArray<VoterNode> Nodes, TimeSpan SinceVoterChange)
 {
     /// <summary>As measured by <see cref="SiteClock"/>.</summary>
     public TimeSpan SinceSiteChange { get; init; }

@@ -95,5 +95,6 @@ public sealed partial class VoterPolicyTests
         }),
     ];
 
-    private static string? DecideAt(VoterSituation situation) => VoterPolicy.Decide(situation, Rules) is { } decision ? Show(decision.Target) : null;
+    private static string? DecideAt(VoterSituation situation) =>
+        VoterPolicy.Decide(situation, Rules) is { } decision ? Show(decision.Target) : null;
 }
