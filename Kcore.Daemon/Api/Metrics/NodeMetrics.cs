@@ -2,6 +2,7 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Networks;
 using Kcore.Daemon.Api.Reports;
+using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;

@@ -3,6 +3,7 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Api.Networks;
+using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Addressing;

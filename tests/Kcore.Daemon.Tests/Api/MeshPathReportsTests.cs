@@ -1,7 +1,7 @@
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Metrics;
-using Kcore.Daemon.Api.Reports;
+using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Dataplane.MeshPaths;
 using Kcore.Gossip;

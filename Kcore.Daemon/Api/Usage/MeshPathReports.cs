@@ -5,7 +5,7 @@ using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.MeshPaths;
 using Kcore.Gossip;
 
-namespace Kcore.Daemon.Api.Reports;
+namespace Kcore.Daemon.Api.Usage;
 
 /// <summary>Reports the paths of this node through the mesh. Pure.</summary>
 internal static class MeshPathReports
