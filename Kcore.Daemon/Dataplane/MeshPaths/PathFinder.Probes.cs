@@ -100,6 +100,7 @@ internal sealed partial class PathFinder
             NoteNewPublicAddress(old, now);
         }
 
+        _isStale |= trial.Relay is null && !Equals(trial.Seen, answer.Seen);
         trial.Seen = answer.Seen;
         return peer;
     }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Kcore.Daemon.Cluster.Addressing;
 
 namespace Kcore.Daemon.Dataplane.MeshPaths;
@@ -16,7 +17,7 @@ internal sealed partial class PathFinder
         _directPaths = direct.Count(peer => peer.Answers(now));
         if (!Self.IsInMesh || MeshAddresses.IsTemporary(Self.Address!))
         {
-            (_relays, _watched) = ([], []);
+            (_relays, _watched, _mirrors) = ([], [], []);
             return;
         }
 
@@ -28,6 +29,11 @@ internal sealed partial class PathFinder
         // A node behind NAT learns of its new public address only from the answers of a node outside.
         PeerPath? outside = Array.Find(ranked, peer => peer.Current!.Seen is not null && !IsOwn(peer.Current.Seen.Address));
         _watched = outside is null ? used : [.. used, outside.Address];
+
+        // If all paths use IPv6, no answer shows the outer IPv4 endpoint, which peers without IPv6 need.
+        ValueList<IPEndPoint> own = _situation!.Own;
+        bool mayBeBehindNat = own.Any(endpoint => endpoint.AddressFamily == AddressFamily.InterNetwork) && !own.Any(Trial.IsPublicIpv4);
+        _mirrors = outside is null && mayBeBehindNat ? [.. ranked.Take(MirrorsMax)] : [];
 
         HashSet<IPAddress> silent = [.. used.Except(relays.Where(peer => !peer.Current!.IsLate(now)).Select(peer => peer.Address))];
         foreach (PeerPath peer in _peers.Values)
@@ -48,8 +54,8 @@ internal sealed partial class PathFinder
         IPEndPoint[] reported =
         [
             .. from peer in _peers.Values
-               let seen = peer.IsDirect && peer.Answers(now) ? peer.Current!.Seen : null
-               where seen is not null && !IsOwn(seen.Address)
+               from seen in peer.Seen(now)
+               where !IsOwn(seen.Address)
                group seen by seen into same
                orderby AddressScope.IsPublic(same.Key.Address) descending, same.Count() descending, _seen.Contains(same.Key) descending
                select same.Key,

@@ -17,7 +17,7 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     /// <summary>The largest number of nodes that are peers although the catalog of this node does not have them.</summary>
     private const int StrangersMax = 256;
 
-    private const int RelaysMax = 8, SeenMax = 2;
+    private const int RelaysMax = 8, SeenMax = 2, MirrorsMax = 2;
 
     /// <summary>The pause between two probes of a path that works. With many peers, a node probes one of them in each round instead.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
@@ -34,6 +34,10 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     private HashSet<NodeId> _removed = [];
     private HashSet<IPAddress> _watched = [];
     private HashSet<IPAddress> _silentRelays = [];
+
+    /// <summary>The peers that are asked by IPv4 beside their paths, to learn the outer endpoint of this node.</summary>
+    private PeerPath[] _mirrors = [];
+
     private ValueList<IPAddress> _relays = [];
     private ValueList<IPEndPoint> _seen = [];
     private MeshSituation? _situation;
@@ -108,8 +112,10 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
         foreach (PeerPath peer in _peers.Values.Where(IsKnownToDevice))
         {
             MeshRoute present = _device[peer.Node];
+            peer.IsInDevice = true;
             if (present.Endpoint is not null && present.Choice == peer.Choice)
             {
+                Lead(peer);
                 peer.NoteRoaming(present.Endpoint, now);
             }
 
@@ -152,6 +158,11 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
             _missesPeer = _peers.Count == 0 || _peers.Values.Any(peer => !peer.Answers(now));
         }
 
+        foreach (PeerPath mirror in _mirrors)
+        {
+            mirror.AskForSeen(now);
+        }
+
         foreach (PeerPath peer in _peers.Values)
         {
             hasChanged |= Advance(peer, now);
@@ -173,6 +184,20 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
         {
             _isStale |= _peers.Remove(peer.Node);
         }
+    }
+
+    /// <summary>
+    /// Sends one packet through the tunnel, so that the peer's device follows to the new endpoint. Otherwise its next packet would undo
+    /// the choice. The peer's daemon ignores the packet, because it answers no question.
+    /// </summary>
+    private void Lead(PeerPath peer)
+    {
+        if (peer.MustLead && peer.Port != 0)
+        {
+            send(new IPEndPoint(peer.Address, peer.Port), new MeshProbe(IsAnswer: true, Self, peer.Node, Nonce: 0));
+        }
+
+        peer.MustLead = false;
     }
 
     private void TakeMembers(ValueList<MeshMember> members, TimeSpan now)
@@ -263,7 +288,8 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
             select new MeshRoute(peer.Node, peer.Address, peer.Key!, peer.Current?.Endpoint, peer.Choice);
 
         // The kernel forwards for other nodes only if it has a route to this node's own range, so this node is one of its relays.
-        ValueList<IPAddress> relays = MeshAddresses.IsTemporary(Self.Address!) ? [] : [Self.Address!, .. _relays];
+        IEnumerable<IPAddress> open = _relays.Except(_peers.Values.Select(peer => peer.PausedRelay).OfType<IPAddress>());
+        ValueList<IPAddress> relays = MeshAddresses.IsTemporary(Self.Address!) ? [] : [Self.Address!, .. open];
         var routes = new MeshRoutes(Self.Address!, [.. peers], relays, IsSettled: now - _inMeshSince >= Settling);
         Routes = routes == Routes ? Routes : routes;
     }

@@ -20,6 +20,9 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     /// <summary>A better path needs this many answers in a row. Each recent failure doubles the number, so that a bad path does not flap.</summary>
     private const int Steady = 3, DoublingsMax = 5;
 
+    /// <summary>After traffic has undone this many returns to a direct path, the next one pauses the relay.</summary>
+    private const int CrossingsMax = 3;
+
     private static readonly TimeSpan SearchPauseMax = TimeSpan.FromSeconds(5);
 
     /// <summary>The longest pause between two searches for a private path while a public one works.</summary>
@@ -27,6 +30,12 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
 
     /// <summary>Failures are forgotten after a direct path has lasted this long.</summary>
     private static readonly TimeSpan FailureMemory = TimeSpan.FromMinutes(5);
+
+    /// <summary>For this long, packets on the former path can make WireGuard return to it. That is no failure of the new path.</summary>
+    private static readonly TimeSpan CrossingTime = TimeSpan.FromSeconds(3);
+
+    /// <summary>A NAT router keeps a mapping at least this long.</summary>
+    private static readonly TimeSpan MappingTime = TimeSpan.FromSeconds(15);
 
     /// <summary>An endpoint that is no candidate is probed for this long after its last packet.</summary>
     private static readonly TimeSpan CallerMemory = TimeSpan.FromMinutes(2);
@@ -43,10 +52,13 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     private TimeSpan _chosenAt = created;
     private bool _isLost = true;
     private int _failures;
+    private int _crossings;
+    private (Trial Path, TimeSpan Until, bool IsApplied)? _pause;
     private Summary _summary;
 
-    /// <summary>All that the relays, the candidates and the routes of this node depend on.</summary>
-    private readonly record struct Summary(Trial? Current, IPAddress Address, IPEndPoint? Seen, int DirectPaths, bool IsLate, bool Answers);
+    /// <summary>The state of the path, as far as the relays and the routes of this node depend on it.</summary>
+    private readonly record struct Summary(
+        Trial? Current, IPAddress Address, int DirectPaths, bool IsLate, bool Answers, IPAddress? PausedRelay, int Choice);
 
     public NodeId Node => node;
 
@@ -65,10 +77,22 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     /// <summary>Whether the device of the peer knows this node.</summary>
     public bool IsReady { get; set; }
 
+    /// <summary>Whether the device of this node has reported the peer.</summary>
+    public bool IsInDevice { get; set; }
+
+    /// <summary>True from the replacement of an endpoint until the peer has been sent a packet through the new one.</summary>
+    public bool MustLead { get; set; }
+
     /// <inheritdoc cref="MeshProbe.DirectPaths"/>
     public int DirectPaths { get; set; }
 
     public TimeSpan AnsweredAt { get; private set; } = created;
+
+    /// <summary>
+    /// A relay from which the device must accept nothing for one round trip. With steady traffic in both directions, the packets that
+    /// are on their way through it would otherwise undo each return to the direct path. Other peers of this relay lose packets meanwhile.
+    /// </summary>
+    public IPAddress? PausedRelay => _pause?.Path.Relay;
 
     public bool IsDirect => Current is { Relay: null };
 
@@ -77,8 +101,13 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     /// <summary>Returns true if the path or its state has changed since the last call.</summary>
     public bool TakeChange(TimeSpan now)
     {
+        if (now >= _pause?.Until)
+        {
+            _pause = null;
+        }
+
         Summary before = _summary;
-        _summary = new Summary(Current, Address, Current?.Seen, DirectPaths, Current?.IsLate(now) == true, Answers(now));
+        _summary = new Summary(Current, Address, DirectPaths, Current?.IsLate(now) == true, Answers(now), PausedRelay, Choice);
         return _summary != before;
     }
 
@@ -102,14 +131,52 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     /// <summary>Probes every endpoint that works, even if it was asked just now, because the peer waits for news of this node.</summary>
     public void Repeat(TimeSpan now) => _due.AddRange(_trials.Values.Where(t => t == Current || t.Works(now)).Except(_due).ToArray());
 
+    /// <summary>Probes the public IPv4 candidates from time to time, only to learn how this node looks from there.</summary>
+    public void AskForSeen(TimeSpan now)
+    {
+        foreach (IPEndPoint candidate in _published.Where(Trial.IsPublicIpv4))
+        {
+            Trial trial = TrialOf(candidate);
+            if (!trial.WasAskedWithin(SearchPauseMax, now))
+            {
+                Queue(trial, now);
+            }
+        }
+    }
+
+    /// <summary>Returns the endpoints from which the peer receives this node's questions on direct paths.</summary>
+    public IEnumerable<IPEndPoint> Seen(TimeSpan now) =>
+        from trial in _trials.Values
+        let isRecent = trial == Current ? Answers(now) : now - trial.AnsweredAt < 2 * SearchPauseMax
+        where trial.Relay is null && trial.Seen is not null && isRecent
+        select trial.Seen;
+
     /// <summary>Takes the endpoint to which WireGuard has followed the peer.</summary>
     public void NoteRoaming(IPEndPoint endpoint, TimeSpan now)
     {
-        if (!endpoint.Equals(Current?.Endpoint))
+        if (_pause is { IsApplied: false } pause)
         {
-            Use(TrialOf(endpoint), now);
-            Queue(Current, now);
+            // A relayed packet may have arrived between the change of the endpoint and the pause, so the choice is repeated.
+            _pause = (pause.Path, now + (pause.Path.RoundTrip ?? Trial.Pace) + Trial.Pace, IsApplied: true);
+            Choice++;
+            return;
         }
+
+        if (endpoint.Equals(Current?.Endpoint))
+        {
+            return;
+        }
+
+        Trial next = TrialOf(endpoint);
+        if (next.Kind > Current?.Kind)
+        {
+            bool hasCrossed = now - _chosenAt < CrossingTime;
+            _crossings = hasCrossed ? _crossings + 1 : 0;
+            _failures += hasCrossed ? 0 : 1;
+        }
+
+        Use(next, now);
+        Queue(Current, now);
     }
 
     /// <param name="candidates">Not empty if the peer searches.</param>
@@ -127,9 +194,12 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
             // The peer may have lost the present path, and this node may not ask it for a long time.
             _told = candidates;
             Queue(Current, now);
-            foreach (IPEndPoint candidate in candidates.Where(c => _isLost || Trial.KindOf(c) <= Current?.Kind))
+            foreach (Trial told in candidates.Select(TrialOf))
             {
-                Queue(TrialOf(candidate), now);
+                if (_isLost || (told.Kind <= Current?.Kind && !told.WasAskedWithin(MappingTime, now)))
+                {
+                    Queue(told, now);
+                }
             }
         }
     }
@@ -159,6 +229,8 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         bool isLost = Current is null || Current.IsLate(now);
         if (isLost && !_isLost)
         {
+            // Earlier answers on other paths say nothing now: the peer's daemon may have stopped since.
+            ResetStreaks();
             _searchSince = _searchAt = now;
         }
 
@@ -236,7 +308,9 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
 
         bool isProven = Current switch
         {
-            null => IsReady,
+            // After a restart of the daemon, the device may still have an endpoint that works.
+            // A relay waits for the direct path, because two ends that begin on different paths follow each other back and forth.
+            null => IsReady && IsInDevice && (best.Relay is null || best.Streak >= Steady),
 
             // A daemon that has just returned answers on all paths, and one answer must not come before that on the present path.
             _ when _isLost => Current.HasFailed(now) && best.Streak > 1,
@@ -275,27 +349,37 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
 
     private void Choose(Trial trial, TimeSpan now)
     {
+        if (trial.Kind > Current?.Kind)
+        {
+            (_failures, _crossings) = (_failures + 1, 0);
+        }
+
+        if (Current?.Relay is not null && trial.Relay is null && _crossings >= CrossingsMax)
+        {
+            (_pause, _crossings) = ((Current, now + CrossingTime, IsApplied: false), 0);
+        }
+
+        MustLead = Current is not null;
         Use(trial, now);
         Choice++;
     }
 
     private void Use(Trial next, TimeSpan now)
     {
-        if (next.Kind > Current?.Kind)
-        {
-            _failures++;
-        }
-
-        // The other endpoints must prove anew that they work.
-        foreach (Trial other in _trials.Values.Where(t => t != next))
-        {
-            other.Streak = 0;
-        }
-
         Current = next;
+        ResetStreaks();
         _isLost = next.IsLate(now);
         _chosenAt = _searchSince = now;
         _searchAt = now + Trial.Pace;
+    }
+
+    /// <summary>Makes the other endpoints prove anew that they work.</summary>
+    private void ResetStreaks()
+    {
+        foreach (Trial other in _trials.Values.Where(t => t != Current))
+        {
+            other.Streak = 0;
+        }
     }
 
     private void Queue(Trial? trial, TimeSpan now)

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Kcore.Daemon.Cluster.Addressing;
 
 namespace Kcore.Daemon.Dataplane.MeshPaths;
@@ -55,6 +56,9 @@ internal sealed class Trial(IPEndPoint endpoint)
 
         return AddressScope.IsPublic(endpoint.Address) ? PathKind.Public : PathKind.Private;
     }
+
+    public static bool IsPublicIpv4(IPEndPoint endpoint) =>
+        endpoint.AddressFamily == AddressFamily.InterNetwork && AddressScope.IsPublic(endpoint.Address);
 
     public bool IsLate(TimeSpan now) => IsSilentFor(Pace, now);
 
