@@ -18,6 +18,7 @@ internal static class Program
         .. RaftTargets.All,
         .. StoreTargets.All,
         .. PeerTargets.All,
+        .. MeshTargets.All,
         .. CatalogTargets.All,
         .. AllocatorTargets.All,
         .. KernelTargets.All,

@@ -153,8 +153,13 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
 
         if (hasChanged)
         {
+            int directBefore = _directPaths;
             ChooseRelays(now);
-            NoteSeen(now);
+            if (_isStale || _directPaths != directBefore)
+            {
+                NoteSeen(now);
+            }
+
             _missesPeer = _peers.Count == 0 || _peers.Values.Any(peer => !peer.Answers(now));
         }
 
