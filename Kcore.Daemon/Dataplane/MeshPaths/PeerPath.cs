@@ -312,8 +312,8 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
             // A relay waits for the direct path, because two ends that begin on different paths follow each other back and forth.
             null => IsReady && IsInDevice && (best.Relay is null || best.Streak >= Steady),
 
-            // A daemon that has just returned answers on all paths, and one answer must not come before that on the present path.
-            _ when _isLost => Current.HasFailed(now) && best.Streak > 1,
+            // A daemon that has just returned answers on all paths, and one lost question on the present path must not decide.
+            _ when _isLost => Current.HasFailed(now) && best.Streak >= Steady,
             _ => best.Streak >= Steady << Math.Min(_failures, DoublingsMax),
         };
         if (isProven)
