@@ -23,7 +23,7 @@ public sealed class JoinTokenTextTests
         Assert.Equal(WithEndpoints, Read(WithEndpoints + rest, "-"));
     }
 
-    /// <summary>A line break just after the key ends the token, because a terminal sends nothing after a token without endpoints.</summary>
+    /// <summary>A line break just after the key ends the token, because a terminal may send nothing more.</summary>
     [Fact]
     public void A_line_break_inside_a_part_is_ignored()
     {
@@ -34,7 +34,8 @@ public sealed class JoinTokenTextTests
     }
 
     [Fact]
-    public void Input_without_an_end_is_cut() => Assert.Equal(JoinTokenFormat.LengthMax, Read($"{Key}0{new string('a', 5000)}", "-").Length);
+    public void Input_without_an_end_is_cut() =>
+        Assert.Equal(JoinTokenFormat.LengthMax, Read($"{Key}0{new string('a', 5000)}", "-").Length);
 
     private static string Read(string input, params string[] words)
     {

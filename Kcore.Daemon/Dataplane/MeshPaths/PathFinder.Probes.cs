@@ -143,7 +143,8 @@ internal sealed partial class PathFinder
     {
         peer.Key = card.Key;
         IPAddress? assigned = _members.GetValueOrDefault(peer.Node)?.Address;
-        bool mayHave = assigned is null || MeshAddresses.IsTemporary(card.Address!) ? IsFree(card.Address!) : assigned.Equals(card.Address);
+        bool mayHave =
+            assigned is null || MeshAddresses.IsTemporary(card.Address!) ? IsFree(card.Address!) : assigned.Equals(card.Address);
         if (mayHave)
         {
             peer.Address = card.Address!;

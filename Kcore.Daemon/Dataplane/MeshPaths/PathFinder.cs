@@ -267,7 +267,8 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     private void Knock(TimeSpan now)
     {
         bool needsSeeds = _missesPeer || !Self.IsMember;
-        foreach (IPEndPoint endpoint in _knocking.Due(needsSeeds ? _situation!.Seeds.Concat(_situation.Invited) : _situation!.Invited, now))
+        IEnumerable<IPEndPoint> wanted = needsSeeds ? _situation!.Seeds.Concat(_situation.Invited) : _situation!.Invited;
+        foreach (IPEndPoint endpoint in _knocking.Due(wanted, now))
         {
             Ask(to: null, endpoint, isReady: false, [], now);
         }

@@ -89,5 +89,6 @@ internal sealed class Trial(IPEndPoint endpoint)
         Streak++;
     }
 
-    private bool IsSilentFor(TimeSpan timeout, TimeSpan now) => now - _unansweredSince >= timeout - Slack + (2 * RoundTrip ?? TimeSpan.Zero);
+    private bool IsSilentFor(TimeSpan timeout, TimeSpan now) =>
+        now - _unansweredSince >= timeout - Slack + (2 * RoundTrip ?? TimeSpan.Zero);
 }

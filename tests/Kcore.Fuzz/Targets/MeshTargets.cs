@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using Kcore.Contracts;
+using Kcore.Daemon;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Dataplane.MeshPaths;
@@ -17,7 +18,8 @@ internal static class MeshTargets
 {
     public static readonly Func<FuzzTarget>[] All = [Probe, SealedProbe, Token, TokenEndpoints];
 
-    private static readonly ValueList<IPEndPoint> Endpoints = [IPEndPoint.Parse("203.0.113.1:51820"), IPEndPoint.Parse("[2001:db8::1]:443")];
+    private static readonly ValueList<IPEndPoint> Endpoints =
+        [IPEndPoint.Parse("203.0.113.1:51820"), IPEndPoint.Parse("[2001:db8::1]:443")];
 
     private static readonly MeshCard Member = new(new NodeId(1), "node-a", 7, MeshStance.On, 7946)
     {
@@ -32,12 +34,15 @@ internal static class MeshTargets
         new(IsAnswer: true, Member, new NodeId(2), Nonce: 3) { Seen = Endpoints[1], IsReady = true, IsRemoved = true, DirectPaths = 49 },
     ];
 
-    private static FuzzTarget Probe() =>
-        new("mesh-probe", new MessagePackMutator(), [.. Probes.Select(probe => probe.Encode().ToArray())], bytes => MeshProbe.Decode(bytes))
-        {
-            IsRefusal = exception => exception is WireFormatException,
-            Write = value => ((MeshProbe)value).Encode().ToArray(),
-        };
+    private static FuzzTarget Probe() => new(
+        "mesh-probe",
+        new MessagePackMutator(),
+        [.. Probes.Select(probe => probe.Encode().ToArray())],
+        bytes => MeshProbe.Decode(bytes))
+    {
+        IsRefusal = exception => exception is WireFormatException,
+        Write = value => ((MeshProbe)value).Encode().ToArray(),
+    };
 
     // Anybody on the internet can send these.
     private static FuzzTarget SealedProbe()

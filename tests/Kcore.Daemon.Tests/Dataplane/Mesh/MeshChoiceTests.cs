@@ -72,7 +72,8 @@ public sealed class MeshChoiceTests
         Assert.Null(ChangeOf(Route, told: Route, Present with { AllowedIps = [.. Enumerable.Reverse(Allowed)] }));
 
     private static MeshIntent IntentOf(MeshRoute peer) =>
-        MeshIntents.Of(new MeshRoutes(IPAddress.Parse("198.18.0.1"), [peer], [], IsSettled: true), networks: null, Underlay.None, MeshIntent.Port);
+        MeshIntents.Of(
+            new MeshRoutes(IPAddress.Parse("198.18.0.1"), [peer], [], IsSettled: true), networks: null, Underlay.None, MeshIntent.Port);
 
     private static WireguardPeerChange? ChangeOf(MeshRoute wanted, MeshRoute? told, WireguardPeerInfo? present)
     {

@@ -97,7 +97,8 @@ internal sealed partial class MeshSimulation
     }
 
     [DoesNotReturn]
-    public void Fail(string text) => Assert.Fail($"Seed {_seed} with {Hosts.Count} hosts, at {Now.TotalSeconds:F2} s, after {_event}: {text}");
+    public void Fail(string text) =>
+        Assert.Fail($"Seed {_seed} with {Hosts.Count} hosts, at {Now.TotalSeconds:F2} s, after {_event}: {text}");
 
     private static bool ShareOffice(SimulatedHost a, SimulatedHost b) => a.Router is not null && a.Router == b.Router;
 
@@ -129,7 +130,8 @@ internal sealed partial class MeshSimulation
     private bool IsBestKind(SimulatedHost a, SimulatedHost b)
     {
         IPAddress? address = EndpointOf(a, b)?.Address;
-        return !HasDirectPath(a, b) || (address is not null && (ShareOffice(a, b) ? IsInOffice(address) : !MeshAddresses.IsRelayed(address)));
+        return !HasDirectPath(a, b)
+            || (address is not null && (ShareOffice(a, b) ? IsInOffice(address) : !MeshAddresses.IsRelayed(address)));
     }
 
     private string Describe(SimulatedHost a, SimulatedHost b) => $"\n{Side(a, b)}\n{Side(b, a)}";
@@ -138,6 +140,7 @@ internal sealed partial class MeshSimulation
     {
         IEnumerable<Move> moves = _moves.GetValueOrDefault((from, to.Key)) ?? [];
         return $"{from} sends to {EndpointOf(from, to)}, has the relays {from.Daemon?.Finder.Routes?.Relays}"
-            + string.Concat(moves.TakeLast(12).Select(move => $"\n  {move.At.TotalSeconds:F2} s: {(move.IsRoaming ? "roams to" : "chooses")} {move.Endpoint}"));
+            + string.Concat(moves.TakeLast(12).Select(
+                move => $"\n  {move.At.TotalSeconds:F2} s: {(move.IsRoaming ? "roams to" : "chooses")} {move.Endpoint}"));
     }
 }

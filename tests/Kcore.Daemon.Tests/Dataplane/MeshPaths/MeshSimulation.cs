@@ -111,7 +111,8 @@ internal sealed partial class MeshSimulation
             < 8 => NewRouter(NatKind.FullCone),
             < 12 => NewRouter(NatKind.PortPreserving),
             < 15 => NewRouter(NatKind.RandomPort),
-            _ => AnyOf(Routers.Values.Where(shared => shared.Kind != NatKind.OneToOne).DefaultIfEmpty()) ?? NewRouter(NatKind.PortPreserving),
+            _ => AnyOf(Routers.Values.Where(shared => shared.Kind != NatKind.OneToOne).DefaultIfEmpty())
+                ?? NewRouter(NatKind.PortPreserving),
         };
         var host = new SimulatedHost(this, Hosts.Count)
         {
@@ -166,8 +167,10 @@ internal sealed partial class MeshSimulation
 
         SimulatedRouter? router = Routers.GetValueOrDefault(to.Address);
         bool isLocal = !isIpv6 && IsInOffice(to.Address);
-        SimulatedHost? target = isLocal ? from.Router?.Hosts.Find(host => to.Address.Equals(host.Address4)) : _publicHosts.GetValueOrDefault(to.Address);
-        IPEndPoint source = isIpv6 || isLocal || from.Router is null ? new IPEndPoint(own, SimulatedHost.Port) : from.Router.Translate(from, to);
+        SimulatedHost? target =
+            isLocal ? from.Router?.Hosts.Find(host => to.Address.Equals(host.Address4)) : _publicHosts.GetValueOrDefault(to.Address);
+        IPEndPoint source =
+            isIpv6 || isLocal || from.Router is null ? new IPEndPoint(own, SimulatedHost.Port) : from.Router.Translate(from, to);
         SimulatedHost? near = target ?? router?.Hosts[0];
         if (near is null || (router is not null && router == from.Router))
         {
@@ -193,7 +196,8 @@ internal sealed partial class MeshSimulation
         }
     }
 
-    private static bool IsInOffice(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork && Ipv4.ToNumber(address) >> 24 == 192;
+    private static bool IsInOffice(IPAddress address) =>
+        address.AddressFamily == AddressFamily.InterNetwork && Ipv4.ToNumber(address) >> 24 == 192;
 
     private SimulatedRouter NewRouter(NatKind kind)
     {

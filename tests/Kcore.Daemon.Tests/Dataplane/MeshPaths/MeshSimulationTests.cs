@@ -11,11 +11,13 @@ public sealed class MeshSimulationTests(ITestOutputHelper output)
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(45), Second = TimeSpan.FromSeconds(1);
 
     /// <summary>Multiplies the number of seeds of each test.</summary>
-    private static readonly int Rounds = int.Parse(Environment.GetEnvironmentVariable("KCORE_MESH_ROUNDS") ?? "1", CultureInfo.InvariantCulture);
+    private static readonly int Rounds =
+        int.Parse(Environment.GetEnvironmentVariable("KCORE_MESH_ROUNDS") ?? "1", CultureInfo.InvariantCulture);
 
     [Fact]
     [Trait("Category", "long")]
-    public void Each_pair_of_50_nodes_gets_its_path_and_no_endpoint_flaps() => ForSeeds(1, seed => RunAllEvents(seed, size: 50, calm: 6 * Second));
+    public void Each_pair_of_50_nodes_gets_its_path_and_no_endpoint_flaps() =>
+        ForSeeds(1, seed => RunAllEvents(seed, size: 50, calm: 6 * Second));
 
     [Fact]
     public void Each_pair_of_a_small_cluster_gets_its_path_and_no_endpoint_flaps() =>
@@ -144,7 +146,8 @@ public sealed class MeshSimulationTests(ITestOutputHelper output)
 
     private static SimulatedHost BusiestRelay(MeshSimulation world)
     {
-        ILookup<IPAddress?, IPEndPoint> users = world.Pairs.Select(pair => MeshSimulation.EndpointOf(pair.From, pair.To)).OfType<IPEndPoint>()
+        ILookup<IPAddress?, IPEndPoint> users = world.Pairs.Select(pair => MeshSimulation.EndpointOf(pair.From, pair.To))
+            .OfType<IPEndPoint>()
             .ToLookup(endpoint => MeshAddresses.RelayOf(endpoint.Address));
         return world.Running.MaxBy(host => users[host.MeshAddress].Count())!;
     }

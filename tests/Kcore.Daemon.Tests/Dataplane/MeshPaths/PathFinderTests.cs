@@ -99,7 +99,11 @@ public sealed class PathFinderTests
     private static WireguardKey KeyOf(int number) => WireguardKey.TryFrom([.. BitConverter.GetBytes(number), .. new byte[28]])!;
 
     private static MeshCard CardOf(int number) =>
-        new(new NodeId((UInt128)number), "node", Cluster: 1, MeshStance.On, GossipPort: 7946) { Address = AddressOf(number), Key = KeyOf(number) };
+        new(new NodeId((UInt128)number), "node", Cluster: 1, MeshStance.On, GossipPort: 7946)
+        {
+            Address = AddressOf(number),
+            Key = KeyOf(number),
+        };
 
     private static MeshProbe AnswerTo(MeshProbe question) =>
         new(IsAnswer: true, CardOf((int)question.To!.Value.Value), question.From.Node, question.Nonce) { IsReady = true };

@@ -12,7 +12,8 @@ public sealed class ProbeSealTests : IDisposable
 {
     private static readonly IPEndPoint LongEndpoint = IPEndPoint.Parse("[2001:db8:1111:2222:3333:4444:5555:6666]:51820");
 
-    private static readonly MeshProbe Smallest = new(IsAnswer: false, new MeshCard(new NodeId(1), "a", 0, MeshStance.Seeking, 1), To: null, 0);
+    private static readonly MeshProbe Smallest =
+        new(IsAnswer: false, new MeshCard(new NodeId(1), "a", 0, MeshStance.Seeking, 1), To: null, 0);
 
     private static readonly MeshCard FullCard = new(new NodeId(1), new string('n', 63), UInt128.MaxValue, MeshStance.On, 7946)
     {

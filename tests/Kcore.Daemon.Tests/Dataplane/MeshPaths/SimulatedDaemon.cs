@@ -6,7 +6,7 @@ using Kcore.Daemon.Dataplane.MeshPaths;
 
 namespace Kcore.Daemon.Tests.Dataplane.MeshPaths;
 
-/// <summary>Drives the product's <see cref="PathFinder"/>, <see cref="MeshIntents"/> and <see cref="MeshPlan"/> as the loops of kcored do.</summary>
+/// <summary>Drives <see cref="PathFinder"/>, <see cref="MeshIntents"/> and <see cref="MeshPlan"/> as the loops of kcored do.</summary>
 internal sealed class SimulatedDaemon
 {
     private static readonly TimeSpan DevicePoll = TimeSpan.FromMilliseconds(500);

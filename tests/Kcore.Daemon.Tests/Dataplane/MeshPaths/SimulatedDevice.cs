@@ -12,7 +12,7 @@ internal sealed record InnerPacket(IPAddress Source, IPAddress Destination, obje
 /// <param name="Inner">Null in a keepalive.</param>
 internal sealed record WireguardPacket(WireguardKey From, WireguardKey To, InnerPacket? Inner);
 
-/// <summary>A WireGuard device with its addresses and routes. It has roaming, keepalives and allowed addresses, but no handshakes.</summary>
+/// <summary>A WireGuard device with routes, roaming, keepalives and allowed addresses, but without handshakes.</summary>
 internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
 {
     private const int RelayPrefix = 18, WrappingsMax = 4;

@@ -48,7 +48,8 @@ public sealed class EntranceTests
 
     [Fact]
     public void A_host_without_IPv4_needs_the_mesh_at_once() =>
-        Assert.Equal(EntranceStep.Waiting, StepOf(Silent with { Own = [IPEndPoint.Parse("[2001:db8::1]:51820")] }, Early, Member(MeshStance.Off)));
+        Assert.Equal(
+            EntranceStep.Waiting, StepOf(Silent with { Own = [IPEndPoint.Parse("[2001:db8::1]:51820")] }, Early, Member(MeshStance.Off)));
 
     [Fact]
     public void A_far_member_that_answers_only_by_UDP_needs_the_mesh_after_the_timeout()
@@ -78,5 +79,6 @@ public sealed class EntranceTests
         Entrance.Of(greetings, plain, knockingSince: TimeSpan.Zero, now).Step;
 
     private static Greeting Member(MeshStance stance, string at = Far, string seen = Outer) =>
-        new(new MeshCard(new NodeId(1), "node-a", 1, stance, 7946), IPEndPoint.Parse(at), IPEndPoint.Parse(seen), TimeSpan.Zero, TimeSpan.Zero);
+        new(new MeshCard(new NodeId(1), "node-a", 1, stance, 7946),
+            IPEndPoint.Parse(at), IPEndPoint.Parse(seen), TimeSpan.Zero, TimeSpan.Zero);
 }

@@ -40,7 +40,8 @@ public sealed class MeshChangeTests
         Assert.Null(MeshChange.Next(setting, CatalogWith(setting, status: MemberStatus.Suspect), TimeSpan.Zero));
         Assert.Equal(undone with { Failure = obstacle }, MeshChange.Next(setting, behind, MeshChange.StepTimeout));
         Assert.Equal(
-            undone with { Failure = "node node-b was lost" }, MeshChange.Next(setting, CatalogWith(setting, status: MemberStatus.Dead), TimeSpan.Zero));
+            undone with { Failure = "node node-b was lost" },
+            MeshChange.Next(setting, CatalogWith(setting, status: MemberStatus.Dead), TimeSpan.Zero));
     }
 
     [Fact]
@@ -110,7 +111,8 @@ public sealed class MeshChangeTests
             MemberAt(B, isInMesh, status));
     }
 
-    private static IPAddress AddressOf(NodeId node, bool isInMesh) => IPAddress.Parse($"{(isInMesh ? "198.18.0" : "192.0.2")}.{node.Value}");
+    private static IPAddress AddressOf(NodeId node, bool isInMesh) =>
+        IPAddress.Parse($"{(isInMesh ? "198.18.0" : "192.0.2")}.{node.Value}");
 
     private static Member MemberAt(NodeId node, bool isInMesh, MemberStatus status) =>
         Member(node, status) with { Endpoint = new IPEndPoint(AddressOf(node, isInMesh), 7946) };
@@ -121,6 +123,7 @@ public sealed class MeshChangeTests
         {
             AddressBesideMesh = isInMesh ? AddressOf(node, isInMesh: false) : null,
         };
-        return new object[] { fact, test }.Select(FactCodec.Publish).Select(write => Entry(node, write.Key, (FactKind)write.Kind, write.Value));
+        return new object[] { fact, test }.Select(FactCodec.Publish)
+            .Select(write => Entry(node, write.Key, (FactKind)write.Kind, write.Value));
     }
 }
