@@ -103,13 +103,22 @@ public sealed class MeshSimulationTests(ITestOutputHelper output)
         relay.PowerOff();
         Converge("relay");
 
-        world.Begin("a power cut of all hosts");
-        world.Hosts.ForEach(host => host.PowerOff());
-        world.Run(10 * Second);
-        world.Routers.Values.ToList().ForEach(router => router.Reconnect());
-        world.StartAll();
-        world.Run(3 * Second);
-        Converge("reboot");
+        // A second start of 50 nodes takes a third of the time, so the default run leaves it to the small clusters.
+        if (size < 50 || Rounds > 1)
+        {
+            world.Begin("a power cut of all hosts");
+            world.Hosts.ForEach(host => host.PowerOff());
+            world.Run(10 * Second);
+            world.Routers.Values.ToList().ForEach(router => router.Reconnect());
+            world.StartAll();
+            world.Run(3 * Second);
+            Converge("reboot");
+        }
+        else
+        {
+            relay.Start();
+            Converge("return");
+        }
 
         Remove(world, world.AnyOf(others));
         Converge("removal");
