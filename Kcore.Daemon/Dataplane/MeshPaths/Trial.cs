@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Kcore.Daemon.Cluster.Addressing;
 
 namespace Kcore.Daemon.Dataplane.MeshPaths;
@@ -56,6 +57,9 @@ internal sealed class Trial(IPEndPoint endpoint)
         return AddressScope.IsPublic(endpoint.Address) ? PathKind.Public : PathKind.Private;
     }
 
+    public static bool IsPublicIpv4(IPEndPoint endpoint) =>
+        endpoint.AddressFamily == AddressFamily.InterNetwork && AddressScope.IsPublic(endpoint.Address);
+
     public bool IsLate(TimeSpan now) => IsSilentFor(Pace, now);
 
     public bool HasFailed(TimeSpan now) => IsSilentFor(FailureTimeout, now);
@@ -85,5 +89,6 @@ internal sealed class Trial(IPEndPoint endpoint)
         Streak++;
     }
 
-    private bool IsSilentFor(TimeSpan timeout, TimeSpan now) => now - _unansweredSince >= timeout - Slack + (2 * RoundTrip ?? TimeSpan.Zero);
+    private bool IsSilentFor(TimeSpan timeout, TimeSpan now) =>
+        now - _unansweredSince >= timeout - Slack + (2 * RoundTrip ?? TimeSpan.Zero);
 }
