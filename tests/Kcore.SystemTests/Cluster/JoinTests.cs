@@ -6,7 +6,10 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
-/// <summary>A join works or is refused, and its nodes agree on one network. Rules on a host stand for its router or firewall.</summary>
+/// <summary>
+/// A join works or is refused, and its nodes agree on one network. Rules on a host stand for its router or firewall. In the tests with NAT,
+/// the member has a guest, because its cluster would otherwise change to the mesh.
+/// </summary>
 public sealed class JoinTests(ITestOutputHelper output)
 {
     private const string Router = "10.77.0.200";
@@ -23,8 +26,10 @@ public sealed class JoinTests(ITestOutputHelper output)
             chain hide { type nat hook postrouting priority 90; oifname eth0 snat to {{Router}}; }
             chain watch { type filter hook prerouting priority -300; ip daddr {{host.Address}} counter; }
             """);
+        await StartAsync(member, host, member.Address);
+        await AddGuestAsync(lan, member);
 
-        JoinRefusalInfo refusal = await RefusedAsync(member, host, member.Address);
+        JoinRefusalInfo refusal = await RefusedAsync(member, host);
 
         Assert.Equal((JoinReasons.BehindNat, host.Address, Router), (refusal.Reason, refusal.Advertised, refusal.Translated));
         string rules = await Command.OutputAsync("ip", "netns", "exec", host.Namespace, "nft", "list", "table", "ip", "site");
@@ -38,8 +43,9 @@ public sealed class JoinTests(ITestOutputHelper output)
     {
         LanNode member = lan.Nodes[0], host = lan.Nodes[1];
         await AddChainsAsync(host, "chain closed { type filter hook input priority 0; iifname eth0 ct state new drop; }");
+        await StartAsync(member, host, member.Address);
 
-        JoinRefusalInfo refusal = await RefusedAsync(member, host, member.Address);
+        JoinRefusalInfo refusal = await RefusedAsync(member, host);
 
         Assert.Equal((JoinReasons.Unreachable, host.Address, null), (refusal.Reason, refusal.Advertised, refusal.Translated));
         Assert.DoesNotContain("NAT", refusal.Text, StringComparison.Ordinal);
@@ -56,8 +62,10 @@ public sealed class JoinTests(ITestOutputHelper output)
             chain hide { type filter hook prerouting priority -300; iifname eth0 ip daddr {{member.Address}} drop; }
             chain show { type nat hook prerouting priority -110; ip daddr {{Router}} dnat to {{member.Address}}; }
             """);
+        await StartAsync(member, host, Router);
+        await AddGuestAsync(lan, member);
 
-        JoinRefusalInfo refusal = await RefusedAsync(member, host, Router);
+        JoinRefusalInfo refusal = await RefusedAsync(member, host);
 
         Assert.Equal((JoinReasons.MemberBehindNat, member.Address, Router), (refusal.Reason, refusal.Advertised, refusal.Translated));
         await JoinsWithoutChainsAsync(lan, member);
@@ -81,13 +89,23 @@ public sealed class JoinTests(ITestOutputHelper output)
         Assert.Equal(lan.Nodes.Select(inner.AddressOf), (await first.StatusAsync()).Members.Select(m => m.Address));
     });
 
-    /// <summary>Installs the host with the member's token, and checks that the command fails and the host stays outside.</summary>
-    private static async Task<JoinRefusalInfo> RefusedAsync(LanNode member, LanNode host, string contact)
+    private static async Task StartAsync(LanNode member, LanNode host, string contact)
     {
         member.Start(OwnKey);
         host.Start(OwnKey with { Join = [contact] });
         await member.AnswersAsync(Patience);
         await host.AnswersAsync(Patience);
+    }
+
+    private static async Task AddGuestAsync(NodeLan lan, LanNode member)
+    {
+        (await member.KctlAsync("create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait")).OrThrow();
+        await lan.AttachAsync(member, "private", "guest");
+    }
+
+    /// <summary>Installs the host with the member's token, and checks that the command fails and the host stays outside.</summary>
+    private static async Task<JoinRefusalInfo> RefusedAsync(LanNode member, LanNode host)
+    {
         string token = (await member.KctlAsync("cluster", "token")).OrThrow().Stdout.Trim();
 
         KctlResult install = await host.KctlAsync(["node", "install", "--token", token], Patience);
@@ -99,16 +117,14 @@ public sealed class JoinTests(ITestOutputHelper output)
         return refusal;
     }
 
-    private static async Task AddChainsAsync(LanNode node, string chains)
-    {
-        string table = $"table ip site {{\n{chains}\n}}\n";
-        (await Command.RunAsync("ip", ["netns", "exec", node.Namespace, "nft", "-f", "-"], input: table)).OrThrow();
-    }
+    private static Task AddChainsAsync(LanNode node, string chains) => Netns.NftAsync(node.Namespace, $"table ip site {{\n{chains}\n}}\n");
 
     private static async Task JoinsWithoutChainsAsync(NodeLan lan, LanNode node)
     {
         await Command.OutputAsync("ip", "netns", "exec", node.Namespace, "nft", "delete", "table", "ip", "site");
         await NodeLan.OneClusterAsync(lan.Nodes, Patience);
-        Assert.Null((await lan.Nodes[1].StatusAsync()).JoinRefusal);
+        StatusReport status = await lan.Nodes[1].StatusAsync();
+        Assert.Null(status.JoinRefusal);
+        Assert.Null(status.Mesh);
     }
 }

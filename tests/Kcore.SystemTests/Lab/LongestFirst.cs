@@ -5,6 +5,7 @@ using Kcore.SystemTests.Documentation;
 using Kcore.SystemTests.Drills;
 using Kcore.SystemTests.Drills.Generated;
 using Kcore.SystemTests.Seeing;
+using Kcore.SystemTests.Sites;
 using Kcore.SystemTests.Systemd;
 using Kcore.SystemTests.Tofu;
 using Kcore.SystemTests.Trust;
@@ -23,13 +24,14 @@ public sealed class LongestFirst : ITestCollectionOrderer
     private static readonly string[] _first =
     [
         nameof(DocumentationTests), VmNodes.Name, ThreeNodes.Name, nameof(OrdinaryLifeTests), nameof(DiskSafetyTests), nameof(HostBridgeTests),
-        nameof(MainDrills),
+        nameof(MainDrills), nameof(SixHostsTests), nameof(MeshSwitchTests),
         nameof(BackupDrills), nameof(ProtectedVmServiceTests), nameof(DockerTests), nameof(BookwormPodmanTests), nameof(PageTests), nameof(AppearanceTests),
         nameof(BackupPowerCutTests), nameof(AlertTests), OverlayNodes.Name, SharedHosts.Name, PageNodes.Name, DepartingNodes.Name, DisturbedNodes.Name,
         nameof(HttpsTests), nameof(HostFirewallTests), nameof(PowerCutTests), nameof(FullDiskTests), nameof(VmPageTests),
         nameof(UpgradeRepairTests), nameof(TpmTests), nameof(GuideExampleTests),
 
         // These are long only in the layer slow.
+        nameof(RentedWitnessTests),
         nameof(HostDiesDrills), nameof(TwoHostsDieDrills), nameof(PowerCutDrills), nameof(DisksLostDrills), nameof(LearnerDiesDrills),
         nameof(DriveHangsDrills), nameof(SwitchOutageTests), nameof(ReplacementTests), nameof(ResourceTests),
         nameof(TrixieTwinTests), nameof(BookwormTwinTests),

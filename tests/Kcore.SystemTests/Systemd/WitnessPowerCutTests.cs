@@ -47,14 +47,17 @@ public sealed class WitnessPowerCutTests(ITestOutputHelper output)
         await witness.RunAsync("kctl", "attach", "nic", "box", "--network", "private");
     }
 
-    internal static async Task InstallAsync(SystemdHost first, SystemdHost second, SystemdHost witness, string? package = null)
+    /// <param name="witnessAddress">Null means its address in the LAN.</param>
+    internal static async Task InstallAsync(
+        SystemdHost first, SystemdHost second, SystemdHost witness, string? package = null, string? witnessAddress = null)
     {
         await Task.WhenAll(HypervisorFiles.InstallAsync(first), HypervisorFiles.InstallAsync(second));
         await RootLogin.AllowAsync(first, second, witness);
         File.Copy(package ?? PackageFile.Find(), first.PathOf(Package));
         (await first.TryAsync(["apt-get", "install", "--yes", Package], Patience)).OrThrow();
         (await first.TryAsync(["kctl", "node", "install", "--ssh", $"root@{second.Address}", "--package", Package], Patience)).OrThrow();
-        (await first.TryAsync(["kctl", "node", "install", "--ssh", $"root@{witness.Address}", "--package", Package, "--witness"], Patience)).OrThrow();
+        string target = $"root@{witnessAddress ?? witness.Address.ToString()}";
+        (await first.TryAsync(["kctl", "node", "install", "--ssh", target, "--package", Package, "--witness"], Patience)).OrThrow();
         await Until.SeenAsync(Patience, "the witness votes", async () =>
             await first.RunAsync("kctl", "get", "nodes") is var nodes && nodes.Contains("voter,witness", StringComparison.Ordinal) ? null : nodes);
     }

@@ -26,7 +26,10 @@ public sealed class CanaryWatch : IAsyncDisposable
     public long Secret => Interlocked.Read(ref _secret);
 
     public static CanaryWatch Start(NodeLan lan, IReadOnlyList<LanNode> nodes) =>
-        new([.. nodes.Select(n => PacketSocket.Open(lan.Switch, "p" + n.Address.Split('.')[^1], 0x0003))]);
+        Start(lan.Switch, nodes.Select(n => "p" + n.Address.Split('.')[^1]));
+
+    public static CanaryWatch Start(string netns, IEnumerable<string> devices) =>
+        new([.. devices.Select(device => PacketSocket.Open(netns, device, 0x0003))]);
 
     public async Task<CanaryReport> StopAsync()
     {

@@ -63,6 +63,10 @@ public static partial class Netns
     public static Task<CommandResult> ExecAsync(string name, params IReadOnlyList<string> command) =>
         Command.RunAsync("ip", ["netns", "exec", name, .. command]);
 
+    /// <summary>Runs commands of nft(8) inside the namespace, as one transaction.</summary>
+    public static async Task NftAsync(string name, string commands) =>
+        (await Command.RunAsync("ip", ["netns", "exec", name, "nft", "-f", "-"], input: commands)).OrThrow();
+
     internal static Task IpAsync(string name, params IReadOnlyList<string> arguments) =>
         Command.OutputAsync("ip", ["-n", name, .. arguments]);
 

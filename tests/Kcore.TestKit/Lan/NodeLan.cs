@@ -72,6 +72,18 @@ public sealed class NodeLan : IAsyncDisposable
         return netns;
     }
 
+    /// <summary>Adds a node without a NIC. The caller connects it, and gives it this address.</summary>
+    public async Task<LanNode> AddUnconnectedNodeAsync(string name, string address) =>
+        await AddNodeAsync(name, await AddNamespaceAsync(name), address);
+
+    /// <summary>Ends all processes of a node, and replaces its namespace with one without a NIC. Only its files stay.</summary>
+    public async Task CutPowerAsync(LanNode node)
+    {
+        await node.KillAsync();
+        await _switch.RemoveNamespaceAsync(node.Namespace);
+        await AddNamespaceAsync(node.Name);
+    }
+
     /// <summary>Creates a namespace and attaches it to the network.</summary>
     public async Task<Guest> AttachAsync(LanNode node, string network, string name, params IReadOnlyList<string> more)
     {
@@ -243,8 +255,7 @@ public sealed class NodeLan : IAsyncDisposable
 
         """);
 
-    private async Task NftAsync(string commands) =>
-        (await Command.RunAsync("ip", ["netns", "exec", Switch, "nft", "-f", "-"], input: commands)).OrThrow();
+    private Task NftAsync(string commands) => Netns.NftAsync(Switch, commands);
 
     private async Task AddSwitchAsync()
     {
@@ -266,6 +277,11 @@ public sealed class NodeLan : IAsyncDisposable
             await Netns.IpAsync(netns, "addr", "add", ExampleExternal + "/32", "dev", "lo");
         }
 
+        await AddNodeAsync(name, netns, $"10.77.0.{number}");
+    }
+
+    private async Task<LanNode> AddNodeAsync(string name, string netns, string address)
+    {
         // The node gets no name servers and no search domains, instead of those of this machine. ip-netns(8) can only cover a file that exists.
         if (File.Exists("/etc/resolv.conf"))
         {
@@ -274,7 +290,9 @@ public sealed class NodeLan : IAsyncDisposable
 
         string directory = Path.Combine(Directory, name);
         System.IO.Directory.CreateDirectory(directory);
-        _nodes.Add(new LanNode(name, netns, $"10.77.0.{number}", directory, KeyPath));
+        var node = new LanNode(name, netns, address, directory, KeyPath);
+        _nodes.Add(node);
+        return node;
     }
 
     /// <summary>Adds a namespace without a network card. It is removed with the LAN.</summary>

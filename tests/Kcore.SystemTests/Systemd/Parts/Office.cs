@@ -40,15 +40,25 @@ internal sealed class Office(SystemdLan lan) : IAsyncDisposable
     /// <param name="released">A package to install instead of the present one. The cable then stays unused, which 0.2.0 requires.</param>
     public async Task CreateAsync(string image, string? released = null)
     {
-        SystemdHost first = Servers[0];
-        await Command.OutputAsync("ip", "netns", "attach", Users, $"{lan.SwitchPid}");
+        await NameSwitchAsync();
         await LinkAsync("add", Cable, "up", "type", "bridge");
         await Task.WhenAll(Servers.Select(PlugInAsync));
-        await WitnessPowerCutTests.InstallAsync(first, Servers[1], Witness, released);
-        File.Copy(image, first.PathOf(Image));
-        await KctlAsync("create", "network", "lan", "--type", "bridge", "--all-nodes", "--wait");
+        await WitnessPowerCutTests.InstallAsync(Servers[0], Servers[1], Witness, released);
+        await CreateLanAsync();
         await (released is null ? KctlAsync("set", "cluster", "--link", "10.99.0.0/24") : Task.CompletedTask);
         await KctlAsync("set", "cluster", "--address", ClusterAddress);
+        await CreateVmAsync(image);
+    }
+
+    /// <summary>Gives the namespace of the switch the name <see cref="Users"/>.</summary>
+    public Task NameSwitchAsync() => Command.OutputAsync("ip", "netns", "attach", Users, $"{lan.SwitchPid}");
+
+    public Task CreateLanAsync() => KctlAsync("create", "network", "lan", "--type", "bridge", "--all-nodes", "--wait");
+
+    /// <summary>Creates the protected VM on the first server.</summary>
+    public async Task CreateVmAsync(string image)
+    {
+        File.Copy(image, Servers[0].PathOf(Image));
         await KctlAsync(TestVm.CreateWords(Vm, "lan", Image, "--ip", VmAddress, "--protect", "--wait"));
         await Task.WhenAll(Hosts.Select(host => host.RunAsync("sync", "--file-system", "/")));
     }

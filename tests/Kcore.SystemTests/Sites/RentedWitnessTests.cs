@@ -1,0 +1,129 @@
+using System.Collections.Immutable;
+using System.Diagnostics;
+using System.Text.Json;
+using Kcore.Contracts;
+using Kcore.SystemTests.Systemd;
+using Kcore.SystemTests.Systemd.Parts;
+using Kcore.SystemTests.Vms;
+using Kcore.TestKit;
+using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
+using Kcore.TestKit.Vms;
+using Xunit.Abstractions;
+
+namespace Kcore.SystemTests.Sites;
+
+/// <summary>Two servers share a LAN behind a NAT router, and their witness is a rented host. All three have systemd.</summary>
+[Trait("Category", "slow")]
+public sealed class RentedWitnessTests(ITestOutputHelper output)
+{
+    private const string WitnessAddress = "198.51.100.10";
+
+    private static readonly TimeSpan _outage = TimeSpan.FromMinutes(10);
+
+    [SkippableFact]
+    public async Task The_guest_notices_no_outage_of_the_internet_and_fails_over_when_its_server_loses_power()
+    {
+        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        string image = await RequiresVms.TinyAsync();
+        await using NodeLan namespaces = await NodeLan.CreateAsync(0);
+        await using SystemdLan lan = await SystemdLan.BootAsync(3, losesUnflushed: true);
+        await using var office = new Office(lan);
+        try
+        {
+            Internet internet = await ConnectAsync(namespaces, office);
+            await WitnessPowerCutTests.InstallAsync(office.Servers[0], office.Servers[1], office.Witness, witnessAddress: WitnessAddress);
+            await office.CreateLanAsync();
+            await office.CreateVmAsync(image);
+            await office.HealthyAsync();
+            output.WriteLine(await office.KctlAsync("cluster", "status"));
+            using GuestWatch watch = await GuestWatch.StartAsync(office.Users, Office.VmAddress);
+
+            await LoseInternetAsync(internet, office, watch);
+            await LoseServerAsync(office, watch);
+        }
+        catch (Exception e)
+        {
+            // The exception for a crashed daemon would replace this one.
+            output.WriteLine(e.Message);
+            output.WriteLine(await office.JournalsAsync());
+            throw;
+        }
+    }
+
+    /// <summary>Makes the switch a NAT router, and moves the witness from the LAN to the internet.</summary>
+    private static async Task<Internet> ConnectAsync(NodeLan namespaces, Office office)
+    {
+        Internet internet = await Internet.CreateAsync(namespaces);
+        await office.NameSwitchAsync();
+        await internet.ConnectAsync(new Router(office.Users, "10.77.0"), "203.0.113.77", Translation.Masquerade);
+        string rented = $"{office.Users}-witness";
+        await office.Witness.RunAsync("ip", "link", "delete", "eth0");
+        await Command.OutputAsync("ip", "netns", "attach", rented, $"{office.Witness.Leader}");
+        try
+        {
+            await internet.ConnectAsync(rented, WitnessAddress);
+        }
+        finally
+        {
+            await Command.OutputAsync("ip", "netns", "delete", rented);
+        }
+
+        await internet.FilterAsync(["tcp dport 22 accept", "tcp sport 22 accept", .. SiteSteps.OnlyMeshPort]);
+        return internet;
+    }
+
+    private static async Task<ImmutableArray<EventInfo>> EventsAsync(SystemdHost host)
+    {
+        using var api = new NodeApi(host.PathOf(Routes.DefaultSocket), Office.Patience);
+        return await api.EventsAsync(0);
+    }
+
+    private static async Task<VmDetail> VmAsync(SystemdHost host) =>
+        JsonSerializer.Deserialize(await host.RunAsync("kctl", "describe", "vm", Office.Vm, "-o", "json"), ApiJson.Default.VmDetail)!;
+
+    private async Task LoseInternetAsync(Internet internet, Office office, GuestWatch watch)
+    {
+        SystemdHost owner = office.Servers[0];
+        string bootId = (await watch.AskAsync()).BootId;
+        long lastEvent = (await EventsAsync(owner)).Max(e => e.Sequence);
+        long begun = Stopwatch.GetTimestamp();
+        using var trace = new GuestTrace(office.Servers, owner);
+
+        await internet.FilterAsync("drop");
+        await Task.Delay(_outage);
+
+        Assert.Contains(" dead ", await owner.RunAsync("kctl", "get", "nodes"), StringComparison.Ordinal);
+        Assert.True(await VmAsync(owner) is { Copy.IsComplete: true, Summary.State: "Running" }, "the VM has lost its replica, or is paused");
+        await watch.ReportsAsync(Office.Patience);
+        await internet.FilterAsync(SiteSteps.OnlyMeshPort);
+        await office.HealthyAsync();
+        await watch.ReportsAsync(Office.Patience);
+
+        output.WriteLine($"without the internet: no write for {trace.LongestStall}, no answer for {watch.LongestSilence(begun)}");
+        Assert.DoesNotContain(await EventsAsync(owner), e => e.Sequence > lastEvent && e.Type is ("VmFrozen" or "VmPaused" or "VmFenced"));
+        Assert.Equal((0, 0, 0), (trace.Moves, watch.EndedConnections, watch.FailedWrites));
+        Assert.Equal(bootId, (await watch.AskAsync()).BootId);
+    }
+
+    private async Task LoseServerAsync(Office office, GuestWatch watch)
+    {
+        SystemdHost survivor = office.Servers[1];
+        await office.Servers[0].PowerOffAsync();
+        long flushed = watch.FaultlessRecord;
+
+        TimeSpan took = await Until.SeenAsync(Office.Patience, $"the guest answers from {survivor.Name}", async () =>
+        {
+            VmSummary vm = (await VmAsync(survivor)).Summary;
+            return vm.Node == survivor.Name && await office.ReachesAsync(Office.VmAddress) ? null : $"it is {vm.State} on {vm.Node}";
+        });
+
+        output.WriteLine($"the guest answers {took} after the power cut");
+        await Until.SeenAsync("the guest reads its disk", async () =>
+        {
+            GuestAnswer found = await watch.AskAsync();
+            Assert.True(found.IsWhole && found.Record >= flushed, $"the guest had flushed record {flushed}: {found}");
+            return null;
+        });
+    }
+}
