@@ -13,19 +13,38 @@ internal static class NodeText
             [new("ID"), new("HOSTNAME"), new("ADDRESS"), new("STATUS"), new("ROLE"), new("NETWORKS", Right: true)];
         // Show the feature levels only if they differ, which is the case while nodes are being upgraded.
         bool levels = nodes.Select(n => n.FeatureLevel).Distinct().Count() > 1;
+        ImmutableArray<Column> level = levels ? [new("LEVEL", Right: true)] : [];
+        bool hasMesh = wide && nodes.Any(n => n.MeshPath is not null);
         Table.Write(
             output,
-            !wide ? columns : [.. columns, new Column("VXLAN"), new Column("VERSION"), .. levels ? [new Column("LEVEL", Right: true)] : Array.Empty<Column>()],
-            nodes.Select(n => Row(n, wide, levels)));
+            !wide ? columns : [.. columns, new("VXLAN"), new("VERSION"), .. level, new("SITE"), .. hasMesh ? MeshPathText.Columns : []],
+            nodes.Select(n => Row(n, wide, levels).AddRange(hasMesh ? MeshPathText.Cells(n.MeshPath) : [])));
     }
 
     public static void WriteDetail(TextWriter output, NodeDetail node)
     {
         NodeSummary summary = node.Summary;
+        string reason = node.AddressReason is null ? "" : $" ({node.AddressReason})";
         Labels labels = new Labels()
             .Add("Name", summary.Name)
             .Add("ID", summary.Id)
-            .Add("Address", node.AddressReason is null ? summary.Address : $"{summary.Address} ({node.AddressReason})")
+            .Add("Address", summary.HostAddress is null ? summary.Address + reason : $"{summary.Address} (in the mesh)");
+        if (summary.HostAddress is not null)
+        {
+            labels.Add("Host address", summary.HostAddress + reason);
+        }
+
+        if (node.Candidates is not null)
+        {
+            labels.Add("Candidates", string.Join(", ", node.Candidates.Value.OrEmpty()));
+        }
+
+        if (summary.MeshPath is not null)
+        {
+            labels.Add("Mesh path", MeshPathText.Line(summary.MeshPath));
+        }
+
+        labels
             .Add("Status", StatusOf(summary))
             .Add("Host", HostText(node.Host))
             .Add("Path", PathText(node.Path))
@@ -35,6 +54,11 @@ internal static class NodeText
             .Add("Underlay", node.UnderlayInterface is null ? "-" : $"{node.UnderlayInterface}, MTU {node.UnderlayMtu}")
             .Add("Gossip port", node.GossipPort == 0 ? "-" : $"{node.GossipPort}")
             .Add("Raft port", node.RaftPort == 0 ? "-" : $"{node.RaftPort}");
+        if (summary.Site is { } site)
+        {
+            labels.Add("Site", site);
+        }
+
         if (node.PublicInterfaces is { } nics)
         {
             labels.Add("Public NICs", string.Join(", ", nics.OrEmpty()));
@@ -47,8 +71,11 @@ internal static class NodeText
 
         if (node.WireguardKey is { } key)
         {
+            // In the mesh, readers would take "Mesh address" for the advertised one.
+            string tunnel = node.MeshAddress ?? "none yet";
+            bool isInMesh = node.Candidates is not null;
             labels.Add("WireGuard key", key)
-                .Add("Mesh address", node.MeshAddress ?? "none yet")
+                .Add(isInMesh ? "Tunnel address" : "Mesh address", isInMesh ? $"{tunnel} (only for encrypted networks)" : tunnel)
                 .Add("Last handshake", node.LastHandshake is { } at ? at.ToString("yyyy-MM-dd HH:mm:ss'Z'", CultureInfo.InvariantCulture) : "-");
         }
 
@@ -91,7 +118,7 @@ internal static class NodeText
         string id = n.Id ?? "";
         ImmutableArray<string> row =
             [wide || id.Length <= 8 ? id : id[..8], n.Name ?? "", n.Address ?? "", StatusOf(n), RoleOf(n), $"{n.Networks}"];
-        row = wide ? [.. row, n.VxlanDisabled ? "disabled" : "enabled", n.Version ?? ""] : row;
-        return wide && levels ? [.. row, $"{n.FeatureLevel}"] : row;
+        ImmutableArray<string> level = levels ? [$"{n.FeatureLevel}"] : [];
+        return wide ? [.. row, n.VxlanDisabled ? "disabled" : "enabled", n.Version ?? "", .. level, n.Site ?? "-"] : row;
     }
 }
