@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Networks;
 
-/// <summary>The mesh with the WireGuard of the kernel. The switch cuts pairs of hosts, so that each kernel is once an end and once the relay.</summary>
+/// <summary>The mesh with the WireGuard of the kernel. The switch cuts pairs of hosts, so that each kernel relays once.</summary>
 public sealed class MeshTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
 {
     private const string Heal = "nft add table bridge cut; nft delete table bridge cut";

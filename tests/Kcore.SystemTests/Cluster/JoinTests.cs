@@ -7,8 +7,8 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Cluster;
 
 /// <summary>
-/// A join works or is refused, and its nodes agree on one network. Rules on a host stand for its router or firewall. In the tests with NAT,
-/// the member has a guest, because its cluster would otherwise change to the mesh.
+/// A join works or is refused, and its nodes agree on one network. Rules on a host stand for its router or firewall.
+/// In the tests with NAT, the member has a guest, because its cluster would otherwise change to the mesh.
 /// </summary>
 public sealed class JoinTests(ITestOutputHelper output)
 {

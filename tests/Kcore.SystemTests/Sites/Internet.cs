@@ -124,7 +124,7 @@ internal sealed class Internet
             """);
     }
 
-    /// <summary>Gives a namespace the NIC eth0 as providers configure it: single addresses, and a gateway outside of their subnet.</summary>
+    /// <summary>Gives a namespace the NIC eth0 as providers configure it: single addresses and an on-link gateway.</summary>
     public async Task ConnectAsync(string netns, params string[] addresses)
     {
         string line = _lines[netns] = NextCable();
@@ -153,7 +153,7 @@ internal sealed class Internet
     /// <summary>Captures the packets on the line of each host and each router.</summary>
     public CanaryWatch Watch() => CanaryWatch.Start(Namespace, _lines.Values.Distinct());
 
-    /// <summary>Returns how many bytes the internet carries straight between two nodes during an action, in the direction with fewer.</summary>
+    /// <summary>Counts the bytes that pass straight between two nodes during an action, and returns the lesser direction.</summary>
     public async Task<long> BytesBetweenAsync(LanNode one, LanNode other, Func<Task> action)
     {
         string first = _lines[one.Namespace], second = _lines[other.Namespace];

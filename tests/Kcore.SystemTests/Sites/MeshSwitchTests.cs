@@ -16,7 +16,7 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
     {
         Router office = await internet.AddRouterAsync("203.0.113.88", "10.1.0", Translation.None);
         LanNode a = await internet.AddBehindAsync("node-a", office, 1), b = await internet.AddBehindAsync("node-b", office, 2);
-        LanNode home = await internet.AddBehindAsync("home", await internet.AddRouterAsync("203.0.113.77", "192.168.1", Translation.Masquerade));
+        LanNode home = await AddHomeAsync(internet);
         await Task.WhenAll(StartAsync(a, new()), StartAsync(b, new()), StartAsync(home, Fresh with { Join = [a.Address] }));
         await NodeLan.OneClusterAsync([a, b], Patience);
         await CreateNetworkAsync(a);
@@ -50,7 +50,7 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
     [SkippableFact]
     public Task A_founder_behind_NAT_invites_a_public_host() => OnInternetAsync(output, async (lan, internet) =>
     {
-        LanNode home = await internet.AddBehindAsync("home", await internet.AddRouterAsync("203.0.113.77", "192.168.1", Translation.Masquerade));
+        LanNode home = await AddHomeAsync(internet);
         LanNode rented = await internet.AddRentedAsync("rented", "198.51.100.10");
         await internet.FilterAsync(OnlyMeshPort);
         await Task.WhenAll(StartAsync(home, Fresh), StartAsync(rented, Fresh));
@@ -63,7 +63,11 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
         Assert.Equal(cluster, (await rented.StatusAsync()).ClusterId);
     });
 
-    private static Task<KctlResult> SetMeshAsync(LanNode node, string value) => node.KctlAsync(["set", "cluster", "--mesh", value], Patience);
+    private static async Task<LanNode> AddHomeAsync(Internet internet) =>
+        await internet.AddBehindAsync("home", await internet.AddRouterAsync("203.0.113.77", "192.168.1", Translation.Masquerade));
+
+    private static Task<KctlResult> SetMeshAsync(LanNode node, string value) =>
+        node.KctlAsync(["set", "cluster", "--mesh", value], Patience);
 
     private static void AssertRefused(KctlResult result, string text) =>
         Assert.True(result.ExitCode == Refused && result.Stderr.Contains(text, StringComparison.Ordinal), result.ToString());
@@ -79,7 +83,14 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
         await Netns.NftAsync(lost.Namespace, $"table ip hold {{\n{chain}\n}}\n");
         Task<KctlResult> change = SetMeshAsync(asked, "on");
         await Until.SeenAsync(Patience, $"{lost.Name} has begun the change", async () =>
-            change.IsCompleted ? (await change).ToString() : await Link.FindAsync(lost.Namespace, "kwg0") is null ? "it has no kwg0" : null);
+        {
+            if (change.IsCompleted)
+            {
+                Assert.Fail($"the change was not held: {await change}");
+            }
+
+            return await Link.FindAsync(lost.Namespace, "kwg0") is null ? "it has no kwg0" : null;
+        });
 
         await lost.KillAsync();
 

@@ -94,7 +94,7 @@ public sealed class RentedWitnessTests(ITestOutputHelper output)
         await Task.Delay(_outage);
 
         Assert.Contains(" dead ", await owner.RunAsync("kctl", "get", "nodes"), StringComparison.Ordinal);
-        Assert.True(await VmAsync(owner) is { Copy.IsComplete: true, Summary.State: "Running" }, "the VM has lost its replica, or is paused");
+        Assert.True(await VmAsync(owner) is { Copy.IsComplete: true, Summary.State: "Running" }, "the VM is degraded or paused");
         await watch.ReportsAsync(Office.Patience);
         await internet.FilterAsync(SiteSteps.OnlyMeshPort);
         await office.HealthyAsync();

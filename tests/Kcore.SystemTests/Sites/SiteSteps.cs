@@ -25,7 +25,7 @@ internal static class SiteSteps
     /// <summary>Rules for <see cref="Internet.FilterAsync"/>.</summary>
     public static string[] OnlyMeshPort => [$"udp dport {MeshPort} accept", $"udp sport {MeshPort} accept", "drop"];
 
-    public static Task OnInternetAsync(ITestOutputHelper output, Func<NodeLan, Internet, Task> test) => OwnLan.OnAsync(0, output, async lan =>
+    public static Task OnInternetAsync(ITestOutputHelper log, Func<NodeLan, Internet, Task> test) => OwnLan.OnAsync(0, log, async lan =>
     {
         Skip.IfNot(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
         await test(lan, await Internet.CreateAsync(lan));
@@ -40,7 +40,8 @@ internal static class SiteSteps
     public static async Task<string> TokenAsync(LanNode member, params string[] options) =>
         (await member.KctlAsync(["cluster", "token", .. options])).OrThrow().Stdout.Trim();
 
-    public static Task<KctlResult> InstallAsync(LanNode host, string token) => host.KctlAsync(["node", "install", "--token", token], Patience);
+    public static Task<KctlResult> InstallAsync(LanNode host, string token) =>
+        host.KctlAsync(["node", "install", "--token", token], Patience);
 
     /// <summary>The network has no encryption of its own, so only the mesh can hide its traffic.</summary>
     public static async Task CreateNetworkAsync(LanNode node)
@@ -59,8 +60,8 @@ internal static class SiteSteps
     public static Task<TimeSpan> TransferAsync(Guest from, Guest to) =>
         Until.SeenAsync(Patience, $"TCP works between {from.Name} and {to.Name}", () => TryTransferAsync(from, to));
 
-    /// <summary>Sends <see cref="TransferBytes"/> of the canary each way, in one new TCP connection. Returns the failure, or null.</summary>
-    public static async Task<string?> TryTransferAsync(Guest from, Guest to)
+    /// <summary>Sends <see cref="TransferBytes"/> of the canary each way, in a new connection. Returns the failure, or null.</summary>
+    private static async Task<string?> TryTransferAsync(Guest from, Guest to)
     {
         byte[] canary = Convert.FromHexString(CanaryWatch.Canary);
         byte[] data = [.. Enumerable.Repeat(canary, TransferBytes / canary.Length).SelectMany(bytes => bytes)];

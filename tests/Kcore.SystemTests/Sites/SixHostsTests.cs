@@ -42,14 +42,14 @@ public sealed class SixHostsTests(ITestOutputHelper output)
         Guest atHome = guests.Single(guest => guest.Node == home);
         foreach (Guest other in guests.Where(guest => guest != atHome))
         {
-            output.WriteLine($"after the new address, {other.Name} is reached in {await TransferAsync(atHome, other)}");
+            await TransferAsync(atHome, other);
         }
 
         await CutPowerOfAllAsync(lan, internet, guests);
         await RemoveAsync(office, hub);
     });
 
-    private static Task<TimeSpan> HealthyAsync(IReadOnlyList<LanNode> nodes) => Until.SeenAsync(Patience, "all nodes are healthy", async () =>
+    private static Task<TimeSpan> HealthyAsync(IReadOnlyList<LanNode> nodes) => Until.SeenAsync(Patience, "all are healthy", async () =>
     {
         foreach (LanNode node in nodes)
         {
@@ -78,7 +78,7 @@ public sealed class SixHostsTests(ITestOutputHelper output)
             (await hub.StatusAsync()).Members.Any(m => m.Name == removed.Name && m.Status == "dead") ? null : "it is not");
         await Until.SeenAsync(Patience, "the mesh outlives the daemon", () => ExpectAsync(others.Count));
 
-        (await hub.KctlAsync(["node", "remove", removed.Name], Patience)).OrThrow();
+        (await hub.KctlAsync(["node", "remove", removed.Name, "--force"], Patience)).OrThrow();
 
         await Until.SeenAsync(Patience, $"no member answers {removed.Name}", () => ExpectAsync(0));
 
@@ -97,7 +97,8 @@ public sealed class SixHostsTests(ITestOutputHelper output)
         {
             KctlResult installed = (await InstallAsync(host, token)).OrThrow();
             output.WriteLine($"{installed.Command.Elapsed}: {installed.Stdout}");
-            Assert.Contains(host == lan.Nodes[1] ? "has changed to the mesh" : "uses the mesh", installed.Stdout, StringComparison.Ordinal);
+            string expected = host == lan.Nodes[1] ? "has changed to the mesh" : "uses the mesh";
+            Assert.Contains(expected, installed.Stdout, StringComparison.Ordinal);
         }
 
         await NodeLan.OneClusterAsync(lan.Nodes, Patience);
@@ -124,7 +125,7 @@ public sealed class SixHostsTests(ITestOutputHelper output)
         output.WriteLine($"of {pairs.Length} pairs, these are relayed: {string.Join("; ", relayed)}");
     }
 
-    /// <summary>No daemon has an address to join, and no packet passes outside of the mesh. So only stored peers can bring it back.</summary>
+    /// <summary>Neither gossip nor Raft passes outside of the mesh, so each node must start it from its own files.</summary>
     private async Task CutPowerOfAllAsync(NodeLan lan, Internet internet, Guest[] guests)
     {
         await Task.WhenAll(lan.Nodes.Select(lan.CutPowerAsync));
