@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.MeshRoles;
 
@@ -12,6 +13,7 @@ internal static class JoinReports
     public static JoinRefusalInfo? RefusalOf(ClusterState state, Entrance entrance, DateTimeOffset now)
     {
         JoinRefusalInfo? plain = RefusalOf(state);
+        bool isOutsideMesh = state.Refused?.Refusal.Advertised is { } advertised && !MeshAddresses.Contains(advertised);
         return entrance.Step switch
         {
             EntranceStep.Refused when plain?.Translated is null => new JoinRefusalInfo(
@@ -19,7 +21,7 @@ internal static class JoinReports
                 $"it answers only at its WireGuard port, {entrance.Member!.Endpoint}. On a member, run: {Remedy.TurnMeshOn.Command}",
                 entrance.Member.From.Name,
                 now),
-            EntranceStep.Waiting or EntranceStep.Entering when plain?.Advertised is not null => null,
+            EntranceStep.Waiting or EntranceStep.Entering when isOutsideMesh => null,
             EntranceStep.Knocking when plain?.Translated is not null => null,
             _ => plain,
         };

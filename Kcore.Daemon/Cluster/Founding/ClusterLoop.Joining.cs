@@ -114,8 +114,7 @@ internal sealed partial class ClusterLoop
         try
         {
             // A member that follows a recovery is not checked. It must learn what happened to its VMs, whatever its network is like.
-            // The probes of the mesh have checked both directions already.
-            JoinReply reply = parts.Identity.Cluster is null && !member.Hello.IsInMesh
+            JoinReply reply = parts.Identity.Cluster is null
                 ? await RequestAsNewNodeAsync(calls, member, token)
                 : await RequestAsync(calls, contact, advertised: null, token);
             if (reply.Cluster is not { } cluster)

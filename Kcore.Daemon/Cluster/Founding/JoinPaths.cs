@@ -28,6 +28,11 @@ internal sealed class JoinPaths(PeerConnector connector, TimeProvider time)
             return null;
         }
 
+        if (request.IsInMesh)
+        {
+            return JoinRefusal.UnreachableInMesh(request.Name, advertised);
+        }
+
         return isTranslated
             ? JoinRefusal.BehindNat(request.Name, advertised.Address, origin.Source)
             : JoinRefusal.Unreachable(request.Name, advertised, origin.Source);

@@ -1,5 +1,6 @@
 using System.Net;
 using Kcore.Contracts;
+using Kcore.Daemon.Cluster.Addressing;
 
 namespace Kcore.Daemon.Cluster.Founding;
 
@@ -67,6 +68,14 @@ internal sealed record JoinRefusal(RefusalReason Reason, string Text)
         RefusalReason.Unreachable,
         $"the member cannot connect back to node {node} at {advertised}. Allow TCP port {advertised.Port} in the firewalls on the way"
             + (source.Equals(advertised.Address) ? "" : $", or set advertise to {source} on {node}"))
+    {
+        Advertised = advertised.Address,
+    };
+
+    public static JoinRefusal UnreachableInMesh(string node, IPEndPoint advertised) => new(
+        RefusalReason.Unreachable,
+        $"the member cannot connect back to TCP port {advertised.Port} of node {node} through the mesh. "
+            + $"Allow the device {MeshAddresses.Device} in the firewall of {node}")
     {
         Advertised = advertised.Address,
     };

@@ -15,6 +15,9 @@ internal sealed record AddressCandidate(NodeId Node, string Name, ClusterAddress
     public bool IsDrained { get; init; }
 
     public bool Votes { get; init; }
+
+    /// <summary>True if the address was set at another site. Two offices can have the same subnet.</summary>
+    public bool IsAtOtherSite { get; init; }
 }
 
 /// <summary>
@@ -41,25 +44,36 @@ internal sealed record AddressElection(IPAddress Address, ImmutableArray<Address
     /// <summary>Voters come first. With two hosts, the address then does not depend on the one without a vote.</summary>
     private AddressCandidate? Successor => Candidates
         .Where(c => c is { IsAlive: true, Fact.Obstacle: null })
-        .OrderBy(c => (c.IsDrained, !c.Votes))
+        .OrderBy(c => (c.IsAtOtherSite, c.IsDrained, !c.Votes))
         .ThenBy(c => c.Name, StringComparer.Ordinal)
         .ThenBy(c => c.Node)
         .FirstOrDefault();
 
     /// <returns>Null if the cluster has no address.</returns>
-    public static AddressElection? Of(CatalogSnapshot now) => ClusterAddress.Of(now.View) is not { } address ? null : new AddressElection(
-        address,
-        [
-            .. from node in now.View.Nodes
-               let fact = FactOf(node.Key, now)
-               where fact is not null && fact.Address.Equals(address)
-               select new AddressCandidate(node.Key, node.Value.Name, fact)
-               {
-                   IsAlive = now.Gossip.Members.Find(node.Key) is { Status: MemberStatus.Alive },
-                   IsDrained = node.Value.Drained,
-                   Votes = node.Value.Votes,
-               },
-        ]);
+    public static AddressElection? Of(CatalogSnapshot now)
+    {
+        IPAddress? address = ClusterAddress.Of(now.View);
+        if (address is null)
+        {
+            return null;
+        }
+
+        // The setting is written by a node in the LAN of the address.
+        NodeId writer = now.View.Settings[ClusterAddress.Setting].Stamp.Node;
+        Sites? sites = now.View.Nodes.GetValueOrDefault(writer) is { IsInMesh: true } ? new Sites(now) : null;
+        IEnumerable<AddressCandidate> candidates =
+            from node in now.View.Nodes
+            let fact = FactOf(node.Key, now)
+            where fact is not null && fact.Address.Equals(address)
+            select new AddressCandidate(node.Key, node.Value.Name, fact)
+            {
+                IsAlive = now.Gossip.Members.Find(node.Key) is { Status: MemberStatus.Alive },
+                IsDrained = node.Value.Drained,
+                Votes = node.Value.Votes,
+                IsAtOtherSite = sites?.Between(writer, node.Key) == SiteDistance.Other,
+            };
+        return new AddressElection(address, [.. candidates]);
+    }
 
     /// <summary>Returns the address of the cluster if a live node has it, for links that must work now.</summary>
     public static IPAddress? Answering(CatalogSnapshot now) => Of(now) is { Holder: not null } election ? election.Address : null;

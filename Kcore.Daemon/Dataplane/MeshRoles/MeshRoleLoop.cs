@@ -29,7 +29,9 @@ internal sealed class MeshRoleLoop(
     private static readonly TimeSpan _headStart = TimeSpan.FromSeconds(2);
 
     private readonly Derived<CatalogView, ValueList<MeshMember>> _members = new(view => MeshMembers.Others(self.Id, view));
+    private readonly Farewells _farewells = new();
     private (UInt128? Cluster, TimeSpan At)? _knockingSince;
+    private TimeSpan? _departedAt;
     private bool _isLoaded;
 
     public Published<Entrance> Entrance { get; } = new(MeshRoles.Entrance.None);
@@ -59,7 +61,7 @@ internal sealed class MeshRoleLoop(
         _isLoaded |= identity.Cluster is null || now.Gossip.Members.Find(self.Id) is not null;
         if (identity.Departure != Departure.None)
         {
-            Take(situation: null, isAdvertised: false, MeshRoles.Entrance.None, read);
+            Depart(read);
         }
         else if (_isLoaded && IsSeeking(news))
         {
@@ -71,6 +73,19 @@ internal sealed class MeshRoleLoop(
         }
 
         return Task.CompletedTask;
+    }
+
+    private void Depart(Watch read)
+    {
+        _departedAt ??= Now;
+        TimeSpan rest = _departedAt.Value + Farewells.Grace - Now;
+        if (rest > TimeSpan.Zero && underlay.Current.Current.IsInMesh && task.Current.Situation is not null)
+        {
+            read.Within(rest);
+            return;
+        }
+
+        Take(situation: null, isAdvertised: false, MeshRoles.Entrance.None, read);
     }
 
     /// <summary>Without a token, an empty cluster of one node gives way as in a LAN: to one in use, or to an older one.</summary>
@@ -145,10 +160,15 @@ internal sealed class MeshRoleLoop(
             : new(Card(identity.Cluster?.Id ?? 0, stance, address), MeshMembers.OwnEndpoints(host, self.WireguardPort))
             {
                 Members = isInMesh ? _members.Of(now.View) : [],
-                Removed = isInMesh ? [.. now.View.Removals.Keys.Order()] : [],
+                Removed = isInMesh ? _farewells.Ended(now.View.Removals.Keys, Now) : [],
                 Seeds = knocks ? endpoints.Seeds : [],
                 Invited = endpoints.Invited,
             };
+        if (isInMesh && _farewells.IsWaiting)
+        {
+            read.Within(_seekingPace);
+        }
+
         Take(situation, setting.IsAdvertised, MeshRoles.Entrance.None, read);
         if (cluster.State.Current.Phase == ClusterPhase.Member)
         {
