@@ -149,7 +149,9 @@ public sealed record ClusterSettingsRequest
     /// <summary>The subnets of further networks between hosts, with commas and in the order of preference, or <c>off</c>.</summary>
     public string? Links { get; init; }
 
-    /// <summary><c>on</c> lets the nodes reach each other through the mesh, and <c>off</c> ends that. The answer comes before the change ends.</summary>
+    /// <summary>
+    /// <c>on</c> lets the nodes reach each other through the mesh, and <c>off</c> ends that. The answer comes before the change ends.
+    /// </summary>
     public string? Mesh { get; init; }
 
     /// <summary>Default encryption of <c>vxlan</c> networks that are created from now on: <c>none</c> or <c>wireguard</c>.</summary>

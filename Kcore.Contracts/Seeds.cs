@@ -4,7 +4,10 @@ using System.Net;
 
 namespace Kcore.Contracts;
 
-/// <summary>Parses the value of <c>--join</c> for the daemon and for <c>kctl</c>: comma-separated <c>HOST[:PORT]</c>. An IPv6 address needs brackets before a port.</summary>
+/// <summary>
+/// Parses the value of <c>--join</c> for the daemon and for <c>kctl</c>: comma-separated <c>HOST[:PORT]</c>. An IPv6 address needs
+/// brackets before a port.
+/// </summary>
 public static class Seeds
 {
     private const int MaxSeeds = 64;
@@ -16,7 +19,8 @@ public static class Seeds
     /// <summary>Returns the list without blanks and empty items. It then needs no quotes in a unit of systemd.</summary>
     /// <inheritdoc cref="Parse" path="/exception"/>
     public static string Normalize(string text) =>
-        string.Join(',', Items(text).Select(ParseOne).Select(seed => seed.Port is null ? seed.Host : $"{Bracketed(seed.Host)}:{seed.Port}"));
+        string.Join(
+            ',', Items(text).Select(ParseOne).Select(seed => seed.Port is null ? seed.Host : $"{Bracketed(seed.Host)}:{seed.Port}"));
 
     private static string Bracketed(string host) => host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;
 
@@ -31,7 +35,8 @@ public static class Seeds
         string[] parts = item.Split(':');
         if (parts.Length > 2 && !item.Contains('%', StringComparison.Ordinal) && IPEndPoint.TryParse(item, out IPEndPoint? endpoint))
         {
-            bool isUsable = !endpoint.Address.Equals(IPAddress.IPv6Any) && !endpoint.Address.IsIPv6LinkLocal && !endpoint.Address.IsIPv4MappedToIPv6;
+            bool isUsable =
+                !endpoint.Address.Equals(IPAddress.IPv6Any) && !endpoint.Address.IsIPv6LinkLocal && !endpoint.Address.IsIPv4MappedToIPv6;
             return isUsable
                 ? (endpoint.Address.ToString(), endpoint.Port == 0 ? null : endpoint.Port)
                 : throw new FormatException($"'{item}' is not the address of a host");

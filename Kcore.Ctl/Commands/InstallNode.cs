@@ -234,7 +234,8 @@ internal static class InstallNode
         string token = session.Client.GetJoinToken().Value.Token;
 
         // Nobody outside reaches an address in the mesh, but the token then names members.
-        string? own = status.Mesh is { State: MeshInfo.On } ? null : status.Members.OrEmpty().FirstOrDefault(m => m.Id == status.NodeId)?.Address;
+        string? own =
+            status.Mesh is { State: MeshInfo.On } ? null : status.Members.OrEmpty().FirstOrDefault(m => m.Id == status.NodeId)?.Address;
         string? hosts = settings.Hosts ?? (own == IPAddress.Loopback.ToString() ? null : own);
 
         // A witness does not get the recommended programs for VMs and tunnels.

@@ -25,7 +25,8 @@ internal static class SetMesh
             if (isInterrupted || around.Time.GetElapsedTime(start) >= Timeout)
             {
                 throw new CommandFailure(
-                    new Problem(ErrorCode.Unavailable, "the change of the mesh goes on", ["the nodes finish or undo it by themselves"], Remedy.ShowVoters),
+                    new Problem(ErrorCode.Unavailable, "the change of the mesh goes on", ["the nodes finish or undo it by themselves"],
+                        Remedy.ShowVoters),
                     isInterrupted ? ExitCode.Interrupted : ExitCode.TimedOut);
             }
 
@@ -37,7 +38,8 @@ internal static class SetMesh
         if (state != receipt.Value.Name)
         {
             string cause = mesh?.Problem ?? "another user has changed it";
-            throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"the mesh is still {state}: {cause}", [], Remedy.RunChecks));
+            throw new CommandFailure(
+                new Problem(ErrorCode.FailedPrecondition, $"the mesh is still {state}: {cause}", [], Remedy.RunChecks));
         }
 
         return receipt;

@@ -15,7 +15,8 @@ internal static class SshInvitation
         // The target can be an alias of ssh_config(5). With -G, ssh prints its settings and connects to nothing.
         using var settings = new MemoryStream();
         session.Surroundings.Run(new ProgramCall("ssh", ["-G", "--", target], Stream.Null) { Output = settings, Errors = Stream.Null });
-        string? line = Encoding.UTF8.GetString(settings.ToArray()).Split('\n').FirstOrDefault(l => l.StartsWith(Option, StringComparison.Ordinal));
+        string? line =
+            Encoding.UTF8.GetString(settings.ToArray()).Split('\n').FirstOrDefault(l => l.StartsWith(Option, StringComparison.Ordinal));
         try
         {
             if (line is not null)

@@ -256,7 +256,8 @@ internal sealed partial class NodeIdentity
         StoredMesh next = change(Mesh.Current);
         if (next != Mesh.Current)
         {
-            _meta.Set((MeshKey, next.Address?.ToString()), (EndpointsKey, next.TokenEndpoints is [] ? null : string.Join(',', next.TokenEndpoints)));
+            _meta.Set((MeshKey, next.Address?.ToString()),
+                (EndpointsKey, next.TokenEndpoints is [] ? null : string.Join(',', next.TokenEndpoints)));
             Mesh.Replace(next);
         }
     }

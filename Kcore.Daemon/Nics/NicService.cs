@@ -413,7 +413,8 @@ internal sealed partial class NicService(
         !now.View.Nodes.TryGetValue(node, out NodeFact? host) ? 0
         : network is { IsOverlay: false } ? host.UnderlayMtu
         : KernelFacts.GuestMtu(
-            PathMtu.Limit(host.UnderlayMtu, now.View), host.Vtep, network is not null && IntentBuilder.IsEncrypted(network), host.IsInMesh);
+            PathMtu.Limit(host.UnderlayMtu, now.View), host.Vtep,
+            isEncrypted: network is not null && IntentBuilder.IsEncrypted(network), host.IsInMesh);
 
     private RefusedException NotHere(string name, string network)
     {

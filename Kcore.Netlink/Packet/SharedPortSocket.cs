@@ -10,8 +10,9 @@ namespace Kcore.Netlink.Packet;
 public readonly record struct SharedDatagram(IPEndPoint Source, IPAddress? Destination, ReadOnlyMemory<byte> Payload);
 
 /// <summary>
-/// Sends and receives UDP datagrams at a port without occupying it (raw(7)). They pass the same firewall rules and NAT mappings as those of
-/// the program that has the port. That program receives them too, and must ignore them. The socket does not check UDP checksums of IPv4.
+/// Sends and receives UDP datagrams at a port without occupying it (raw(7)). They pass the same firewall rules and NAT mappings as those
+/// of the program that has the port. That program receives them too, and must ignore them. The socket does not check UDP checksums of
+/// IPv4.
 /// </summary>
 public sealed class SharedPortSocket : IDisposable
 {
@@ -64,7 +65,9 @@ public sealed class SharedPortSocket : IDisposable
     }
 
     /// <param name="from">The source address for IPv4. With null, the kernel chooses it.</param>
-    /// <exception cref="SocketException">There is no route, a queue is full, or a firewall rule of this host has dropped the packet.</exception>
+    /// <exception cref="SocketException">
+    /// There is no route, a queue is full, or a firewall rule of this host has dropped the packet.
+    /// </exception>
     public void Send(IPEndPoint to, IPAddress? from, ReadOnlySpan<byte> payload)
     {
         int start = IsIpv6 ? 0 : IpHeader;

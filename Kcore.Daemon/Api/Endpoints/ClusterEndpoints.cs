@@ -39,7 +39,8 @@ internal sealed class ClusterEndpoints(
             .Answers((_, request) => keys.Rotate(request)),
         Post<JoinTokenReply>(Admin, "/v1/cluster/token", "getJoinToken", "Returns the token for another node, which contains the cluster key.")
             .Answers(_ => keys.Token()),
-        Post<InviteRequest, ChangeReceipt>(Admin, "/v1/cluster/invitations", "inviteHosts", "Calls hosts that are about to join, for an hour.")
+        Post<InviteRequest, ChangeReceipt>(
+                Admin, "/v1/cluster/invitations", "inviteHosts", "Calls hosts that are about to join, for an hour.")
             .Answers((call, request) => invitations.InviteAsync(request, call.Token)),
         Post<JoinClusterRequest, ChangeReceipt>(Admin, "/v1/cluster/join", "joinCluster", "Moves this node into the cluster of a token.")
             .Answers((_, request) => keys.Join(request) is var receipt && departures.JoinAnew() ? receipt with { Verb = "joining" } : receipt),

@@ -91,7 +91,8 @@ internal sealed class MeshSwitch(LocalNode self, ICatalog catalog, Published<Und
         string? user = MeshMembers.RangeUser(now.View);
         if (user is not null)
         {
-            throw Errors.Precondition($"{refused}, because {user} has addresses of its range {MeshAddresses.Range}", Remedy.ListAllNetworks);
+            throw Errors.Precondition(
+                $"{refused}, because {user} has addresses of its range {MeshAddresses.Range}", Remedy.ListAllNetworks);
         }
     }
 

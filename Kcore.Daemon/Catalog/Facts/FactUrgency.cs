@@ -7,7 +7,8 @@ namespace Kcore.Daemon.Catalog.Facts;
 internal static class FactUrgency
 {
     /// <inheritdoc cref="GossipOptions.IsReport"/>
-    public static bool IsReport(CatalogEntry entry) => (FactKind)entry.Kind is FactKind.Participation or FactKind.Finding or FactKind.MeshTest;
+    public static bool IsReport(CatalogEntry entry) =>
+        (FactKind)entry.Kind is FactKind.Participation or FactKind.Finding or FactKind.MeshTest;
 
     /// <inheritdoc cref="UrgencyOf"/>
     public static Urgency Of(CatalogEntry entry, bool isOfNewcomer) => (FactKind)entry.Kind switch

@@ -2,7 +2,9 @@ using System.Net;
 
 namespace Kcore.Daemon.Catalog.Facts;
 
-/// <summary>What a node announces about its site: either a name, or the inputs of the default. <see cref="Sites"/> compares them.</summary>
+/// <summary>
+/// What a node announces about its site: either a name, or the inputs of the default. <see cref="Sites"/> compares them.
+/// </summary>
 /// <param name="Name">The setting <c>node.site</c>.</param>
 /// <param name="Subnet">The subnet of the host's own address.</param>
 /// <param name="PublicAddress">The address under which other nodes see a host behind NAT. Two offices can have the same subnet.</param>

@@ -29,5 +29,7 @@ internal static class LanAddresses
         address.Equals(ClusterAddress.Of(view)) ? "the cluster" : NodeWith(address, view);
 
     private static string? NodeWith(IPAddress address, CatalogView view) =>
-        view.Nodes.Values.FirstOrDefault(n => n.HostAddress.Equals(address) || n.CardAddresses.All.Contains(address)) is { } node ? $"node {node.Name}" : null;
+        view.Nodes.Values.FirstOrDefault(n => n.HostAddress.Equals(address) || n.CardAddresses.All.Contains(address)) is { } node
+            ? $"node {node.Name}"
+            : null;
 }

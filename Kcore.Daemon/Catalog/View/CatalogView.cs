@@ -232,7 +232,8 @@ internal sealed record CatalogView
     private bool IsFree(string gateway)
     {
         IPNetwork subnet = new NetworkSpec { Type = NetworkType.Vxlan, Gateway = IPAddress.Parse(gateway.Split('/')[0]), PrefixLength = 24, OutboundNat = true }.Subnet;
-        return !AllNetworks.Any(n => HostSubnets.Overlap(n.Spec.Subnet, subnet)) && !Nodes.Values.Any(n => subnet.Contains(n.HostAddress)) && !(TransitRange is { } transit && HostSubnets.Overlap(transit, subnet));
+        return !AllNetworks.Any(n => HostSubnets.Overlap(n.Spec.Subnet, subnet)) && !Nodes.Values.Any(n => subnet.Contains(n.HostAddress))
+            && !(TransitRange is { } transit && HostSubnets.Overlap(transit, subnet));
     }
 
     /// <summary>All networks with a name: the overlay, or those of single nodes. The network of the node <paramref name="first"/> comes first.</summary>

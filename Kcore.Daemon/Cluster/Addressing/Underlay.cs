@@ -19,7 +19,9 @@ internal sealed record Underlay(AdvertisedAddress.Chosen Advertised, int Mtu)
     /// <summary>Null while the mesh is not up.</summary>
     public MeshUse? Mesh { get; init; }
 
-    /// <summary>True if other nodes reach this one through the mesh. <see cref="Advertised"/> is then only the address of the host.</summary>
+    /// <summary>
+    /// True if other nodes reach this one through the mesh. <see cref="Advertised"/> is then only the address of the host.
+    /// </summary>
     public bool IsInMesh => Mesh is { IsAdvertised: true };
 
     /// <summary>The address that other nodes use for gossip, the Raft log and tunnels.</summary>

@@ -44,7 +44,8 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     private readonly ILogger _logger = parts.Logger;
     private readonly long _started = parts.Time.GetTimestamp();
     private readonly RingFingerprints _fingerprints = new(parts.Ring);
-    private readonly Rendezvous _rendezvous = new(parts.Connector, parts.Identity.Id, new RingFingerprints(parts.Ring), parts.Twins, new Random(RandomNumberGenerator.GetInt32(int.MaxValue)), parts.Logger)
+    private readonly Rendezvous _rendezvous = new(parts.Connector, parts.Identity.Id, new RingFingerprints(parts.Ring), parts.Twins,
+        new Random(RandomNumberGenerator.GetInt32(int.MaxValue)), parts.Logger)
     {
         IsInMesh = () => parts.Underlay.Current.IsInMesh,
     };

@@ -244,7 +244,8 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     /// <summary>Returns at most one candidate, and prefers one that announces a cluster. Those that announce none will call by themselves.</summary>
     private IEnumerable<Candidate> OneOfMany(IEnumerable<Candidate> candidates, TimeSpan now) => now < _restUntil
         ? []
-        : candidates.Where(c => IsDue(c, now) && c.Hint is not { ClusterId: null }).OrderBy(c => (c.Hint is null, c.NextTry, random.Next())).Take(1);
+        : candidates.Where(c => IsDue(c, now) && c.Hint is not { ClusterId: null })
+            .OrderBy(c => (c.Hint is null, c.NextTry, random.Next())).Take(1);
 
     /// <summary>Sends a greeting to candidates and returns the answers. The pause before the next one grows up to <paramref name="longestPause"/>.</summary>
     public async Task<List<Encounter>> AskAsync(

@@ -81,7 +81,8 @@ internal sealed record JoinToken(RingKey Key, UInt128 Cluster)
         while (bytes is [4 or 16, ..] && bytes.Length >= bytes[0] + 3)
         {
             int length = bytes[0];
-            endpoints.Add(new IPEndPoint(new IPAddress(bytes.Slice(1, length)), BinaryPrimitives.ReadUInt16BigEndian(bytes[(1 + length)..])));
+            endpoints.Add(
+                new IPEndPoint(new IPAddress(bytes.Slice(1, length)), BinaryPrimitives.ReadUInt16BigEndian(bytes[(1 + length)..])));
             bytes = bytes[(length + 3)..];
         }
 

@@ -112,7 +112,8 @@ internal sealed record NodeIntent
     /// <summary>The size of the largest tunnel packet in bytes. Overlays have 50 bytes less, or 70 with IPv6.</summary>
     public required int UnderlayMtu { get; init; }
 
-    public int GuestMtu(bool isEncrypted) => KernelFacts.GuestMtu(UnderlayMtu, Vtep, isEncrypted, isInMesh: Mesh is { IsAdvertised: true });
+    public int GuestMtu(bool isEncrypted) =>
+        KernelFacts.GuestMtu(UnderlayMtu, Vtep, isEncrypted, isInMesh: Mesh is { IsAdvertised: true });
 
     /// <summary>True if <see cref="UnderlayMtu"/> comes from the setting of the cluster, and not from the card of this host.</summary>
     public bool HasPathMtu { get; init; }

@@ -15,7 +15,9 @@ internal sealed partial class DesiredStateBuilder
     private WantedNetwork AddLinks()
     {
         const string Name = "(links)";
-        _nft = _mesh is null && _self.Mesh is null ? null : new(Name, [(MeshRerouting.Ports, _self.WireguardPort.ToString(CultureInfo.InvariantCulture))]);
+        _nft = _mesh is null && _self.Mesh is null
+            ? null
+            : new(Name, [(MeshRerouting.Ports, _self.WireguardPort.ToString(CultureInfo.InvariantCulture))]);
         foreach (string device in _self.PeerDevices.OfType<string>())
         {
             Set(device, "rp_filter", "2", "the packets of a node can arrive on any link");

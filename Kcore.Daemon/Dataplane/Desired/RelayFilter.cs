@@ -21,7 +21,8 @@ internal static class RelayFilter
     public static ImmutableArray<NftSkeleton.ChainDefinition> Chains { get; } =
     [
         // A guest could otherwise send tunnel packets to other nodes with the address of its host.
-        new(NftSkeleton.Inet, "relay_forward", "filter", "forward", -21, [AcceptRelayed, $"{In} drop", $"{Out} drop"], For: NftSkeleton.Uses.Relay),
+        new(NftSkeleton.Inet, "relay_forward", "filter", "forward", -21, [AcceptRelayed, $"{In} drop", $"{Out} drop"],
+            For: NftSkeleton.Uses.Relay),
 
         // The route to a relay is gone when the direct path to it is, and WireGuard may still send there.
         new(NftSkeleton.Inet, "relay_out", "filter", "output", -21,
@@ -29,5 +30,6 @@ internal static class RelayFilter
             For: NftSkeleton.Uses.Relay),
     ];
 
-    public static NftContribution For(NodeIntent self) => new("(mesh)", [(Ports, self.WireguardPort.ToString(CultureInfo.InvariantCulture))]);
+    public static NftContribution For(NodeIntent self) =>
+        new("(mesh)", [(Ports, self.WireguardPort.ToString(CultureInfo.InvariantCulture))]);
 }

@@ -29,8 +29,8 @@ internal sealed record MeshIntent(IPAddress Address, int Mtu, ImmutableArray<Mes
     public ValueList<IPNetwork> Undecided { get; init; } = [];
 
     public bool Equals(MeshIntent? other) =>
-        other is not null && Address.Equals(other.Address) && Mtu == other.Mtu && ListenPort == other.ListenPort && Peers.SequenceEqual(other.Peers)
-        && Further.Equals(other.Further) && Undecided.Equals(other.Undecided);
+        other is not null && Address.Equals(other.Address) && Mtu == other.Mtu && ListenPort == other.ListenPort
+        && Peers.SequenceEqual(other.Peers) && Further.Equals(other.Further) && Undecided.Equals(other.Undecided);
 
     public override int GetHashCode() => HashCode.Combine(Address, Mtu, Peers.Length);
 }

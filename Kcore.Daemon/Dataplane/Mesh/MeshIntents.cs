@@ -22,7 +22,8 @@ internal static class MeshIntents
                         .Where(n => n.Key != self.Id && !n.Value.VxlanDisabled && hasNotLeft(n.Key) && AddressOf(n.Key, catalog.View) is not null)
                         .OrderBy(n => n.Key)
                         .Select(n => new MeshPeer(
-                            n.Value.Name, n.Value.Wireguard!.Key, new IPEndPoint(n.Value.HostAddress, n.Value.Wireguard.Port), catalog.View.Mesh[n.Key])),
+                            n.Value.Name, n.Value.Wireguard!.Key, new IPEndPoint(n.Value.HostAddress, n.Value.Wireguard.Port),
+                            catalog.View.Mesh[n.Key])),
                 ])
             {
                 ListenPort = self.WireguardPort,

@@ -68,7 +68,8 @@ internal sealed class MeshLink(RouteSocket socket)
             done.Add(change.Mtu is { } mtu ? $"mtu {seen.Mtu} -> {mtu}" : "mark");
         }
 
-        InterfaceAddress[] wanted = [.. desired.Further.Prepend(desired.Address).Select(a => new InterfaceAddress(seen.Name, a, PrefixOf(a)))];
+        InterfaceAddress[] wanted =
+            [.. desired.Further.Prepend(desired.Address).Select(a => new InterfaceAddress(seen.Name, a, PrefixOf(a)))];
         foreach (AddressInfo other in ours.Where(a => !wanted.Any(w => Is(a, w)) && !MayStay(a)))
         {
             batch.DeleteAddress(seen.Index, other.Address, other.PrefixLength);
@@ -111,7 +112,9 @@ internal sealed class MeshLink(RouteSocket socket)
         static bool Is(AddressInfo a, InterfaceAddress wanted) => a.Address.Equals(wanted.Local) && a.PrefixLength == wanted.PrefixLength;
     }
 
-    /// <summary>Lets the device forward the packets that this node relays. The kernel resets this with each change of ip_forward.</summary>
+    /// <summary>
+    /// Lets the device forward the packets that this node relays. The kernel resets this with each change of ip_forward.
+    /// </summary>
     /// <exception cref="IOException">The setting cannot be written.</exception>
     public static bool AllowRelaying()
     {
@@ -125,7 +128,8 @@ internal sealed class MeshLink(RouteSocket socket)
         return isOff;
     }
 
-    private static int PrefixOf(IPAddress address) => MeshAddresses.Contains(address) ? MeshAddresses.Range.PrefixLength : MeshPool.PrefixLength;
+    private static int PrefixOf(IPAddress address) =>
+        MeshAddresses.Contains(address) ? MeshAddresses.Range.PrefixLength : MeshPool.PrefixLength;
 
     public void Delete(LinkInfo seen)
     {

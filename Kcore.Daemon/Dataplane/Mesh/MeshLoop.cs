@@ -100,7 +100,7 @@ internal sealed partial class MeshLoop(
                 await KeepAsync(mesh, paths.Routes, holding, token);
                 _checked = inputs;
             }
-            else if (intent is null ? _settled is not null : intent.Self.DeletionsHeldBack is null && !intent.Overlays.Any(o => o.Encrypted))
+            else if (MayRemove(intent))
             {
                 await RemoveAsync(token);
             }
@@ -115,7 +115,9 @@ internal sealed partial class MeshLoop(
         read.Within(mesh is null && _settled is null && _keeper.IsIdle ? _fullLook : look);
     }
 
-    /// <summary>Returns true if nothing has changed and the peers are not due. Every node of the mesh is in this state nearly always.</summary>
+    /// <summary>
+    /// Returns true if nothing has changed and the peers are not due. Every node of the mesh is in this state nearly always.
+    /// </summary>
     private bool IsQuiet(Inputs inputs)
     {
         if (!IsSettledUnderlay)
@@ -126,6 +128,10 @@ internal sealed partial class MeshLoop(
         _news ??= home.Run(KernelNews.Open);
         return !_news.Take() && inputs == _checked && Now < _fullAt && _made?.Process is null or { IsAlive: true };
     }
+
+    /// <summary>A node without an intent is in no cluster. It removes only a device that it has set up to join one.</summary>
+    private bool MayRemove(DataplaneIntent? intent) =>
+        intent is null ? _settled is not null : intent.Self.DeletionsHeldBack is null && !intent.Overlays.Any(o => o.Encrypted);
 
     private async Task KeepAsync(MeshIntent mesh, MeshRoutes? paths, MeshKeys.Holding holding, CancellationToken token)
     {

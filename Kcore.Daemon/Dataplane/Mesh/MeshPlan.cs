@@ -70,7 +70,8 @@ internal static class MeshPlan
 
         // A packet for a peer without an endpoint would begin a handshake that is lost, and the next one would follow only after 5 s.
         bool hasPath = (wanted.Endpoint ?? seen?.Endpoint) is not null;
-        ImmutableArray<IPNetwork> allowed = hasPath ? [new(wanted.Address, wanted.Address.GetAddressBytes().Length * 8), .. wanted.Further] : [];
+        ImmutableArray<IPNetwork> allowed =
+            hasPath ? [new(wanted.Address, wanted.Address.GetAddressBytes().Length * 8), .. wanted.Further] : [];
         var change = new WireguardPeerChange(wanted.Key.Bytes.ToArray())
         {
             Endpoint = Equals(wanted.Endpoint, seen?.Endpoint) || hasRoamed ? null : wanted.Endpoint,

@@ -6,7 +6,9 @@ namespace Kcore.Daemon.Dataplane.Mesh;
 
 /// <summary>A peer as the WireGuard device should have it, or has it.</summary>
 /// <param name="Endpoint">Null until a path is known.</param>
-/// <param name="Choice">Changes with each decision. The device gets the endpoint only then, and otherwise follows the peer by itself.</param>
+/// <param name="Choice">
+/// Changes with each decision. The device gets the endpoint only then, and otherwise follows the peer by itself.
+/// </param>
 internal sealed record MeshRoute(NodeId Node, IPAddress Address, WireguardKey Key, IPEndPoint? Endpoint, int Choice);
 
 /// <summary>What a node in the mesh needs from its WireGuard device.</summary>

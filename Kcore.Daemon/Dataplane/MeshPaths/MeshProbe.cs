@@ -44,19 +44,25 @@ internal sealed record MeshCard(NodeId Node, string Name, UInt128 Cluster, MeshS
 /// A question or an answer at the WireGuard port. An answer repeats the nonce of its question, so only answers prove anything:
 /// anybody on the way can replay a question.
 /// </summary>
-/// <param name="To">Null in a question for any node. Two hosts can have the same private address, so all others name their receiver.</param>
+/// <param name="To">
+/// Null in a question for any node. Two hosts can have the same private address, so all others name their receiver.
+/// </param>
 internal sealed record MeshProbe(bool IsAnswer, MeshCard From, NodeId? To, ulong Nonce)
 {
     /// <summary>In an answer: where the question has come from.</summary>
     public IPEndPoint? Seen { get; init; }
 
-    /// <summary>The sender's WireGuard device knows the receiver. An earlier handshake would be lost, and repeated only after 5 s.</summary>
+    /// <summary>
+    /// The sender's WireGuard device knows the receiver. An earlier handshake would be lost, and repeated only after 5 s.
+    /// </summary>
     public bool IsReady { get; init; }
 
     /// <summary>In an answer: the sender's cluster has removed the receiver.</summary>
     public bool IsRemoved { get; init; }
 
-    /// <summary>In a question: the sender looks for a better path, and the receiver should probe these endpoints to open its own NAT.</summary>
+    /// <summary>
+    /// In a question: the sender looks for a better path, and the receiver should probe these endpoints to open its own NAT.
+    /// </summary>
     public ValueList<IPEndPoint> Candidates { get; init; } = [];
 
     /// <summary>The number of nodes that the sender reaches directly. Nodes with many are good relays.</summary>
@@ -92,6 +98,8 @@ internal sealed record MeshProbe(bool IsAnswer, MeshCard From, NodeId? To, ulong
             Address = f.OptionalAddress(6, v?.Address),
             Key = WireguardKey.Field(ref f, 7, v?.Key),
         };
-        return card.Address is null || MeshAddresses.Contains(card.Address) ? card : throw new WireFormatException("not an address of the mesh");
+        return card.Address is null || MeshAddresses.Contains(card.Address)
+            ? card
+            : throw new WireFormatException("not an address of the mesh");
     }
 }

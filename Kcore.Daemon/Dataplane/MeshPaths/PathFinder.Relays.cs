@@ -8,8 +8,9 @@ namespace Kcore.Daemon.Dataplane.MeshPaths;
 internal sealed partial class PathFinder
 {
     /// <summary>
-    /// A relay needs a direct path to both ends, or two relays could wrap a packet for each other without end. Each end checks its own path.
-    /// Both prefer the nodes with the most direct paths, so their lists overlap. A relay in use stays, because its kernel needs no daemon.
+    /// A relay needs a direct path to both ends, or two relays could wrap a packet for each other without end. Each end checks its own
+    /// path. Both prefer the nodes with the most direct paths, so their lists overlap. A relay in use stays, because its kernel needs no
+    /// daemon.
     /// </summary>
     private void ChooseRelays(TimeSpan now)
     {
@@ -48,7 +49,9 @@ internal sealed partial class PathFinder
         _silentRelays = silent;
     }
 
-    /// <summary>Keeps the endpoints that are still reported. A router that gives each peer another port then causes no new candidates.</summary>
+    /// <summary>
+    /// Keeps the endpoints that are still reported. A router that gives each peer another port then causes no new candidates.
+    /// </summary>
     private void NoteSeen(TimeSpan now)
     {
         IPEndPoint[] reported =

@@ -7,8 +7,8 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Dataplane.MeshPaths;
 
 /// <summary>
-/// Finds a path to each node of the mesh, and chooses the relays (docs/decisions/mesh.md). Probes and the state of the device go in, and probes
-/// and routes come out. It has no socket and no clock. Not thread-safe.
+/// Finds a path to each node of the mesh, and chooses the relays (docs/decisions/mesh.md). Probes and the state of the device go in, and
+/// probes and routes come out. It has no socket and no clock. Not thread-safe.
 /// </summary>
 /// <param name="firstNonce">Must differ between the starts of a node, or recorded answers would count.</param>
 /// <param name="send">Sends a probe from the WireGuard port. It must not call this object.</param>
@@ -19,7 +19,9 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
 
     private const int RelaysMax = 8, SeenMax = 2, MirrorsMax = 2;
 
-    /// <summary>The pause between two probes of a path that works. With many peers, a node probes one of them in each round instead.</summary>
+    /// <summary>
+    /// The pause between two probes of a path that works. With many peers, a node probes one of them in each round instead.
+    /// </summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan AnswerWithin = TimeSpan.FromSeconds(5);
@@ -66,7 +68,9 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     /// <summary>The last node that has asked to join through the mesh, and when.</summary>
     public (MeshCard From, TimeSpan At)? Request { get; private set; }
 
-    /// <summary>True if only a probe or a new situation can cause work. Otherwise call <see cref="Tick"/> at the pace of <see cref="Trial"/>.</summary>
+    /// <summary>
+    /// True if only a probe or a new situation can cause work. Otherwise call <see cref="Tick"/> at the pace of <see cref="Trial"/>.
+    /// </summary>
     public bool IsIdle => !Self.IsInMesh && _knocking.IsIdle && _situation is { Seeds: [], Invited: [] };
 
     private MeshCard Self => _situation?.Self ?? throw new InvalidOperationException("the situation must be known first");

@@ -10,14 +10,16 @@ namespace Kcore.Daemon.Dataplane.MeshPaths;
 internal readonly record struct Questions(IPEndPoint[] Endpoints, bool IsSearch);
 
 /// <summary>
-/// Chooses the endpoint of one peer. A path fails only relative to another one that answers, so a peer whose daemon is stopped or busy keeps
-/// its endpoint. Pure.
+/// Chooses the endpoint of one peer. A path fails only relative to another one that answers, so a peer whose daemon is stopped or busy
+/// keeps its endpoint. Pure.
 /// </summary>
 internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key, TimeSpan created)
 {
     private const int TrialsMax = 32;
 
-    /// <summary>A better path needs this many answers in a row. Each recent failure doubles the number, so that a bad path does not flap.</summary>
+    /// <summary>
+    /// A better path needs this many answers in a row. Each recent failure doubles the number, so that a bad path does not flap.
+    /// </summary>
     private const int Steady = 3, DoublingsMax = 5;
 
     /// <summary>After traffic has undone this many returns to a direct path, the next one pauses the relay.</summary>

@@ -118,7 +118,9 @@ internal sealed class ProbePort : IDisposable
         }
     }
 
-    /// <summary>Providers treat packets to private addresses as abuse, and the candidates of a node behind NAT have such addresses.</summary>
+    /// <summary>
+    /// Providers treat packets to private addresses as abuse, and the candidates of a node behind NAT have such addresses.
+    /// </summary>
     private bool LeaksToProvider(IPAddress to)
     {
         ValueList<string> publicNics = _underlay().Exposure.PublicNics;

@@ -66,7 +66,9 @@ internal sealed record Entrance(EntranceStep Step, Greeting? Member = null)
         return new Entrance(isRefused ? EntranceStep.Refused : EntranceStep.Waiting, member);
     }
 
-    /// <summary>A closed port between private addresses is a firewall that the user can open, so a LAN never changes because of it.</summary>
+    /// <summary>
+    /// A closed port between private addresses is a firewall that the user can open, so a LAN never changes because of it.
+    /// </summary>
     private static bool NeedsMesh(IReadOnlyList<Greeting> greetings, PlainJoin plain, TimeSpan waited)
     {
         bool hasIpv4 = plain.Own.Any(own => own.AddressFamily == AddressFamily.InterNetwork);

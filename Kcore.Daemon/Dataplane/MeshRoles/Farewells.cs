@@ -12,7 +12,9 @@ internal sealed class Farewells
     /// <summary>True if the last result of <see cref="Ended"/> has left a node out.</summary>
     public bool IsWaiting { get; private set; }
 
-    /// <summary>Returns the removed nodes that get no path any more, sorted. Those of the first call were removed before this start.</summary>
+    /// <summary>
+    /// Returns the removed nodes that get no path any more, sorted. Those of the first call were removed before this start.
+    /// </summary>
     public ValueList<NodeId> Ended(IEnumerable<NodeId> removed, TimeSpan now)
     {
         Dictionary<NodeId, TimeSpan>? known = _endsAt;

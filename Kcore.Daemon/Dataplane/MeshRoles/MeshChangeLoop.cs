@@ -39,7 +39,8 @@ internal sealed class MeshChangeLoop(
 
         if (paths.Now - request?.At < _requestTime && ledger.KnowsUse && MeshMembers.StanceOf(setting, now) == MeshStance.Off)
         {
-            await BeginAsync(MeshMode.Preparing, $"node {request!.Value.From.Name} can join only through it, and there are no guests", token);
+            await BeginAsync(
+                MeshMode.Preparing, $"node {request!.Value.From.Name} can join only through it, and there are no guests", token);
             return;
         }
 

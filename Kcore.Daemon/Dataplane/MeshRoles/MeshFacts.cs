@@ -87,7 +87,8 @@ internal sealed class MeshFacts(
 
     private async Task<string?> ConnectAsync(Member member, bool entersMesh, CatalogSnapshot now, CancellationToken token)
     {
-        IPAddress? address = entersMesh ? MeshMembers.AddressOf(member.Id, now.View) : now.View.Nodes.GetValueOrDefault(member.Id)?.HostAddress;
+        IPAddress? address =
+            entersMesh ? MeshMembers.AddressOf(member.Id, now.View) : now.View.Nodes.GetValueOrDefault(member.Id)?.HostAddress;
         using var calls = new PeerCalls(connector);
         foreach (int port in (int[])[member.Endpoint.Port, member.RaftPort])
         {

@@ -9,7 +9,8 @@ namespace Kcore.Daemon.Dataplane.MeshRoles;
 
 /// <summary>Finds what keeps this node out of the mesh.</summary>
 internal sealed class MeshFindings(
-    LocalNode self, ICatalog catalog, MeshRoleLoop role, MeshSeeds seeds, MeshPathLoop paths, Published<MeshStatus> device) : IFindingSource
+    LocalNode self, ICatalog catalog, MeshRoleLoop role, MeshSeeds seeds, MeshPathLoop paths, Published<MeshStatus> device)
+    : IFindingSource
 {
     private const int NamedMax = 3;
 
@@ -28,7 +29,8 @@ internal sealed class MeshFindings(
 
             if (entrance.Step == EntranceStep.Unanswered)
             {
-                string asked = string.Join(", ", seeds.Current.Current.Seeds.Take(NamedMax).Select(e => $"UDP port {e.Port} of {e.Address}"));
+                string asked =
+                    string.Join(", ", seeds.Current.Current.Seeds.Take(NamedMax).Select(e => $"UDP port {e.Port} of {e.Address}"));
                 yield return FindingKinds.NoMemberReachable.For(
                     $"no member answers at {asked}: open this port in the firewalls on the way, or forward it at the router of a member")
                     .WithHint("if only this host is reachable, run on a member: kctl cluster token --invite ADDRESS_OF_THIS_HOST");

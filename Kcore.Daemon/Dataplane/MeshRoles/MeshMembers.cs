@@ -42,12 +42,14 @@ internal static class MeshMembers
     public static bool HasGuests(CatalogView view) => !view.Vms.IsEmpty || view.Nics.Any();
 
     /// <summary>Returns a node that is down. It would miss a change, and return with addresses that the others no longer use.</summary>
-    public static Member? Absent(CatalogSnapshot now) => now.Members.FirstOrDefault(m => m.Status == MemberStatus.Dead) ?? now.Missing.FirstOrDefault();
+    public static Member? Absent(CatalogSnapshot now) =>
+        now.Members.FirstOrDefault(m => m.Status == MemberStatus.Dead) ?? now.Missing.FirstOrDefault();
 
     /// <summary>Returns what already has addresses of the mesh, or null.</summary>
     public static string? RangeUser(CatalogView view)
     {
-        Network? network = view.AllNetworks.FirstOrDefault(n => n.Spec.HasGateway && HostSubnets.Overlap(n.Spec.Subnet, MeshAddresses.Range));
+        Network? network =
+            view.AllNetworks.FirstOrDefault(n => n.Spec.HasGateway && HostSubnets.Overlap(n.Spec.Subnet, MeshAddresses.Range));
         if (network is not null)
         {
             return $"network '{network.Name}'";

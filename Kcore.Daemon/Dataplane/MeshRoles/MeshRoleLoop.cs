@@ -39,7 +39,9 @@ internal sealed class MeshRoleLoop(
     /// <summary>True if the cluster has changed to the mesh while this daemon waited to join.</summary>
     public bool HasCausedChange { get; private set; }
 
-    /// <summary>Returns the setting of this node's cluster. A node that has joined through the mesh does not have the catalog at once.</summary>
+    /// <summary>
+    /// Returns the setting of this node's cluster. A node that has joined through the mesh does not have the catalog at once.
+    /// </summary>
     public MeshSetting SettingIn(CatalogView view) =>
         (identity.Cluster is { } own ? MeshSetting.Of(view, own.Id) : null)
         ?? new MeshSetting(identity.MeshAddress is null ? MeshMode.Off : MeshMode.On);
@@ -111,7 +113,8 @@ internal sealed class MeshRoleLoop(
             _knockingSince = (target, paths.Now);
         }
 
-        Greeting[] greetings = [.. news.Greetings.Where(g => g.From.Cluster == (target ?? g.From.Cluster) && g.From.Cluster != identity.Cluster?.Id)];
+        Greeting[] greetings =
+            [.. news.Greetings.Where(g => g.From.Cluster == (target ?? g.From.Cluster) && g.From.Cluster != identity.Cluster?.Id)];
         var plain = new PlainJoin(cluster.HasMetMember, state.Refused?.Refusal, own);
         Entrance entrance = MeshRoles.Entrance.Of(greetings, plain, endpoints is [] ? null : _knockingSince.Value.At, paths.Now);
         HasCausedChange |= entrance.Step == EntranceStep.Waiting;
@@ -137,7 +140,8 @@ internal sealed class MeshRoleLoop(
         {
             cluster.Introduce(new IPEndPoint(member.Address!, member.GossipPort));
         }
-        else if (!cluster.HasMetMember && greeting.Endpoint.AddressFamily == AddressFamily.InterNetwork && paths.Now - greeting.Since >= _headStart)
+        else if (!cluster.HasMetMember && greeting.Endpoint.AddressFamily == AddressFamily.InterNetwork
+            && paths.Now - greeting.Since >= _headStart)
         {
             cluster.Introduce(new IPEndPoint(greeting.Endpoint.Address, member.GossipPort));
         }

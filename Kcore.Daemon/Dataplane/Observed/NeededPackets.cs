@@ -63,7 +63,8 @@ internal static class NeededPackets
         yield return new($"packets of the mesh from other hosts {name}", _arriving, outer with { In = card });
         yield return new($"packets of the mesh to other hosts {name}", _leaving, outer with { Out = card });
         yield return new("packets that this node relays in the mesh", ["forward"], outer with { In = Device, Out = Device, V6 = false });
-        yield return new("connections of other nodes through the mesh", _arriving, new(Device, null, "tcp", self.ClusterPorts?.Log, "new"));
+        yield return new(
+            "connections of other nodes through the mesh", _arriving, new(Device, null, "tcp", self.ClusterPorts?.Log, "new"));
     }
 
     /// <summary>The frames of bridge networks, whoever has created the bridge.</summary>

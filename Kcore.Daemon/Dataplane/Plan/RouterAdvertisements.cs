@@ -24,5 +24,6 @@ internal static class RouterAdvertisements
     /// <summary>True for network cards and for the devices that the host uses. Others lead to guests of other programs, which are not its routers.</summary>
     private static bool IsOfHost(ForeignLink link, NodeIntent? self) =>
         (link is { Kind: "" or "vlan" or "bond" or "team", Name: not "lo" })
-        || (self is not null && (link.Name == self.HostInterface || link.Name == self.EgressInterface || link.Name == self.LanInterface || link.Name == self.DefaultRouteDevice));
+        || (self is not null && (link.Name == self.HostInterface || link.Name == self.EgressInterface || link.Name == self.LanInterface
+            || link.Name == self.DefaultRouteDevice));
 }

@@ -104,7 +104,8 @@ internal static class VoterPolicy
 
     /// <summary>Gives votes to other able nodes while this lowers the imbalance between the sites. The leader keeps its vote.</summary>
     private static ImmutableArray<MemberId> Balanced(
-        VoterSituation situation, Dictionary<MemberId, VoterNode> nodes, ImmutableArray<MemberId> chosen, MemberId[] able, VoterRules rules)
+        VoterSituation situation, Dictionary<MemberId, VoterNode> nodes, ImmutableArray<MemberId> chosen, MemberId[] able,
+        VoterRules rules)
     {
         var sites = new SiteVotes(situation.Nodes);
         int imbalance = sites.Imbalance(chosen);

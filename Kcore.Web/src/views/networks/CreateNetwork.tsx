@@ -39,7 +39,8 @@ function commandOf(request: Request) {
 function CreateNetwork() {
   const hosts = nodes.value.filter(node => node.status === "alive" && !node.witness).map(node => node.name);
   const { values, field } = useForm({
-    name: "", type: "vxlan", gateway: freeGateway(networks.value, nodes.value.map(hostOf)), router: "", uplink: "", vlan: "", encryption: "",
+    name: "", type: "vxlan", gateway: freeGateway(networks.value, nodes.value.map(hostOf)),
+    router: "", uplink: "", vlan: "", encryption: "",
     node: hosts.find(name => name === servingNode.value) ?? hosts[0] ?? "", dhcp: true, ipv6: false, isolated: false,
   });
   const { name, type } = values, isBridge = type === "lan" || type === "bridge", isLocal = type === "nat" || type === "bridge";

@@ -24,13 +24,15 @@ export function meshSummary(usages: Schema<"NodeUsage">[]) {
   const sum = (kind: "direct" | "relayed" | "unanswered") => usages.reduce((total, { mesh }) => total + (mesh?.[kind] ?? 0), 0);
   const all = sum("direct") + sum("relayed") + sum("unanswered"), listed = usages.flatMap(({ mesh }) => mesh?.paths ?? []).length;
   if (all === 0) return "";
-  return ` The mesh has ${count(all, "path")}: ${sum("direct")} direct, ${sum("relayed")} relayed and ${sum("unanswered")} without an answer.`
-    + (listed < all ? ` The list has only ${listed} of them: those that are relayed or without an answer, and at most 12 for each node.` : "");
+  return ` The mesh has ${count(all, "path")}: ${sum("direct")} direct, ${sum("relayed")} relayed `
+    + `and ${sum("unanswered")} without an answer.`
+    + (listed < all ? ` The list has only ${listed} of them: those relayed or without an answer, at most 12 for each node.` : "");
 }
 
 export function MeshPathList({ rows }: { rows: MeshRow[] }) {
   return rows.length > 0 && (
-    <List id="mesh-paths" label="Paths in the mesh" placeholder="Node" rows={rows} keyOf={path => `${path.from} ${path.to}`} empty={null} columns={[
+    <List id="mesh-paths" label="Paths in the mesh" placeholder="Node" rows={rows}
+      keyOf={path => `${path.from} ${path.to}`} empty={null} columns={[
       { title: "From", value: path => path.from, cell: path => <Link page="nodes" name={path.from} /> },
       { title: "To", value: path => path.to, cell: path => <Link page="nodes" name={path.to} /> },
       { title: "Path", value: kindOf },

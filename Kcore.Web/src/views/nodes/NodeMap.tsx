@@ -103,7 +103,9 @@ export function NodeMap() {
   const unanswered = meshRows.filter(({ from, to, answers }) => !answers && places.has(to) && !down.has(to)
     && !faults.some(fault => fault.from === from && fault.to === to)).map(({ from, to }): Fault => ({ from, to, state: "broken" }));
   const faulty = [...faults, ...unanswered];
-  const lines: Path[] = look === "grid" ? faulty.slice(0, LINES_MAX) : all.flatMap((a, i) => all.slice(i + 1).map(b => between(a.name, b.name)));
+  const lines: Path[] = look === "grid"
+    ? faulty.slice(0, LINES_MAX)
+    : all.flatMap((a, i) => all.slice(i + 1).map(b => between(a.name, b.name)));
   const silent = all.filter(node => !down.has(node.name) && !usages.has(node.name)).map(node => node.name);
   const faultyLinks = countFaulty(all), drawn = [...lines.map(line => line.state), faultyLinks > 0 && look === "boxes" && "broken"];
   const reported = [faulty.length > 0 && count(faulty.length, "faulty path"), faultyLinks > 0 && count(faultyLinks, "faulty link")]
@@ -141,7 +143,8 @@ export function NodeMap() {
       </Card>
       <LinkList nodes={all} />
       {faulty.length > 0 && (
-        <List id="paths" label="Faulty paths" placeholder="Node" rows={faulty} keyOf={path => `${path.from} ${path.to}`} empty={null} columns={[
+        <List id="paths" label="Faulty paths" placeholder="Node" rows={faulty}
+          keyOf={path => `${path.from} ${path.to}`} empty={null} columns={[
           { title: "From", value: path => path.from, cell: path => <Link page="nodes" name={path.from} /> },
           { title: "To", value: path => path.to, cell: path => <Link page="nodes" name={path.to} /> },
           { title: "State", value: path => PATHS[path.state].text, cell: ({ state }) => <Badge tone={PATHS[state].tone}>{PATHS[state].text}</Badge> },

@@ -81,7 +81,9 @@ export function ChangeMesh({ initial }: { initial: string }) {
           { value: "off", label: "At the addresses of their hosts", hint: "For hosts that reach each other by IPv4 and without NAT." },
           { value: "on", label: "Through the mesh", hint: "WireGuard at one UDP port, also behind NAT. It lowers the MTU of the guests." },
         ]} />
-      {isChanged && <Warning>No guest restarts, but traffic between hosts stops for a moment, and open connections of guests can hang.</Warning>}
+      {isChanged && (
+        <Warning>No guest restarts, but traffic between hosts stops for a moment, and open connections of guests can hang.</Warning>
+      )}
     </Dialog>
   );
 }

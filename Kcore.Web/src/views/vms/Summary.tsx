@@ -41,7 +41,8 @@ function LastOutput({ name }: { name: string }) {
 
 function Access({ vm, detail }: Props) {
   const [name = ""] = vm.networks ?? [], isLan = networks.value.some(network => network.name === name && network.type === "bridge");
-  const jump = isLan ? undefined : nodes.value.filter(node => node.name === vm.node).map(hostOf)[0], user = systemOf(detail?.disks[0]?.image)?.user;
+  const jump = isLan ? undefined : nodes.value.filter(node => node.name === vm.node).map(hostOf)[0];
+  const user = systemOf(detail?.disks[0]?.image)?.user;
   const ssh = vm.address && `ssh ${jump ? `-J root@${jump} ` : ""}${user ? `${user}@` : ""}${vm.address}`, dns = `${vm.name}.${name}.kcore.internal`;
   const urls = detail?.published?.flatMap(({ rule, urls = [] }) => urls.slice(0, URLS_MAX).map(url => ({ url, port: rule.split(":").at(-1) }))) ?? [];
   const lacksKey = detail?.disks[0]?.image && !detail.spec?.hardware && !detail.spec?.sshKeys?.length && !detail.spec?.userData;

@@ -144,9 +144,11 @@ public sealed class MeshProcessKernelTests
     private static extern int TakeDescriptor(int process, int descriptor, uint flags);
 
     private static MeshLoop LoopOf(
-        MeshKeys keys, IProgramSupervisor supervisor, DataplaneIntent intent, Published<MeshStatus> status, HomeNamespace home, LabNode node) => new(
+        MeshKeys keys, IProgramSupervisor supervisor, DataplaneIntent intent, Published<MeshStatus> status, HomeNamespace home,
+        LabNode node) => new(
         new LocalNode(new NodeId(1), "node-a", VxlanDisabled: false, "0.0.0"), keys, supervisor, new(new IntendedState(intent)),
-        new(new WantedRoutes(IsKnown: true, Routes: null)), new(Underlay.None), status, home, node, TimeProvider.System, NullLogger.Instance);
+        new(new WantedRoutes(IsKnown: true, Routes: null)), new(Underlay.None), status, home, node, TimeProvider.System,
+        NullLogger.Instance);
 
     private sealed class CountingSupervisor(IProgramSupervisor inner) : IProgramSupervisor
     {
