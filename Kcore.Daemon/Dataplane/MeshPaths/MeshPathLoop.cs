@@ -38,10 +38,13 @@ internal sealed class MeshPathLoop(
     LocalNode self, Published<MeshTask> task, Published<WantedRoutes> routes, Published<MeshStatus> device, Published<Underlay> underlay,
     KeyRing ring, HomeNamespace home, TimeProvider time)
 {
-    private static readonly TimeSpan _retryPause = TimeSpan.FromSeconds(5);
+    private const int OtherKeysMax = 1024;
+
+    private static readonly TimeSpan _retryPause = TimeSpan.FromSeconds(5), _otherKeyMemory = TimeSpan.FromMinutes(3);
 
     private readonly long _started = time.GetTimestamp();
     private readonly Lock _finding = new();
+    private readonly Dictionary<IPAddress, TimeSpan> _otherKeys = [];
     private PathFinder? _finder;
 
     public Published<WantedRoutes> Routes => routes;
@@ -56,6 +59,15 @@ internal sealed class MeshPathLoop(
     {
         using Lock.Scope one = _finding.EnterScope();
         return [.. _finder?.Sights(Now) ?? []];
+    }
+
+    /// <summary>
+    /// Returns whether probes with a key that this node lacks have lately come from an address. This is only a hint. Thread-safe.
+    /// </summary>
+    public bool HasOtherKey(IPAddress address)
+    {
+        using Lock.Scope one = _finding.EnterScope();
+        return _otherKeys.TryGetValue(address, out TimeSpan at) && Now - at < _otherKeyMemory;
     }
 
     public async Task RunAsync(CancellationToken stoppingToken)
@@ -84,7 +96,7 @@ internal sealed class MeshPathLoop(
     private async Task ProbeAsync(CancellationToken stoppingToken)
     {
         using var wake = new Wake();
-        using var port = new ProbePort(self.WireguardPort, ring, () => underlay.Current, home);
+        using var port = new ProbePort(self.WireguardPort, ring, () => underlay.Current, home) { OtherKey = NoteOtherKey };
         using CancellationTokenRegistration stop = stoppingToken.Register(wake.Set);
         Task probing = UrgentThread.RunAsync("mesh", () => Probe(port, wake, stoppingToken));
         while (!probing.IsCompleted)
@@ -140,6 +152,17 @@ internal sealed class MeshPathLoop(
             Publish(finder.Routes, new MeshNews(finder.Candidates, [.. finder.Greetings], finder.IsRemoved, finder.Request));
             wake.Sleep(finder.IsIdle ? TimeSpan.MaxValue : tickAt - Now, port.Handles.First, port.Handles.Second);
         }
+    }
+
+    /// <summary>The caller has the lock.</summary>
+    private void NoteOtherKey(IPAddress source)
+    {
+        if (_otherKeys.Count >= OtherKeysMax)
+        {
+            _otherKeys.Clear();
+        }
+
+        _otherKeys[source] = Now;
     }
 
     private void Publish(MeshRoutes? wanted, MeshNews news)

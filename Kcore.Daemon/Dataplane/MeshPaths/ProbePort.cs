@@ -39,6 +39,9 @@ internal sealed class ProbePort : IDisposable
         _seal = new ProbeSeal(ring);
     }
 
+    /// <summary>Gets the sender of each probe whose key this node lacks.</summary>
+    public Action<IPAddress>? OtherKey { get; init; }
+
     public (SafeSocketHandle First, SafeSocketHandle? Second) Handles => (_ipv4.Socket.SafeHandle, _ipv6?.Socket.SafeHandle);
 
     public void Ask(IPEndPoint to, MeshProbe question)
@@ -100,6 +103,11 @@ internal sealed class ProbePort : IDisposable
             MeshProbe? probe = _seal.Open(datagram.Value.Payload.Span, out uint keyId);
             if (probe is null)
             {
+                if (_seal.HasOtherKey(datagram.Value.Payload.Span))
+                {
+                    OtherKey?.Invoke(datagram.Value.Source.Address);
+                }
+
                 continue;
             }
 

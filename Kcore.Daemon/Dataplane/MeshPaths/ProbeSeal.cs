@@ -77,6 +77,10 @@ internal sealed class ProbeSeal(KeyRing ring) : IDisposable
         }
     }
 
+    /// <summary>Returns true if a datagram looks like a probe, but names a key that this node lacks. Anybody can send one.</summary>
+    public bool HasOtherKey(ReadOnlySpan<byte> datagram) =>
+        datagram is [Mark, Version, _, _, _, _, ..] && ring.Find(BinaryPrimitives.ReadUInt32BigEndian(datagram[2..])) is null;
+
     public void Dispose() => _aes.Dispose();
 
     private static byte[] Tag(byte[] key, ReadOnlySpan<byte> header, ReadOnlySpan<byte> plaintext) =>

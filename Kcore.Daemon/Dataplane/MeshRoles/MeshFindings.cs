@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.MeshPaths;
@@ -37,7 +38,18 @@ internal sealed class MeshFindings(
             }
 
             IReadOnlyList<MeshSight> sights = setting.IsAdvertised && paths.Routes.Current.Routes?.IsSettled == true ? paths.Sights() : [];
-            if (sights.Count > 0 && !sights.Any(sight => sight.Answers))
+            bool isCutOff = sights.Count > 0 && !sights.Any(sight => sight.Answers);
+            MeshSight? lockedOut = sights.FirstOrDefault(sight => !sight.Answers && HasOtherKey(sight, now));
+            if (lockedOut is not null)
+            {
+                string name = now.NameOf(lockedOut.Node);
+                string text = isCutOff
+                    ? $"this node and node {name} have different cluster keys: the one that was away during a rotation needs a new token"
+                    : $"node {name} has another cluster key, so it needs a new token";
+                yield return FindingKinds.LockedOut.For(text, Remedy.Run("kctl cluster join --help"))
+                    .WithHint("kctl cluster token creates a token, and kctl cluster join TOKEN uses it");
+            }
+            else if (isCutOff)
             {
                 yield return FindingKinds.NoMemberReachable.For(
                     $"no member answers in the mesh: if they run, open {PortsOf(sights, now)} in the firewalls on the way, "
@@ -46,6 +58,9 @@ internal sealed class MeshFindings(
             }
         }
     }
+
+    private bool HasOtherKey(MeshSight peer, CatalogSnapshot now) =>
+        MeshMembers.FactOf<MeshEndsFact>(peer.Node, now.View)?.Candidates.Any(candidate => paths.HasOtherKey(candidate.Address)) == true;
 
     private static string PortsOf(IEnumerable<MeshSight> sights, CatalogSnapshot now) => string.Join(
         " or ",
