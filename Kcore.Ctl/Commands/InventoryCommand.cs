@@ -56,7 +56,7 @@ internal static class InventoryCommand
         ImmutableArray<string> JumpsTo(VmSummary vm) => jump is not null ? [jump]
             : isLimited ? []
             : reachesGuests && (vm.Node == serving || vm.Networks is not [var first, ..] || !nat.Contains(first)) ? entrance
-            : [.. entrance, .. nodes.Where(n => n.Name == vm.Node).Take(1).Select(n => $"root@{n.Address}")];
+            : [.. entrance, .. nodes.Where(n => n.Name == vm.Node).Take(1).Select(n => $"root@{n.HostAddress ?? n.Address}")];
 
         return [.. from vm in client.Vms() where HasAddress(client, vm) select new InventoryVm(vm, UserOf(client, vm), JumpsTo(vm))];
     }

@@ -7,6 +7,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Dataplane.MeshRoles;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Requests;
 using Kcore.Daemon.Ledger.State;
@@ -92,6 +93,14 @@ internal sealed class NodeDepartures(
             throw Errors.Precondition(
                 $"node {self.Name} is all there is of its cluster, so there is nobody to leave it to",
                 Remedy.Run("kctl node reset"), "kctl node reset begins a new one; what the cluster knows is lost");
+        }
+
+        string[] relayed = request.Force ? [] : MeshMembers.NeedingRelay(self.Id, catalog.Current.Current);
+        if (relayed is not [])
+        {
+            throw Errors.Precondition(
+                $"node {self.Name} relays for {string.Join(", ", relayed)}, which may not reach each other without it",
+                Remedy.ListVersions, "first add a host that all others reach", "--force leaves all the same");
         }
 
         Duty before = identity.Duty;

@@ -7,6 +7,7 @@ using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Dataplane.MeshPaths;
 using Kcore.Daemon.Dataplane.MeshRoles;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Reports;
 
@@ -25,7 +26,7 @@ internal sealed class Invitations(LocalNode self, ICatalog catalog, Published<Un
         }
 
         // An address that a host has itself is more likely to be open than that of a NAT router.
-        HashSet<Gossip.NodeId> direct = [.. paths.Sights().Where(s => s is { Answers: true, Relay: null }).Select(s => s.Node), self.Id];
+        HashSet<NodeId> direct = [.. paths.Sights().Where(IsDirect).Select(sight => sight.Node), self.Id];
         IEnumerable<IPEndPoint> outside =
             from node in now.View.Nodes
             where direct.Contains(node.Key)
@@ -34,6 +35,8 @@ internal sealed class Invitations(LocalNode self, ICatalog catalog, Published<Un
             orderby node.Value.Exposure.PublicNics is [], endpoint.Port != node.Value.Wireguard?.Port, node.Key != self.Id, node.Key
             select endpoint;
         return [.. outside.Distinct().Take(JoinToken.EndpointsMax - 1).Append(own[0]).Distinct()];
+
+        static bool IsDirect(MeshSight sight) => sight.Answers && !MeshAddresses.IsRelayed(sight.Endpoint!.Address);
 
         static bool IsPublic(IPEndPoint endpoint) => AddressScope.IsPublic(endpoint.Address);
     }
@@ -45,9 +48,9 @@ internal sealed class Invitations(LocalNode self, ICatalog catalog, Published<Un
         List<IPEndPoint> endpoints = [];
         try
         {
-            foreach ((string host, int port) in Seeds.Parse(request.Hosts, self.WireguardPort))
+            foreach ((string host, int port) in Seeds.Parse(request.Hosts, defaultPort: 0))
             {
-                IPEndPoint[] found = await MeshSeeds.ResolveAsync(host, port, token);
+                IPEndPoint[] found = await seeds.ResolveAsync(host, port, token);
                 endpoints.AddRange(found is not [] ? found : throw Errors.NotFound($"the name '{host}' has no address", help));
             }
         }

@@ -11,7 +11,16 @@ internal static partial class FactCodec
 
     private static AdvertisedFact Advertised(ref MapFields f, AdvertisedFact? v) => new(f.Flag(1, v?.IsIsolated), f.Flag(2, v?.IsLost));
 
-    private static MeshEndsFact MeshEnds(ref MapFields f, MeshEndsFact? v) => new(EndpointList.Field(ref f, 1, v?.Candidates));
+    private static MeshEndsFact MeshEnds(ref MapFields f, MeshEndsFact? v) => new(EndpointList.Field(ref f, 1, v?.Candidates))
+    {
+        Relays =
+        [
+            .. f.List(
+                2, v?.Relays is [] ? null : v?.Relays, MeshEndsFact.RelaysMax,
+                static (ref writer, node) => MapFields.WriteId(ref writer, node.Value),
+                static (ref reader) => new NodeId(MapFields.ReadId(ref reader))) ?? [],
+        ],
+    };
 
     private static MeshTestFact MeshTest(ref MapFields f, MeshTestFact? v) => new(f.Number(1, v?.Step), f.OptionalText(2, v?.Obstacle));
 

@@ -3,6 +3,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Dataplane.Mesh;
@@ -33,10 +34,13 @@ internal sealed class MeshFacts(
             return;
         }
 
-        // The stored candidates stay until the node has probed again.
-        if (setting.Mode == MeshMode.Off || read.Read(paths.Routes, IsSettled).Routes?.IsSettled == true || Own<MeshEndsFact>(now) is null)
+        // The stored fact stays until the node has probed again.
+        WantedRoutes wanted = read.Read(paths.Routes, routes => (routes.Routes?.IsSettled, RelaysOf(routes)));
+        MeshEndsFact? published = Own<MeshEndsFact>(now);
+        if (setting.Mode == MeshMode.Off || wanted.Routes?.IsSettled == true || published is null)
         {
-            await StateAsync(Own<MeshEndsFact>(now), setting.Mode == MeshMode.Off || candidates is [] ? null : new(candidates), token);
+            bool isNeeded = setting.Mode != MeshMode.Off && candidates is not [];
+            await StateAsync(published, isNeeded ? new MeshEndsFact(candidates) { Relays = RelaysOf(wanted) } : null, token);
         }
 
         MeshTestFact? test = Own<MeshTestFact>(now);
@@ -49,8 +53,14 @@ internal sealed class MeshFacts(
             await StateAsync(test, new MeshTestFact(setting.Step, await TestAsync(setting, now, token)), token);
             read.Within(_pause);
         }
+    }
 
-        static bool IsSettled(WantedRoutes wanted) => wanted.Routes?.IsSettled == true;
+    private static ValueList<NodeId> RelaysOf(WantedRoutes wanted)
+    {
+        ValueList<MeshRoute> peers = wanted.Routes?.Peers ?? [];
+        HashSet<IPAddress?> used =
+            [.. peers.Where(peer => peer.Endpoint is not null).Select(peer => MeshAddresses.RelayOf(peer.Endpoint!.Address))];
+        return [.. peers.Where(peer => used.Contains(peer.Address)).Select(peer => peer.Node).Take(MeshEndsFact.RelaysMax)];
     }
 
     private T? Own<T>(CatalogSnapshot now) where T : class => MeshMembers.FactOf<T>(self.Id, now.View);

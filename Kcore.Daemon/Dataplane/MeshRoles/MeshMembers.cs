@@ -39,6 +39,17 @@ internal static class MeshMembers
             .Select(address => new IPEndPoint(address, port)),
     ];
 
+    /// <summary>
+    /// Returns the live nodes that a node relays for. The list is empty if a further live node has a public NIC and can take over.
+    /// </summary>
+    public static string[] NeedingRelay(NodeId relay, CatalogSnapshot now)
+    {
+        Member[] others = [.. now.Gossip.Members.Members.Where(m => m.IsActive && m.Id != relay)];
+        Member[] users = [.. others.Where(m => FactOf<MeshEndsFact>(m.Id, now.View)?.Relays.Contains(relay) == true)];
+        bool hasSuccessor = others.Except(users).Any(m => now.View.Nodes.GetValueOrDefault(m.Id)?.Exposure.PublicNics.Count > 0);
+        return hasSuccessor ? [] : [.. users.Select(m => m.Name).Order(StringComparer.Ordinal)];
+    }
+
     public static bool HasGuests(CatalogView view) => !view.Vms.IsEmpty || view.Nics.Any();
 
     /// <summary>Returns a node that is down. It would miss a change, and return with addresses that the others no longer use.</summary>

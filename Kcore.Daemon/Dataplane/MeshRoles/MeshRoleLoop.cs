@@ -9,7 +9,6 @@ using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.MeshPaths;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.MeshRoles;

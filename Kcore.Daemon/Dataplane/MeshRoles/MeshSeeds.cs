@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
@@ -42,11 +43,12 @@ internal sealed class MeshSeeds(
     }
 
     /// <summary>Returns the endpoints of a host. The list is empty if the name is unknown.</summary>
-    public static async Task<IPEndPoint[]> ResolveAsync(string host, int port, CancellationToken token)
+    /// <param name="port">The port that the user has named, or 0.</param>
+    public async Task<IPEndPoint[]> ResolveAsync(string host, int port, CancellationToken token)
     {
         try
         {
-            return [.. (await Dns.GetHostAddressesAsync(host, token)).Select(address => new IPEndPoint(address, port))];
+            return [.. (await Dns.GetHostAddressesAsync(host, token)).SelectMany(address => EndpointsAt(address, port))];
         }
         catch (SocketException)
         {
@@ -57,12 +59,11 @@ internal sealed class MeshSeeds(
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
         List<IPEndPoint> seeds = [.. read.Read(identity.Mesh).TokenEndpoints];
-        seeds.AddRange(read.Read(cluster.MembersInMesh).Select(address => new IPEndPoint(address, self.WireguardPort)));
-        foreach ((string host, int port) in Seeds.Parse(options.Cluster.Join, self.WireguardPort))
+        seeds.AddRange(read.Read(cluster.MembersInMesh).SelectMany(address => EndpointsAt(address, port: 0)));
+        foreach ((string host, int port) in Seeds.Parse(options.Cluster.Join, defaultPort: 0))
         {
-            // The user may mean the port of gossip or that of WireGuard.
             IPEndPoint[] found = await ResolveAsync(host, port, token);
-            seeds.AddRange([.. found, .. found.Select(endpoint => new IPEndPoint(endpoint.Address, self.WireguardPort))]);
+            seeds.AddRange(found);
             read.Within(found is [] ? _retryPause : _resolvePause);
         }
 
@@ -72,10 +73,16 @@ internal sealed class MeshSeeds(
             read.Within(_resolvePause);
         }
 
-        var next = new SeedEndpoints([.. seeds.Where(e => e.Port != self.GossipPort).Distinct()], [.. open.Select(i => i.Endpoint)]);
+        var next = new SeedEndpoints([.. seeds.Distinct()], [.. open.Select(i => i.Endpoint)]);
         if (next != Current.Current)
         {
             Current.Replace(next);
         }
     }
+
+    /// <summary>A named port may be that of gossip, so the usual WireGuard ports are asked too.</summary>
+    private IEnumerable<IPEndPoint> EndpointsAt(IPAddress address, int port) =>
+        from known in ((int[])[port, self.WireguardPort, MeshIntent.Port]).Distinct()
+        where known != 0 && known != self.GossipPort
+        select new IPEndPoint(address, known);
 }

@@ -21,6 +21,16 @@ public sealed class AddressKeeperTests
     private string Owners => string.Concat(_hosts.Where(h => h.HasAddress).Select(h => h.Name));
 
     [Fact]
+    public void A_voter_in_the_same_subnet_of_another_office_comes_last()
+    {
+        var able = new ClusterAddressFact(_address, Term: 0, Holds: false, Obstacle: null);
+        AddressCandidate far = new(new NodeId(1), "a", able) { Votes = true, IsAtOtherSite = true };
+        AddressCandidate near = new(new NodeId(2), "b", able) { IsDrained = true };
+
+        Assert.Equal(near.Node, new AddressElection(_address, [far, near]).Chosen);
+    }
+
+    [Fact]
     public async Task The_address_moves_when_its_host_dies_and_stays_when_that_host_returns()
     {
         Assert.Equal("a", await RunAsync(4));
