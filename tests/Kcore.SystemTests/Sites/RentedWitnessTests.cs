@@ -94,14 +94,20 @@ public sealed class RentedWitnessTests(ITestOutputHelper output)
         await Task.Delay(_outage);
 
         Assert.Contains(" dead ", await owner.RunAsync("kctl", "get", "nodes"), StringComparison.Ordinal);
-        Assert.True(await VmAsync(owner) is { Copy.IsComplete: true, Summary.State: "Running" }, "the VM is degraded or paused");
+        Assert.Equal("Running", (await VmAsync(owner)).Summary.State);
         await watch.ReportsAsync(Office.Patience);
         await internet.FilterAsync(SiteSteps.OnlyMeshPort);
         await office.HealthyAsync();
         await watch.ReportsAsync(Office.Patience);
 
         output.WriteLine($"without the internet: no write for {trace.LongestStall}, no answer for {watch.LongestSilence(begun)}");
-        Assert.DoesNotContain(await EventsAsync(owner), e => e.Sequence > lastEvent && e.Type is ("VmFrozen" or "VmPaused" or "VmFenced"));
+        EventInfo[] events = [.. (await EventsAsync(owner)).Where(e => e.Sequence > lastEvent)];
+        Assert.DoesNotContain(events, e => e.Type is "VmFrozen" or "VmPaused" or "VmFenced");
+
+        // The VM is at risk without the witness, but its replica must get every write.
+        string[] states = [.. events.Where(e => e.Type == "VmHaStateChanged").Select(e => e.Message)];
+        Assert.NotEmpty(states);
+        Assert.All(states, state => Assert.Matches($"^VM {Office.Vm} is (at risk|protected)", state));
         Assert.Equal((0, 0, 0), (trace.Moves, watch.EndedConnections, watch.FailedWrites));
         Assert.Equal(bootId, (await watch.AskAsync()).BootId);
     }
