@@ -60,6 +60,7 @@ internal sealed class MeshSwitch(LocalNode self, ICatalog catalog, Published<Und
         if (on)
         {
             RequireMesh(now, refused);
+            PortChecks.CheckUnpublished(TransportProtocol.Udp, self.WireguardPort, now);
         }
         else
         {

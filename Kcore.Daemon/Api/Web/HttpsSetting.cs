@@ -120,7 +120,7 @@ internal sealed class HttpsSetting(
     {
         catalog.Current.Current.Require(Feature.Https);
 
-        PortChecks.CheckUnpublished(port, catalog.Current.Current);
+        PortChecks.CheckUnpublished(TransportProtocol.Tcp, port, catalog.Current.Current);
         if (new HostPorts().HolderOf(TransportProtocol.Tcp, IPAddress.Any, port) is { } holder)
         {
             throw Errors.Precondition($"port {port} of node {self.Name} is in use by {holder}", Remedy.Run("ss -ltnp"));

@@ -75,16 +75,16 @@ internal static class PortChecks
         }
     }
 
-    /// <summary>Checks a TCP port at which all nodes are about to listen, at all their addresses.</summary>
+    /// <summary>Checks a port at which all nodes are about to listen, at all their addresses.</summary>
     /// <exception cref="RefusedException">AlreadyExists: a guest would lose the port.</exception>
-    public static void CheckUnpublished(int port, CatalogSnapshot now)
+    public static void CheckUnpublished(TransportProtocol protocol, int port, CatalogSnapshot now)
     {
         foreach (Network network in now.View.AllNetworks)
         {
-            if (network.Spec.Ports.Rules.FirstOrDefault(r => r.Protocol == TransportProtocol.Tcp && r.Port == port) is { } rule)
+            if (network.Spec.Ports.Rules.FirstOrDefault(r => r.Protocol == protocol && r.Port == port) is { } rule)
             {
                 throw Errors.Exists(
-                    $"port {port}/tcp is forwarded by network '{network.Name}'",
+                    $"port {port}/{rule.ProtocolName} is forwarded by network '{network.Name}'",
                     Remedy.ShowNetwork(network.Name), rule.ToString(), "another port is possible");
             }
         }

@@ -182,7 +182,7 @@ internal sealed partial class UnderlayWatch : HostUpkeep
         {
             Log.NoAddress(Logger, obstacle);
         }
-        else if (now.Advertised != last.Advertised || last.Obstacle is not null || last.IsInMesh != now.IsInMesh)
+        else if (!now.IsInMesh && (now.Advertised != last.Advertised || last.Obstacle is not null || last.IsInMesh))
         {
             Log.Advertising(Logger, now.Advertised.Address, now.Advertised.Interface, now.Advertised.Reason);
         }

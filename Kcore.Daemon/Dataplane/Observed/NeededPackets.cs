@@ -62,6 +62,7 @@ internal static class NeededPackets
         string? card = outer.V6 ? null : self.HostInterface;
         yield return new($"packets of the mesh from other hosts {name}", _arriving, outer with { In = card });
         yield return new($"packets of the mesh to other hosts {name}", _leaving, outer with { Out = card });
+        yield return new("packets that other nodes relay to this one", _arriving, outer with { In = Device, V6 = false });
         yield return new("packets that this node relays in the mesh", ["forward"], outer with { In = Device, Out = Device, V6 = false });
         yield return new(
             "connections of other nodes through the mesh", _arriving, new(Device, null, "tcp", self.ClusterPorts?.Log, "new"));
