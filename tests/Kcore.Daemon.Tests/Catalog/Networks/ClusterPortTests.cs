@@ -37,8 +37,9 @@ public sealed class ClusterPortTests
     {
         CatalogSnapshot now = Cluster(Claim(Local(B, "lab", B, 1, 1, Nat())));
 
-        Assert.Equal("port 8080/tcp is forwarded by network 'lab'", Assert.Throws<RefusedException>(() => PortChecks.CheckUnpublished(8080, now)).Message);
-        Assert.Null(Record.Exception(() => PortChecks.CheckUnpublished(8443, now)));
+        Assert.Equal("port 8080/tcp is forwarded by network 'lab'",
+            Assert.Throws<RefusedException>(() => PortChecks.CheckUnpublished(TransportProtocol.Tcp, 8080, now)).Message);
+        Assert.Null(Record.Exception(() => PortChecks.CheckUnpublished(TransportProtocol.Tcp, 8443, now)));
     }
 
     [Theory]
