@@ -70,6 +70,8 @@ public sealed partial class OpenDialogTests(ITestOutputHelper output)
             "cluster status", "'defaultEncryption':'wireguard'", "'pathMtu':1480"),
         new("ChangeSetting", "cluster > Change the path MTU", ("pathMtu", "1460"), "cluster set encryption none",
             "cluster status", "'pathMtu':1460", "'defaultEncryption':'none'"),
+        new("ChangeMesh", "cluster > Change the mesh", ("mesh", "on"), "cluster set path-mtu 1480",
+            "cluster status", "'mesh':{'state':", "'pathMtu':1480"),
     ];
 
     [Fact]
