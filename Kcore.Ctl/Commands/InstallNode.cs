@@ -255,7 +255,8 @@ internal static class InstallNode
         SshInvitation.Send(session, target);
 
         // The token is a secret, so it must not appear in the process list.
-        string options = $"{(hosts is null ? "" : $" --join {ShellWord.Of(hosts)}")}{(settings.DisableVxlan ? " --disable-vxlan" : "")}"
+        string options = (hosts is null ? "" : $" --join {ShellWord.Of(hosts)}")
+            + (settings.DisableVxlan ? " --disable-vxlan" : "")
             + settings.IsWitness switch { true => " --witness", false => " --witness=false", null => "" }
             + (settings.Site is null ? "" : $" --site '{settings.Site}'")
             + (session.IsText ? "" : $" -o {session.Format.ToString().ToLowerInvariant()}");

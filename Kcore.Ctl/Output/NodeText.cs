@@ -15,9 +15,10 @@ internal static class NodeText
         bool levels = nodes.Select(n => n.FeatureLevel).Distinct().Count() > 1;
         ImmutableArray<Column> level = levels ? [new("LEVEL", Right: true)] : [];
         bool hasMesh = wide && nodes.Any(n => n.MeshPath is not null);
+        ImmutableArray<Column> path = hasMesh ? [.. MeshPathText.Columns] : [];
         Table.Write(
             output,
-            !wide ? columns : [.. columns, new("VXLAN"), new("VERSION"), .. level, new("SITE"), .. hasMesh ? MeshPathText.Columns : []],
+            wide ? [.. columns, new("VXLAN"), new("VERSION"), .. level, new("SITE"), .. path] : columns,
             nodes.Select(n => Row(n, wide, levels).AddRange(hasMesh ? MeshPathText.Cells(n.MeshPath) : [])));
     }
 
@@ -74,8 +75,10 @@ internal static class NodeText
             // In the mesh, readers would take "Mesh address" for the advertised one.
             string tunnel = node.MeshAddress ?? "none yet";
             bool isInMesh = node.Candidates is not null;
+            string label = isInMesh ? "Tunnel address" : "Mesh address";
+            string use = isInMesh ? " (only for encrypted networks)" : "";
             labels.Add("WireGuard key", key)
-                .Add(isInMesh ? "Tunnel address" : "Mesh address", isInMesh ? $"{tunnel} (only for encrypted networks)" : tunnel)
+                .Add(label, tunnel + use)
                 .Add("Last handshake", node.LastHandshake is { } at ? at.ToString("yyyy-MM-dd HH:mm:ss'Z'", CultureInfo.InvariantCulture) : "-");
         }
 

@@ -51,9 +51,14 @@ internal sealed record Entrance(EntranceStep Step, Greeting? Member = null)
             return new Entrance(EntranceStep.Entering, inMesh);
         }
 
+        if (greetings is [] && knockingSince is null)
+        {
+            return None;
+        }
+
         if (greetings is [])
         {
-            return knockingSince is null ? None : new(now - knockingSince < Timeout ? EntranceStep.Knocking : EntranceStep.Unanswered);
+            return new Entrance(now - knockingSince < Timeout ? EntranceStep.Knocking : EntranceStep.Unanswered);
         }
 
         Greeting member = greetings.MinBy(greeting => greeting.Since)!;

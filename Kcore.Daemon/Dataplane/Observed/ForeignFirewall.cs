@@ -299,7 +299,8 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
         string? own = isRelayed ? MeshIntent.Device : needed.Via ?? bridge;
         if (chain.Hook == "forward" && own is not null && Array.Exists(names, n => n.StartsWith("DOCKER", StringComparison.Ordinal)))
         {
-            string devices = needed.IsOnLan || isRelayed ? $"-i {own} -o {own}" : packet.In == own ? $"-i {own}" : $"-o {own}";
+            string oneWay = packet.In == own ? $"-i {own}" : $"-o {own}";
+            string devices = needed.IsOnLan || isRelayed ? $"-i {own} -o {own}" : oneWay;
             FirewallPermit permit = DockerRules.Accept(packet.V6, devices);
             return ("Docker", permit.ToString(), Next: Remedy.Run(permit.ToString()), permit);
         }
