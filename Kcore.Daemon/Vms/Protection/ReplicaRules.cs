@@ -13,6 +13,9 @@ internal sealed record ReplicaInputs(NodeId Self, ProtectionFact? Row, TimeSpan 
 
     public bool IsOwnerAlive { get; init; }
 
+    /// <summary>Since when gossip has called the owner suspect or dead without a break. Null while it is alive.</summary>
+    public TimeSpan? OwnerSilentSince { get; init; }
+
     public bool IsOwnerRemoved { get; init; }
 
     /// <summary>As <see cref="StoppingNodes.Awaits"/>: the owner has stopped in order, and will probably return.</summary>
@@ -48,6 +51,9 @@ internal enum ReplicaStep
     /// <summary>Ask the rules again soon, because the owner is silent.</summary>
     Poll,
 
+    /// <summary>Ask the rules again after <see cref="ReplicaRules.RefutationTime"/>.</summary>
+    AwaitRefutation,
+
     /// <summary>Propose a claim. The owner then gets no new lease until it has removed the claim.</summary>
     Claim,
 
@@ -73,6 +79,11 @@ internal enum ReplicaStep
 /// <summary>Decides the next step of the node with the replica of a VM. The first matching rule wins. Pure.</summary>
 internal static class ReplicaRules
 {
+    /// <summary>
+    /// A node that returns from an outage spreads its stale suspicions of all others. An owner that is well refutes one in a round trip.
+    /// </summary>
+    public static readonly TimeSpan RefutationTime = TimeSpan.FromMilliseconds(300);
+
     /// <summary>An owner that comes and goes without reaching the Raft log delays a failover at most this often.</summary>
     private const int ReturnsMax = 2;
 
@@ -86,7 +97,8 @@ internal static class ReplicaRules
         // A replica stays until its successor on another node is complete. A renamed VM gets a new one.
         { IsComplete: true } row when row.Copy != s.Self => ReplicaStep.Drop,
         { IsComplete: false } when s.IsRenamed => ReplicaStep.Drop,
-        { IsComplete: true, IsClaimed: false } when s.IsSound && WhyClaim(s) is not null => ReplicaStep.Claim,
+        { IsComplete: true, IsClaimed: false } when s.IsSound && WhyClaim(s) is not null =>
+            MayBeRefuted(s) ? ReplicaStep.AwaitRefutation : ReplicaStep.Claim,
         { IsComplete: true, IsClaimed: true } when s.IsSound && s.Now - s.Claim?.Since > ProtectionRules.FailoverDelay =>
             ReplicaStep.FailOver,
         { IsClaimed: true } row when row.Copy == s.Self => ReplicaStep.Prepare,
@@ -124,4 +136,6 @@ internal static class ReplicaRules
             _ => known with { WasOwnerSilent = !s.IsOwnerAlive, OwnerFault = s.OwnerFault ?? known.OwnerFault },
         };
     }
+
+    private static bool MayBeRefuted(ReplicaInputs s) => s.OwnerFault is null && s.Now - s.OwnerSilentSince < RefutationTime;
 }

@@ -40,6 +40,7 @@ internal sealed class VmStandby(
 
     private readonly DiskLabels _labels = new(directories);
     private readonly ConcurrentDictionary<UInt128, SeenClaim> _claims = [];
+    private readonly ConcurrentDictionary<UInt128, TimeSpan> _ownerSilentSince = [];
 
     /// <summary>Performs the next step for a replica.</summary>
     /// <param name="vm">A VM in the phase <see cref="VmPhase.Standby"/>.</param>
@@ -104,6 +105,8 @@ internal sealed class VmStandby(
                 return await ReviewAsync(vm, row, isNeeded: false, token);
             case ReplicaStep.Review:
                 return await ReviewAsync(vm, row, isNeeded: true, token);
+            case ReplicaStep.AwaitRefutation:
+                return ReplicaRules.RefutationTime;
             case ReplicaStep.Claim:
                 await ClaimAsync(vm, local, inputs, token);
                 return PollInterval;
@@ -129,6 +132,7 @@ internal sealed class VmStandby(
         {
             IsSound = store.IsSound(vm),
             IsOwnerAlive = isAlive,
+            OwnerSilentSince = TrackSilence(vm, isAlive),
             IsOwnerRemoved = row is not null && now.View.Removals.ContainsKey(row.Owner),
             IsOwnerAwaited = row is not null && stopping.Awaits(row.Owner, vm),
             OwnerFault = fault,
@@ -142,6 +146,17 @@ internal sealed class VmStandby(
         }
 
         return inputs with { Claim = claim };
+    }
+
+    private TimeSpan? TrackSilence(VmRecord vm, bool isOwnerAlive)
+    {
+        if (isOwnerAlive)
+        {
+            _ownerSilentSince.TryRemove(vm.Id, out _);
+            return null;
+        }
+
+        return _ownerSilentSince.GetOrAdd(vm.Id, Host.Uptime);
     }
 
     private async Task ClaimAsync(VmRecord vm, LocalVm local, ReplicaInputs inputs, CancellationToken token)
@@ -283,6 +298,7 @@ internal sealed class VmStandby(
         string former = confirmed.Snapshot.NameOf(row.Copy);
         vms.Of(vm).NoteDegrading(role == DiskRole.Disk ? HaCause.ReplicaIncomplete : HaCause.FailedOver(former));
         _claims.TryRemove(vm.Id, out SeenClaim? claim);
+        _ownerSilentSince.TryRemove(vm.Id, out _);
         local.Report(s => s with { State = VmState.Starting, Reason = null });
         string what = role == DiskRole.Disk ? "its own" : "the replica of its";
         local.Event(

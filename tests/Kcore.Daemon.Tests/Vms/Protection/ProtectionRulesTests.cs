@@ -35,6 +35,15 @@ public sealed class ProtectionRulesTests
             .Select(ReplicaRules.Next));
 
     [Fact]
+    public void A_suspected_owner_gets_time_to_refute_unless_it_has_reported_a_fault()
+    {
+        ReplicaInputs suspected = Replica with { OwnerSilentSince = Now };
+        Assert.Equal(ReplicaStep.AwaitRefutation, ReplicaRules.Next(suspected));
+        Assert.Equal(ReplicaStep.Claim, ReplicaRules.Next(suspected with { Now = Now + ReplicaRules.RefutationTime }));
+        Assert.Equal(ReplicaStep.Claim, ReplicaRules.Next(suspected with { OwnerFault = "its drive fails" }));
+    }
+
+    [Fact]
     public void An_owner_that_has_stopped_in_order_is_awaited_unless_it_has_reported_a_fault()
     {
         ReplicaInputs awaited = Replica with { IsOwnerAwaited = true };
