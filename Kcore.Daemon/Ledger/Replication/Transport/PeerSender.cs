@@ -149,7 +149,7 @@ internal sealed partial class PeerSender : IAsyncDisposable
     private async Task CarryAsync(PeerStream stream, IPEndPoint endpoint, CancellationToken token)
     {
         using CancellationTokenSource open = CancellationTokenSource.CreateLinkedTokenSource(token);
-        Task watching = WatchAsync(stream, open);
+        Task<string> watching = WatchAsync(stream, open);
         try
         {
             if (!TryStand(stream, out Task over))
@@ -181,7 +181,7 @@ internal sealed partial class PeerSender : IAsyncDisposable
         }
         catch (OperationCanceledException e) when (!token.IsCancellationRequested)
         {
-            throw new IOException("the peer closed the stream", e);
+            throw new IOException(await watching, e);
         }
         finally
         {
@@ -238,18 +238,21 @@ internal sealed partial class PeerSender : IAsyncDisposable
     }
 
     // The peer sends nothing on this stream. Reading from it detects its end immediately instead of at the next write.
-    private static async Task WatchAsync(PeerStream stream, CancellationTokenSource open)
+    private static async Task<string> WatchAsync(PeerStream stream, CancellationTokenSource open)
     {
+        string cause = "the peer closed the stream";
         try
         {
             _ = await stream.ReadAtLeastAsync(new byte[1], 1, throwOnEndOfStream: false, open.Token);
         }
         catch (Exception e) when (e is IOException or OperationCanceledException)
         {
-            // The stream is broken or was closed by this node. In both cases it is over.
+            // For example, the kernel has given up because the peer acknowledges nothing.
+            cause = e.GetBaseException().Message;
         }
 
         await open.CancelAsync();
+        return cause;
     }
 
     private static partial class Log
