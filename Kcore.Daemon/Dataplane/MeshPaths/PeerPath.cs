@@ -186,6 +186,11 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     {
         Trial trial = TrialOf(source);
         trial.HeardAt = now;
+        if (AwaitsDevices(trial, now))
+        {
+            return;
+        }
+
         if (_isLost || trial.Kind < Current?.Kind || (trial != Current && candidates is not []))
         {
             Queue(trial, now);
@@ -276,7 +281,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         _searchAt = now + (pause < longest ? pause : longest);
 
         IPEndPoint[] callers = [.. _trials.Values.Where(t => t.Relay is null && now - t.HeardAt < CallerMemory).Select(t => t.Endpoint)];
-        IPEndPoint[] relayed = Port == 0 || MeshAddresses.IsTemporary(Address)
+        IPEndPoint[] relayed = Port == 0 || MeshAddresses.IsTemporary(Address) || _trials.Values.Any(t => AwaitsDevices(t, now))
             ? []
             : [.. relays.Where(relay => !relay.Equals(Address)).Select(relay => new IPEndPoint(MeshAddresses.Via(relay, Address), Port))];
         IPEndPoint[] wanted = [.. _published.Concat(_told).Concat(callers).Concat(relayed).Where(IsWorthAsking)];
@@ -324,6 +329,11 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
             return;
         }
 
+        if (AwaitsDevices(best, now))
+        {
+            return;
+        }
+
         Queue(best, now);
         if (_isLost)
         {
@@ -332,6 +342,12 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
 
         static bool IsPublic(IPEndPoint endpoint) => Trial.KindOf(endpoint) == PathKind.Public;
     }
+
+    /// <summary>
+    /// Returns true if a first, direct path works, and only a device lacks its peer. Each end reports that by itself (<see cref="Repeat"/>).
+    /// If all nodes polled each other at the change to the mesh, a large cluster would have no CPU time left to create the devices.
+    /// </summary>
+    private bool AwaitsDevices(Trial trial, TimeSpan now) => Current is null && trial.Relay is null && trial.Works(now);
 
     private Trial? BestOther(TimeSpan now, IReadOnlyList<IPAddress> relays)
     {

@@ -77,6 +77,28 @@ public sealed class PathFinderTests
     }
 
     [Fact]
+    public void A_node_backs_off_while_the_device_of_its_peer_is_missing_and_takes_the_path_when_the_peer_reports_it()
+    {
+        Start(peers: 1);
+        int questions = 0;
+        for (; _now < TimeSpan.FromSeconds(30); _now += Trial.Pace)
+        {
+            (IPEndPoint To, MeshProbe Question)[] asked = [.. _sent];
+            _sent.Clear();
+            questions += asked.Length;
+            Array.ForEach(asked, sent => _finder.Receive(AnswerTo(sent.Question) with { IsReady = false }, sent.To, _now));
+            _finder.Receive(new MeshProbe(IsAnswer: false, CardOf(2), CardOf(1).Node, Nonce: 5), EndpointOf(2), _now);
+            _finder.Tick(_now);
+        }
+
+        Assert.InRange(questions, 5, 20);
+        Assert.Null(RouteTo(2).Endpoint);
+
+        _finder.Receive(new MeshProbe(IsAnswer: false, CardOf(2), CardOf(1).Node, Nonce: 6) { IsReady = true }, EndpointOf(2), _now);
+        Assert.Equal(EndpointOf(2), RouteTo(2).Endpoint);
+    }
+
+    [Fact]
     public void An_idle_round_among_500_nodes_keeps_the_routes_and_allocates_nothing_for_each_peer()
     {
         const int Rounds = 40;
