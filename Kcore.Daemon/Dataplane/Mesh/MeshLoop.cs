@@ -33,6 +33,8 @@ internal sealed partial class MeshLoop(
     TimeProvider time,
     ILogger logger) : HostUpkeep("the encrypted mesh", time, logger)
 {
+    private const int FewPeers = 4;
+
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The interval while this node needs no mesh.</summary>
@@ -47,8 +49,10 @@ internal sealed partial class MeshLoop(
 
     private static readonly TimeSpan _perPeer = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>The same for the mesh as the underlay, which every node has. Its probes notice a failed path without this read.</summary>
-    private static readonly TimeSpan _perPeerOfUnderlay = TimeSpan.FromMilliseconds(100);
+    /// <summary>
+    /// The same for the mesh as the underlay, for each peer after <see cref="FewPeers"/>. Its probes notice a failed path without this read.
+    /// </summary>
+    private static readonly TimeSpan _perPeerOfUnderlay = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The longest pause between two reads of the kernel's notifications.</summary>
     private static readonly TimeSpan _quietLook = TimeSpan.FromSeconds(1);
@@ -206,8 +210,9 @@ internal sealed partial class MeshLoop(
             _told[peer.Key] = peer;
         }
 
-        TimeSpan all = (mesh.IsUnderlay ? _perPeerOfUnderlay : _perPeer) * mesh.Peers.Length;
-        _fullAt = Now + (all > _peersLook ? all : _peersLook);
+        // Packets on a former path can undo a new endpoint, and the path finder must learn of that soon.
+        TimeSpan all = mesh.IsUnderlay ? _perPeerOfUnderlay * (mesh.Peers.Length - FewPeers) : _perPeer * mesh.Peers.Length;
+        _fullAt = Now + (change.IsEmpty && all > _peersLook ? all : _peersLook);
         _handshakes = Handshakes(seen);
         _endpoints.Clear();
         foreach (WireguardPeerInfo peer in seen.Peers)
