@@ -25,6 +25,9 @@ internal sealed class ProbeSeal(KeyRing ring) : IDisposable
     private readonly DerivedKeys _hiding = new(ring, "kcore-mesh-probe-text-v1");
     private readonly Aes _aes = Aes.Create();
 
+    /// <summary>OpenSSL needs longer to set up a key than to hash a probe.</summary>
+    private (byte[] Key, IncrementalHash Hash)? _hmac;
+
     /// <summary>Returns an empty array if the key was retired at this moment.</summary>
     public byte[] Seal(MeshProbe probe, uint keyId)
     {
@@ -81,8 +84,23 @@ internal sealed class ProbeSeal(KeyRing ring) : IDisposable
     public bool HasOtherKey(ReadOnlySpan<byte> datagram) =>
         datagram is [Mark, Version, _, _, _, _, ..] && ring.Find(BinaryPrimitives.ReadUInt32BigEndian(datagram[2..])) is null;
 
-    public void Dispose() => _aes.Dispose();
+    public void Dispose()
+    {
+        _aes.Dispose();
+        _hmac?.Hash.Dispose();
+    }
 
-    private static byte[] Tag(byte[] key, ReadOnlySpan<byte> header, ReadOnlySpan<byte> plaintext) =>
-        HMACSHA256.HashData(key, (ReadOnlySpan<byte>)[.. header, .. plaintext])[..TagSize];
+    private byte[] Tag(byte[] key, ReadOnlySpan<byte> header, ReadOnlySpan<byte> plaintext)
+    {
+        if (_hmac is null || _hmac.Value.Key != key)
+        {
+            _hmac?.Hash.Dispose();
+            _hmac = (key, IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, key));
+        }
+
+        IncrementalHash hash = _hmac.Value.Hash;
+        hash.AppendData(header);
+        hash.AppendData(plaintext);
+        return hash.GetHashAndReset()[..TagSize];
+    }
 }
