@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The CPU time of one idle cluster, before and after it changes to the mesh.
+# The CPU time of an idle cluster in a LAN, and of one in the mesh.
 declare work
 
 # All network namespaces share one table of neighbours, and the kernel drops packets when it is full (arp(7)).
@@ -60,26 +60,34 @@ measure_load() {
   record "idle-$1" "$sum"
 }
 
-# measure_idle NODES SECONDS
-measure_idle() {
-  local nodes=$1 seconds=$2 number
-  echo "CPU time of $nodes idle nodes together, ms per second"
+# form_cluster NODES on|off: the first node switches the mesh. All nodes at once would need more than the CPUs of one machine.
+form_cluster() {
+  local number
   add_host switch
   add_switch switch 10.77.255.254/16
-  for ((number = 1; number <= nodes; number++)); do
+  for ((number = 1; number <= $1; number++)); do
     plug "node$number" switch "10.77.$((number / 256)).$((number % 256))/16" 10.77.255.254
   done
 
   found_cluster node1
-  for ((number = 2; number <= nodes; number++)); do
+  ctl node1 set cluster --mesh "$2" &> "$work/switch.log" || fail "the change of the mesh failed: $(< "$work/switch.log")"
+  for ((number = 2; number <= $1; number++)); do
     start_kcored "node$number" --join 10.77.0.1 --found never
     # Too many starts at once would starve the members.
-    ((number % 10 != 0)) || await "$number members" has_members node1 "$number"
+    ((number % 5 != 0)) || await "$number members" has_members node1 "$number"
   done
+}
+
+# measure_idle NODES SECONDS
+measure_idle() {
+  local nodes=$1 seconds=$2
+  echo "CPU time of $nodes idle nodes together, ms per second"
 
   # The daemon makes a full pass every 30 s. WireGuard renews its sessions after 120 s, so the mesh needs the longer period.
+  form_cluster "$nodes" off
   measure_load LAN "$nodes" $((seconds < 30 ? seconds : 30))
-  ctl node1 set cluster --mesh on &> "$work/switch.log" || fail "the change to the mesh failed: $(< "$work/switch.log")"
+  remove_hosts
+  form_cluster "$nodes" on
   measure_load mesh "$nodes" "$seconds"
   pgrep -x wireguard-go > /dev/null || echo "  Warning: the kernel runs WireGuard, and its threads are not counted"
   goal "CPU time in the mesh, relative to the LAN" "$(calculate "$(median idle-mesh) / $(median idle-LAN)")" 'at most' 1.3
