@@ -30,6 +30,9 @@ public sealed partial class KcoreClient
     public Reply<EventReport> ListEvents(bool all = false, int? limit = null, string? vm = null, string? targetNode = null, bool brief = false) =>
         Get(Routes.RecentEvents.With("all", all).With("limit", limit).With("brief", brief).With("vm", vm).With("targetNode", targetNode), Json.EventReport);
 
+    public Reply<TimelineReport> GetTimeline(int? limit = null, string? vm = null, string? user = null) =>
+        Get(Routes.Timeline.With("limit", limit).With("vm", vm).With("user", user), Json.TimelineReport);
+
     public Reply<ImmutableArray<AlertSummary>> ListAlerts() => List(Routes.Alerts, Json.ImmutableArrayAlertSummary);
 
     public Reply<ChangeReceipt> CreateAlert(CreateAlertRequest request) => Post(Routes.Alerts, Body(request, Json.CreateAlertRequest));

@@ -43,6 +43,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(DoctorReport))]
 [JsonSerializable(typeof(EventInfo))]
 [JsonSerializable(typeof(EventReport))]
+[JsonSerializable(typeof(TimelineReport))]
 [JsonSerializable(typeof(ClusterKeys))]
 [JsonSerializable(typeof(RotateKeyRequest))]
 [JsonSerializable(typeof(JoinTokenReply))]

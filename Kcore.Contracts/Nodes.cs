@@ -23,6 +23,9 @@ public sealed record NodeSummary(
     /// <summary>True if the node only votes and takes no guests, otherwise null.</summary>
     public bool? Witness { get; init; }
 
+    /// <summary>The deadline of the node's return, while it is down for a reboot on request. Otherwise null.</summary>
+    public DateTimeOffset? RebootingUntil { get; init; }
+
     /// <summary>The name of the node's site, by default its subnet. Null for nodes that do not know sites.</summary>
     public string? Site { get; init; }
 

@@ -154,6 +154,7 @@ public static class Routes
     public const string Doctor = "/v1/doctor";
     public const string Events = "/v1/events";
     public const string RecentEvents = "/v1/events/recent";
+    public const string Timeline = "/v1/timeline";
     public const string ClusterKeys = "/v1/cluster/keys";
     public const string ClusterToken = "/v1/cluster/token";
     public const string ClusterInvitations = "/v1/cluster/invitations";

@@ -68,6 +68,9 @@ public sealed record MemberLine(string Name, string Id, string Address, string S
 
     /// <summary>True if the node only votes and takes no guests, otherwise null.</summary>
     public bool? Witness { get; init; }
+
+    /// <summary>The deadline of the node's return, while it is down for a reboot on request. Otherwise null.</summary>
+    public DateTimeOffset? RebootingUntil { get; init; }
 }
 
 /// <param name="Role">

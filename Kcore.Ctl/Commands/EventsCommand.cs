@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.CommandLine;
 using System.Globalization;
 using System.Text;
@@ -11,15 +12,32 @@ namespace Kcore.Ctl.Commands;
 
 internal static class EventsCommand
 {
+    private const int Limit = 1000;
+
     /// <param name="words">The words of the command, for its examples.</param>
     public static Command Build(Func<ParseResult, Session> open, string words = "kctl events")
     {
-        var since = new Option<string?>("--since") { Description = "only events of the last 5m, 2h or 3d, since a time such as 2026-01-31T08:00Z, or after the event with this number (sequence in -o json)", HelpName = "AGE" };
+        var since = new Option<string?>("--since")
+        {
+            Description = "only events of the last 5m, 2h or 3d, since today, yesterday, 2026-01-31 or 2026-01-31T08:00Z, "
+                + "or after the event with this number (sequence in -o json)",
+            HelpName = "AGE",
+        };
         var tail = new Option<int?>("--tail") { Description = "only the last events", HelpName = "COUNT" };
         var follow = new Option<bool>("--follow", "-f") { Description = "then print each new event, until Ctrl-C" };
         var all = new Option<bool>("--all-nodes") { Description = "also events of the other hosts, at most the last 1000 in all" };
+        var timeline = new Option<bool>("--timeline")
+        {
+            Description = "only what users did and what happened to VMs and nodes, in the whole cluster; -o wide unfolds incidents",
+        };
+        var vm = new Option<string?>("--vm") { Description = "the timeline of one VM; with --all-nodes, all its events", HelpName = "NAME" };
+        var user = new Option<string?>("--user") { Description = "the same for what one user did", HelpName = "NAME" };
         var command = new CommandWithExamples(
-            "events", "List events of this host and of the cluster as a whole. --all-nodes adds those of the other hosts.", words, $"{words} --tail 20 --follow", $"{words} --all-nodes --since 1d") { since, tail, follow, all };
+            "events",
+            "List events of this host and of the cluster as a whole. --all-nodes adds those of the other hosts.",
+            $"{words} --timeline --since yesterday",
+            $"{words} --tail 20 --follow",
+            $"{words} --all-nodes --since 1d") { since, tail, follow, all, timeline, vm, user };
         return command.Does(open, (parsed, session) =>
         {
             if (session.Format == OutputFormat.Name)
@@ -33,9 +51,15 @@ internal static class EventsCommand
 
             // While kctl follows the events, an age would soon be wrong.
             TimeText times = session.Times with { IsExact = endless || session.IsWide };
+            var choice = new Choice(first, parsed.GetValue(tail), NameIn(parsed, vm), NameIn(parsed, user), endless);
+            if (parsed.GetValue(timeline) || (!parsed.GetValue(all) && (choice.Vm ?? choice.User) is not null))
+            {
+                return WriteTimeline(session, times, choice);
+            }
+
             if (parsed.GetValue(all))
             {
-                return WriteAll(session, names, times, first, parsed.GetValue(tail), endless);
+                return WriteAll(session, names, times, choice);
             }
 
             if (parsed.GetValue(tail) is not null || (first is not null && !IsSequence(first)))
@@ -101,66 +125,122 @@ internal static class EventsCommand
         return last.ToString(CultureInfo.InvariantCulture);
     }
 
-    /// <summary>Writes the latest events of all nodes, ordered by time. To follow them, it asks for them again and again.</summary>
-    private static ExitCode WriteAll(Session session, NodeNames names, TimeText times, string? since, int? count, bool endless)
+    /// <summary>Writes the latest events of all nodes, ordered by time.</summary>
+    private static ExitCode WriteAll(Session session, NodeNames names, TimeText times, Choice choice)
     {
-        if (since is not null && IsSequence(since))
-        {
-            throw CommandFailure.Invalid(
-                "each node counts its own events, so --all-nodes needs an age or a time",
-                Remedy.Run("kctl events --all-nodes --since 1d"));
-        }
-
-        DateTimeOffset from = Begin(session, since, count);
-        HashSet<(string, long)> written = [];
+        DateTimeOffset from = BeginInCluster(session, choice, "--all-nodes");
+        HashSet<(DateTimeOffset, string, long)> written = [];
 
         // Scripts get every event. A follower gets the steps of a move, because they come before its end.
-        bool isBrief = session.IsText && !session.IsWide && !endless;
-        while (true)
+        bool isBrief = session.IsText && !session.IsWide && !choice.IsEndless;
+        return Poll(session, choice, count =>
         {
-            EventReport report = session.Client.ListEvents(all: true, limit: 1000, brief: isBrief).Value;
-            EventInfo[] found = [.. report.Events.OrEmpty().Where(e => e.Time >= from && written.Add((e.Reporter, e.Sequence)))];
+            EventReport report = session.Client.ListEvents(all: true, limit: Limit, vm: choice.Vm, brief: isBrief).Value;
+            EventInfo[] found =
+                [.. report.Events.OrEmpty().Where(e => e.Time >= from && IsBy(choice.User, e) && written.Add((e.Time, e.Reporter, e.Sequence)))];
             foreach (EventInfo e in found.TakeLast(count ?? found.Length))
             {
                 Write(session, names, times, Reply.From(e, Replies.Json.EventInfo));
             }
 
-            session.Out.Flush();
-            if (!endless)
-            {
-                foreach (string missing in report.Missing.OrEmpty())
-                {
-                    session.Surroundings.Error.WriteLine(Printable.Of(missing));
-                }
+            return report.Missing;
+        });
+    }
 
-                return report.Missing.OrEmpty().IsEmpty ? ExitCode.Done : ExitCode.Partial;
+    /// <summary>A follower gets an incident again when it has ended.</summary>
+    private static ExitCode WriteTimeline(Session session, TimeText times, Choice choice)
+    {
+        DateTimeOffset from = BeginInCluster(session, choice, "--timeline");
+        HashSet<(DateTimeOffset, string, long, DateTimeOffset?)> written = [];
+        return Poll(session, choice, count =>
+        {
+            TimelineReport report = session.Client.GetTimeline(Limit, choice.Vm, choice.User).Value;
+            TimelineEntry[] found = [.. report.Entries.OrEmpty().Where(IsDue)];
+            TimeText present = times with { Now = session.Surroundings.Time.GetUtcNow() };
+            foreach (TimelineEntry entry in found.TakeLast(count ?? found.Length))
+            {
+                Write(session, Reply.From(entry, Replies.Json.TimelineEntry).Json, TimelineText.Lines(entry, present, session.IsWide));
             }
 
-            count = null;
-            session.Surroundings.Pause(TimeSpan.FromSeconds(1));
+            return report.Missing;
+        });
+
+        bool IsDue(TimelineEntry entry)
+        {
+            EventInfo e = entry.Event;
+            DateTimeOffset last = entry.Incident is null ? e.Time : entry.Incident.EndedAt ?? DateTimeOffset.MaxValue;
+            return last >= from && written.Add((e.Time, e.Reporter, e.Sequence, entry.Incident?.EndedAt));
         }
     }
 
-    /// <summary>Returns the time of the oldest event to show.</summary>
-    private static DateTimeOffset Begin(Session session, string? since, int? count) =>
-        count < 0 ? throw CommandFailure.Invalid("--tail is the number of events to show", Remedy.Run("kctl events --tail 20"))
-        : since is null || IsSequence(since) ? DateTimeOffset.MinValue
-        : since.AsSpan().ContainsAny('-', ':') && DateTimeOffset.TryParse(since, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time) ? time
-        : session.Surroundings.Time.GetUtcNow() - Durations.Parse(since, TimeSpan.FromDays(3650));
+    /// <summary>Asks once, or again and again for a follower.</summary>
+    /// <param name="writeNew">Gets the largest number of lines, and returns the nodes that did not answer.</param>
+    private static ExitCode Poll(Session session, Choice choice, Func<int?, ImmutableArray<string>> writeNew)
+    {
+        ImmutableArray<string> missing = writeNew(choice.Count).OrEmpty();
+        session.Out.Flush();
+        while (choice.IsEndless)
+        {
+            session.Surroundings.Pause(TimeSpan.FromSeconds(1));
+            writeNew(null);
+            session.Out.Flush();
+        }
 
-    private static void Write(Session session, NodeNames names, TimeText times, Reply<EventInfo> line)
+        foreach (string line in missing)
+        {
+            session.Surroundings.Error.WriteLine(Printable.Of(line));
+        }
+
+        return missing.IsEmpty ? ExitCode.Done : ExitCode.Partial;
+    }
+
+    private static string? NameIn(ParseResult parsed, Option<string?> option)
+    {
+        string? name = parsed.GetValue(option)?.Trim();
+        return name is "" ? throw CommandFailure.Invalid($"{option.Name} needs a name", Remedy.Run("kctl events --timeline")) : name;
+    }
+
+    private static bool IsBy(string? user, EventInfo e) =>
+        user is null || e.Details?.GetValueOrDefault("user") == user || e.Details?.GetValueOrDefault("login") == user;
+
+    private static DateTimeOffset BeginInCluster(Session session, Choice choice, string option)
+    {
+        if (choice.Since is not null && IsSequence(choice.Since))
+        {
+            throw CommandFailure.Invalid(
+                $"each node counts its own events, so {option} needs an age or a time", Remedy.Run($"kctl events {option} --since 1d"));
+        }
+
+        return Begin(session, choice.Since, choice.Count);
+    }
+
+    /// <summary>Returns the time of the oldest event to show.</summary>
+    private static DateTimeOffset Begin(Session session, string? since, int? count)
+    {
+        if (count < 0)
+        {
+            throw CommandFailure.Invalid("--tail is the number of events to show", Remedy.Run("kctl events --tail 20"));
+        }
+
+        return since is null || IsSequence(since) ? DateTimeOffset.MinValue : PastTime.Parse(since, session.Surroundings.Time);
+    }
+
+    private static void Write(Session session, NodeNames names, TimeText times, Reply<EventInfo> line) =>
+        Write(session, line.Json, session.IsText ? [EventText.Line(names.In(line.Value), times, session.IsWide)] : []);
+
+    private static void Write(Session session, byte[] json, IEnumerable<string> text)
     {
         switch (session.Format)
         {
             case OutputFormat.Json:
-                using (JsonText.Parse(line.Json))
+                using (JsonText.Parse(json))
                 {
-                    session.Out.WriteLine(Printable.Json(Encoding.UTF8.GetString(line.Json)).Trim());
+                    session.Out.WriteLine(Printable.Json(Encoding.UTF8.GetString(json)).Trim());
                 }
 
                 break;
             case OutputFormat.Yaml:
-                using (JsonDocument document = JsonText.Parse(line.Json))
+                using (JsonDocument document = JsonText.Parse(json))
                 {
                     session.Out.WriteLine("---");
                     session.Out.Write(YamlText.Of(document.RootElement));
@@ -168,8 +248,14 @@ internal static class EventsCommand
 
                 break;
             default:
-                session.Out.WriteLine(EventText.Line(names.In(line.Value), times, session.IsWide));
+                foreach (string line in text)
+                {
+                    session.Out.WriteLine(line);
+                }
+
                 break;
         }
     }
+
+    private sealed record Choice(string? Since, int? Count, string? Vm, string? User, bool IsEndless);
 }

@@ -10,7 +10,7 @@ internal static class EventText
     public static string Line(EventInfo e, TimeText times, bool wide) => Printable.Of(
         $"{times.Of(e.Time),-4}  {e.Type,-16}  {e.Node ?? "-",-8}  {(wide ? $"{e.Network ?? "-",-12}  " : "")}{e.Message}{Actor(e.Details)}");
 
-    private static string Actor(ImmutableSortedDictionary<string, string>? details) => details?.GetValueOrDefault("user") is not { } user ? "" : string.Concat(
+    public static string Actor(ImmutableSortedDictionary<string, string>? details) => details?.GetValueOrDefault("user") is not { } user ? "" : string.Concat(
         " (by ",
         details.GetValueOrDefault("login") is { } login ? $"{login} as {user}" : user,
         $" on {details.GetValueOrDefault("userNode")}",

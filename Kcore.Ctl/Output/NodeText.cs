@@ -95,7 +95,11 @@ internal static class NodeText
     private static string LinkText(NodeLink? link) =>
         $"{link?.Link}: {link?.State}, {link?.Address} on {link?.Device}{(link?.Problem is { } problem ? $"; {problem}" : "")}";
 
-    private static string StatusOf(NodeSummary node) => node.Drained ? $"{node.Status},drained" : node.Status ?? "";
+    private static string StatusOf(NodeSummary node)
+    {
+        string status = node.RebootingUntil is null ? node.Status ?? "" : "rebooting";
+        return node.Drained ? $"{status},drained" : status;
+    }
 
     private static string RoleOf(NodeSummary node) => node.Witness == true ? $"{node.Role},witness" : node.Role ?? "";
 

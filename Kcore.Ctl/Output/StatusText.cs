@@ -54,7 +54,8 @@ internal static class StatusText
     }
 
     private static string StateOf(MemberLine member) =>
-        $"{member.Status}{(member.Witness == true ? ", witness" : "")}{(member.Drained == true ? ", in maintenance mode" : "")}";
+        (member.RebootingUntil is null ? member.Status : "rebooting")
+        + $"{(member.Witness == true ? ", witness" : "")}{(member.Drained == true ? ", in maintenance mode" : "")}";
 
     /// <summary>Two servers are a valid cluster, so the advice is no warning.</summary>
     private static string[] Advice(ImmutableArray<MemberLine> members) =>

@@ -2,6 +2,7 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Peers;
 using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Api.Timeline;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 
@@ -13,7 +14,8 @@ internal sealed partial class RequestJournal(ILogger logger)
     public async Task ServeAsync(HttpContext context, RequestDelegate serve)
     {
         // Anybody could fill the journal with requests that have no token.
-        if (ApiCaller.Of(context) is { IsAnonymous: true } || ReplicaEndpoints.IsRoutine(context.Request.Path))
+        PathString path = context.Request.Path;
+        if (ApiCaller.Of(context) is { IsAnonymous: true } || ReplicaEndpoints.IsRoutine(path) || TimelineEndpoints.IsRoutine(path))
         {
             await serve(context);
             return;

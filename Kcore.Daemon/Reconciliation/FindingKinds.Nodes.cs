@@ -25,6 +25,17 @@ internal static partial class FindingKinds
         Advice = "Wait. It returns, or becomes dead",
     });
 
+    public static readonly FindingKind NodeRebooting = Declare(new("members", "rebooting", Severity.Warning)
+    {
+        Title = "{peers} {is} rebooting",
+        Rank = 95,
+        ObjectType = "node",
+        Nature = FindingNature.Note,
+        Topic = FindingTopic.Nodes,
+        Meaning = "A node [reboots on request](events.md#planned-reboots). The findings that follow from this are notes, too",
+        Advice = "Wait. If the node is not back after ten minutes, it counts as dead",
+    });
+
     public static readonly FindingKind ConnectionCut = Declare(new("members", "cut", Severity.Failure)
     {
         Title = "no direct connection between {ends}",

@@ -14,6 +14,7 @@ using Kcore.Daemon.Api.Peers;
 using Kcore.Daemon.Api.Placement;
 using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Api.Timeline;
 using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
@@ -107,6 +108,7 @@ internal static class ApiRoom
             .AddSingleton<DrainTasks>()
             .AddEndpoints()
             .AddHostedService<SocketAccess>()
+            .AddHostedService(p => new RebootStop(p.GetRequiredService<RebootNotice>))
             .Configure<KestrelServerOptions>(kestrel =>
             {
                 ApiServer.ListenOn(options.Node.Socket, kestrel);
@@ -127,6 +129,11 @@ internal static class ApiRoom
         .AddSingleton<UsageMeter>()
         .AddSingleton<UsageReports>()
         .AddSingleton<EventReports>()
+        .AddSingleton<TimelineStore>()
+        .AddSingleton<TimelineReports>()
+        .AddSingleton<INodeEndpoints, TimelineEndpoints>()
+        .AddLoop<TimelineSender>((sender, token) => sender.RunAsync(token))
+        .AddLoop<IncidentLoop>((incidents, token) => incidents.RunAsync(token))
         .AddSingleton<UsageArchive>()
         .AddSingleton<CheckedClock>()
         .AddUpkeep<ClockCheck>()
@@ -175,6 +182,7 @@ internal static class ApiRoom
         .AddSingleton<IApiEndpoints, NicEndpoints>()
         .AddSingleton<IApiEndpoints, NodeEndpoints>()
         .AddSingleton(p => new OwnUnit(p.GetRequiredService<LocalNode>().Name, p.GetRequiredService<UnitCommands>()))
+        .AddSingleton<RebootNotice>()
         .AddSingleton<HostReboot>()
         .AddSingleton<IApiEndpoints, HostEndpoints>()
         .AddSingleton<IApiEndpoints, ClusterEndpoints>()
@@ -208,6 +216,12 @@ internal static class ApiRoom
 
     private static MetricsServer Collectors(IServiceProvider p, IPEndPoint listen) =>
         new(listen, () => p.GetRequiredService<NodeMetrics>().Page(), p.GetRequiredService<TimeProvider>(), p.GetRequiredService<ILogger>());
+
+    /// <summary>The host creates its steps before it starts the first loop, so this one gets its service later.</summary>
+    private sealed class RebootStop(Func<RebootNotice> notice) : HostStep
+    {
+        public override Task StoppingAsync(CancellationToken cancellationToken) => notice().StoppingAsync();
+    }
 
     /// <summary>Gives the group <c>kcore</c> access to the socket after the server has created it.</summary>
     private sealed class SocketAccess(NodeOptions options, ILogger logger) : HostStep

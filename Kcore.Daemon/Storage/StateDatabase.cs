@@ -160,6 +160,14 @@ internal sealed class StateDatabase : IDisposable
                 received REAL NOT NULL, sent REAL NOT NULL, dropped REAL NOT NULL, PRIMARY KEY (slot, guest)) WITHOUT ROWID
             """);
 
+        Execute(
+            """
+            CREATE TABLE IF NOT EXISTS timeline (
+                position INTEGER PRIMARY KEY AUTOINCREMENT, time INTEGER NOT NULL, reporter TEXT NOT NULL, sequence INTEGER NOT NULL,
+                is_own INTEGER NOT NULL, is_incident INTEGER NOT NULL, vm TEXT NOT NULL, user TEXT NOT NULL, login TEXT NOT NULL,
+                body BLOB NOT NULL, UNIQUE (time, reporter, sequence))
+            """);
+
         // Not a column of usage, because older versions insert their rows without naming the columns.
         Execute(
             """

@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Api.Drains;
 /// <summary>Reboots this host through maintenance mode, with the checks of <c>kctl cluster reboot</c>.</summary>
 internal sealed class HostReboot(
     LocalNode self, NodeIdentity identity, NodeOptions options, OwnUnit unit, DrainTasks drains, VmReports vms, TaskBoard tasks,
-    NextStart nextStart, EventLog events, IHostApplicationLifetime daemon, TimeProvider time)
+    NextStart nextStart, RebootNotice notice, EventLog events, IHostApplicationLifetime daemon, TimeProvider time)
 {
     /// <summary>The time that the cluster gets after the drain, for example to pass on the vote of this node.</summary>
     private static readonly TimeSpan ReadyTimeout = TimeSpan.FromMinutes(2);
@@ -103,6 +103,7 @@ internal sealed class HostReboot(
         _isHandedOver = false;
         try
         {
+            await notice.PublishAsync(isStopping: false);
             ImmutableArray<string> failures = await DrainAsync(task, caller, token);
             if (await LastingObstacleAsync(task, pinned, token) is { } obstacle)
             {
@@ -119,6 +120,7 @@ internal sealed class HostReboot(
             _isHandedOver = true;
             token.ThrowIfCancellationRequested();
             events.Add(EventTypes.NodeRebooting, $"node {self.Name} asks its host to reboot", self.Id.ToString());
+            await notice.PublishAsync(isStopping: true);
 
             // The shutdown can stop the daemon before systemctl has ended. That must not count as an interruption.
             await unit.RebootAsync(refills, CancellationToken.None);
@@ -126,6 +128,8 @@ internal sealed class HostReboot(
         catch (Exception e) when (e is RefusedException or OperationCanceledException
             && !daemon.ApplicationStopping.IsCancellationRequested)
         {
+            await notice.WithdrawAsync();
+
             // In maintenance mode, the node would hold no replicas until somebody notices.
             await (refills ? drains.DrainAsync(null, new DrainRequest { Undo = true, Move = true }, caller, daemon.ApplicationStopping)
                 : Task.CompletedTask);

@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Transfers.Programs;
+using Microsoft.Extensions.Hosting.Systemd;
 
 namespace Kcore.Daemon.Api.Drains;
 
@@ -36,6 +37,19 @@ internal sealed class OwnUnit(string node, UnitCommands commands)
 
             throw Errors.Precondition($"node {node} was not rebooted: {failure}");
         }
+    }
+
+    /// <summary>Returns false if systemd has not started this daemon, or does not answer in time.</summary>
+    public async Task<bool> IsHostRebootingAsync(TimeSpan limit)
+    {
+        if (!SystemdHelpers.IsSystemdService())
+        {
+            return false;
+        }
+
+        string[] arguments = ["list-jobs", "--no-legend", "reboot.target", "kexec.target", "soft-reboot.target"];
+        (string jobs, _) = await commands.AskAsync("systemctl", arguments, CancellationToken.None, limit);
+        return jobs.Contains(".target", StringComparison.Ordinal);
     }
 
     public async Task<NodeJournal> ReadJournalAsync(bool onlyWarnings, CancellationToken token)

@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Api.Timeline;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Storage.Events;
 using Microsoft.AspNetCore.Http;
@@ -14,7 +15,8 @@ using static Kcore.Daemon.Api.Requests.Declaration;
 namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes of events.</summary>
-internal sealed class EventEndpoints(TargetNode target, EventLog events, EventReports recent, IHostApplicationLifetime daemon) : IApiEndpoints
+internal sealed class EventEndpoints(
+    TargetNode target, EventLog events, EventReports recent, TimelineReports timeline, IHostApplicationLifetime daemon) : IApiEndpoints
 {
     private const int EventPage = 500;
 
@@ -25,6 +27,9 @@ internal sealed class EventEndpoints(TargetNode target, EventLog events, EventRe
         Get<EventReport>(Viewer, "/v1/events/recent?all!&brief!&limit&vm&targetNode", "listEvents",
             "Lists the latest events of a node or all nodes, oldest first. `limit` is 200 by default, and at most 1000.")
             .Answers(call => recent.ReportAsync(call.Http, call.Caller, call.Token)).Through(target.Named("these events")).Shows(Shown.Events),
+        Get<TimelineReport>(Viewer, "/v1/timeline?limit&vm&user", "getTimeline",
+            "Lists what users have done, and what has happened to VMs and nodes, oldest first. `limit` is as for events.")
+            .Answers(call => timeline.ReportAsync(TimelineReports.QueryOf(call.Http.Request.Query), call.Token)).Shows(Shown.Timeline),
     ];
 
     /// <summary>Sends one JSON object per line: the stored events, and with <c>follow=true</c> also new ones as they occur.</summary>

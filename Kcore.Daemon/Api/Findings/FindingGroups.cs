@@ -89,7 +89,7 @@ internal static class FindingGroups
 
     /// <summary>Empty if the title says it all.</summary>
     private static ImmutableArray<string> DetailsOf(FindingInfo[] same, string title) =>
-        same[0].Text == title || (LostNodes.IsLoss(same[0]) && same.Length <= FindingTitles.NamesMax)
+        same[0].Text == title || (same[0].Is(FindingKinds.NodeDead, FindingKinds.NodeSuspect) && same.Length <= FindingTitles.NamesMax)
             ? []
             : Limited([.. FindingTitles.DetailsOf(same)]);
 

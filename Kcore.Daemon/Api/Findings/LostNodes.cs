@@ -15,6 +15,7 @@ internal sealed record LostNode(Member Member, FindingInfo Finding, HashSet<stri
     public bool Explains(FindingInfo other) => other switch
     {
         _ when LostNodes.IsLoss(other) => false,
+        { Nature: not FindingInfos.Note } when Finding.Is(FindingKinds.NodeRebooting) => false,
         { Vms: [var vm] } when other.Is(FindingKinds.VmUnprotected, FindingKinds.VmStranded, FindingKinds.ReplicaUnusable) =>
             Vms.Contains(vm.Name),
         _ when other.Is(FindingKinds.FailedOver) => other.Object == Finding.Object,
@@ -30,12 +31,14 @@ internal static class LostNodes
 {
     private const int LinesMax = 20;
 
-    public static bool IsLoss(FindingInfo finding) => finding.Is(FindingKinds.NodeDead, FindingKinds.NodeSuspect);
+    public static bool IsLoss(FindingInfo finding) =>
+        finding.Is(FindingKinds.NodeDead, FindingKinds.NodeSuspect, FindingKinds.NodeRebooting);
 
     public static IEnumerable<LostNode> Of(ImmutableArray<FindingInfo> all, CatalogSnapshot now) =>
         from node in now.Members
-        where node.Status is MemberStatus.Suspect or MemberStatus.Dead
-        join loss in all.Where(IsLoss) on ClusterFindings.KeyOf(node) equals FindingInfos.KeyOf(loss).Key
+        join loss in all.Where(IsLoss) on node.Name equals FindingTitles.PeerOf(loss)
+        where loss.Is(FindingKinds.NodeRebooting)
+            || (node.Status is MemberStatus.Suspect or MemberStatus.Dead && ClusterFindings.KeyOf(node) == FindingInfos.KeyOf(loss).Key)
         let own = node.Status == MemberStatus.Dead ? now.View.Origins.GetValueOrDefault(node.Id)?.Vms ?? [] : []
         let replicas = now.View.Protections.Values.Where(row => row.Copy == node.Id)
         select new LostNode(node, loss, [.. own.Select(vm => vm.Fact.Name), .. replicas.Select(row => row.Name)]);
@@ -48,7 +51,7 @@ internal static class LostNodes
         foreach (LostNode lost in Of(all, now))
         {
             Member node = lost.Member;
-            AffectedVm[] own = node.Status == MemberStatus.Dead ? [.. fates.Value.Of(node.Id, hostAnswers(node.Id))] : [];
+            AffectedVm[] own = lost.Finding.Is(FindingKinds.NodeDead) ? [.. fates.Value.Of(node.Id, hostAnswers(node.Id))] : [];
             FindingInfo[] following = [.. causes.Where(lost.Explains)];
             causes.RemoveAll(following.Contains);
             causes[causes.FindIndex(f => FindingInfos.AreSame(f, lost.Finding))] = Combined(lost.Finding, own, following);

@@ -1,5 +1,9 @@
 using System.Collections.Immutable;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Findings;
 
@@ -7,12 +11,28 @@ namespace Kcore.Daemon.Api.Findings;
 /// The lasting problems of this node. Their order is that of the rooms that register the sources. A room may only use those before it, so causes come before
 /// their consequences.
 /// </summary>
-internal sealed class NodeFindings(IEnumerable<IFindingSource> sources)
+internal sealed class NodeFindings(IEnumerable<IFindingSource> sources, ICatalog catalog, TimeProvider time)
 {
     private const int TextsMax = 5;
 
+    private readonly Derived<CatalogView, NodeId[]> _rebooted =
+        new(view => [.. view.Origins.Where(origin => origin.Value.Others.OfType<RebootFact>().Any()).Select(origin => origin.Key)]);
+
     /// <summary>Each key occurs once.</summary>
-    public ImmutableArray<Finding> Current => [.. sources.SelectMany(s => s.Findings).GroupBy(f => f.Key, (_, same) => Merged([.. same]))];
+    public ImmutableArray<Finding> Current
+    {
+        get
+        {
+            IEnumerable<Finding> found = sources.SelectMany(s => s.Findings).GroupBy(f => f.Key, (_, same) => Merged([.. same]));
+            CatalogSnapshot now = catalog.Current.Current;
+            PlannedReboot[] reboots =
+            [
+                .. _rebooted.Of(now.View).Select(now.MemberOf).OfType<Member>()
+                    .Select(node => PlannedReboot.Of(node, now, time.GetUtcNow())).OfType<PlannedReboot>(),
+            ];
+            return [.. reboots is [] ? found : RebootFindings.Fold(found, reboots, now)];
+        }
+    }
 
     private static Finding Merged(Finding[] same) => same is [var only] ? only : same.MaxBy(f => f.Severity)! with
     {

@@ -3,18 +3,16 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Api.Timeline;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Storage.Events;
 using Microsoft.AspNetCore.Http;
-using Microsoft.Extensions.Primitives;
 
 namespace Kcore.Daemon.Api.Reports;
 
 /// <summary>Collects the latest events of this node, or of all nodes.</summary>
-internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurvey survey)
+internal sealed class EventReports(CatalogHub catalog, EventLog events, TimelineReports timeline, NodeSurvey survey)
 {
-    private const int UsualLimit = 200, LimitMax = 1000;
-
     /// <summary>Nodes that observe the same event record it within this time.</summary>
     private static readonly TimeSpan Spread = TimeSpan.FromMinutes(1);
 
@@ -27,14 +25,8 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public async Task<EventReport> ReportAsync(HttpContext context, ApiCaller? caller, CancellationToken token)
     {
-        IQueryCollection query = context.Request.Query;
-        int limit = UsualLimit;
-        if (!StringValues.IsNullOrEmpty(query["limit"]) && (!int.TryParse(query["limit"], NumberStyles.None, CultureInfo.InvariantCulture, out limit) || limit is 0 or > LimitMax))
-        {
-            throw Errors.Invalid($"limit is a number from 1 to {LimitMax}");
-        }
-
-        string? vm = query["vm"] is [{ Length: > 0 } name] ? name : null;
+        TimelineQuery query = TimelineReports.QueryOf(context.Request.Query);
+        (int limit, string? vm) = (query.Limit, query.Vm);
         var own = new EventReport([.. events.Last(limit, vm).AsEnumerable().Reverse()], []);
         if (!context.Flag("all"))
         {
@@ -42,9 +34,13 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
         }
 
         string path = string.Create(CultureInfo.InvariantCulture, $"{Routes.RecentEvents}?limit={limit}{(vm is null ? "" : $"&vm={Uri.EscapeDataString(vm)}")}");
+
+        // The timeline also has the events of nodes that are dead or gone.
+        Task<EventReport> kept = timeline.EventsAsync(query, token);
         ImmutableArray<NodeReply<EventReport>> replies = await survey.AskAsync(
             catalog.Current.Current.Surveyed, path, ApiJson.Default.EventReport, _ => Task.FromResult(own), caller, token);
-        EventInfo[] merged = [.. Merge(replies.SelectMany(r => r.Answer?.Events ?? []))];
+        IEnumerable<EventInfo> all = replies.SelectMany(r => r.Answer?.Events ?? []).Concat((await kept).Events.Where(query.Matches));
+        EventInfo[] merged = [.. Merge(all.DistinctBy(TimelineEvents.IdOf))];
         IEnumerable<EventInfo> shown = context.Flag("brief") ? WithoutSteps(merged) : merged;
         return new EventReport([.. shown.TakeLast(limit)], [.. replies.Select(r => r.Failure).OfType<string>()]);
     }

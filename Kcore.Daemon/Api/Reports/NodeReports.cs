@@ -20,7 +20,7 @@ namespace Kcore.Daemon.Api.Reports;
 /// <summary>Reports nodes for <c>kctl</c>, from the local catalog.</summary>
 internal sealed class NodeReports(
     LocalNode self, CatalogHub catalog, Published<Underlay> underlay, Published<HostObservations> hosts, PathObservationSets paths,
-    MeshReports mesh, MeshPathLoop meshPaths, NodeFindings findings)
+    MeshReports mesh, MeshPathLoop meshPaths, NodeFindings findings, TimeProvider time)
 {
     public ImmutableArray<NodeSummary> List()
     {
@@ -39,7 +39,10 @@ internal sealed class NodeReports(
         now.View.Nodes.TryGetValue(member.Id, out NodeFact? fact);
         bool isSelf = member.Id == self.Id;
         HostState host = hosts.Current.Of(member.Id);
-        RemovalAdvice? advice = member.Status == MemberStatus.Dead && host != HostState.Answers ? RemovalAdvice.ForDead(member.Id, now) : null;
+        bool isRebooting = PlannedReboot.Of(member, now, time.GetUtcNow()) is { Phase: RebootPhase.Down };
+        bool isLost = member.Status == MemberStatus.Dead && host != HostState.Answers && !isRebooting;
+        RemovalAdvice? advice = isLost ? RemovalAdvice.ForDead(member.Id, now) : null;
+        string[] warnings = isRebooting ? [] : [.. WarningsOf(member, host), .. PathWarnings(member)];
         MeshEndsFact? ends = MeshMembers.FactOf<MeshEndsFact>(member.Id, now.View);
         return new NodeDetail
         {
@@ -66,7 +69,7 @@ internal sealed class NodeReports(
             ],
             Warnings = isSelf
                 ? [.. findings.Current.Select(f => f.Text)]
-                : [.. WarningsOf(member, host), .. PathWarnings(member), .. advice is null ? Array.Empty<string>() : [advice.Text]],
+                : [.. warnings, .. advice is null ? Array.Empty<string>() : [advice.Text]],
             Next = advice?.Next?.Command,
         };
     }
@@ -115,7 +118,7 @@ internal sealed class NodeReports(
 
     private static Sites? ShownSites(CatalogSnapshot now) => now.AnyLacks(Feature.UnknownMembers) ? null : new Sites(now);
 
-    private static NodeSummary Summary(Member member, Sites? sites, Dictionary<NodeId, MeshPath> inMesh, CatalogSnapshot now)
+    private NodeSummary Summary(Member member, Sites? sites, Dictionary<NodeId, MeshPath> inMesh, CatalogSnapshot now)
     {
         now.View.Nodes.TryGetValue(member.Id, out NodeFact? fact);
         return new NodeSummary(
@@ -131,6 +134,7 @@ internal sealed class NodeReports(
             fact?.Level ?? 0)
         {
             Witness = fact is { IsWitness: true } ? true : null,
+            RebootingUntil = PlannedReboot.DeadlineOf(member, now, time.GetUtcNow()),
             Site = sites?.NameOf(member.Id),
             Links = LinkReports.OfNode(member.Id, now),
             HostAddress = fact is { IsInMesh: true } && !IPAddress.IsLoopback(fact.HostAddress) ? fact.HostAddress.ToString() : null,

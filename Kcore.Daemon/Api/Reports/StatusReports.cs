@@ -89,6 +89,7 @@ internal sealed class StatusReports(
         {
             Drained = member.Status != MemberStatus.Left && now.View.Nodes.GetValueOrDefault(member.Id) is { Drained: true } ? true : null,
             Witness = (member.Id == self.Id ? self.IsWitness : now.IsWitness(member.Id)) ? true : null,
+            RebootingUntil = PlannedReboot.DeadlineOf(member, now, time.GetUtcNow()),
         };
 
     private ConsensusStatus Consensus(CatalogSnapshot now)

@@ -29,6 +29,17 @@ internal static class Shown
 
     public static AnswerFilter Events => Edit((sight, report) => Keep(sight, report["events"], VmOfEvent));
 
+    /// <summary>An incident can name the VMs of others, so its events take its place.</summary>
+    public static AnswerFilter Timeline => Edit((sight, report) =>
+    {
+        IEnumerable<JsonNode> entries =
+            from entry in Items(report["entries"])
+            from item in Items(entry["incident"]?["events"]).Prepend(entry["event"]!)
+            where sight.Account.Covers(VmOfEvent(item))
+            select new JsonObject { ["event"] = item.DeepClone() };
+        report["entries"] = new JsonArray([.. entries]);
+    });
+
     public static AnswerFilter Tasks =>
         Edit((sight, report) => Keep(sight, report["tasks"], task => Sight.IsVmTask((string?)task["kind"]) ? (string?)task["subject"] : null));
 

@@ -36,6 +36,7 @@ internal static partial class FactCodec
         new FactType<AdvertisedFact>(FactKind.Advertised, _ => FactKeys.Advertised, Advertised),
         new FactType<MeshEndsFact>(FactKind.MeshEnds, _ => FactKeys.MeshEnds, MeshEnds),
         new FactType<MeshTestFact>(FactKind.MeshTest, _ => FactKeys.MeshTest, MeshTest),
+        new FactType<RebootFact>(FactKind.Reboot, _ => FactKeys.Reboot, Reboot),
         new FactType<ImageFact>(FactKind.Image, f => FactKeys.Image(f.Name), Image),
         new FactType<PoolFact>(FactKind.Pool, f => FactKeys.Pool(f.Network), Pool),
         new FactType<LeaseFact>(FactKind.Lease, f => FactKeys.Lease(f.AttachmentId), Lease),
@@ -255,6 +256,9 @@ internal static partial class FactCodec
 
     private static StepFact Step(ref MapFields f, StepFact? v) => new(
         f.Id(1, v?.Vm), (StepReason)f.Number(2, (ulong?)v?.Reason, byte.MaxValue), Time(ref f, 3, v?.At) ?? DateTimeOffset.UnixEpoch);
+
+    private static RebootFact Reboot(ref MapFields f, RebootFact? v) => new(
+        (uint)f.Number(1, v?.Epoch, uint.MaxValue), Time(ref f, 2, v?.Until) ?? DateTimeOffset.UnixEpoch, f.OptionalFlag(3, v?.IsStopping));
 
     private static BackupFact Backup(ref MapFields f, BackupFact? v) => new(f.Text(1, v?.Schedule), f.Text(2, v?.Vm), f.Text(3, v?.Node))
     {

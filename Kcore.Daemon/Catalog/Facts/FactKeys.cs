@@ -16,6 +16,7 @@ internal static class FactKeys
     public const string Advertised = "hv";
     public const string MeshEnds = "he";
     public const string MeshTest = "ht";
+    public const string Reboot = "hr";
 
     public static string Participation(NetworkUid network) => "p" + Hex(network.Value);
 

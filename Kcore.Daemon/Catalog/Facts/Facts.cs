@@ -39,6 +39,7 @@ internal enum FactKind : ushort
     Advertised = 54,
     MeshEnds = 55,
     MeshTest = 56,
+    Reboot = 57,
 
     /// <summary>The cluster keys that a node holds: <see cref="Cluster.Trust.KeyHolding"/>. The catalog ignores this kind.</summary>
     Keys = Cluster.Trust.KeyHolding.Kind,

@@ -272,6 +272,11 @@ internal static class EventTypes
         Topic.Findings,
         "A [finding](findings.md) of this node has lasted 20 s. `details` has its `check`, `kind` and `object`");
     public static readonly EventType ProblemSolved = new(Topic.Findings, "A finding has been gone for 20 s");
+    public static readonly EventType IncidentBegan = new(
+        Topic.Findings,
+        "A failure on any node has lasted 15 s, or a reboot begins. One node records it for [the timeline](#the-timeline)");
+    public static readonly EventType IncidentChanged = new(Topic.Findings, "An incident has further consequences");
+    public static readonly EventType IncidentEnded = new(Topic.Findings, "The cause of an incident has been gone for 15 s");
 
     private static class Topic
     {

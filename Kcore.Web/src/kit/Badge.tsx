@@ -32,7 +32,8 @@ export const Badge = ({ tone, icon, children }: { tone: Tone; icon?: LucideIcon;
 /** The state of a VM, a network, a NIC, a disk, a task or a check. */
 export const State = ({ of }: { of: string }) => <Badge tone={toneOf(of)} icon={of === "Moving" ? ArrowRightLeft : undefined}>{wordOf(of)}</Badge>;
 
-export function NodeState({ of }: { of: Pick<Node, "status" | "drained"> }) {
+export function NodeState({ of }: { of: Pick<Node, "status" | "drained" | "rebootingUntil"> }) {
+  if (of.rebootingUntil) return <Badge tone="busy">Rebooting</Badge>;
   if (of.status === "alive") return of.drained ? <Badge tone="warn" icon={Wrench}>Maintenance mode</Badge> : <Badge tone="good">Online</Badge>;
   return of.status === "dead" ? <Badge tone="bad">Down</Badge> : <State of={of.status} />;
 }

@@ -30,9 +30,12 @@ export function parseSize(text: string) {
   return number ? Math.round(Number(number.replace(",", ".")) * 1024 ** (1 + "KMGT".indexOf(unit?.toUpperCase() ?? "G"))) : undefined;
 }
 
-/** The time since a moment, such as "6 min" or "12 days". */
-export function age(time: string | Date) {
-  const seconds = Math.max(0, (Date.now() - new Date(time).getTime()) / 1000);
+/** The time since a moment. */
+export const age = (time: string | Date) => duration(Date.now() - new Date(time).getTime());
+
+/** A text such as "6 min" or "12 days". */
+export function duration(milliseconds: number) {
+  const seconds = Math.max(0, milliseconds / 1000);
   return seconds < 120 ? `${Math.floor(seconds)} s`
     : seconds < 7200 ? `${Math.floor(seconds / 60)} min`
       : seconds < 172_800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86_400)} days`;

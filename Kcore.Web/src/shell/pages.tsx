@@ -4,6 +4,7 @@ import { Activity, Archive, Box, HardDrive, LayoutGrid, Network as NetworkIcon, 
 import type { ComponentType } from "preact";
 import { Events } from "../views/activity/Events";
 import { Tasks } from "../views/activity/Tasks";
+import { Timeline } from "../views/activity/Timeline";
 import { Backups } from "../views/backups/Backups";
 import { SerialConsole } from "../views/consoles/SerialConsole";
 import { VncConsole } from "../views/consoles/VncConsole";
@@ -46,6 +47,7 @@ export const PAGES: Record<string, Page | undefined> = {
   nodes: { list: Nodes, one: Node },
   map: { list: NodeMap },
   doctor: { list: Doctor },
+  timeline: { list: Timeline },
   tasks: { list: Tasks },
   events: { list: Events },
   users: { list: Users },

@@ -22,7 +22,10 @@ export const sections = {
   storage: { title: "Storage", tabs: [{ page: "images", title: "Images" }, { page: "disks", title: "Disks" }] },
   backups: { title: "Backups", tabs: [{ page: "backups", title: "Backups" }] },
   nodes: { title: "Nodes", tabs: [{ page: "nodes", title: "Nodes" }, { page: "map", title: "Map" }, { page: "doctor", title: "Doctor" }] },
-  activity: { title: "Activity", tabs: [{ page: "tasks", title: "Tasks" }, { page: "events", title: "Events" }] },
+  activity: {
+    title: "Activity",
+    tabs: [{ page: "timeline", title: "Timeline" }, { page: "tasks", title: "Tasks" }, { page: "events", title: "Events" }],
+  },
   settings: {
     title: "Settings",
     tabs: [

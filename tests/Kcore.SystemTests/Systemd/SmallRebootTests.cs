@@ -42,6 +42,14 @@ public sealed class SmallRebootTests(ITestOutputHelper output)
 
         await RebootAsync(lan.Hosts[2], "node reboot h3");
         await RebootAsync(lan.Hosts[0], "node reboot h1");
+        await SeenAsync(lan.Hosts[1], "events --timeline", @"node h1 is rebooting \[planned");
+
+        // A reboot without kctl is planned, too.
+        await lan.Hosts[2].TryAsync(["systemctl", "reboot"], Patience);
+        await lan.Hosts[2].EndedAsync(Patience);
+        await SeenAsync(lan.Hosts[1], "get nodes", "h3 .*rebooting");
+        (await KctlAsync(lan.Hosts[1], "status")).OrThrow();
+        await lan.Hosts[2].PowerOnAsync(Patience);
         await SeenAsync(lan.Hosts[0], "get vms", "Running.*h1|h1.*Running");
         await SeenAsync(lan.Hosts[0], "get nodes", "voter,witness");
     }

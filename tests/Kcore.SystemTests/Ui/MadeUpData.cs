@@ -37,6 +37,7 @@ internal static class MadeUpData
 
         cluster.Answer(Routes.Tasks, """{"tasks":[],"missing":[]}""");
         cluster.Answer(Routes.RecentEvents, """{"events":[],"missing":[]}""");
+        cluster.Answer(Routes.Timeline, """{"entries":[],"missing":[]}""");
         cluster.Answer(Routes.Disks, """{"disks":[],"missing":[]}""");
         cluster.Answer(Routes.Devices, """{"devices":[],"missing":[]}""");
         cluster.Answer(Routes.UsageHistory, """{"node":"node-a","intervalSeconds":15,"points":[]}""");
@@ -282,6 +283,24 @@ internal static class MadeUpData
             new { Name = $"backup-{day}", Time = Ago(9 + (24 * day)), Bytes = GiB / 4, Disks = (string[])["disk0"] }));
     }
 
+    private static void Timeline(MadeUpCluster cluster)
+    {
+        var incident = new
+        {
+            Planned = false, EndedAt = Ago(2.49), Objects = (string[])["node/node-b", "vm/web-01"],
+            Consequences = (string[])["VM git is not protected"], Events = (object[])[EventOf(2.9, "VM web-01 has failed over", new { })],
+        };
+        object change = EventOf(1, "VM web-01 has 4 vCPUs", new { Vm = "web-01", User = "maria", UserNode = "node-a" });
+        cluster.Answer(Routes.Timeline, new
+        {
+            Missing = _none,
+            Entries = (object[])[new { Event = EventOf(3, "node node-b is dead", new { }), Incident = incident }, new { Event = change }],
+        });
+
+        static object EventOf(double hoursAgo, string message, object details) =>
+            new { Sequence = 1, Time = Ago(hoursAgo), Type = "Any", Reporter = "node-a", Message = message, Details = details };
+    }
+
     private static void Activity(MadeUpCluster cluster)
     {
         cluster.Answer(Routes.UsageHistory, History(null, 16, 64));
@@ -310,6 +329,7 @@ internal static class MadeUpData
                 Details = i < 2 ? new object() : new { User = "root", UserNode = "node-a", Via = "page" },
             }),
         });
+        Timeline(cluster);
         cluster.Answer(Routes.Alerts, """[{"name":"ops","to":"https://chat.example.org/…","format":"slack","sender":"node-a","open":0,"waiting":0}]""");
         cluster.Answer(Routes.Logins, """[{"id":"3f0c9a52e1f0","user":"maria","method":"password","isCurrent":false}]""");
         cluster.Answer(Routes.Users, """[{"name":"maria","role":"admin","hasPassword":true},{"name":"tom","role":"operator","vms":["web-*"]}]""");

@@ -238,6 +238,10 @@ public sealed class PageTests : PageTest
         await Page.SeesAsync("VM web-01 runs node-a root on node-a, web UI", "tbody");
         await Page.SeesAsync("Solved: no quorum", "tbody");
         await Page.SeesAsync("no quorum (solved)", "tbody");
+        await Page.GoAsync("timeline");
+        await Page.SeesAsync("Node node-b is dead Ended after 30 min 2 consequences", "tbody");
+        Page.Run("document.querySelector('.timeline-incident summary').click()");
+        await Page.SeesAsync("VM web-01 has failed over", "details[open]");
     }
 
     [SkippableFact]

@@ -25,7 +25,7 @@ const keyOf = (event: Event) => `${event.reporter}/${event.sequence}`;
 const placeOf = (event: Event) => nodes.value.find(node => node.id === event.node)?.name ?? event.reporter;
 
 /** Who has caused an event, in the words of `kctl events`. */
-const actorOf = ({ details: { user, login, userNode, via } }: Event) =>
+export const actorOf = ({ details: { user, login, userNode, via } }: Event) =>
   user && `${login ? `${login} as ` : ""}${user}${userNode ? ` on ${userNode}` : ""}${via === "page" ? ", web UI" : ""}`;
 
 /** Identifies the finding of an event. Older nodes record no kind, but the same message for a problem and its end. */

@@ -55,8 +55,9 @@ function useGuests(network: string) {
 }
 
 function Box({ node, guests, place, look }: { node: Node; guests: Guest[]; place: Place | undefined; look: string }) {
-  const isAlive = node.status === "alive", isDrained = isAlive && node.drained, tone = isDrained ? "warn" : toneOf(node.status);
-  const state = isDrained ? "Maintenance mode" : isAlive ? "Online" : node.status === "dead" ? "Down" : wordOf(node.status);
+  const word = node.rebootingUntil ? "rebooting" : node.status;
+  const isAlive = word === "alive", isDrained = isAlive && node.drained, tone = isDrained ? "warn" : toneOf(word);
+  const state = isDrained ? "Maintenance mode" : isAlive ? "Online" : word === "dead" ? "Down" : wordOf(word);
   const content = node.witness ? "Witness" : count(guests.length, "guest"), label = `${node.name}: ${state}, ${content}`;
   const shown = look === "boxes" ? guests.sort((a, b) => Number(toneOf(b.state) === "bad") - Number(toneOf(a.state) === "bad")).slice(0, GUESTS_MAX) : [];
   return (
