@@ -45,6 +45,8 @@ public sealed partial class KcoreClient
 
     public Reply<VmPing> PingVm(string vm) => Get(Paths.Vm(vm) + Routes.Ping, Json.VmPing);
 
+    public Reply<VmDiagnosis> DiagnoseVm(string vm) => Get(Paths.Vm(vm) + Routes.VmDoctor, Json.VmDiagnosis);
+
     public Reply<NicInfo> AttachVmNic(string vm, VmNicRequest request) => Post(Paths.Vm(vm) + Routes.VmNics, Body(request, Json.VmNicRequest), Json.NicInfo);
 
     public Reply<NicInfo> DetachVmNic(string vm, string nic) => Delete(Paths.VmNic(vm, nic), Json.NicInfo);

@@ -72,6 +72,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(VmDetail))]
 [JsonSerializable(typeof(VmReceipt))]
 [JsonSerializable(typeof(VmPing))]
+[JsonSerializable(typeof(VmDiagnosis))]
 [JsonSerializable(typeof(VmProgress))]
 [JsonSerializable(typeof(SnapshotReport))]
 [JsonSerializable(typeof(SnapshotRequest))]

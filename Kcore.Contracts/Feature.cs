@@ -108,6 +108,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature AddressChanges = new(Unreleased, "cannot change the address of a VM");
     public static readonly Feature RootMarks = new(Unreleased, "does not recognise a directory that two nodes share");
     public static readonly Feature Mesh = new(Unreleased, "cannot reach other nodes through the mesh");
+    public static readonly Feature VmDoctor = new(Unreleased, "has no doctor for VMs");
     public static readonly Feature Timeline = new(Unreleased, "does not keep the timeline");
     public static readonly Feature FailoverCauses = new(Unreleased, "accepts no automatic failover from an unreadable or missing disk");
 

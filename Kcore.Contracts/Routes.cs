@@ -55,6 +55,7 @@ public static class Routes
 
     /// <inheritdoc cref="Start"/>
     public const string Ping = "/ping";
+    public const string VmDoctor = "/doctor";
 
     /// <inheritdoc cref="Start"/>
     public const string Console = "/console";

@@ -16,6 +16,9 @@ public sealed record NodeUsage(
     /// <summary>The other nodes to which tunnel packets of this node do not pass, or only small ones.</summary>
     public ImmutableArray<PathProblem> Paths { get; init; } = [];
 
+    /// <summary>The storages that have a disk of a running VM, by name. Null from older nodes.</summary>
+    public ImmutableArray<StorageUsage>? Storages { get; init; }
+
     /// <summary>Null without the mesh.</summary>
     public MeshPathReport? Mesh { get; init; }
 
@@ -24,6 +27,24 @@ public sealed record NodeUsage(
     /// <see cref="MemoryBytes"/> minus <see cref="UsedMemoryBytes"/>. Only in the report of all nodes, and null from older nodes.
     /// </summary>
     public long? VmMemoryBytes { get; init; }
+}
+
+/// <summary>The requests of guests to some disks. Those of backups, replicas and other programs do not count.</summary>
+/// <param name="Read">Bytes per second.</param>
+/// <param name="Written">Bytes per second.</param>
+/// <param name="Operations">Reads, writes and flushes per second.</param>
+/// <param name="Queue">The average number of requests in progress.</param>
+public sealed record DiskLoad(double Read, double Written, double Operations, double Queue)
+{
+    /// <summary>The average duration of a request. Null without requests.</summary>
+    public double? LatencySeconds => Operations > 0 ? Queue / Operations : null;
+}
+
+/// <summary>The load of all disks of VMs in one storage of a node.</summary>
+public sealed record StorageUsage(string Name, DiskLoad Load)
+{
+    /// <summary>Stands for the directory of the VMs.</summary>
+    public const string Default = "default";
 }
 
 /// <param name="To">Name of the other node.</param>
@@ -49,4 +70,10 @@ public sealed record GuestUsage(string Name, double? Cpu, long? MemoryBytes, dou
 
     /// <summary>Memory that is in use according to the guest, without its caches. Null if the guest does not report it, and from older nodes.</summary>
     public long? GuestMemoryBytes { get; init; }
+
+    /// <summary>The load of all its disks. Null unless QEMU runs the guest, and from older nodes.</summary>
+    public DiskLoad? Disk { get; init; }
+
+    /// <summary>vCPUs that wait for a CPU of the host: 0.5 means one for half of the time. Null as <see cref="Disk"/>.</summary>
+    public double? CpuWait { get; init; }
 }

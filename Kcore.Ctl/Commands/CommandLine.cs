@@ -142,7 +142,7 @@ internal static class CommandLine
         root.Add(ClusterCommands.BuildDiscover(Open));
         root.Add(NodeViews.BuildStatus(Open));
         root.Add(AcknowledgeCommand.Build(Open));
-        root.Add(NodeViews.BuildDoctor(Open));
+        root.Add(DoctorCommand.Build(Open));
         root.Add(NodeViews.BuildPlan(Open));
         root.Add(TopCommand.Build(Open));
         root.Add(UiCommand.Build(parsed => Client(globals, parsed, surroundings), surroundings));

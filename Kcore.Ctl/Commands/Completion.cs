@@ -32,7 +32,8 @@ internal static class Completion
         KeyValuePair.Create("--sort", VmSelection.SortNames),
         KeyValuePair.Create("--for", "running stopped failed ready alive deleted"),
         KeyValuePair.Create("SHELL", "bash zsh fish"),
-        KeyValuePair.Create("KIND", "guests nodes"),
+        KeyValuePair.Create("KIND", "guests nodes disks storages"),
+        KeyValuePair.Create("SUBJECT", "vm"),
         KeyValuePair.Create("HOW", "none wireguard"),
     ]);
 

@@ -30,7 +30,7 @@ internal static class EventsCommand
         {
             Description = "only what users did and what happened to VMs and nodes, in the whole cluster; -o wide unfolds incidents",
         };
-        var vm = new Option<string?>("--vm") { Description = "the timeline of one VM; with --all-nodes, all its events", HelpName = "NAME" };
+        var vm = new Option<string?>("--vm") { Description = "the timeline of a VM; with --all-nodes, all its events", HelpName = "NAME" };
         var user = new Option<string?>("--user") { Description = "the same for what one user did", HelpName = "NAME" };
         var command = new CommandWithExamples(
             "events",
@@ -128,7 +128,7 @@ internal static class EventsCommand
     /// <summary>Writes the latest events of all nodes, ordered by time.</summary>
     private static ExitCode WriteAll(Session session, NodeNames names, TimeText times, Choice choice)
     {
-        DateTimeOffset from = BeginInCluster(session, choice, "--all-nodes");
+        DateTimeOffset from = BeginInCluster(session, choice, Remedy.Run("kctl events --all-nodes --since 1d"));
         HashSet<(DateTimeOffset, string, long)> written = [];
 
         // Scripts get every event. A follower gets the steps of a move, because they come before its end.
@@ -136,8 +136,8 @@ internal static class EventsCommand
         return Poll(session, choice, count =>
         {
             EventReport report = session.Client.ListEvents(all: true, limit: Limit, vm: choice.Vm, brief: isBrief).Value;
-            EventInfo[] found =
-                [.. report.Events.OrEmpty().Where(e => e.Time >= from && IsBy(choice.User, e) && written.Add((e.Time, e.Reporter, e.Sequence)))];
+            IEnumerable<EventInfo> chosen = report.Events.OrEmpty().Where(e => e.Time >= from && IsBy(choice.User, e));
+            EventInfo[] found = [.. chosen.Where(e => written.Add((e.Time, e.Reporter, e.Sequence)))];
             foreach (EventInfo e in found.TakeLast(count ?? found.Length))
             {
                 Write(session, names, times, Reply.From(e, Replies.Json.EventInfo));
@@ -150,7 +150,7 @@ internal static class EventsCommand
     /// <summary>A follower gets an incident again when it has ended.</summary>
     private static ExitCode WriteTimeline(Session session, TimeText times, Choice choice)
     {
-        DateTimeOffset from = BeginInCluster(session, choice, "--timeline");
+        DateTimeOffset from = BeginInCluster(session, choice, Remedy.Run("kctl events --timeline --since 1d"));
         HashSet<(DateTimeOffset, string, long, DateTimeOffset?)> written = [];
         return Poll(session, choice, count =>
         {
@@ -203,12 +203,11 @@ internal static class EventsCommand
     private static bool IsBy(string? user, EventInfo e) =>
         user is null || e.Details?.GetValueOrDefault("user") == user || e.Details?.GetValueOrDefault("login") == user;
 
-    private static DateTimeOffset BeginInCluster(Session session, Choice choice, string option)
+    private static DateTimeOffset BeginInCluster(Session session, Choice choice, Remedy withAge)
     {
         if (choice.Since is not null && IsSequence(choice.Since))
         {
-            throw CommandFailure.Invalid(
-                $"each node counts its own events, so {option} needs an age or a time", Remedy.Run($"kctl events {option} --since 1d"));
+            throw CommandFailure.Invalid("each node counts its own events, so those of all nodes need an age or a time", withAge);
         }
 
         return Begin(session, choice.Since, choice.Count);

@@ -40,21 +40,6 @@ internal static class NodeViews
         });
     }
 
-    public static Command BuildDoctor(Func<ParseResult, Session> open)
-    {
-        var command = new CommandWithExamples(
-            "doctor",
-            "Find problems of this node and suggest solutions. Exit code 9: a check failed.",
-            "kctl doctor");
-        return command.Does(open, (_, session) =>
-        {
-            Reply<DoctorReport> body = session.Client.GetDoctor();
-            DoctorReport report = body.Value;
-            session.Print(body, DoctorText.Write, name: null);
-            return report.Healthy ? ExitCode.Done : ExitCode.Degraded;
-        });
-    }
-
     public static Command BuildVersion(Func<ParseResult, Session> open)
     {
         var command = new CommandWithExamples("version", "Show the versions of kctl and kcored.", "kctl version");

@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace Kcore.Ctl.Commands;
 
-/// <summary>Parses an age, a date or a time. <c>today</c> and <c>yesterday</c> begin at local midnight. Dates without a zone are UTC.</summary>
+/// <summary>
+/// Parses an age, a date or a time. <c>today</c> and <c>yesterday</c> begin at local midnight. Dates without a zone are UTC.
+/// </summary>
 internal static class PastTime
 {
     public static DateTimeOffset Parse(string text, TimeProvider time)

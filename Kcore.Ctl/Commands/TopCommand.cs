@@ -10,18 +10,25 @@ internal static class TopCommand
 {
     public static Command Build(Func<ParseResult, Session> open)
     {
-        Argument<string?> kind = new("KIND") { Arity = ArgumentArity.ZeroOrOne, Description = "guests (default) or nodes" };
+        Argument<string?> kind = new("KIND")
+        {
+            Arity = ArgumentArity.ZeroOrOne,
+            Description = "guests (default), nodes, storages, or disks: the load of the disks of each VM, and its wait for a CPU",
+        };
         var command = new CommandWithExamples(
             "top",
             "Show how much guests or nodes use: CPUs (100% means that all are busy), memory, traffic, and dropped packets.",
-            "kctl top",
             "kctl top --watch",
+            "kctl top disks",
             "kctl top nodes") { kind, Watching.Option };
         command.SetAction(parsed => parsed.GetValue(kind)?.Trim().ToLowerInvariant() switch
         {
             null or "" or "guest" or "guests" or "vm" or "vms" => Run(open(parsed), UsageText.WriteGuests),
             "node" or "nodes" or "no" or "host" or "hosts" => Run(open(parsed), UsageText.WriteNodes),
-            var other => throw CommandFailure.Invalid($"kctl top shows guests or nodes, not '{other}'", Remedy.ShowNodeUsage),
+            "disk" or "disks" or "io" => Run(open(parsed), UsageText.WriteDisks),
+            "storage" or "storages" => Run(open(parsed), UsageText.WriteStorages),
+            var other =>
+                throw CommandFailure.Invalid($"kctl top shows guests, nodes, disks or storages, not '{other}'", Remedy.ShowNodeUsage),
         });
         return command;
     }

@@ -24,4 +24,20 @@ internal static class DoctorText
             }
         }
     }
+
+    public static void Write(TextWriter output, VmDiagnosis diagnosis)
+    {
+        foreach (VmCheck check in diagnosis.Checks.OrEmpty())
+        {
+            string result = Printable.Of(check.Result), padding = new(' ', Math.Max(0, VmCheck.Warning.Length - result.Length));
+            output.WriteLine($"{Printable.Of(check.Name),-7}  {Highlight.Problem(output, result)}{padding}  {Printable.Of(check.Text)}");
+        }
+
+        output.WriteLine();
+        output.WriteLine(Printable.Of($"Verdict: {diagnosis.Verdict.Text}"));
+        if (diagnosis.Verdict.Action is not null)
+        {
+            output.WriteLine(Printable.Of($"Next: {diagnosis.Verdict.Action}"));
+        }
+    }
 }

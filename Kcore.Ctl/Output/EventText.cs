@@ -10,11 +10,17 @@ internal static class EventText
     public static string Line(EventInfo e, TimeText times, bool wide) => Printable.Of(
         $"{times.Of(e.Time),-4}  {e.Type,-16}  {e.Node ?? "-",-8}  {(wide ? $"{e.Network ?? "-",-12}  " : "")}{e.Message}{Actor(e.Details)}");
 
-    public static string Actor(ImmutableSortedDictionary<string, string>? details) => details?.GetValueOrDefault("user") is not { } user ? "" : string.Concat(
-        " (by ",
-        details.GetValueOrDefault("login") is { } login ? $"{login} as {user}" : user,
-        $" on {details.GetValueOrDefault("userNode")}",
-        details.GetValueOrDefault("via") == "page" ? ", web UI)" : ")");
+    public static string Actor(ImmutableSortedDictionary<string, string>? details)
+    {
+        string? user = details?.GetValueOrDefault("user"), login = details?.GetValueOrDefault("login");
+        if (details is null || user is null)
+        {
+            return "";
+        }
+
+        string via = details.GetValueOrDefault("via") == "page" ? ", web UI" : "";
+        return $" (by {(login is null ? user : $"{login} as {user}")} on {details.GetValueOrDefault("userNode")}{via})";
+    }
 
     /// <summary>Formats a time as UTC with microseconds, so that event lines of several hosts can be sorted as text.</summary>
     public static string Time(DateTimeOffset time) =>

@@ -8,7 +8,13 @@ namespace Kcore.Ctl.Output;
 internal static class UsageText
 {
     private static readonly ImmutableArray<Column> _guestColumns =
-        [new("NAME"), new("NODE"), new("CPU", Right: true), new("MEMORY", Right: true), new("RECEIVED", Right: true), new("SENT", Right: true), new("DROPPED", Right: true)];
+    [
+        new("NAME"), new("NODE"), new("CPU", Right: true), new("MEMORY", Right: true), new("RECEIVED", Right: true),
+        new("SENT", Right: true), new("DROPPED", Right: true),
+    ];
+
+    private static readonly ImmutableArray<Column> _loadColumns =
+        [new("READ", Right: true), new("WRITTEN", Right: true), new("REQUESTS", Right: true), new("LATENCY", Right: true)];
 
     private static readonly ImmutableArray<Column> _nodeColumns =
     [
@@ -37,6 +43,30 @@ internal static class UsageText
     public static void WriteNodes(TextWriter output, UsageReport report) => Table.Write(output, _nodeColumns, report.Nodes.OrEmpty().Select(n => ImmutableArray.Create(
         n.Node, Percent(n.Cpu, n.Processors), $"{n.Processors}", Gibibytes(n.MemoryBytes), Gibibytes(n.MemoryBytes - n.UsedMemoryBytes),
         n.VmMemoryBytes is { } given ? Gibibytes(given) : "", ByteSize.Text(n.UsedDiskBytes, n.DiskBytes), $"{n.Guests.OrEmpty().Length}")));
+
+    /// <summary>Writes what the VMs wait for, beginning with the one that waits most for its disks.</summary>
+    public static void WriteDisks(TextWriter output, UsageReport report) => Table.Write(
+        output,
+        [new("NAME"), new("NODE"), .. _loadColumns, new("CPU-WAIT", Right: true)],
+        from node in report.Nodes.OrEmpty()
+        from guest in node.Guests.OrEmpty()
+        where guest.Disk is not null
+        orderby guest.Disk!.Queue descending, guest.Name
+        let wait = guest.CpuWait is null ? "" : Percent(guest.CpuWait.Value, guest.Processors ?? 1)
+        select (ImmutableArray<string>)[guest.Name, node.Node, .. CellsOf(guest.Disk!), wait]);
+
+    public static void WriteStorages(TextWriter output, UsageReport report) => Table.Write(
+        output,
+        [new("NODE"), new("STORAGE"), .. _loadColumns],
+        from node in report.Nodes.OrEmpty()
+        from storage in node.Storages ?? []
+        select (ImmutableArray<string>)[node.Node, storage.Name, .. CellsOf(storage.Load)]);
+
+    private static string[] CellsOf(DiskLoad load) =>
+    [
+        Rate(load.Read), Rate(load.Written), Count(load.Operations),
+        (load.LatencySeconds * 1000)?.ToString("0.0' ms'", CultureInfo.InvariantCulture) ?? "",
+    ];
 
     /// <summary>One unit for all nodes, so that the rows can be compared.</summary>
     private static string Gibibytes(long bytes) => ((double)bytes / ByteSize.GiB).ToString("0.0", CultureInfo.InvariantCulture) + " GiB";

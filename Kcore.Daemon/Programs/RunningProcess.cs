@@ -53,6 +53,23 @@ internal record RunningProcess(int Pid, ulong StartTime)
     /// <summary>Returns the processor time that the process has used, or null if it has ended.</summary>
     public TimeSpan? CpuTime() => Stat() is { } stat ? TimeSpan.FromMilliseconds(MillisecondsPerTick * stat.CpuTicks) : null;
 
+    /// <summary>Returns how long these threads have waited for a CPU (sched-stats.rst of Linux). Null if one is unknown.</summary>
+    public TimeSpan? WaitTime(IEnumerable<int> threads)
+    {
+        try
+        {
+            IEnumerable<double> nanoseconds =
+                from thread in threads
+                let text = File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{Pid}/task/{thread}/schedstat"))
+                select double.Parse(text.Split(' ')[1], CultureInfo.InvariantCulture);
+            return TimeSpan.FromSeconds(nanoseconds.Sum() / 1e9);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
     /// <summary>Returns the memory of the host that the process occupies, or null if it has ended.</summary>
     public virtual long? MemoryBytes() => Stat()?.ResidentPages * Environment.SystemPageSize;
 

@@ -4,6 +4,7 @@ using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Alerts;
 using Kcore.Daemon.Api.Departures;
+using Kcore.Daemon.Api.Diagnosis;
 using Kcore.Daemon.Api.Drains;
 using Kcore.Daemon.Api.Endpoints;
 using Kcore.Daemon.Api.Findings;
@@ -126,6 +127,10 @@ internal static class ApiRoom
     private static IServiceCollection AddMonitoring(this IServiceCollection services) => services
         .AddSingleton<NodeMetrics>()
         .AddSingleton<GuestMetrics>()
+        .AddSingleton<HypervisorCounters>()
+        .AddSingleton<RecentUsage>()
+        .AddSingleton<VmDoctor>()
+        .AddHostedService(p => new UsageStop(p.GetRequiredService<UsageHistory>))
         .AddSingleton<UsageMeter>()
         .AddSingleton<UsageReports>()
         .AddSingleton<EventReports>()
@@ -221,6 +226,13 @@ internal static class ApiRoom
     private sealed class RebootStop(Func<RebootNotice> notice) : HostStep
     {
         public override Task StoppingAsync(CancellationToken cancellationToken) => notice().StoppingAsync();
+    }
+
+    /// <summary>Stores the latest figures. A drive that hangs must not delay the stop.</summary>
+    private sealed class UsageStop(Func<UsageHistory> history) : HostStep
+    {
+        public override Task StoppingAsync(CancellationToken cancellationToken) =>
+            Task.WhenAny(Task.Run(history().Store, CancellationToken.None), Task.Delay(TimeSpan.FromSeconds(1), CancellationToken.None));
     }
 
     /// <summary>Gives the group <c>kcore</c> access to the socket after the server has created it.</summary>

@@ -168,11 +168,15 @@ internal sealed class StateDatabase : IDisposable
                 body BLOB NOT NULL, UNIQUE (time, reporter, sequence))
             """);
 
-        // Not a column of usage, because older versions insert their rows without naming the columns.
+        // Not columns of usage, because older versions insert their rows without naming the columns.
         Execute(
             """
             CREATE TABLE IF NOT EXISTS guest_memory (
-                slot INTEGER NOT NULL, guest TEXT NOT NULL, used INTEGER NOT NULL, PRIMARY KEY (slot, guest)) WITHOUT ROWID
+                slot INTEGER NOT NULL, guest TEXT NOT NULL, used INTEGER NOT NULL, PRIMARY KEY (slot, guest)) WITHOUT ROWID;
+            CREATE TABLE IF NOT EXISTS guest_load (
+                slot INTEGER NOT NULL, guest TEXT NOT NULL, read REAL NOT NULL, written REAL NOT NULL, operations REAL NOT NULL,
+                queue REAL NOT NULL, cpu_wait REAL, PRIMARY KEY (slot, guest)) WITHOUT ROWID;
+            CREATE TABLE IF NOT EXISTS usage_recent (time INTEGER PRIMARY KEY, body BLOB NOT NULL)
             """);
     }
 

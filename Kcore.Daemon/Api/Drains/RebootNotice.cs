@@ -16,7 +16,9 @@ internal sealed class RebootNotice(LocalNode self, IOwnFacts cluster, ICatalog c
 
     public Task WithdrawAsync() => PutAsync(FactCodec.Withdraw(FactOf(isStopping: false)));
 
-    /// <summary>Call this when the daemon stops. It covers all reboots that systemd performs, also after <c>systemctl reboot</c>.</summary>
+    /// <summary>
+    /// Call this when the daemon stops. It covers all reboots that systemd performs, also after <c>systemctl reboot</c>.
+    /// </summary>
     public async Task StoppingAsync()
     {
         if (await unit.IsHostRebootingAsync(Limit))

@@ -1,11 +1,14 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Diagnosis;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Placement;
 using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
 using static Kcore.Daemon.Api.Requests.Audience;
 using static Kcore.Daemon.Api.Requests.Declaration;
 
@@ -13,8 +16,8 @@ namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes that create, show, change and delete VMs.</summary>
 internal sealed class VmEndpoints(
-    VmRoutes vmRoutes, VmCreation creation, VmService vms, LocalVms locals, VmReports reports, VmChanges settings, VmRename rename, VmNicService nics)
-    : IApiEndpoints
+    VmRoutes vmRoutes, VmCreation creation, VmService vms, LocalVms locals, VmReports reports, VmChanges settings, VmRename rename,
+    VmNicService nics, VmDoctor doctor, LocalNode self, CatalogHub catalog) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -50,6 +53,9 @@ internal sealed class VmEndpoints(
             .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmRenamed),
         Get<VmPing>(Viewer, "/v1/vms/{name}/ping", "pingVm", "Tells whether the guest answers at its address within 1 s.")
             .Answers(call => reports.PingAsync(locals.Find(call.Name), call.Token)).Through(vmRoutes.OwnerAsync),
+        Get<VmDiagnosis>(Viewer, "/v1/vms/{name}/doctor", "diagnoseVm", "Checks why a VM is unreachable or slow, within some seconds.")
+            .Answers(call => doctor.RunAsync(locals.Find(call.Name), call.Token))
+            .Through((context, serve) => vmRoutes.ServeAsync(context, serve, LocateDoctor)).Shows(Shown.All),
         Post<VmNicRequest, NicInfo>(Operator, "/v1/vms/{name}/nics", "attachVmNic",
             "Attaches a NIC to a VM. Its state is `Waiting` while the guest does not have it. A repeated request returns the same NIC. "
             + "A new `macAddress` gives the VM a further NIC on a network.")
@@ -60,6 +66,17 @@ internal sealed class VmEndpoints(
             .Answers(call => nics.DetachAsync(call.Name, call.Value("nic"), call.Token))
             .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmNicDetached),
     ];
+
+    private (string Name, NodeId Node) LocateDoctor(string vm)
+    {
+        (string name, NodeId node) = reports.Locate(vm);
+        if (node != self.Id)
+        {
+            catalog.Current.Current.Require(Feature.VmDoctor, on: node);
+        }
+
+        return (name, node);
+    }
 
     private Task CreateAsync(ApiCall call, CreateVmRequest request) => creation.ServeAsync(call, request, new ApplyOptions
     {

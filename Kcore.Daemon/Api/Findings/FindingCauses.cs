@@ -48,7 +48,7 @@ internal sealed class FindingCauses(ImmutableArray<FindingInfo> all, CatalogSnap
         yield return _lost.FirstOrDefault(lost => lost.Explains(finding))?.Finding;
 
         // Lost voters and the lost quorum are one incident. The quorum leads, because all other remedies need it.
-        if (Find(FindingKinds.QuorumLost) is { } quorum
+        if (!finding.Is(FindingKinds.NodeRebooting) && Find(FindingKinds.QuorumLost) is { } quorum
             && (LostNodes.IsLoss(finding) ? _lost.Any(l => IsVoter(l.Member)) : follows.HasFlag(Causes.Quorum) && NeedsQuorum(finding)))
         {
             yield return quorum;

@@ -15,7 +15,9 @@ internal sealed record LostNode(Member Member, FindingInfo Finding, HashSet<stri
     public bool Explains(FindingInfo other) => other switch
     {
         _ when LostNodes.IsLoss(other) => false,
-        { Nature: not FindingInfos.Note } when Finding.Is(FindingKinds.NodeRebooting) => false,
+
+        // RebootFindings has given the consequences of a reboot its command.
+        _ when Finding.Is(FindingKinds.NodeRebooting) => other.Nature == FindingInfos.Note && other.Next == Finding.Next,
         { Vms: [var vm] } when other.Is(FindingKinds.VmUnprotected, FindingKinds.VmStranded, FindingKinds.ReplicaUnusable) =>
             Vms.Contains(vm.Name),
         _ when other.Is(FindingKinds.FailedOver) => other.Object == Finding.Object,

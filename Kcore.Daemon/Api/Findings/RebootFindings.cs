@@ -14,25 +14,30 @@ internal static class RebootFindings
     public static IEnumerable<Finding> Fold(IEnumerable<Finding> findings, PlannedReboot[] reboots, CatalogSnapshot now)
     {
         PlannedReboot[] down = [.. reboots.Where(reboot => reboot.Phase == RebootPhase.Down)];
-        bool explainsQuorum = down.Length > 0 && down.Length == now.Members.Count(m => m.Status is MemberStatus.Suspect or MemberStatus.Dead);
+
+        // Three voters keep their quorum without one of them.
+        bool explainsQuorum = down is [var only] && now.View.Voters.Count() < 3 && now.View.Voters.Contains(only.Node.Id)
+            && now.Members.Count(m => m.Status is MemberStatus.Suspect or MemberStatus.Dead) == 1;
         foreach (Finding finding in findings.Where(f => !down.Any(reboot => IsLossOf(reboot.Node, f))))
         {
             FindingInfo info = FindingInfos.Of(finding, node: null);
-            PlannedReboot? cause = explainsQuorum && info.Is(FindingKinds.QuorumLost, FindingKinds.MembersSilent)
+            PlannedReboot? cause = explainsQuorum && info.Is(FindingKinds.QuorumLost)
                 ? down[0]
                 : Array.Find(reboots, reboot => Explains(reboot, info, now));
             yield return cause is null || finding.Nature == FindingNature.Event
                 ? finding
-                : finding with { Severity = Severity.Warning, Nature = FindingNature.Note, Next = Remedy.ShowNode(cause.Node.Name) };
+                : finding with { Severity = Severity.Warning, Nature = FindingNature.Note, Next = RemedyOf(cause) };
         }
 
         foreach (PlannedReboot reboot in reboots.Where(reboot => reboot.Phase != RebootPhase.Returned))
         {
             string name = reboot.Node.Name, until = reboot.Until.UtcDateTime.ToString("HH:mm 'UTC'", CultureInfo.InvariantCulture);
-            Finding note = FindingKinds.NodeRebooting.For(name, $"node {name} is expected back by {until}", Remedy.ShowNode(name));
+            Finding note = FindingKinds.NodeRebooting.For(name, $"node {name} is expected back by {until}", RemedyOf(reboot));
             yield return note with { IsClusterWide = true };
         }
     }
+
+    private static Remedy RemedyOf(PlannedReboot reboot) => Remedy.ShowNode(reboot.Node.Name).Anywhere();
 
     private static bool IsLossOf(Member node, Finding finding) =>
         finding.Key == FindingKinds.NodeDead.KeyOf(node.Name) || finding.Key == FindingKinds.NodeSuspect.KeyOf(node.Name);
@@ -43,7 +48,11 @@ internal static class RebootFindings
         if (finding.Is(FindingKinds.VmUnprotected) && finding.Vms is [var vm])
         {
             ProtectionFact? row = now.View.Protections.Values.FirstOrDefault(r => r.Name == vm.Name && !r.IsDeleted);
-            return row is null || row.Owner == node.Id || row.Copy == node.Id || now.MemberOf(row.Copy) is null;
+
+            // A node in maintenance mode has given up its replicas, and no other node may have taken them.
+            bool hasNoPlace = row is null || now.MemberOf(row.Copy) is null;
+            bool isDrained = now.View.Nodes.GetValueOrDefault(node.Id) is { Drained: true };
+            return hasNoPlace ? isDrained : row!.Owner == node.Id || row.Copy == node.Id;
         }
 
         if (reboot.Phase != RebootPhase.Down)

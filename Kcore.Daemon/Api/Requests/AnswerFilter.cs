@@ -43,7 +43,11 @@ internal static class Shown
     public static AnswerFilter Tasks =>
         Edit((sight, report) => Keep(sight, report["tasks"], task => Sight.IsVmTask((string?)task["kind"]) ? (string?)task["subject"] : null));
 
-    public static AnswerFilter Usage => EditEach("nodes", (sight, node) => Keep(sight, node["guests"], "name"));
+    public static AnswerFilter Usage => EditEach("nodes", (sight, node) =>
+    {
+        Keep(sight, node["guests"], "name");
+        node.AsObject().Remove("storages");
+    });
 
     public static AnswerFilter Schedules => EditEach(null, (sight, schedule) =>
     {

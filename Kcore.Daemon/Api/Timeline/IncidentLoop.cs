@@ -19,6 +19,7 @@ internal sealed class IncidentLoop(
 
     private readonly IncidentRules _rules = new();
     private (object? Written, RecordedIncident[] Open) _known = (null, []);
+    private object? _recordedAt;
 
     protected override Task CheckAsync(Watch read, CancellationToken token)
     {
@@ -29,9 +30,16 @@ internal sealed class IncidentLoop(
             return Task.CompletedTask;
         }
 
+        // The rules would repeat a change that the store does not have yet.
+        if (_known.Written == _recordedAt)
+        {
+            return Task.CompletedTask;
+        }
+
         foreach ((EventType type, RecordedIncident incident) in _rules.Next(findings.ReadShared(), _known.Open, Now, Time.GetUtcNow()))
         {
             events.Add(type, incident.Title, details: incident.Details);
+            _recordedAt = _known.Written;
         }
 
         return Task.CompletedTask;

@@ -35,7 +35,7 @@ internal sealed class IncidentRules
         // A finding that has become the consequence of another one has not ended.
         HashSet<string> lasting = [.. findings.All.Where(Counts).Select(CauseOf)];
         _present.Update(seen.Keys.Except(open.Select(incident => incident.Cause)), now);
-        _absent.Update(open.Where(incident => !lasting.Contains(incident.Cause)).Select(incident => (incident.Cause, incident.Since)), now);
+        _absent.Update(open.Where(known => !lasting.Contains(known.Cause)).Select(known => (known.Cause, known.Since)), now);
 
         List<(EventType, RecordedIncident)> changes = [];
         foreach (RecordedIncident incident in open)
@@ -72,13 +72,11 @@ internal sealed class IncidentRules
 
     private static IEnumerable<RecordedIncident> IncidentsOf(FindingGroup shown, DateTimeOffset clock)
     {
-        // A reboot can cost the quorum, which then leads the group.
-        IEnumerable<FindingInfo> causes = shown.Own.Where(Counts).Concat(shown.Following.Where(f => f.Is(FindingKinds.NodeRebooting)));
         ImmutableArray<AffectedVm> vms = [.. (shown.Summary.Vms ?? []).Concat(shown.Following.SelectMany(f => f.Vms ?? []))];
-        IEnumerable<string> lines =
-            (shown.Summary.Consequences ?? []).Select(following => following.Title).Concat(vms.Where(VmFates.IsFate).Select(vm => vm.Text!));
+        IEnumerable<string> lines = (shown.Summary.Consequences ?? []).Select(following => following.Title)
+            .Concat(vms.Where(VmFates.IsFate).Select(vm => vm.Text!));
         return
-            from finding in causes
+            from finding in shown.Own.Where(Counts)
             group finding by CauseOf(finding) into same
             let first = same.First()
             let title = LostNodes.IsLoss(first) ? FindingTitles.TitleOf([first], "") : shown.Summary.Title

@@ -48,9 +48,11 @@ internal sealed record RecordedIncident(string Cause, DateTimeOffset Since, stri
             Records = [.. records],
         };
 
-    private static ImmutableArray<string> LinesOf(string? text) => [.. (text ?? "").Split(Separator, StringSplitOptions.RemoveEmptyEntries)];
+    private static ImmutableArray<string> LinesOf(string? text) =>
+        [.. (text ?? "").Split(Separator, StringSplitOptions.RemoveEmptyEntries)];
 
-    private static string TextOf(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
+    private static string TextOf(DateTimeOffset time) =>
+        time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
 
     private static DateTimeOffset? TimeOf(string? text) =>
         DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time) ? time : null;

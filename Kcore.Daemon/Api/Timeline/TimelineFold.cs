@@ -18,13 +18,17 @@ internal static class TimelineFold
     {
         List<RecordedIncident> incidents = Joined(RecordedIncident.In(events));
         ILookup<int, EventInfo> caused = events.Where(e => e.Detail(RecordedIncident.IdKey) is null && query.Matches(e))
-            .ToLookup(e => incidents.FindLastIndex(incident => Explains(incident, e)));
+            .Select(WithNodeName).ToLookup(e => incidents.FindLastIndex(incident => Explains(incident, e)));
         IEnumerable<TimelineEntry> folded =
             from item in incidents.Index()
             where caused.Contains(item.Index) || (query.User is null && (query.Vm is null || item.Item.Objects.Contains($"vm/{query.Vm}")))
             select EntryOf(item.Item, [.. caused[item.Index]]);
         return folded.Concat(caused[-1].Select(e => new TimelineEntry(e))).OrderBy(entry => entry.Event.Time);
     }
+
+    /// <summary>A reader on another node would misunderstand "this node".</summary>
+    private static EventInfo WithNodeName(EventInfo e) =>
+        e with { Message = e.Message.Replace("this node", $"node {e.Reporter}", StringComparison.Ordinal) };
 
     /// <summary>Two nodes can have recorded the same fault, each from its side. A reboot hides no failure.</summary>
     private static List<RecordedIncident> Joined(IEnumerable<RecordedIncident> incidents)
@@ -87,7 +91,8 @@ internal static class TimelineFold
             Time = incident.Since,
             Type = nameof(EventTypes.IncidentBegan),
             Message = incident.Title,
-            Details = (request?.Details.Where(detail => UserKeys.Contains(detail.Key)) ?? []).ToImmutableSortedDictionary(StringComparer.Ordinal),
+            Details = (request?.Details.Where(detail => UserKeys.Contains(detail.Key)) ?? [])
+                .ToImmutableSortedDictionary(StringComparer.Ordinal),
         };
         return new TimelineEntry(head)
         {

@@ -9,7 +9,9 @@ internal static class TimelineKeepers
 {
     private const int Count = 3;
 
-    /// <summary>Voters come first, because they seldom change, and are spread over the sites. The first keeper records incidents.</summary>
+    /// <summary>
+    /// Voters come first, because they seldom change, and are spread over the sites. The first keeper records incidents.
+    /// </summary>
     public static ValueList<NodeId> Of(CatalogSnapshot now) =>
     [
         .. now.Gossip.Members.Members.Where(member => member.IsActive && now.Has(member.Id, Feature.Timeline))

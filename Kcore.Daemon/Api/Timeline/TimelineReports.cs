@@ -18,7 +18,8 @@ internal sealed class TimelineReports(LocalNode self, ICatalog catalog, Timeline
     {
         string? text = TextOf(query, "limit");
         int limit = UsualLimit;
-        if (text is not null && (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out limit) || limit is 0 or > LimitMax))
+        bool isNumber = text is null || int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out limit);
+        if (!isNumber || limit is 0 or > LimitMax)
         {
             throw Errors.Invalid($"limit is a number from 1 to {LimitMax}");
         }
@@ -39,7 +40,8 @@ internal sealed class TimelineReports(LocalNode self, ICatalog catalog, Timeline
         EventReport own = TimelineEndpoints.Answer(store, query);
         IEnumerable<Member> keepers = TimelineKeepers.Of(now).Where(node => node != self.Id).Select(now.MemberOf).OfType<Member>();
         ImmutableArray<NodeReply<EventReport>> replies = await survey.AskAsync(
-            keepers, TimelineEndpoints.PathOf(self.Id, query), ApiJson.Default.EventReport, _ => Task.FromResult(own), caller: null, token);
+            keepers, TimelineEndpoints.PathOf(self.Id, query), ApiJson.Default.EventReport, _ => Task.FromResult(own),
+            caller: null, token);
         return new EventReport(
             [.. TimelineEvents.Merged(own.Events.Concat(replies.SelectMany(reply => reply.Answer?.Events ?? [])))],
             [.. replies.Select(reply => reply.Failure).OfType<string>()]);

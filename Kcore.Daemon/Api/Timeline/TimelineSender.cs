@@ -28,14 +28,23 @@ internal sealed class TimelineSender(
     private readonly HashSet<NodeId> _complete = [];
 
     private long? _copied;
+    private long? _copiedRevision;
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
         read.Read(events.Latest);
-        ValueList<NodeId> keepers = TimelineKeepers.Of(read.Read(catalog.Current, now => (now.Gossip.Members, now.View.Nodes)));
+        (_, long revision) = events.Latest.Read();
+        CatalogSnapshot now = read.Read(catalog.Current, facts => (facts.Gossip.Members, facts.View.Nodes, facts.View.Voters));
+        ValueList<NodeId> keepers = TimelineKeepers.Of(now);
         try
         {
-            CopyOwnEvents();
+            // A read flushes the routine events, which the log collects for some seconds.
+            if (revision != _copiedRevision)
+            {
+                CopyOwnEvents();
+                _copiedRevision = revision;
+            }
+
             _complete.IntersectWith(keepers);
             foreach (NodeId keeper in keepers.Where(node => node != self.Id))
             {
@@ -83,8 +92,8 @@ internal sealed class TimelineSender(
             try
             {
                 await proxy.SendAsync(
-                    keeper, HttpMethod.Post, TimelineEndpoints.PathOf(self.Id), batch, ApiJson.Default.EventReport, Replies.Json.EventReport,
-                    caller: null, limit.Token);
+                    keeper, HttpMethod.Post, TimelineEndpoints.PathOf(self.Id), batch, ApiJson.Default.EventReport,
+                    Replies.Json.EventReport, caller: null, limit.Token);
             }
             catch (Exception e) when (e is RefusedException or IOException or OperationCanceledException && !token.IsCancellationRequested)
             {

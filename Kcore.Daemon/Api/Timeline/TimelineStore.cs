@@ -72,7 +72,8 @@ internal sealed class TimelineStore(StateDatabase database)
     private static object[] RowOf(EventInfo e, bool isOwn) =>
     [
         e.Time.UtcTicks, e.Reporter, e.Sequence, isOwn, e.Detail(RecordedIncident.IdKey) is not null,
-        e.Detail("vm") ?? "", e.Detail("user") ?? "", e.Detail("login") ?? "", JsonSerializer.SerializeToUtf8Bytes(e, ApiJson.Default.EventInfo),
+        e.Detail("vm") ?? "", e.Detail("user") ?? "", e.Detail("login") ?? "",
+        JsonSerializer.SerializeToUtf8Bytes(e, ApiJson.Default.EventInfo),
     ];
 
     private static EventInfo Decode(SqliteDataReader row) => JsonSerializer.Deserialize((byte[])row.GetValue(0), Replies.Json.EventInfo)!;

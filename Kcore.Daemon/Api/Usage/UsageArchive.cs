@@ -5,8 +5,8 @@ using Kcore.Daemon.Storage;
 namespace Kcore.Daemon.Api.Usage;
 
 /// <summary>
-/// Stores the figures of the last week, as one average for each slot of ten minutes. Only the current slot is in memory, and its end causes the only write.
-/// Slots are numbered from 1970. The caller serialises all calls.
+/// Stores the figures of the last week, as one average for each slot of ten minutes. Only the current slot is in memory, and is
+/// written at its end. Slots are numbered from 1970. The caller serialises all calls.
 /// </summary>
 internal sealed class UsageArchive(StateDatabase database)
 {
@@ -17,7 +17,7 @@ internal sealed class UsageArchive(StateDatabase database)
 
     public void Add(DateTimeOffset now, IEnumerable<GuestUsage> points)
     {
-        if (SlotOf(now) != _slot && _current.Count > 0)
+        if (SlotOf(now) != _slot)
         {
             Store();
             _current.Clear();
@@ -59,19 +59,27 @@ internal sealed class UsageArchive(StateDatabase database)
         connection,
         """
         WITH RECURSIVE wanted (slot) AS (VALUES ($1) UNION ALL SELECT slot + 1 FROM wanted WHERE slot < $2)
-        SELECT slot, cpu, memory, received, sent, dropped, used
-        FROM usage LEFT JOIN guest_memory USING (slot, guest) WHERE slot IN wanted AND guest = $0
+        SELECT slot, cpu, memory, received, sent, dropped, used, read, written, operations, queue, cpu_wait
+        FROM usage LEFT JOIN guest_memory USING (slot, guest) LEFT JOIN guest_load USING (slot, guest) WHERE slot IN wanted AND guest = $0
         """,
         row => (row.GetInt64(0), new GuestUsage(name, row.GetDouble(1), row.GetInt64(2), row.GetDouble(3), row.GetDouble(4), row.GetDouble(5))
         {
             GuestMemoryBytes = row.IsDBNull(6) ? null : row.GetInt64(6),
+            Disk = row.IsDBNull(7) ? null : new DiskLoad(row.GetDouble(7), row.GetDouble(8), row.GetDouble(9), row.GetDouble(10)),
+            CpuWait = row.IsDBNull(11) ? null : row.GetDouble(11),
         }),
         name,
         first,
         last)).ToDictionary();
 
-    private void Store()
+    /// <summary>Writes the current slot. A later call for the same slot replaces it.</summary>
+    public void Store()
     {
+        if (_current.Count == 0)
+        {
+            return;
+        }
+
         try
         {
             database.Write(connection =>
@@ -93,6 +101,18 @@ internal sealed class UsageArchive(StateDatabase database)
                     let used = guest.Value.ToPoint(guest.Key).GuestMemoryBytes
                     where used is not null
                     select new object[] { _slot, guest.Key, used.GetValueOrDefault() });
+
+                SqlStatement.Run(
+                    connection, "DELETE FROM guest_load WHERE slot <= $0 OR slot = $1", _slot - (Retention.Ticks / Slot.Ticks), _slot);
+                SqlStatement.RunEach(
+                    connection,
+                    "INSERT INTO guest_load VALUES ($0, $1, $2, $3, $4, $5, $6)",
+                    from guest in _current
+                    let point = guest.Value.ToPoint(guest.Key)
+                    let disk = point.Disk
+                    where disk is not null
+                    let wait = (object?)point.CpuWait ?? DBNull.Value
+                    select new[] { _slot, guest.Key, disk.Read, disk.Written, disk.Operations, disk.Queue, wait });
             });
         }
         catch (StorageException)

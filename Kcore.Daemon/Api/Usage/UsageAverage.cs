@@ -9,10 +9,16 @@ internal readonly record struct UsageAverage(int Count, double Cpu, long MemoryB
     /// <summary>The guest's own figure has its own count, because a guest reports none while it boots.</summary>
     private (int Count, long Bytes) GuestMemory { get; init; }
 
+    private DiskLoad? Disk { get; init; }
+
+    private double? CpuWait { get; init; }
+
     public UsageAverage With(GuestUsage point) => new(
         Count + 1, Cpu + (point.Cpu ?? 0), MemoryBytes + (point.MemoryBytes ?? 0), Received + point.Received, Sent + point.Sent, Dropped + point.Dropped)
     {
         GuestMemory = point.GuestMemoryBytes is { } bytes ? (GuestMemory.Count + 1, GuestMemory.Bytes + bytes) : GuestMemory,
+        Disk = DiskActivity.Sum([Disk, point.Disk]),
+        CpuWait = point.CpuWait is null ? CpuWait : (CpuWait ?? 0) + point.CpuWait,
     };
 
     /// <summary>Without a measurement, the point has no processors and no memory, like that of a stopped VM.</summary>
@@ -21,5 +27,9 @@ internal readonly record struct UsageAverage(int Count, double Cpu, long MemoryB
         : new GuestUsage(name, Cpu / Count, MemoryBytes / Count, Received / Count, Sent / Count, Dropped / Count)
         {
             GuestMemoryBytes = GuestMemory.Count == 0 ? null : GuestMemory.Bytes / GuestMemory.Count,
+            Disk = Disk is null
+                ? null
+                : new DiskLoad(Disk.Read / Count, Disk.Written / Count, Disk.Operations / Count, Disk.Queue / Count),
+            CpuWait = CpuWait / Count,
         };
 }

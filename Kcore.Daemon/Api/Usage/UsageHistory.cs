@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
@@ -6,51 +7,61 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.Daemon.Api.Usage;
 
 /// <summary>
-/// Measures this host and its guests, and keeps the last hour in memory. The memory is bounded: older points and further guests are not kept.
+/// Measures this host and its guests, for <see cref="RecentUsage"/>. The memory is bounded: older points and further guests are not kept.
 /// The figures of the host and its running VMs also go to the <see cref="UsageArchive"/>.
 /// </summary>
-internal sealed class UsageHistory(LocalNode self, UsageMeter meter, UsageArchive archive, TimeProvider time, ILogger logger)
+internal sealed class UsageHistory(
+    LocalNode self, UsageMeter meter, RecentUsage recent, UsageArchive archive, TimeProvider time, ILogger logger)
     : HostUpkeep("the history of the usage", time, logger)
 {
-    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(15);
+    public static readonly TimeSpan Interval = RecentUsage.Interval;
 
     /// <summary>The name of the points of the host. No guest can have it.</summary>
     private const string HostName = "";
-
-    private const int PointsMax = 240;
 
     /// <summary>With more guests, those with the first names are kept.</summary>
     private const int GuestsMax = 256;
 
     private readonly Lock _turn = new();
-    private readonly Queue<GuestUsage[]> _points = new();
     private UsageReading? _last;
 
-    protected override Task CheckAsync(Watch read, CancellationToken token)
+    /// <summary>Call this when the daemon stops.</summary>
+    public void Store()
     {
-        UsageReading now = meter.Read();
-        if (_last is not null)
+        lock (_turn)
+        {
+            recent.Store();
+            archive.Store();
+        }
+    }
+
+    protected override async Task CheckAsync(Watch read, CancellationToken token)
+    {
+        UsageReading now = await meter.ReadAsync(token);
+        if (_last is null)
+        {
+            using Lock.Scope one = _turn.EnterScope();
+            recent.Load(Time.GetUtcNow());
+        }
+        else
         {
             Add(now.Since(_last, self.Name), now.TrafficSince(_last));
         }
 
         _last = now;
         read.Within(Interval);
-        return Task.CompletedTask;
     }
 
     private void Add(NodeUsage point, (double Received, double Sent) cards)
     {
         var host = new GuestUsage(
-            HostName, point.Cpu, point.UsedMemoryBytes, cards.Received, cards.Sent, point.Guests.Sum(g => g.Dropped));
+            HostName, point.Cpu, point.UsedMemoryBytes, cards.Received, cards.Sent, point.Guests.Sum(g => g.Dropped))
+        {
+            Disk = DiskActivity.Sum(point.Guests.Select(g => g.Disk)),
+        };
         lock (_turn)
         {
-            _points.Enqueue([host, .. point.Guests.Take(GuestsMax)]);
-            while (_points.Count > PointsMax)
-            {
-                _points.Dequeue();
-            }
-
+            recent.Add(Time.GetUtcNow(), [host, .. point.Guests.Take(GuestsMax)]);
             archive.Add(Time.GetUtcNow(), point.Guests.Where(g => g.Cpu is not null).Take(GuestsMax).Append(host));
         }
     }
@@ -64,7 +75,8 @@ internal sealed class UsageHistory(LocalNode self, UsageMeter meter, UsageArchiv
         {
             return range?.Trim().ToUpperInvariant() switch
             {
-                null or "" or "HOUR" => new UsageSeries(self.Name, guest, (int)Interval.TotalSeconds, [.. _points.Select(p => PointOf(p, guest))]),
+                null or "" or "HOUR" => new UsageSeries(
+                    self.Name, guest, (int)Interval.TotalSeconds, [.. recent.Points.Select(p => PointOf(p, guest ?? HostName))]),
                 "DAY" => Archived(guest, TimeSpan.FromDays(1), UsageArchive.Slot),
                 "WEEK" => Archived(guest, UsageArchive.Retention, TimeSpan.FromHours(1)),
                 _ => throw Errors.Invalid($"range '{range}' is not hour, day or week"),
@@ -75,6 +87,6 @@ internal sealed class UsageHistory(LocalNode self, UsageMeter meter, UsageArchiv
     private UsageSeries Archived(string? guest, TimeSpan range, TimeSpan interval) =>
         new(self.Name, guest, (int)interval.TotalSeconds, archive.Read(guest ?? HostName, Time.GetUtcNow(), range, interval));
 
-    private static GuestUsage PointOf(GuestUsage[] all, string? guest) =>
-        guest is null ? all[0] : all.Skip(1).FirstOrDefault(g => g.Name == guest) ?? new GuestUsage(guest, null, null, 0, 0, 0);
+    private static GuestUsage PointOf(ImmutableArray<GuestUsage> all, string name) =>
+        all.FirstOrDefault(g => g.Name == name) ?? new GuestUsage(name, null, null, 0, 0, 0);
 }

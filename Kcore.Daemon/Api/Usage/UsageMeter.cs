@@ -14,7 +14,7 @@ namespace Kcore.Daemon.Api.Usage;
 /// <summary>Measures what this host and its guests use. Reads the kernel only when somebody asks.</summary>
 internal sealed class UsageMeter(
     LocalNode self, AttachmentTable attachments, VmTable vms, LocalVms locals, VmDirectories directories, DataplaneReports kernel, GuestMemory guestMemory,
-    TimeProvider time) : IDisposable
+    HypervisorCounters hypervisors, TimeProvider time) : IDisposable
 {
     /// <summary>Shortest time for a rate. Processor time is counted in steps of 10 ms.</summary>
     private static readonly TimeSpan Shortest = TimeSpan.FromSeconds(1);
@@ -30,7 +30,7 @@ internal sealed class UsageMeter(
     public async Task<NodeUsage> MeasureAsync(CancellationToken token)
     {
         using Turn turn = await Turn.TakeAsync(_turn, token);
-        UsageReading now = Read();
+        UsageReading now = await ReadAsync(token);
         if (_last is { } recent && _usage is { } known && now.At - recent.At < Shortest)
         {
             return known;
@@ -40,7 +40,7 @@ internal sealed class UsageMeter(
         {
             _last = now;
             await Task.Delay(Shortest, time, token);
-            now = Read();
+            now = await ReadAsync(token);
         }
 
         (_usage, _last) = (now.Since(_last, self.Name), now);
@@ -49,6 +49,13 @@ internal sealed class UsageMeter(
 
     public void Dispose() => _turn.Dispose();
 
+    public async Task<UsageReading> ReadAsync(CancellationToken token)
+    {
+        await hypervisors.RefreshAsync(token);
+        return Read();
+    }
+
+    /// <summary>The counters of the disks are those of the last <see cref="ReadAsync"/>.</summary>
     public UsageReading Read()
     {
         (long memory, long? available) = HostMemory.Read();
@@ -60,9 +67,12 @@ internal sealed class UsageMeter(
         {
             LocalVm local = locals.Of(vm);
             VmStatus status = local.Status.Current;
+            QemuCounters? counted = hypervisors.Of(local);
             guests[vm.Name] = new GuestCounters(status.Process?.CpuTime(), status.Process?.MemoryBytes(), 0, 0, 0)
             {
                 Processors = status.Size?.Cpu,
+                Disks = DiskActivity.Of(vm, counted),
+                WaitSeconds = counted is null ? null : status.Process?.WaitTime(counted.Threads)?.TotalSeconds,
                 GuestMemoryBytes =
                     guestMemory.UsedBy(local) is { } used ? Math.Min(used, status.Size?.MemoryBytes ?? vm.Spec.MemoryBytes) : null,
             };

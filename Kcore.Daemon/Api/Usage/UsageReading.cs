@@ -41,9 +41,21 @@ internal sealed record UsageReading(TimeSpan At, TimeSpan BusyTime, int Processo
                     {
                         Processors = now.Processors,
                         GuestMemoryBytes = now.GuestMemoryBytes,
+                        Disk = DiskActivity.Sum(now.Disks.Select(disk => disk.LoadSince(then.Disks))),
+                        CpuWait = now.WaitSeconds is null ? null : Rate(now.WaitSeconds.Value, then.WaitSeconds ?? now.WaitSeconds.Value),
                     };
                 }),
-            ]);
+            ])
+        {
+            Storages =
+            [
+                .. from guest in Guests
+                   from disk in guest.Value.Disks
+                   group disk.LoadSince(before.Guests.GetValueOrDefault(guest.Key, guest.Value).Disks) by disk.Storage into storage
+                   orderby storage.Key
+                   select new StorageUsage(storage.Key, DiskActivity.Sum(storage)!),
+            ],
+        };
 
         double Rate(double now, double then) => RateSince(before, now, then);
     }
@@ -63,4 +75,9 @@ internal sealed record GuestCounters(TimeSpan? CpuTime, long? MemoryBytes, long 
 
     /// <summary>As <see cref="GuestUsage.GuestMemoryBytes"/>.</summary>
     public long? GuestMemoryBytes { get; init; }
+
+    public ImmutableArray<DiskActivity> Disks { get; init; } = [];
+
+    /// <summary>How long the vCPUs have waited for a CPU of the host. Null if this is not known.</summary>
+    public double? WaitSeconds { get; init; }
 }

@@ -11,14 +11,25 @@ namespace Kcore.Daemon.Api.Usage;
 /// <summary>Collects the usage of all nodes.</summary>
 internal sealed class UsageReports(CatalogHub catalog, UsageMeter meter, PathObservationSets paths, MeshPathLoop mesh, NodeSurvey survey)
 {
-    /// <summary>Leaves out the guests' own figures if an older node asks, because it refuses an answer with an unknown member.</summary>
+    /// <summary>Leaves out the newer figures if an older node asks, because it refuses an answer with an unknown member.</summary>
     public async Task<UsageReport> OwnAsync(ApiCaller? caller, CancellationToken token)
     {
         NodeUsage own = await MeasureAsync(token);
         CatalogSnapshot now = catalog.Current.Current;
-        bool isOlder = caller?.ForwardedBy is { } asking
-            && !now.View.Nodes.Any(node => node.Value.Has(Feature.GuestMemory) && now.NameOf(node.Key) == asking);
-        return new UsageReport([isOlder ? own with { Guests = [.. own.Guests.Select(guest => guest with { GuestMemoryBytes = null })] } : own], []);
+        if (AskerLacks(Feature.UnknownMembers))
+        {
+            own = own with { Storages = null, Guests = [.. own.Guests.Select(guest => guest with { Disk = null, CpuWait = null })] };
+        }
+
+        if (AskerLacks(Feature.GuestMemory))
+        {
+            own = own with { Guests = [.. own.Guests.Select(guest => guest with { GuestMemoryBytes = null })] };
+        }
+
+        return new UsageReport([own], []);
+
+        bool AskerLacks(Feature feature) => caller?.ForwardedBy is not null
+            && !now.View.Nodes.Any(node => node.Value.Has(feature) && now.NameOf(node.Key) == caller.ForwardedBy);
     }
 
     private async Task<NodeUsage> MeasureAsync(CancellationToken token)

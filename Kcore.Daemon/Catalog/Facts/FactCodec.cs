@@ -258,7 +258,9 @@ internal static partial class FactCodec
         f.Id(1, v?.Vm), (StepReason)f.Number(2, (ulong?)v?.Reason, byte.MaxValue), Time(ref f, 3, v?.At) ?? DateTimeOffset.UnixEpoch);
 
     private static RebootFact Reboot(ref MapFields f, RebootFact? v) => new(
-        (uint)f.Number(1, v?.Epoch, uint.MaxValue), Time(ref f, 2, v?.Until) ?? DateTimeOffset.UnixEpoch, f.OptionalFlag(3, v?.IsStopping));
+        (uint)f.Number(1, v?.Epoch, uint.MaxValue),
+        Time(ref f, 2, v?.Until) ?? DateTimeOffset.UnixEpoch,
+        f.OptionalFlag(3, v?.IsStopping));
 
     private static BackupFact Backup(ref MapFields f, BackupFact? v) => new(f.Text(1, v?.Schedule), f.Text(2, v?.Vm), f.Text(3, v?.Node))
     {

@@ -50,7 +50,7 @@ internal sealed partial class MeshLoop(
     private static readonly TimeSpan _perPeer = TimeSpan.FromMilliseconds(5);
 
     /// <summary>
-    /// The same for the mesh as the underlay, for each peer after <see cref="FewPeers"/>. Its probes notice a failed path without this read.
+    /// The same for the mesh as the underlay, for each peer after <see cref="FewPeers"/>. Its probes notice a failed path anyway.
     /// </summary>
     private static readonly TimeSpan _perPeerOfUnderlay = TimeSpan.FromMilliseconds(250);
 

@@ -344,7 +344,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     }
 
     /// <summary>
-    /// Returns true if a first, direct path works, and only a device lacks its peer. Each end reports that by itself (<see cref="Repeat"/>).
+    /// Returns true if a first, direct path works, and only a device lacks its peer. Each end reports that (<see cref="Repeat"/>).
     /// If all nodes polled each other at the change to the mesh, a large cluster would have no CPU time left to create the devices.
     /// </summary>
     private bool AwaitsDevices(Trial trial, TimeSpan now) => Current is null && trial.Relay is null && trial.Works(now);

@@ -6,6 +6,16 @@ using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Monitors;
 
+internal enum AgentState
+{
+    Absent,
+    Answers,
+    Silent,
+
+    /// <summary>A backup or a thaw has the connection.</summary>
+    Busy,
+}
+
 /// <summary>
 /// Freezes and thaws the file systems of one guest that runs qemu-guest-agent. While they are frozen, they are as after an orderly shutdown, and writes wait.
 /// The connection stays open until the agent has confirmed the thaw. Without a client, the agent repeats the write of an answer for ever, and executes no
@@ -122,6 +132,38 @@ internal sealed class GuestAgent(TimeProvider time)
         catch (IOException)
         {
             // The guest is off already, or its agent is unusable.
+        }
+    }
+
+    /// <summary>Asks the agent for an answer that changes nothing.</summary>
+    public async Task<AgentState> ProbeAsync(QmpMonitor guest, string socketPath, CancellationToken token)
+    {
+        if (!await _turn.WaitAsync(TimeSpan.Zero, token))
+        {
+            return AgentState.Busy;
+        }
+
+        using var turn = new Turn(_turn);
+        try
+        {
+            if (!await RunsAsync(guest, token))
+            {
+                return AgentState.Absent;
+            }
+
+            if (_connection is not null)
+            {
+                // The agent still owes an answer, and QEMU serves one connection.
+                return AgentState.Silent;
+            }
+
+            await using var connection = new AgentConnection(await Host.Current.ConnectAsync(socketPath, token), time);
+            await connection.SendAsync();
+            return await connection.IsAnsweredAsync(AnswerTimeout, token) ? AgentState.Answers : AgentState.Silent;
+        }
+        catch (IOException)
+        {
+            return AgentState.Silent;
         }
     }
 

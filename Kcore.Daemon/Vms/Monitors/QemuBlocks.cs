@@ -10,7 +10,8 @@ internal sealed record BlockNode(string Name, string? File, long Bytes, Immutabl
 
 /// <summary>The counters of a disk or a CD drive since the start of the hypervisor.</summary>
 /// <param name="Node">Null for an empty drive.</param>
-internal sealed record DriveCounters(string? Node, long BytesRead);
+/// <param name="Operations">Completed reads, writes and flushes. <paramref name="Seconds"/> is the sum of their durations.</param>
+internal sealed record DriveCounters(string? Node, long BytesRead, long BytesWritten, long Operations, double Seconds, long Errors);
 
 /// <summary>The block nodes of a running QEMU.</summary>
 internal sealed class QemuBlocks(QmpMonitor qemu)
@@ -37,10 +38,22 @@ internal sealed class QemuBlocks(QmpMonitor qemu)
     public async Task<DriveCounters[]> CountersAsync(CancellationToken token) =>
     [
         .. from drive in (await qemu.ExecuteAsync("query-blockstats", null, token)).EnumerateArray()
+           let stats = drive.GetProperty("stats")
            select new DriveCounters(
                drive.TryGetProperty("node-name", out JsonElement node) ? node.ToString() : null,
-               drive.GetProperty("stats").GetProperty("rd_bytes").GetInt64()),
+               stats.GetProperty("rd_bytes").GetInt64(),
+               stats.GetProperty("wr_bytes").GetInt64(),
+               SumOf(stats, "", "_operations"),
+               SumOf(stats, "", "_total_time_ns") / 1e9,
+               SumOf(stats, "failed_", "_operations")),
     ];
+
+    private static long SumOf(JsonElement stats, string prefix, string suffix)
+    {
+        return Count("rd") + Count("wr") + Count("flush");
+
+        long Count(string request) => stats.GetProperty(prefix + request + suffix).GetInt64();
+    }
 
     private static BlockNode NodeOf(JsonElement node)
     {

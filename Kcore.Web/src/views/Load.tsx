@@ -16,17 +16,30 @@ const range = signal("hour");
 
 interface Figure { title: string; top?: number; format: (value: number) => string; series: { note: string; read: (point: Point) => number | undefined }[] }
 
+const DISK_FIGURES: Figure[] = [
+  { title: "Disks", format: value => `${size(value)}/s`,
+    series: [{ note: "written", read: point => point.disk?.written }, { note: "read", read: point => point.disk?.read }] },
+  { title: "Disk requests", format: value => `${value.toFixed(0)}/s`, series: [{ note: "", read: point => point.disk?.operations }] },
+  { title: "Disk latency", format: value => `${(value * 1000).toFixed(1)} ms`,
+    series: [{ note: "", read: point => point.disk?.latencySeconds }] },
+];
+
 function figuresOf({ guest, points }: Schema<"UsageSeries">, { cpu, memoryBytes }: Schema<"VmSize">): Figure[] {
   const memory = !guest ? { note: `of ${size(memoryBytes)}`, read: (point: Point) => point.memoryBytes }
     : points.some(point => point.guestMemoryBytes !== undefined) ? { note: "used by the guest", read: (point: Point) => point.guestMemoryBytes }
       : { note: "on the host", read: (point: Point) => point.memoryBytes };
   const dropped: Figure = { title: "Dropped packets", format: value => `${value.toFixed(1)}/s`, series: [{ note: "", read: point => point.dropped }] };
+  const cpuWait: Figure = {
+    title: "Waiting for a CPU", top: cpu, format: value => `${percent(value, cpu)}%`, series: [{ note: "", read: point => point.cpuWait }],
+  };
   return [
     { title: "CPU", top: cpu, format: value => `${percent(value, cpu)}%`,
       series: [{ note: `of ${guest ? `${cpu} vCPU` : count(cpu, "core")}`, read: p => p.cpu }] },
     { title: "Memory", top: Math.max(memoryBytes, ...points.map(point => memory.read(point) ?? 0)), format: size, series: [memory] },
     { title: "Network", format: value => `${size(value)}/s`,
       series: [{ note: "out", read: point => point.sent }, { note: "in", read: point => point.received }] },
+    ...points.some(point => point.disk) ? DISK_FIGURES : [],
+    ...points.some(point => point.cpuWait !== undefined) ? [cpuWait] : [],
     ...points.some(point => point.dropped > 0) ? [dropped] : [],
   ];
 }

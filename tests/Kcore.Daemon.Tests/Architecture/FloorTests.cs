@@ -16,8 +16,8 @@ public sealed class FloorTests
         ],
         ["Api"] =
         [
-            "Accounts", "Requests", "Forwarding", "Peers", "Findings", "Timeline", "Usage", "Placement", "Networks", "Alerts", "Web",
-            "Reports", "Departures", "Drains",
+            "Accounts", "Requests", "Forwarding", "Peers", "Findings", "Timeline", "Usage", "Diagnosis", "Placement", "Networks",
+            "Alerts", "Web", "Reports", "Departures", "Drains",
             "Metrics", "Access", "Endpoints", "Api",
         ],
     };

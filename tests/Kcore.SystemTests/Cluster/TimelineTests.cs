@@ -8,7 +8,7 @@ namespace Kcore.SystemTests.Cluster;
 public sealed class TimelineTests(ITestOutputHelper output)
 {
     [SkippableFact]
-    public Task A_pulled_cable_is_one_line_and_the_history_of_a_VM_outlives_its_node() => ProtectedCluster.RunAsync(output, async cluster =>
+    public Task A_pulled_cable_is_one_line_and_the_history_outlives_its_node() => ProtectedCluster.RunAsync(output, async cluster =>
     {
         (LanNode owner, LanNode other) = (cluster.A, cluster.C);
         await cluster.CreateAsync("db");

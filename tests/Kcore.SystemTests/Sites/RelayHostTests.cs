@@ -39,13 +39,14 @@ public sealed partial class RelayHostTests(ITestOutputHelper output)
             await RelayedAsync(one);
         });
 
-    [GeneratedRegex(@"iptables -I DOCKER-USER [^;\n]*kwg0[^;\n]*? -j ACCEPT")]
+    [GeneratedRegex(@"iptables -I DOCKER-USER [^;\n]*kwg0[^;\n]*? -j ACCEPT", RegexOptions.NonBacktracking)]
     private static partial Regex RelayRule { get; }
 
     private static async Task<LanNode> AddMobileAsync(Internet internet, string name, string address) =>
         await internet.AddBehindAsync(name, await internet.AddRouterAsync(address, "10.5.0", Translation.RandomPorts));
 
-    private static async Task RunAsync(LanNode node, string script) => (await Netns.ExecAsync(node.Namespace, "sh", "-ec", script)).OrThrow();
+    private static async Task RunAsync(LanNode node, string script) =>
+        (await Netns.ExecAsync(node.Namespace, "sh", "-ec", script)).OrThrow();
 
     private static Task<TimeSpan> FollowDoctorAsync(LanNode hub) => Until.SeenAsync(Patience, "kctl doctor names a rule", async () =>
     {

@@ -196,7 +196,8 @@ internal static class MadeUpData
         Points = Enumerable.Range(0, 240).Select(i => (I: i, Wave: 1 + (Math.Sin(i / 17.0) / 3) + (Math.Sin(i / 2.3) / 9))).Select(at => new
         {
             Cpu = cpus * at.Wave / 4, MemoryBytes = (long)(memory * GiB * (0.5 + (at.I / 4000.0))), Sent = 2e6 * at.Wave,
-            Received = 7e5 / at.Wave, Dropped = 0,
+            Received = 7e5 / at.Wave, Dropped = 0, Disk = new DiskLoad(1e6 / at.Wave, 4e6 * at.Wave, 90, at.Wave / 4),
+            CpuWait = guest is null ? (double?)null : at.Wave / 10,
         }),
     };
 

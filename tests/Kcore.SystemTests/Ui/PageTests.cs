@@ -221,6 +221,14 @@ public sealed class PageTests : PageTest
         await Page.FindsAsync("[name=ownerIsOff]:focus");
         Assert.Empty(Cluster.Changes);
 
+        var slow = new VmCheck("cpu", VmCheck.Warning, "the guest gets too little CPU time", Remedy.ShowNodeUsage);
+        VmCheck[] checks = [new("state", VmCheck.Ok, "the VM is running on node node-a"), slow];
+        Cluster.Answer($"{Routes.Vms}/web-01{Routes.VmDoctor}", new VmDiagnosis("web-01", "node-a", [.. checks], slow));
+        await Page.GoAsync("vms/web-01");
+        await Page.PressAsync("Check this VM");
+        await Page.SeesAsync("Verdict The guest gets too little CPU time", "#doctor");
+        await Page.SeesAsync("Disk latency", "#load");
+
         // A VM whose node does not answer may still run.
         await Page.GoAsync("vms/wiki");
         await Page.PressAsync("More actions");

@@ -15,6 +15,7 @@ import { Learnt } from "../networks/NicAddresses";
 import { ChangeLogin } from "./Hardware";
 import { HighAvailability } from "./HighAvailability";
 import { capacityOf, isOn, systemOf } from "./vm";
+import { VmDoctor } from "./VmDoctor";
 
 interface Props { vm: Vm; detail: Schema<"VmDetail"> | undefined }
 
@@ -77,6 +78,7 @@ export const Summary = ({ vm, detail }: Props) => (
   <>
     <Columns><HighAvailability vm={vm} copy={detail?.copy} />{may("getVmLog") && <LastOutput name={addressOf(vm)} />}</Columns>
     <Columns><Access vm={vm} detail={detail} /><LastBackup name={vm.name} /></Columns>
+    <VmDoctor key={vm.id} name={addressOf(vm)} />
     {isOn(vm) && <Load node={vm.node} guest={vm.name} capacity={capacityOf(vm)} />}
   </>
 );

@@ -19,7 +19,7 @@ public sealed class RoleTests
     private const string Viewing = """
         logIn logOut whoAmI listVms getVm pingVm listDisks listSnapshots listImages listSchedules listBackups listGroups getGroup listNetworks getNetwork
         listAddresses listNics listNodes getNode getCluster getVersion getOpenApi getStatus getDoctor getDigest getUsage getUsageHistory streamEvents
-        listEvents getTimeline listTasks listFindings setPassword listLogins deleteLogin offerTotp setTotp
+        listEvents getTimeline diagnoseVm listTasks listFindings setPassword listLogins deleteLogin offerTotp setTotp
         """;
 
     private const string Operating = """
@@ -101,7 +101,7 @@ public sealed class RoleTests
             from method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? []
             select $"{method} {endpoint.RoutePattern.RawText}")
             .ToLookup(route => route.Split('/')
-                is [_, _, "arrivals" or "copies" or "copying-nodes" or "offered-images" or "code-attempts", ..]);
+                is [_, _, "arrivals" or "copies" or "copying-nodes" or "offered-images" or "code-attempts" or "timeline-nodes", ..]);
         Assert.Equal(betweenNodes[false].Order(StringComparer.Ordinal), DeclaredRoutes.All.Select(r => $"{r.Method} {r.Path}").Order(StringComparer.Ordinal));
         await AllAsync(admin, 404, betweenNodes[true].Select(route => Filled(route, "1")));
 

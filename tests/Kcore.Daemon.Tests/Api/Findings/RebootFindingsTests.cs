@@ -15,6 +15,7 @@ public sealed class RebootFindingsTests
 {
     private static readonly DateTimeOffset Noon = new(2026, 1, 5, 12, 0, 0, TimeSpan.Zero);
     private static readonly RebootFact Stopping = new(Epoch: 1, Noon + RebootFact.Allowed, IsStopping: true);
+    private static readonly ProtectionFact Protection = new(7, "db", A, B, IsComplete: false, IsClaimed: false);
     private static readonly Member Down = Member(B, MemberStatus.Dead);
     private static readonly Finding NoQuorum = FindingKinds.QuorumLost.For("no quorum");
     private static readonly Finding Unprotected = FindingKinds.VmUnprotected.For("db", "the VM db has no replica");
@@ -33,7 +34,8 @@ public sealed class RebootFindingsTests
     public void A_late_node_is_dead() => AssertDead(Shown(Stopping, Down, Stopping.Until, Member(C)));
 
     [Fact]
-    public void A_death_during_the_migrations_is_a_failure() => AssertDead(Shown(Stopping with { IsStopping = false }, Down, Noon, Member(C)));
+    public void A_death_during_the_migrations_is_a_failure() =>
+        AssertDead(Shown(Stopping with { IsStopping = false }, Down, Noon, Member(C)));
 
     [Fact]
     public void A_death_after_the_return_is_a_failure() => AssertDead(Shown(Stopping, Down with { Epoch = 2 }, Noon, Member(C)));
@@ -42,11 +44,12 @@ public sealed class RebootFindingsTests
     public void A_deadline_from_a_wrong_clock_hides_nothing() => AssertDead(Shown(Stopping, Down, Noon.AddDays(-1), Member(C)));
 
     [Fact]
-    public void The_lost_quorum_is_a_failure_only_if_a_further_node_is_missing()
-    {
-        Assert.All(Shown(Stopping, Down, Noon, Member(C), NoQuorum), shown => Assert.Equal(FindingSummary.Note, shown.Category));
-        Assert.Equal(FindingSummary.Failure, Shown(Stopping, Down, Noon, Member(C, MemberStatus.Dead), NoQuorum)[0].Category);
-    }
+    public void The_reboot_of_a_node_without_a_vote_does_not_explain_a_lost_quorum() =>
+        Assert.Equal(FindingSummary.Failure, Shown(Stopping, Down, Noon, Member(C), NoQuorum)[0].Category);
+
+    [Fact]
+    public void The_missing_replica_of_an_unrelated_VM_stays_a_warning() => Assert.Equal(
+        FindingSummary.Warning, Shown(Stopping, Down, Noon, Member(C), FindingKinds.VmUnprotected.For("other", "no replica"))[0].Category);
 
     [Fact]
     public void After_the_return_only_a_missing_replica_is_a_note()
@@ -62,7 +65,7 @@ public sealed class RebootFindingsTests
     private static FindingSummary[] Shown(RebootFact fact, Member node, DateTimeOffset clock, Member third, params Finding[] further)
     {
         CatalogEntry entry = Entry(B, FactKeys.Reboot, FactKind.Reboot, FactCodec.Encode(fact));
-        CatalogSnapshot now = Snapshot([Node(A), Node(B), Node(C), entry], Member(A), node, third);
+        CatalogSnapshot now = Snapshot([Node(A), Node(B), Node(C), entry, Row(Protection)], Member(A), node, third);
         Finding[] found = [.. now.Members.Where(m => m.Status == MemberStatus.Dead).Select(ClusterFindings.Of), .. further];
         PlannedReboot[] reboots = [.. new[] { PlannedReboot.Of(node, now, clock) }.OfType<PlannedReboot>()];
         ImmutableArray<FindingInfo> all = [.. RebootFindings.Fold(found, reboots, now).Select(f => FindingInfos.Of(f, node: null))];

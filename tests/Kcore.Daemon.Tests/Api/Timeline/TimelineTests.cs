@@ -32,7 +32,7 @@ public sealed class TimelineTests
 
         TimelineEntry[] lines = Lines(All);
 
-        Assert.Equal(["node node-b is dead", "VmCrashed", "VmDeleted"], lines.Select(line => line.Event.Message));
+        Assert.Equal(["node node-b is dead", "VmDeleted", "VmCrashed"], lines.Select(line => line.Event.Message));
         Assert.Equal((Noon, Noon.AddMinutes(2)), (lines[0].Event.Time, lines[0].Incident!.EndedAt));
         Assert.Equal("VmTakenOver", Assert.Single(lines[0].Incident!.Events).Type);
         Assert.NotNull(Assert.Single(Lines(All with { Vm = "db" })).Incident);
@@ -84,9 +84,11 @@ public sealed class TimelineTests
 
     private void Run(int seconds, params NodeId[] dead)
     {
-        Member[] members = [.. new[] { A, B, C }.Select(node => Member(node, dead.Contains(node) ? MemberStatus.Dead : MemberStatus.Alive))];
+        Member[] members =
+            [.. new[] { A, B, C }.Select(node => Member(node, dead.Contains(node) ? MemberStatus.Dead : MemberStatus.Alive))];
         CatalogSnapshot now = Snapshot([Node(A), Node(B), Node(C)], members);
-        ImmutableArray<FindingInfo> all = [.. members.Where(m => !m.IsActive).Select(m => FindingInfos.Of(ClusterFindings.Of(m), node: null))];
+        ImmutableArray<FindingInfo> all =
+            [.. members.Where(m => !m.IsActive).Select(m => FindingInfos.Of(ClusterFindings.Of(m), node: null))];
         var findings = FindingReport.Of(all, now, "node-a", _ => false);
         for (int end = _seconds + seconds; _seconds < end; _seconds += 5)
         {

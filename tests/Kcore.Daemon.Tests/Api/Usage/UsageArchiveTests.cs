@@ -16,6 +16,25 @@ public sealed class UsageArchiveTests : IDisposable
     public void Dispose() => _test.Dispose();
 
     [Fact]
+    public void The_last_hour_and_the_load_of_the_disks_survive_a_reboot()
+    {
+        var point = new GuestUsage("web", 1, 1, 0, 0, 0) { Disk = new DiskLoad(10, 20, 4, 2), CpuWait = 0.5 };
+        (RecentUsage recent, UsageArchive archive) = (new(_test.Database), new(_test.Database));
+        recent.Add(Noon, [point]);
+        archive.Add(Noon, [point]);
+        archive.Add(Noon, [point with { Disk = new DiskLoad(30, 0, 0, 0) }]);
+        recent.Store();
+        archive.Store();
+
+        recent = new RecentUsage(_test.Reopen());
+        recent.Load(Noon.AddMinutes(1));
+
+        Assert.Equal([point, null, null, null, null], recent.Points.Select(figures => figures.FirstOrDefault()));
+        GuestUsage average = new UsageArchive(_test.Database).Read("web", Noon, Day, UsageArchive.Slot)[^1];
+        Assert.Equal(point with { Disk = new DiskLoad(20, 10, 2, 1) }, average);
+    }
+
+    [Fact]
     public void The_averages_survive_a_restart_and_the_time_without_a_daemon_is_a_gap()
     {
         var archive = new UsageArchive(_test.Database);
