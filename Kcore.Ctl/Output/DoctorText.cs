@@ -37,7 +37,7 @@ internal static class DoctorText
         output.WriteLine(Printable.Of($"Verdict: {diagnosis.Verdict.Text}"));
         if (diagnosis.Verdict.Action is not null)
         {
-            output.WriteLine(Printable.Of($"Next: {diagnosis.Verdict.Action}"));
+            output.WriteLine(Printable.Of(diagnosis.Verdict.Action.Line()));
         }
     }
 }
