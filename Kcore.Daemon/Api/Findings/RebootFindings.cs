@@ -16,7 +16,7 @@ internal static class RebootFindings
         PlannedReboot[] down = [.. reboots.Where(reboot => reboot.Phase == RebootPhase.Down)];
 
         // Three voters keep their quorum without one of them.
-        bool explainsQuorum = down is [var only] && now.View.Voters.Count() < 3 && now.View.Voters.Contains(only.Node.Id)
+        bool explainsQuorum = down is [var only] && now.View.Voters.Length < 3 && now.View.Voters.Contains(only.Node.Id)
             && now.Members.Count(m => m.Status is MemberStatus.Suspect or MemberStatus.Dead) == 1;
         foreach (Finding finding in findings.Where(f => !down.Any(reboot => IsLossOf(reboot.Node, f))))
         {
