@@ -8,8 +8,11 @@ namespace Kcore.Daemon.Api.Timeline;
 /// <summary>Makes one entry of each incident and of the events that have followed from it. Pure.</summary>
 internal static class TimelineFold
 {
+    /// <summary>The recorder notices a beginning or an end at most this late.</summary>
+    private static readonly TimeSpan Before = TimeSpan.FromSeconds(10);
+
     /// <summary>An incident explains only what happens around its beginning and its end, because it can last for weeks.</summary>
-    private static readonly TimeSpan Before = TimeSpan.FromSeconds(30), After = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan After = TimeSpan.FromMinutes(5);
 
     private static readonly string[] UserKeys = ["user", "login", "userNode", "via"];
 
@@ -60,7 +63,7 @@ internal static class TimelineFold
     {
         bool isDuring = e.Time >= incident.Since - Before && !(e.Time > incident.Until + After);
         bool isNear = incident.IsPlanned || e.Time <= incident.Since + After || e.Time >= incident.Until - Before;
-        if (!isDuring || !isNear)
+        if (!isDuring || !isNear || e.Type == nameof(EventTypes.ClusterJoined))
         {
             return false;
         }

@@ -40,6 +40,17 @@ public sealed class TimelineTests
     }
 
     [Fact]
+    public void What_has_happened_before_an_incident_is_not_its_consequence()
+    {
+        Add(EventTypes.VmCrashed, "node-b", ("vm", "db"));
+        Run(seconds: 15);
+        Add(EventTypes.ClusterJoined, "node-b");
+        Run(seconds: 30, B);
+
+        Assert.Equal(3, Lines(All).Length);
+    }
+
+    [Fact]
     public void A_short_silence_is_no_incident()
     {
         Run(seconds: 10, B);
