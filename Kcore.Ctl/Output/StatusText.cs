@@ -53,9 +53,13 @@ internal static class StatusText
         return $"{schedule.Name}: {Age("backup", schedule.LastSuccess)}{(schedule.HasCopy ? $", {Age("offsite copy", schedule.LastCopy)}" : "")}";
     }
 
-    private static string StateOf(MemberLine member) =>
-        (member.RebootingUntil is null ? member.Status : "rebooting")
-        + $"{(member.Witness == true ? ", witness" : "")}{(member.Drained == true ? ", in maintenance mode" : "")}";
+    private static string StateOf(MemberLine member)
+    {
+        string status = member.RebootingUntil is null ? member.Status : "rebooting";
+        string witness = member.Witness == true ? ", witness" : "";
+        string drained = member.Drained == true ? ", in maintenance mode" : "";
+        return status + witness + drained;
+    }
 
     /// <summary>Two servers are a valid cluster, so the advice is no warning.</summary>
     private static string[] Advice(ImmutableArray<MemberLine> members) =>

@@ -28,11 +28,12 @@ internal static class TimelineText
     {
         int count = incident.Consequences.OrEmpty().Length + incident.Events.OrEmpty().Length;
         string duration = TimeText.Age((incident.EndedAt ?? now) - since);
+        string noun = count == 1 ? "consequence" : "consequences";
         string?[] parts =
         [
             incident.Planned ? "planned" : null,
             incident.EndedAt is null ? $"for {duration} so far" : $"ended after {duration}",
-            count == 0 ? null : $"{count} {(count == 1 ? "consequence" : "consequences")}",
+            count == 0 ? null : $"{count} {noun}",
         ];
         return string.Join(", ", parts.OfType<string>());
     }
