@@ -30,6 +30,9 @@ public sealed partial class KcoreClient
     public Reply<EventReport> ListEvents(bool all = false, int? limit = null, string? vm = null, string? targetNode = null, bool brief = false) =>
         Get(Routes.RecentEvents.With("all", all).With("limit", limit).With("brief", brief).With("vm", vm).With("targetNode", targetNode), Json.EventReport);
 
+    public Reply<TraceReport> Trace(string from, string to, bool ipv6 = false) =>
+        Get(Routes.Trace.With("from", from).With("to", to).With("ipv6", ipv6), Json.TraceReport);
+
     public Reply<TimelineReport> GetTimeline(int? limit = null, string? vm = null, string? user = null) =>
         Get(Routes.Timeline.With("limit", limit).With("vm", vm).With("user", user), Json.TimelineReport);
 

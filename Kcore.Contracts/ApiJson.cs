@@ -73,6 +73,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(VmReceipt))]
 [JsonSerializable(typeof(VmPing))]
 [JsonSerializable(typeof(VmDiagnosis))]
+[JsonSerializable(typeof(TraceReport))]
 [JsonSerializable(typeof(VmProgress))]
 [JsonSerializable(typeof(SnapshotReport))]
 [JsonSerializable(typeof(SnapshotRequest))]

@@ -153,6 +153,8 @@ public static class Routes
     public const string Ips = "/v1/ips";
     public const string Plan = "/v1/plan";
     public const string Doctor = "/v1/doctor";
+
+    public const string Trace = "/v1/trace";
     public const string Events = "/v1/events";
     public const string RecentEvents = "/v1/events/recent";
     public const string Timeline = "/v1/timeline";

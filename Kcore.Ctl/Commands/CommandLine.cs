@@ -143,6 +143,7 @@ internal static class CommandLine
         root.Add(NodeViews.BuildStatus(Open));
         root.Add(AcknowledgeCommand.Build(Open));
         root.Add(DoctorCommand.Build(Open));
+        root.Add(TraceCommand.Build(Open));
         root.Add(NodeViews.BuildPlan(Open));
         root.Add(TopCommand.Build(Open));
         root.Add(UiCommand.Build(parsed => Client(globals, parsed, surroundings), surroundings));

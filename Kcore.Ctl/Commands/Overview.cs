@@ -16,7 +16,7 @@ internal static class Overview
                 "import", "export", "pull"]),
         ("Disks, addresses and network interfaces of guests (NICs)", ["attach", "detach", "publish", "unpublish", "reserve", "unreserve", "network"]),
         ("Hosts and the cluster", ["node", "cluster", "discover", "confirm"]),
-        ("Health", ["status", "acknowledge", "doctor", "plan", "top", "events"]),
+        ("Health", ["status", "acknowledge", "doctor", "trace", "plan", "top", "events"]),
         ("Other", ["ui", "inventory", "version", "completion", "help"]),
     ];
 

@@ -29,15 +29,35 @@ internal static class DoctorText
     {
         foreach (VmCheck check in diagnosis.Checks.OrEmpty())
         {
-            string result = Printable.Of(check.Result), padding = new(' ', Math.Max(0, VmCheck.Warning.Length - result.Length));
-            output.WriteLine($"{Printable.Of(check.Name),-7}  {Highlight.Problem(output, result)}{padding}  {Printable.Of(check.Text)}");
+            WriteCheck(output, check.Name, check.Result, check.Text);
         }
 
-        output.WriteLine();
-        output.WriteLine(Printable.Of($"Verdict: {diagnosis.Verdict.Text}"));
-        if (diagnosis.Verdict.Action is not null)
+        WriteVerdict(output, diagnosis.Verdict.Text, diagnosis.Verdict.Action);
+    }
+
+    public static void Write(TextWriter output, TraceReport trace)
+    {
+        foreach (TraceStep step in trace.Steps.OrEmpty())
         {
-            output.WriteLine(Printable.Of(diagnosis.Verdict.Action.Line()));
+            WriteCheck(output, step.Name, step.Result, step.Text);
+        }
+
+        WriteVerdict(output, trace.Verdict.Text, trace.Verdict.Action);
+    }
+
+    private static void WriteCheck(TextWriter output, string name, string result, string text)
+    {
+        string word = Printable.Of(result), padding = new(' ', Math.Max(0, VmCheck.Warning.Length - word.Length));
+        output.WriteLine($"{Printable.Of(name),-7}  {Highlight.Problem(output, word)}{padding}  {Printable.Of(text)}");
+    }
+
+    private static void WriteVerdict(TextWriter output, string text, Remedy? next)
+    {
+        output.WriteLine();
+        output.WriteLine(Printable.Of($"Verdict: {text}"));
+        if (next is not null)
+        {
+            output.WriteLine(Printable.Of(next.Line()));
         }
     }
 }

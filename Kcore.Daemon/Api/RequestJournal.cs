@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Peers;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Timeline;
+using Kcore.Daemon.Api.Traces;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 
@@ -15,7 +16,8 @@ internal sealed partial class RequestJournal(ILogger logger)
     {
         // Anybody could fill the journal with requests that have no token.
         PathString path = context.Request.Path;
-        if (ApiCaller.Of(context) is { IsAnonymous: true } || ReplicaEndpoints.IsRoutine(path) || TimelineEndpoints.IsRoutine(path))
+        bool isRoutine = ReplicaEndpoints.IsRoutine(path) || TimelineEndpoints.IsRoutine(path) || StationEndpoints.IsRoutine(path);
+        if (ApiCaller.Of(context) is { IsAnonymous: true } || isRoutine)
         {
             await serve(context);
             return;

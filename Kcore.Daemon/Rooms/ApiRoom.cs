@@ -16,6 +16,7 @@ using Kcore.Daemon.Api.Placement;
 using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Timeline;
+using Kcore.Daemon.Api.Traces;
 using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
@@ -130,6 +131,12 @@ internal static class ApiRoom
         .AddSingleton<HypervisorCounters>()
         .AddSingleton<RecentUsage>()
         .AddSingleton<VmDoctor>()
+        .AddSingleton<Tracer>()
+        .AddSingleton<ProbeStation>()
+        .AddSingleton<ProbeSender>()
+        .AddSingleton<PortCheck>()
+        .AddSingleton<HostCheck>()
+        .AddSingleton<INodeEndpoints, StationEndpoints>()
         .AddHostedService(p => new UsageStop(p.GetRequiredService<UsageHistory>))
         .AddSingleton<UsageMeter>()
         .AddSingleton<UsageReports>()
@@ -193,6 +200,7 @@ internal static class ApiRoom
         .AddSingleton<IApiEndpoints, ClusterEndpoints>()
         .AddSingleton<IApiEndpoints, StatusEndpoints>()
         .AddSingleton<IApiEndpoints, EventEndpoints>()
+        .AddSingleton<IApiEndpoints, TraceEndpoints>()
         .AddSingleton<IApiEndpoints, AlertEndpoints>()
         .AddSingleton<DiskTransfers>()
         .AddSingleton<IApiEndpoints, TaskEndpoints>()

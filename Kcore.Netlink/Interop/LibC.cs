@@ -76,6 +76,10 @@ internal static unsafe partial class LibC
     internal static partial nint ReceiveFrom(
         SafeSocketHandle socket, byte* buffer, nuint length, int flags, NetlinkAddress* address, uint* addressLength);
 
+    [LibraryImport("libc", EntryPoint = "recvfrom", SetLastError = true)]
+    internal static partial nint ReceiveFromLink(
+        SafeSocketHandle socket, byte* buffer, nuint length, int flags, LinkLayerAddress* address, uint* addressLength);
+
     [LibraryImport("libc", EntryPoint = "epoll_create1", SetLastError = true)]
     internal static partial int CreatePoller(int flags);
 

@@ -13,7 +13,7 @@ public sealed record AddressClaim(IPAddress Address, bool IsInUse);
 public static class AddressFrames
 {
     internal const ushort Ipv4 = 0x0800, Ipv6 = 0x86dd;
-    internal const byte Udp = 17, Icmp6 = 58, Solicitation = 135, Advertisement = 136;
+    internal const byte Solicitation = 135, Advertisement = 136;
 
     /// <summary>The source and destination port of a DHCP client's message.</summary>
     internal const uint DhcpPorts = (68 << 16) | 67;
@@ -30,10 +30,11 @@ public static class AddressFrames
         : frame.Length < 78 ? null
         : BinaryPrimitives.ReadUInt16BigEndian(frame[12..]) switch
         {
-            Ipv6 when frame[20] == Icmp6 && frame[54] is Solicitation or Advertisement => frame[22..38].ContainsAnyExcept((byte)0)
+            Ipv6 when frame[20] == IpPacket.Icmp6 && frame[54] is Solicitation or Advertisement => frame[22..38].ContainsAnyExcept((byte)0)
                 ? new(new IPAddress(frame[22..38]), IsInUse: true)
                 : new(new IPAddress(frame[62..78]), IsInUse: false),
-            Ipv4 when frame.Length >= DhcpOptions && frame[23] == Udp && BinaryPrimitives.ReadUInt32BigEndian(frame[34..]) == DhcpPorts =>
+            Ipv4 when frame.Length >= DhcpOptions && frame[23] == IpPacket.Udp
+                && BinaryPrimitives.ReadUInt32BigEndian(frame[34..]) == DhcpPorts =>
                 new(RequestedIn(frame[DhcpOptions..]) ?? new IPAddress(frame[54..58]), IsInUse: false),
             _ => null,
         };
@@ -47,13 +48,31 @@ public static class AddressFrames
     {
         if (address.AddressFamily == AddressFamily.InterNetworkV6)
         {
-            return [Solicit(host.GetAddressBytes(), address.GetAddressBytes())];
+            return [Request(host, _asker6, address)];
         }
 
         byte[] probe = ArpFrame.Probe(guest, address);
         host.GetAddressBytes().CopyTo(probe, 6);
         return [probe, ArpFrame.Request(host, _asker, address)];
     }
+
+    /// <summary>Builds an ARP request, or a neighbour solicitation to the solicited-node group (RFC 4861, section 4.3).</summary>
+    public static byte[] Request(PhysicalAddress mac, IPAddress sender, IPAddress address)
+    {
+        if (address.AddressFamily == AddressFamily.InterNetwork)
+        {
+            return ArpFrame.Request(mac, sender, address);
+        }
+
+        byte[] target = address.GetAddressBytes(), group = [0xff, .. target[13..]];
+        byte[] question = [Solicitation, .. new byte[7], .. target, 1, 1, .. mac.GetAddressBytes()];
+        IpPacket packet = new(sender, new IPAddress([0xff, 2, .. new byte[9], 1, .. group]), IpPacket.Icmp6, question);
+        return Enclose(packet.Write(checksumAt: 2, hopLimit: 255), mac, new PhysicalAddress([0x33, 0x33, .. group]));
+    }
+
+    /// <summary>Puts an IP packet into a frame.</summary>
+    public static byte[] Enclose(byte[] packet, PhysicalAddress from, PhysicalAddress to) =>
+        [.. to.GetAddressBytes(), .. from.GetAddressBytes(), .. IpPacket.TwoBytes(packet[0] >> 4 == 6 ? Ipv6 : Ipv4), .. packet];
 
     /// <summary>Returns the option "requested IP address" (RFC 2132, section 9.1). A client that renews its lease omits it.</summary>
     private static IPAddress? RequestedIn(ReadOnlySpan<byte> options)
@@ -70,23 +89,5 @@ public static class AddressFrames
         }
 
         return null;
-    }
-
-    /// <summary>Builds a neighbour solicitation to the solicited-node group of an address (RFC 4861, section 4.3).</summary>
-    private static byte[] Solicit(byte[] mac, byte[] target)
-    {
-        const byte Length = 32;
-        byte[] group = [0xff, .. target[13..]];
-        byte[] frame =
-        [
-            0x33, 0x33, .. group, .. mac, 0x86, 0xdd,
-            0x60, 0, 0, 0, 0, Length, Icmp6, 255, .. _asker6.GetAddressBytes(), 0xff, 2, .. new byte[9], 1, .. group,
-            Solicitation, .. new byte[7], .. target, 1, 1, .. mac,
-        ];
-
-        // The checksum also covers both addresses, the length and the protocol (RFC 8200, section 8.1).
-        int sum = Length + Icmp6 + frame.Skip(22).Chunk(2).Sum(pair => (pair[0] << 8) | pair[1]);
-        BinaryPrimitives.WriteUInt16BigEndian(frame.AsSpan(56), (ushort)(ushort.MaxValue - (sum % ushort.MaxValue)));
-        return frame;
     }
 }

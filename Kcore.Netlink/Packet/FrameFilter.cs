@@ -7,15 +7,17 @@ using System.Runtime.InteropServices;
 namespace Kcore.Netlink.Packet;
 
 /// <summary>
-/// A program of classic BPF (linux/filter.h) that selects untagged frames for a <see cref="PortListener"/>. The kernel runs it before it
-/// copies a frame, so other traffic costs only a few instructions.
+/// A program of classic BPF (linux/filter.h) that selects frames for a <see cref="PortListener"/> or a <see cref="PacketWatch"/>. The
+/// kernel runs it before it copies a frame, so other traffic costs only a few instructions.
 /// </summary>
 public sealed class FrameFilter
 {
     /// <summary>Frames are cut to this length, which is enough for a DHCP message of the usual maximum (RFC 2131, section 2).</summary>
     internal const int FrameBytes = 590;
 
-    private const ushort Word = 0x20, Half = 0x28, Octet = 0x30, JumpIfEqual = 0x15, Return = 0x06;
+    internal const ushort Word = 0x20, HalfWord = 0x28, Octet = 0x30;
+
+    private const ushort JumpIfEqual = 0x15, Return = 0x06;
 
     /// <summary>The offset is SKF_AD_OFF + SKF_AD_VLAN_TAG_PRESENT.</summary>
     private static readonly Test _untagged = new(Word, 0xffff_f030, 0);
@@ -23,7 +25,7 @@ public sealed class FrameFilter
     private readonly List<Instruction> _program = [];
 
     /// <param name="alternatives">A frame is received if it passes all tests of one of them.</param>
-    private FrameFilter(params Test[][] alternatives)
+    internal FrameFilter(params Test[][] alternatives)
     {
         foreach (Test[] tests in alternatives)
         {
@@ -55,23 +57,37 @@ public sealed class FrameFilter
         Test[] own = [new(Word, 6, WordAt(source, 0)), new(Word, 8, WordAt(source, 2)), _untagged];
         Test[] icmp6 =
         [
-            new(Half, 12, AddressFrames.Ipv6), new(Octet, 20, AddressFrames.Icmp6),
-            new(Half, 22, 0xfe80, IsNegated: true), new(Word, 34, WordAt(known6, 12), IsNegated: true),
+            new(HalfWord, 12, AddressFrames.Ipv6), new(Octet, 20, IpPacket.Icmp6),
+            new(HalfWord, 22, 0xfe80, IsNegated: true), new(Word, 34, WordAt(known6, 12), IsNegated: true),
         ];
         return new(
             [.. ArpTests(ignored ?? IPAddress.Any), .. own],
-            [new(Half, 12, AddressFrames.Ipv4), new(Octet, 23, AddressFrames.Udp), new(Word, 34, AddressFrames.DhcpPorts), .. own],
+            [new(HalfWord, 12, AddressFrames.Ipv4), new(Octet, 23, IpPacket.Udp), new(Word, 34, AddressFrames.DhcpPorts), .. own],
             [.. icmp6, new(Octet, 54, AddressFrames.Solicitation), .. own],
             [.. icmp6, new(Octet, 54, AddressFrames.Advertisement), .. own]);
     }
 
+    /// <summary>Selects the ARP replies or the neighbour advertisements for an address, for a <see cref="PacketWatch"/>.</summary>
+    public static FrameFilter AnswersFor(IPAddress address)
+    {
+        const uint Reply = 2;
+        byte[] bytes = address.GetAddressBytes();
+        uint end = WordAt(bytes, bytes.Length - 4);
+        return address.AddressFamily == AddressFamily.InterNetwork
+            ? new([OfType(ArpFrame.EtherType), new(HalfWord, 6, Reply), new(Word, 14, end)])
+            : new([OfType(AddressFrames.Ipv6), new(Octet, 6, IpPacket.Icmp6), new(Octet, 40, AddressFrames.Advertisement), new(Word, 60, end)]);
+    }
+
+    /// <summary>Tests the EtherType without a header. The offset is SKF_AD_OFF + SKF_AD_PROTOCOL.</summary>
+    internal static Test OfType(ushort etherType) => new(Word, 0xffff_f000, etherType);
+
     internal void AttachTo(SafeSocketHandle handle) => SocketFilter.Attach(handle, CollectionsMarshal.AsSpan(_program));
 
     private static Test[] ArpTests(IPAddress ignored) =>
-        [new(Half, 12, ArpFrame.EtherType), new(Word, 28, WordAt(ignored.GetAddressBytes(), 0), IsNegated: true)];
+        [new(HalfWord, 12, ArpFrame.EtherType), new(Word, 28, WordAt(ignored.GetAddressBytes(), 0), IsNegated: true)];
 
-    private static uint WordAt(byte[] bytes, int offset) => BinaryPrimitives.ReadUInt32BigEndian(bytes.AsSpan(offset));
+    internal static uint WordAt(byte[] bytes, int offset) => BinaryPrimitives.ReadUInt32BigEndian(bytes.AsSpan(offset));
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Test(ushort Load, uint Offset, uint Value, bool IsNegated = false);
+    internal readonly record struct Test(ushort Load, uint Offset, uint Value, bool IsNegated = false);
 }

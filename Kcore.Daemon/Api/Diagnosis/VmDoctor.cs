@@ -18,9 +18,6 @@ internal sealed class VmDoctor(
     VmReports reports, LocalVms locals, VmDirectories directories, UsageMeter meter, HypervisorCounters counters, BackupReports backups,
     HomeNamespace home, TimeProvider time)
 {
-    /// <summary>A guest that is short of CPU time answers late.</summary>
-    private static readonly TimeSpan AnswerLimit = TimeSpan.FromSeconds(2);
-
     public async Task<VmDiagnosis> RunAsync(VmRecord vm, CancellationToken token)
     {
         VmDetail detail = reports.Describe(vm);
@@ -59,7 +56,6 @@ internal sealed class VmDoctor(
         }
 
         var question = new PortQuestion(nic.Device, PhysicalAddress.Parse(nic.Mac), expected);
-        bool answers = await question.IsAnsweredAsync(home, AnswerLimit, time, token);
-        return new NicAnswer(nic, expected, answers ? expected : await question.FindNearbyAsync(home, AnswerLimit, time, token));
+        return new NicAnswer(nic, expected, await question.FindUsedAsync(home, time, token));
     }
 }

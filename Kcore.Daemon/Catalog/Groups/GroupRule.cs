@@ -33,6 +33,15 @@ internal sealed record GroupRule(string Text, string? Group, IPNetwork? Network,
     public IEnumerable<IPNetwork> RangesIn(ImmutableArray<DualStack> networks) =>
         Network is { } named ? networks.Select(n => n.CounterpartOf(named)).OfType<IPNetwork>().Prepend(named) : [];
 
+    /// <summary>True if the rule covers a connection whose other end has this address and is in these groups.</summary>
+    public bool Allows(PortRange port, IPAddress other, IEnumerable<Group> groups, ImmutableArray<DualStack> networks)
+    {
+        bool namesOther = Network is null
+            ? Group is null || groups.Any(group => group.Name == Group)
+            : RangesIn(networks).Any(range => range.Contains(other));
+        return namesOther && Ports.Any(port.Overlaps);
+    }
+
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static GroupRule Parse(string? given)
     {

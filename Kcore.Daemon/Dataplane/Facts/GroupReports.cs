@@ -173,9 +173,6 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             "udp" => (int)TransportProtocol.Udp,
             _ => int.Parse(refused.Protocol, CultureInfo.InvariantCulture),
         };
-        return rule.Ports.Any(p => p.Overlaps(PortRange.Of(protocol, refused.Port, refused.Port)))
-            && (rule.Network is not null
-                ? rule.RangesIn(dualStacks).Any(range => range.Contains(refused.Source))
-                : rule.Group is null || sources.Any(s => s.Name == rule.Group));
+        return rule.Allows(PortRange.Of(protocol, refused.Port, refused.Port), refused.Source, sources, dualStacks);
     }
 }

@@ -79,6 +79,9 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
             packet is { Link: not null, Bridge: null } && !blocks.Any(b => b.Traffic == packet.Group) && firewall.Walk(packet).Any();
     }
 
+    /// <summary>Returns the first rule that certainly drops a packet, or null.</summary>
+    public FirewallBlock? BlockOf(NeededPacket packet) => Walk(packet).FirstOrDefault();
+
     /// <summary>Finds the blocking rules. A rule that drops several packets of one group is reported only once.</summary>
     private IEnumerable<FirewallBlock> Find(IEnumerable<NeededPacket> needed) => needed
         .SelectMany(n => Walk(n).Select(b => (Needed: n, Block: b)))

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.NetworkInformation;
+using System.Net.Sockets;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
@@ -13,16 +14,26 @@ namespace Kcore.Daemon.Nics.Learning;
 /// </summary>
 internal sealed record PortQuestion(string Device, PhysicalAddress Mac, IPAddress Address) : IListenedPort
 {
+    /// <summary>A guest that is short of CPU time answers late.</summary>
+    private static readonly TimeSpan SlowGuest = TimeSpan.FromSeconds(2);
+
     public FrameFilter Filter() => FrameFilter.Addresses(Mac, null, null);
 
     public async Task<bool> IsAnsweredAsync(HomeNamespace home, TimeSpan limit, TimeProvider time, CancellationToken token) =>
         await AskAsync([Address], home, limit, time, token) is not null;
 
-    /// <summary>Returns an address of the same /24 that the guest has, or null. Only for IPv4.</summary>
-    public Task<IPAddress?> FindNearbyAsync(HomeNamespace home, TimeSpan limit, TimeProvider time, CancellationToken token)
+    /// <summary>Returns <see cref="Address"/> if the guest has it. Otherwise returns its address in the same /24 of IPv4, or null.</summary>
+    public async Task<IPAddress?> FindUsedAsync(HomeNamespace home, TimeProvider time, CancellationToken token)
     {
+        IPAddress? own = await AskAsync([Address], home, SlowGuest, time, token);
+        if (own is not null || Address.AddressFamily != AddressFamily.InterNetwork)
+        {
+            return own;
+        }
+
         byte[] prefix = Address.GetAddressBytes()[..3];
-        return AskAsync([.. Enumerable.Range(1, 254).Select(last => new IPAddress([.. prefix, (byte)last]))], home, limit, time, token);
+        IPAddress[] nearby = [.. Enumerable.Range(1, 254).Select(last => new IPAddress([.. prefix, (byte)last]))];
+        return await AskAsync(nearby, home, SlowGuest, time, token);
     }
 
     private async Task<IPAddress?> AskAsync(

@@ -14,6 +14,7 @@ import { Network } from "../views/networks/Network";
 import { Networks } from "../views/networks/Networks";
 import { Nics } from "../views/networks/Nics";
 import { Ports } from "../views/networks/Ports";
+import { Trace } from "../views/networks/Trace";
 import { Doctor } from "../views/nodes/Doctor";
 import { Node } from "../views/nodes/Node";
 import { NodeMap } from "../views/nodes/NodeMap";
@@ -41,6 +42,7 @@ export const PAGES: Record<string, Page | undefined> = {
   groups: { list: Groups, one: Group },
   ports: { list: Ports },
   nics: { list: Nics },
+  trace: { list: Trace },
   images: { list: Images },
   disks: { list: Disks },
   backups: { list: Backups },

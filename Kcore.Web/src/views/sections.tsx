@@ -16,7 +16,7 @@ export const sections = {
     title: "Networks",
     tabs: [
       { page: "networks", title: "Networks" }, { page: "groups", title: "Firewall" },
-      { page: "ports", title: "Port forwarding" }, { page: "nics", title: "NICs" },
+      { page: "ports", title: "Port forwarding" }, { page: "nics", title: "NICs" }, { page: "trace", title: "Trace", needs: "trace" },
     ],
   },
   storage: { title: "Storage", tabs: [{ page: "images", title: "Images" }, { page: "disks", title: "Disks" }] },

@@ -16,7 +16,7 @@ public sealed class FloorTests
         ],
         ["Api"] =
         [
-            "Accounts", "Requests", "Forwarding", "Peers", "Findings", "Timeline", "Usage", "Diagnosis", "Placement", "Networks",
+            "Accounts", "Requests", "Forwarding", "Peers", "Findings", "Timeline", "Usage", "Diagnosis", "Traces", "Placement", "Networks",
             "Alerts", "Web", "Reports", "Departures", "Drains",
             "Metrics", "Access", "Endpoints", "Api",
         ],

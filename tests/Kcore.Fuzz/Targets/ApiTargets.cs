@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Api.Traces;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
@@ -13,7 +14,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>API requests of users: the JSON and the validation of its content.</summary>
 internal static class ApiTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Network, Nic, ReleasedProblem];
+    public static readonly Func<FuzzTarget>[] All = [Network, Nic, ReleasedProblem, Trace];
 
     public static readonly string[] NetworkSamples =
     [
@@ -72,6 +73,15 @@ internal static class ApiTargets
                 ? fact
                 : throw new FuzzFailureException($"Accepted as {fact}, read by others as {read}.", bytes);
         });
+
+    private static FuzzTarget Trace() => new(
+        "trace-target",
+        new ByteMutator(isBigEndian: true, lengthMax: 300),
+        [.. new[] { "db:53/udp", "[2001:db8::5]:80", "10.0.0.2/24", "https://192.0.2.1:8443/" }.Select(Encoding.UTF8.GetBytes)],
+        bytes => TraceRequest.Parse("web", Encoding.UTF8.GetString(bytes), ipv6: false))
+    {
+        IsRefusal = exception => exception is RefusedException,
+    };
 
     public static FuzzTarget Request(string name, string[] samples, Func<byte[], object> read) => new(
         name,

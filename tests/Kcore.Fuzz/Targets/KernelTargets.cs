@@ -54,6 +54,15 @@ internal static class KernelTargets
                 [.. new byte[12], 8, 0, 0x45, .. new byte[8], 17, .. new byte[11], 68, 0, 67, .. new byte[244], 1, 0, 50, 4, 10, 0, 0, 5],
             ],
             bytes => AddressFrames.Read(bytes)),
+        () => new FuzzTarget(
+            "trace-probe",
+            new ByteMutator(isBigEndian: true, lengthMax: 600),
+            [
+                new Probes(1).Build(ProbeKind.Tcp, IPAddress.Loopback, IPAddress.Loopback, 80, 0),
+                new Probes(1).Build(ProbeKind.Ping, IPAddress.IPv6Loopback, IPAddress.IPv6Loopback, 0, 0),
+                [0x45, .. new byte[8], 1, .. new byte[10], 3, 3, .. new byte[6], 0x45, .. new byte[8], 17, .. new byte[18]],
+            ],
+            bytes => new Probes(1).Read(bytes)),
         HostConfiguration,
     ];
 

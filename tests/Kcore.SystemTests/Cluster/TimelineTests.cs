@@ -1,3 +1,4 @@
+using Kcore.SystemTests.Ui;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
@@ -31,6 +32,12 @@ public sealed class TimelineTests(ITestOutputHelper output)
             string[][] all = await Task.WhenAll(cluster.Lan.Nodes.Select(node => LinesAsync(node, "--timeline", "-o", "json")));
             return all.All(one => one.SequenceEqual(all[0])) ? null : "they differ";
         });
+
+        await using Browser page = await Browser.OpenAsync(other.Socket, cluster.Lan.Directory);
+        await page.GoAsync("timeline");
+        await page.SeesAsync("Ended after", ".timeline-incident");
+        page.Run("document.querySelector('.timeline-incident summary').click()");
+        Appearance.Desktop.Show(page, "timeline-cable");
     });
 
     private static async Task<string[]> LinesAsync(LanNode node, params string[] options) =>

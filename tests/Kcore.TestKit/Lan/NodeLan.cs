@@ -242,7 +242,8 @@ public sealed class NodeLan : IAsyncDisposable
 
     private static string Port(LanNode node) => "p" + node.Address.Split('.')[^1];
 
-    private Task FaultAsync(params IReadOnlyList<string> rules) => NftAsync(
+    /// <summary>Replaces the rules by which the switch drops frames.</summary>
+    public Task FaultAsync(params IReadOnlyList<string> rules) => NftAsync(
         $$"""
         add table bridge fault
         delete table bridge fault

@@ -28,7 +28,7 @@ public sealed class RoleTests
         getSnapshotTpm abandonVm runSchedule restoreBackup followTask cancelTask
         """;
 
-    private const string ViewingAll = "getPlan getMetrics", OperatingAll = "deleteKeptDisk createGroup setGroup deleteGroup";
+    private const string ViewingAll = "getPlan getMetrics", OperatingAll = "deleteKeptDisk createGroup setGroup deleteGroup trace";
 
     /// <summary>Requests of the operator of <c>shop-*</c> for the VM <c>bank</c>, or for the host.</summary>
     private const string Forbidden = """
@@ -101,7 +101,8 @@ public sealed class RoleTests
             from method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? []
             select $"{method} {endpoint.RoutePattern.RawText}")
             .ToLookup(route => route.Split('/')
-                is [_, _, "arrivals" or "copies" or "copying-nodes" or "offered-images" or "code-attempts" or "timeline-nodes", ..]);
+                is [_, _, "arrivals" or "copies" or "copying-nodes" or "offered-images" or "code-attempts" or "timeline-nodes"
+                    or "trace-nodes", ..]);
         Assert.Equal(betweenNodes[false].Order(StringComparer.Ordinal), DeclaredRoutes.All.Select(r => $"{r.Method} {r.Path}").Order(StringComparer.Ordinal));
         await AllAsync(admin, 404, betweenNodes[true].Select(route => Filled(route, "1")));
 

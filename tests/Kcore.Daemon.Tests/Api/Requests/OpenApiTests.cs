@@ -20,7 +20,9 @@ public sealed class OpenApiTests
             ("createSnapshot", "POST /v1/vms/web/snapshots {}"), ("attachDisk", "POST /v1/vms/web/disks {'sizeBytes':'1G'}"),
             ("createGroup", "POST /v1/groups {'name':'all','members':['web']}"), ("getGroup", "GET /v1/groups/all"),
             ("getVm", "GET /v1/vms/web"), ("getNetwork", "GET /v1/networks/private"), ("getNode", "GET /v1/nodes/node-a"),
-            .. DeclaredRoutes.All.Where(r => r.Method == "GET" && !r.Path.Contains('{', StringComparison.Ordinal) && r.Id != "getOpenApi")
+            ("trace", "GET /v1/trace?from=node-a&to=web:22"),
+            .. DeclaredRoutes.All
+                .Where(r => r.Method == "GET" && !r.Path.Contains('{', StringComparison.Ordinal) && r.Id is not ("getOpenApi" or "trace"))
                 .Select(r => (r.Id, $"GET {r.Path}{(r.Query.Any(p => p.Name == "network") ? "?network=private" : "")}")),
             ("deleteVm", "DELETE /v1/vms/web"), ("getVm", "GET /v1/vms/none"),
         ];

@@ -31,7 +31,7 @@ public sealed class PortQuestionTests
         Assert.False(await AskAsync("port1", "10.0.0.2"));
         Assert.False(await AskAsync("gone", "10.0.0.1"));
         var wrong = new PortQuestion("port1", PhysicalAddress.Parse("525400000001"), IPAddress.Parse("10.0.0.77"));
-        IPAddress? used = await wrong.FindNearbyAsync(new HomeNamespace(ns), TimeSpan.FromSeconds(30), TimeProvider.System, default);
+        IPAddress? used = await wrong.FindUsedAsync(new HomeNamespace(ns), TimeProvider.System, default);
         Assert.Equal(IPAddress.Parse("10.0.0.1"), used);
 
         Task<bool> AskAsync(string port, string address) =>
