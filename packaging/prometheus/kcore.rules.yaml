@@ -4,17 +4,17 @@ groups:
 - name: kcore
   rules:
   - alert: KcoreNodeSilent
-    expr: up{job="kcore"} == 0
+    expr: up{job="kcore"} == 0 and on () count(up{job="kcore"} == 0) > (max(kcore_peers_rebooting) or vector(0))
     for: 5m
     annotations:
       summary: kcored of {{ $labels.instance }} does not answer; its guests keep their network
   - alert: KcoreNodeDead
-    expr: max(kcore_peers{state="dead"}) > 0
+    expr: max(kcore_peers{state="dead"}) > (max(kcore_peers_rebooting) or vector(0))
     for: 5m
     annotations:
       summary: "dead hosts: {{ $value }}; kctl get nodes names them"
   - alert: KcoreNoQuorum
-    expr: kcore_quorum == 0
+    expr: kcore_quorum == 0 unless on () (max(kcore_peers{state="dead"}) == 1 and max(kcore_peers_rebooting) == 1)
     for: 1m
     annotations:
       summary: "{{ $labels.instance }} has no quorum, so no address is assigned and no VM fails over: kctl status"

@@ -86,6 +86,10 @@ internal sealed class NodeMetrics(
             Enum.GetValues<MemberStatus>().Select(s => new Sample(
                 known.Members.Count(m => m.Id != self.Id && m.Status == s), ("state", s.ToString().ToLowerInvariant()))));
         text.Gauge(
+            "kcore_peers_rebooting",
+            "Other members that are down for a planned reboot, until its deadline.",
+            new Sample(known.Members.Count(m => PlannedReboot.Of(m, known, time.GetUtcNow())?.Phase == RebootPhase.Down)));
+        text.Gauge(
             "kcore_state_digest",
             "First 52 bits of the digest of this node's copy of the catalog; the same on all nodes.",
             new Sample(long.Parse(now.Digest.AsSpan(0, DigestDigits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)));

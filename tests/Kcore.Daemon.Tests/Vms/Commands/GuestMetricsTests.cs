@@ -35,5 +35,6 @@ public sealed class GuestMetricsTests
         await File.WriteAllTextAsync(bench.PathOf("metrics"), page);
         await Command.OutputAsync("sh", "-c", "\"$0\" check metrics < \"$1\"", promtool, bench.PathOf("metrics"));
         await Command.OutputAsync(promtool, "check", "rules", Path.Combine(Repository.Root, "packaging/prometheus/kcore.rules.yaml"), bench.PathOf("queries"));
+        await Command.OutputAsync(promtool, "test", "rules", Path.Combine(Repository.Root, "packaging/prometheus/kcore.rules.test.yaml"));
     }
 }
