@@ -22,6 +22,10 @@ internal sealed class ResolverKeeper(
     /// <summary>How long the resolver waits for the next guest. Without this time, it would start again for each of several short-lived containers.</summary>
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(1);
 
+    private static readonly TimeSpan _searchInterval = TimeSpan.FromSeconds(30);
+
+    private (IReadOnlyList<ServerProcess> Servers, long At) _found = ([], 0);
+
     private ImmutableArray<Gateway> _wanted = [];
     private TimeSpan? _usedAt;
     private readonly HostPorts _ports = new();
@@ -50,7 +54,7 @@ internal sealed class ResolverKeeper(
     public async Task KeepAsync(DataplaneIntent intent, ImmutableArray<string> servers, bool look, CancellationToken token)
     {
         ImmutableArray<Gateway> wanted = WantedBy(intent);
-        var processes = new Lazy<IReadOnlyList<ServerProcess>>(() => ServerProcess.FindAll(files.Directory));
+        var processes = new Lazy<IReadOnlyList<ServerProcess>>(FindServers);
         if (look || _keeper is not { IsRunning: true } || !wanted.SequenceEqual(_wanted))
         {
             // Exclude addresses that another program uses, because dnsmasq would not start if one of its addresses is taken. Addresses that the running
@@ -86,6 +90,19 @@ internal sealed class ResolverKeeper(
                 : _keeper?.Health?.Failure))
             .Where(f => f.Failure is not null)
             .ToImmutableSortedDictionary(f => f.Network, f => f.Failure!, StringComparer.Ordinal);
+    }
+
+    /// <summary>
+    /// A search reads every process of the host. While the only resolver runs, it could find nothing but an unlikely second one.
+    /// </summary>
+    private IReadOnlyList<ServerProcess> FindServers()
+    {
+        if (_found.Servers is not [{ IsAlive: true }] || time.GetElapsedTime(_found.At) >= _searchInterval)
+        {
+            _found = (ServerProcess.FindAll(files.Directory), time.GetTimestamp());
+        }
+
+        return _found.Servers;
     }
 
     private ImmutableArray<Gateway> WantedBy(DataplaneIntent intent)

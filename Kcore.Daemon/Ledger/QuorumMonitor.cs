@@ -34,17 +34,13 @@ internal sealed class QuorumMonitor(ClusterLedger ledger, CatalogHub catalog, Le
 
     private readonly Lock _memory = new();
     private DateTimeOffset? _failingSince;
+    private volatile KnownVoters? _voters;
 
     public QuorumView Current
     {
         get
         {
-            CatalogSnapshot now = catalog.Current.Current;
-            ImmutableArray<VoterView> voters =
-            [
-                .. route.Voters.Select(v => new VoterView(v, now.NameOf(v), now.StatusOf(v)))
-                    .OrderBy(v => v.Name, StringComparer.Ordinal),
-            ];
+            ImmutableArray<VoterView> voters = Voters();
             if (ledger.Status is { Fault: LedgerFault.None, IsMember: true } status)
             {
                 NodeId? leader = route.Leader;
@@ -121,4 +117,19 @@ internal sealed class QuorumMonitor(ClusterLedger ledger, CatalogHub catalog, Le
             yield return $"last attempt: {last}";
         }
     }
+
+    /// <summary>Cached, because the status of each protected VM asks for the quorum.</summary>
+    private ImmutableArray<VoterView> Voters()
+    {
+        (CatalogSnapshot now, LedgerStatus? status, KnownVoters? known) = (catalog.Current.Current, ledger.Status, _voters);
+        if (known is null || !ReferenceEquals(known.Catalog, now) || !ReferenceEquals(known.Status, status))
+        {
+            IEnumerable<VoterView> voters = route.Voters.Select(v => new VoterView(v, now.NameOf(v), now.StatusOf(v)));
+            _voters = known = new KnownVoters(now, status, [.. voters.OrderBy(v => v.Name, StringComparer.Ordinal)]);
+        }
+
+        return known.Voters;
+    }
+
+    private sealed record KnownVoters(CatalogSnapshot Catalog, LedgerStatus? Status, ImmutableArray<VoterView> Voters);
 }

@@ -28,7 +28,8 @@ internal static class NetworkFaults
     /// <returns>Null if the node does not have the network of the NIC.</returns>
     public static ParticipationFact? PartOf(VmNic nic, NodeId node, CatalogView view)
     {
-        Network? network = view.AllNetworks.FirstOrDefault(n => n.Name == nic.Network && (n.Home ?? node) == node);
+        Network? network = view.Networks.GetValueOrDefault(nic.Network)
+            ?? view.LocalNetworks.FirstOrDefault(n => n.Name == nic.Network && n.Home == node);
         return network is null ? null : view.PartOf(network.Uid, node);
     }
 }
