@@ -4,7 +4,7 @@ namespace Kcore.Contracts;
 
 /// <summary>Result of <c>kctl trace</c>.</summary>
 /// <param name="Steps">The path, up to the step at which packets end.</param>
-/// <param name="Verdict">The last step: the one that has failed, or else the answer of the target.</param>
+/// <param name="Verdict">The step that has failed, or else the answer of the target with any warning about the MTU.</param>
 public sealed record TraceReport(string From, string To, ImmutableArray<TraceStep> Steps, TraceStep Verdict);
 
 /// <param name="Name">

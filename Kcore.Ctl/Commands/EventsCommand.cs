@@ -162,6 +162,12 @@ internal static class EventsCommand
                 Write(session, Reply.From(entry, Replies.Json.TimelineEntry).Json, TimelineText.Lines(entry, present, session.IsWide));
             }
 
+            if (written.Count == 0 && session.IsText && !choice.IsEndless)
+            {
+                string former = choice.Vm is null ? "" : " A renamed VM has its earlier entries under its former name.";
+                session.Surroundings.Error.WriteLine($"The timeline has no such entry.{former}");
+            }
+
             return report.Missing;
         });
 

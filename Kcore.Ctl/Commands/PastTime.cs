@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;
 
@@ -17,6 +18,11 @@ internal static class PastTime
         }
 
         bool isDate = DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset date);
+        if (!isDate && text.Count(c => c == '-') >= 2)
+        {
+            throw CommandFailure.Invalid($"'{text}' is not a date such as 2027-01-31", Remedy.Run("kctl help events"));
+        }
+
         return isDate && text.AsSpan().ContainsAny('-', ':') ? date : time.GetUtcNow() - Durations.Parse(text, TimeSpan.FromDays(3650));
     }
 }

@@ -24,7 +24,8 @@ internal static class TraceCommand
             "kctl trace 192.168.1.50 node-a:8080") { from, to, ipv6 };
         return command.Does(open, (parsed, session) =>
         {
-            Reply<TraceReport> body = session.Client.Trace(parsed.GetRequiredValue(from), parsed.GetRequiredValue(to), parsed.GetValue(ipv6));
+            Reply<TraceReport> body =
+                session.Client.Trace(parsed.GetRequiredValue(from), parsed.GetRequiredValue(to), parsed.GetValue(ipv6));
             session.Print(body, DoctorText.Write, name: null);
             return body.Value.Verdict.Result == TraceStep.Failed ? ExitCode.Degraded : ExitCode.Done;
         });

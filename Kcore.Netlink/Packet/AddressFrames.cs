@@ -21,7 +21,8 @@ public static class AddressFrames
     private const int DhcpOptions = 282;
 
     /// <summary>The guest caches the sender of a question, so no host may have its address. RFC 3927 reserves this one.</summary>
-    private static readonly IPAddress _asker = IPAddress.Parse("169.254.0.107");
+    public static IPAddress Asker { get; } = IPAddress.Parse("169.254.0.107");
+
     private static readonly IPAddress _asker6 = IPAddress.Parse("fe80::6b:636f:7265");
 
     /// <summary>Reads ARP, neighbour discovery (RFC 4861) and DHCP of a client (RFC 2131). Returns null for other frames.</summary>
@@ -53,7 +54,7 @@ public static class AddressFrames
 
         byte[] probe = ArpFrame.Probe(guest, address);
         host.GetAddressBytes().CopyTo(probe, 6);
-        return [probe, ArpFrame.Request(host, _asker, address)];
+        return [probe, ArpFrame.Request(host, Asker, address)];
     }
 
     /// <summary>Builds an ARP request, or a neighbour solicitation to the solicited-node group (RFC 4861, section 4.3).</summary>

@@ -75,7 +75,8 @@ public sealed class FrameFilter
         uint end = WordAt(bytes, bytes.Length - 4);
         return address.AddressFamily == AddressFamily.InterNetwork
             ? new([OfType(ArpFrame.EtherType), new(HalfWord, 6, Reply), new(Word, 14, end)])
-            : new([OfType(AddressFrames.Ipv6), new(Octet, 6, IpPacket.Icmp6), new(Octet, 40, AddressFrames.Advertisement), new(Word, 60, end)]);
+            : new([OfType(AddressFrames.Ipv6), new(Octet, 6, IpPacket.Icmp6),
+                new(Octet, 40, AddressFrames.Advertisement), new(Word, 60, end)]);
     }
 
     /// <summary>Tests the EtherType without a header. The offset is SKF_AD_OFF + SKF_AD_PROTOCOL.</summary>

@@ -56,7 +56,8 @@ internal sealed record IpPacket(IPAddress Source, IPAddress Destination, byte Pr
             return [0x60, 0, 0, 0, .. TwoBytes(payload.Length), Protocol, hopLimit, .. addresses, .. payload];
         }
 
-        byte[] header = [0x45, 0, .. TwoBytes(HeaderBytes + payload.Length), 0, 0, DontFragment, 0, hopLimit, Protocol, 0, 0, .. addresses];
+        byte[] header =
+            [0x45, 0, .. TwoBytes(HeaderBytes + payload.Length), 0, 0, DontFragment, 0, hopLimit, Protocol, 0, 0, .. addresses];
         Checksum(header).CopyTo(header, 10);
         return [.. header, .. payload];
     }

@@ -10,7 +10,9 @@ namespace Kcore.Netlink.Packet;
 /// <param name="Bytes">The beginning of the packet, without the header of the link.</param>
 public sealed record WatchedPacket(int LinkIndex, bool IsOutgoing, PhysicalAddress Sender, byte[] Bytes);
 
-/// <summary>Collects some of the packets at all devices, in both directions (packet(7)). The kernel keeps them until they are read.</summary>
+/// <summary>
+/// Collects some of the packets at all devices, in both directions (packet(7)). The kernel keeps them until they are read.
+/// </summary>
 public sealed unsafe class PacketWatch : IDisposable
 {
     /// <summary>SOCK_DGRAM, ETH_P_ALL (linux/if_ether.h) and PACKET_OUTGOING (linux/if_packet.h).</summary>

@@ -42,15 +42,18 @@ public readonly record struct Probes(uint Id)
     private const byte Syn = 0x02, Reset = 0x04;
     private const int ShortHeader = 8, TcpHeader = 20;
 
+    /// <summary>SKF_NET_OFF: offsets from here count from the IP header, wherever the data of a socket begins.</summary>
+    private const uint Header = 0xfff0_0000;
+
     /// <summary>Below the ephemeral ports of Linux and Windows, so that no connection of the guest has it.</summary>
     private ushort Port => (ushort)(20_000 + (Id % 12_000));
 
-    /// <summary>Selects the packets that <see cref="Read"/> may recognise, for a <see cref="PacketWatch"/>.</summary>
+    /// <summary>Selects the packets that may belong to this trace.</summary>
     public FrameFilter Filter() => new(
     [
-        .. Tests([OfType(AddressFrames.Ipv4)], protocolAt: 9, HeaderBytes, Icmp, errors: [3, 11]),
-        .. Tests([OfType(AddressFrames.Ipv6)], protocolAt: 6, HeaderBytes6, Icmp6, errors: [1, 2, 3]),
-        [OfType(AddressFrames.Ipv6), new(Octet, 6, Fragment6), new(HalfWord, HeaderBytes6 + FragmentBytes6 + 4, Port)],
+        .. Tests([OfType(AddressFrames.Ipv4)], Header + 9, Header + HeaderBytes, Icmp, errors: [3, 11]),
+        .. Tests([OfType(AddressFrames.Ipv6)], Header + 6, Header + HeaderBytes6, Icmp6, errors: [1, 2, 3]),
+        [OfType(AddressFrames.Ipv6), new(Octet, Header + 6, Fragment6), new(HalfWord, Header + HeaderBytes6 + FragmentBytes6 + 4, Port)],
     ]);
 
     /// <param name="port">Has no meaning for pings.</param>
@@ -75,9 +78,10 @@ public readonly record struct Probes(uint Id)
     }
 
     /// <summary>Returns null for a packet that does not belong to this trace.</summary>
-    public ProbeEcho? Read(ReadOnlySpan<byte> bytes)
+    public ProbeEcho? Read(ReadOnlySpan<byte> bytes) => Read(IpPacket.Read(bytes));
+
+    internal ProbeEcho? Read(IpPacket? packet)
     {
-        IpPacket? packet = IpPacket.Read(bytes);
         if (packet is not { Payload.Length: >= ShortHeader })
         {
             return null;
@@ -105,7 +109,8 @@ public readonly record struct Probes(uint Id)
     private (ProbeKind, ProbeSignal)? OfProbe(IpPacket packet)
     {
         byte[] data = packet.Payload;
-        bool isOwnPing = packet.Protocol is Icmp or Icmp6 && HalfAt(data, 4) == Port && (ProbeKind)HalfAt(data, 6) is ProbeKind.Ping or ProbeKind.LargePing;
+        bool isOwnPing = packet.Protocol is Icmp or Icmp6 && HalfAt(data, 4) == Port
+            && (ProbeKind)HalfAt(data, 6) is ProbeKind.Ping or ProbeKind.LargePing;
         return packet.Protocol switch
         {
             Tcp when WordAt(data, 4) == Id => (ProbeKind.Tcp, ProbeSignal.Request),

@@ -55,6 +55,12 @@ internal static class VmCheckRules
         return new VmDiagnosis(found.Vm.Name, found.Vm.Node, checks, verdict);
     }
 
+    public static VmDiagnosis OfDeadNode(string vm, string node)
+    {
+        VmCheck state = new("state", Failed, $"node {node} of the VM does not answer", Remedy.ShowNode(node));
+        return new VmDiagnosis(vm, node, [state], state);
+    }
+
     private static VmCheck State(VmSummary vm)
     {
         string text = $"the VM is {vm.State.ToLowerInvariant()} on node {vm.Node}{(vm.Reason is null ? "" : $": {vm.Reason}")}";
@@ -73,7 +79,7 @@ internal static class VmCheckRules
         string on = $"on network {answer.Nic.Network}";
         return answer switch
         {
-            { Nic.Link: "down" } => new(Name, Failed, $"the link of the NIC {on} is set down", Remedy.ShowVm(vm)),
+            { Nic.Link: "down" } => new(Name, Failed, $"the link of the NIC {on} is set down", Remedy.SetLinkUp(vm, answer.Nic.Network)),
             { Nic.State: not "Ready" } => new(
                 Name, Failed, $"the NIC {on} is not ready: {answer.Nic.Reason ?? answer.Nic.State}",
                 Remedy.ShowNetwork(answer.Nic.Network)),

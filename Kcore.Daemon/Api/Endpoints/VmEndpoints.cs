@@ -9,6 +9,7 @@ using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
+using Microsoft.AspNetCore.Http;
 using static Kcore.Daemon.Api.Requests.Audience;
 using static Kcore.Daemon.Api.Requests.Declaration;
 
@@ -55,7 +56,7 @@ internal sealed class VmEndpoints(
             .Answers(call => reports.PingAsync(locals.Find(call.Name), call.Token)).Through(vmRoutes.OwnerAsync),
         Get<VmDiagnosis>(Viewer, "/v1/vms/{name}/doctor", "diagnoseVm", "Checks why a VM is unreachable or slow, within some seconds.")
             .Answers(call => doctor.RunAsync(locals.Find(call.Name), call.Token))
-            .Through((context, serve) => vmRoutes.ServeAsync(context, serve, LocateDoctor)).Shows(Shown.All),
+            .Through(ServeDoctorAsync).Shows(Shown.All),
         Post<VmNicRequest, NicInfo>(Operator, "/v1/vms/{name}/nics", "attachVmNic",
             "Attaches a NIC to a VM. Its state is `Waiting` while the guest does not have it. A repeated request returns the same NIC. "
             + "A new `macAddress` gives the VM a further NIC on a network.")
@@ -66,6 +67,15 @@ internal sealed class VmEndpoints(
             .Answers(call => nics.DetachAsync(call.Name, call.Value("nic"), call.Token))
             .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmNicDetached),
     ];
+
+    private Task ServeDoctorAsync(HttpContext context, RequestDelegate serve)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        (string name, NodeId node) = reports.Locate(ApiMessage.Value(context, "name"));
+        return now.MemberOf(node)?.Status == MemberStatus.Dead
+            ? ApiMessage.Reply(context, VmCheckRules.OfDeadNode(name, now.NameOf(node)), ApiJson.Default.VmDiagnosis)
+            : vmRoutes.ServeAsync(context, serve, LocateDoctor);
+    }
 
     private (string Name, NodeId Node) LocateDoctor(string vm)
     {

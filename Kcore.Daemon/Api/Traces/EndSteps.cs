@@ -1,5 +1,7 @@
+using System.Net;
 using System.Net.Sockets;
 using Kcore.Contracts;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Netlink.Packet;
 using static Kcore.Contracts.TraceStep;
 
@@ -16,8 +18,9 @@ internal sealed class EndSteps(TracePath path, TraceEvidence found)
         null => null,
         PortState.Unplugged => new(
             "nic", Failed, $"the link of the NIC of {end.Name} is set down",
-            Remedy.Run($"kctl set vm {end.Name} --link up --network {end.Guest!.Network.Name}")),
-        PortState.NoCarrier => new("nic", Failed, $"the link of {end.Name} is down: its port {port.Device} has no carrier", end.Guest!.Inspect),
+            Remedy.SetLinkUp(end.Name, end.Guest!.Network.Name)),
+        PortState.NoCarrier =>
+            new("nic", Failed, $"the link of {end.Name} is down: its port {port.Device} has no carrier", end.Guest!.Inspect),
         _ => new("nic", Ok, $"the link of {end.Name} is up"),
     };
 
@@ -30,9 +33,11 @@ internal sealed class EndSteps(TracePath path, TraceEvidence found)
             null => null,
             { State: PortState.Answers } => new("arp", Ok, $"{end.Name} answers {question} for {end.Address}"),
             _ when found.Works => null,
-            { Used: not null } => new("arp", Failed, $"the guest {end.Name} uses {port.Used} instead of {end.Address}", end.Guest!.Inspect),
+            { Used: not null } =>
+                new("arp", Failed, $"the guest {end.Name} uses {port.Used} instead of {end.Address}", end.Guest!.Inspect),
             _ => new(
-                "arp", Failed, $"the guest {end.Name} does not answer {question} for {end.Address}: it boots, hangs, or lacks this address",
+                "arp", Failed,
+                $"the guest {end.Name} does not answer {question} for {end.Address}: it boots, hangs, or lacks this address",
                 end.Guest!.Inspect),
         };
     }
@@ -49,7 +54,7 @@ internal sealed class EndSteps(TracePath path, TraceEvidence found)
                 ProbeKind.Udp => $"answers on {path.LastPort}",
                 _ => "answers ping",
             };
-            return new(StepName, Ok, $"the connection works: {target} {what}");
+            return path.From.Node is null ? FromOutside($"{target} {what}") : new(StepName, Ok, $"the connection works: {target} {what}");
         }
 
         ProbeEcho? reaction = found.Reaction(path.Port.Kind) ?? found.Returned(path.Port.Kind);
@@ -66,13 +71,29 @@ internal sealed class EndSteps(TracePath path, TraceEvidence found)
         };
     }
 
+    /// <summary>The probes of a client outside begin at the NIC of a host, so they say nothing about the way there.</summary>
+    private TraceStep FromOutside(string answer)
+    {
+        (IPAddress client, IPAddress target) = (path.From.Address!, path.To.Address!);
+        string text = $"from the NIC of the host on, the connection works: {answer}";
+        if (path.To.Guest is { IsInLan: false, Network: var network })
+        {
+            return new(StepName, Warning, $"{text}; {client} also needs a route to network {network.Name} by one of the hosts");
+        }
+
+        return AddressScope.IsPublic(client) && !AddressScope.IsPublic(target)
+            ? new(StepName, Warning, $"{text}; {target} is a private address, so a router must also forward the port to it")
+            : new(StepName, Ok, text);
+    }
+
     private TraceStep OfGuest(TracedGuest guest, ProbeSignal? signal)
     {
         string name = path.Last.Name;
         bool isNeighbour = path.From.Guest?.Network.Uid == guest.Network.Uid && !path.IsForwarded;
         return signal switch
         {
-            ProbeSignal.Closed => Failure($"the guest {name} refuses the connection: no program listens on {path.LastPort}", guest.Inspect),
+            ProbeSignal.Closed =>
+                Failure($"the guest {name} refuses: no program listens on {path.LastPort}, or its firewall rejects it", guest.Inspect),
             not null => Failure($"a firewall in the guest {name} rejects {path.LastPort}", guest.Inspect),
             _ when path.Port.IsUdp => Undecided($"datagrams reach {path.LastPort} of the guest {name}"),
             _ => Failure(
@@ -93,7 +114,8 @@ internal sealed class EndSteps(TracePath path, TraceEvidence found)
         return signal switch
         {
             ProbeSignal.Closed => Failure(
-                $"{path.LastPort} of {name} is not forwarded to a guest, and no program listens on it", Remedy.Run("kctl help publish")),
+                $"{path.LastPort} of {name} is not forwarded to a guest, and no program listens on it or a firewall rejects it",
+                Remedy.Run("kctl help publish")),
             null when path.Port.IsUdp => Undecided($"datagrams reach {path.LastPort} of {name}"),
             _ => Failure($"packets reach {name}, whose firewall blocks {path.LastPort}", Remedy.Run("nft list ruleset")),
         };
@@ -105,7 +127,7 @@ internal sealed class EndSteps(TracePath path, TraceEvidence found)
         Remedy route = Remedy.Run($"ip route get {path.Last.Address}");
         return reaction?.Signal switch
         {
-            ProbeSignal.Closed => Failure($"{name} refuses the connection: no program listens on {path.LastPort}", null),
+            ProbeSignal.Closed => Failure($"{name} refuses: no program listens on {path.LastPort}, or a firewall rejects it", null),
             ProbeSignal.Rejected => Failure($"a firewall at {reaction.Source} rejects {path.LastPort}", null),
             not null => Failure($"the router {reaction.Source} reports that {name} is unreachable", route),
             _ when path.Port.IsUdp => Undecided($"datagrams to {path.LastPort} of {name} leave the cluster"),

@@ -34,7 +34,8 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
         bool hasPassed = found.Works || found.Seen(path.Sender, path.Port.Kind).Any(seen => seen.Device != guest.Guest!.Nic.Device);
         if (rule is not null || hasPassed || path.Port.IsPing)
         {
-            return new(Name, Ok, rule is null ? $"{guest.Name} needs no outgoing rule for this connection" : $"the outgoing {rule} allows it");
+            return new(
+                Name, Ok, rule is null ? $"{guest.Name} needs no outgoing rule for this connection" : $"the outgoing {rule} allows it");
         }
 
         return new(
@@ -83,7 +84,9 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
         _ => "a forwarded port needs",
     };
 
-    private IEnumerable<Group> GroupsOf(TraceEnd end) => end.Guest is null ? [] : now.View.Groups.Where(group => group.Includes(end.Guest.Nic.Name));
+    private IEnumerable<Group> GroupsOf(TraceEnd end) => end.Guest is null
+        ? []
+        : now.View.Groups.Where(group => group.Includes(end.Guest.Nic.Name));
 
     /// <summary>Rules know the groups of a guest only by an address that Kcore has assigned, and only if it is not translated.</summary>
     private Other OtherOf(TraceEnd end, IPAddress seen)

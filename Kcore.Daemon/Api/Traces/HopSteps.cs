@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Gossip;
 using Kcore.Netlink.Packet;
 using static Kcore.Contracts.TraceStep;
@@ -48,23 +49,45 @@ internal sealed class HopSteps(TracePath path, TraceEvidence found, CatalogSnaps
         return new(guest.IsInLan ? "lan" : "network", Failed, text + cause, Remedy.ShowNetwork(guest.Network.Name));
     }
 
-    public TraceStep LostInHost(NodeId node, bool isReaction)
+    public TraceStep LostInHost(NodeId node, bool isReaction) =>
+        found.Absent.ContainsKey(node) ? Absence(node) : CauseInHost(node, isReaction).On(node, now);
+
+    private TraceStep CauseInHost(NodeId node, bool isReaction)
     {
-        string name = now.NameOf(node);
-        Cause? block = isReaction ? null : found.Nodes.GetValueOrDefault(node)?.Block;
-        if (found.Absent.ContainsKey(node))
+        (string name, NodeEvidence? evidence) = (now.NameOf(node), found.Nodes.GetValueOrDefault(node));
+        if (!isReaction && IsClosedToPublic(node))
         {
-            return Absence(node);
+            string network = path.Last.Guest!.Network.Name;
+            return new(
+                "network", Failed,
+                $"network {network} is closed to the public NICs of node {name}: forward the port, or set --public-access",
+                Remedy.Run("kctl help publish"));
         }
 
-        TraceStep step = block is null
-            ? new(
-                "host", Failed,
-                $"{Packets(isReaction)} end in the host of node {name}: it lacks a route, its next hop is silent, or a firewall drops them",
-                Remedy.RunChecks)
-            : new("host", Failed, $"the firewall of node {name} blocks the packets: {block.Text}", block.Next);
-        return step.On(node, now);
+        if (!isReaction && evidence?.Block is not null)
+        {
+            return new("host", Failed, $"the firewall of node {name} blocks the packets: {evidence.Block.Text}", evidence.Block.Next);
+        }
+
+        if (evidence?.SilentNeighbour is not null)
+        {
+            string text = $"node {name} cannot pass {Packets(isReaction)} on, because {evidence.SilentNeighbour} does not answer ARP";
+            return new("host", Failed, $"{text}: that machine is off, or not in this LAN");
+        }
+
+        if (isReaction && path.From.IsNode && node == path.Sender)
+        {
+            return new("host", Failed, $"answers reach node {name}, whose firewall drops them", Remedy.Run("nft list ruleset"));
+        }
+
+        return new(
+            "host", Failed, $"{Packets(isReaction)} end in the host of node {name}: it lacks a route, or a rule drops them",
+            Remedy.RunChecks);
     }
+
+    private bool IsClosedToPublic(NodeId node) =>
+        path is { From.Node: null, IsForwarded: false, Last.Guest.Network.Spec.PublicAccess: PublicAccess.Closed }
+        && found.Seen(node, Kind).Any(seen => seen.IsAtHost && now.View.Nodes[node].Exposure.PublicNics.Contains(seen.Device));
 
     private TraceStep? Hop(NodeId from, NodeId to, bool isReaction)
     {
@@ -77,14 +100,19 @@ internal sealed class HopSteps(TracePath path, TraceEvidence found, CatalogSnaps
             return null;
         }
 
-        if (exit is null && !found.Works)
+        if (exit is null && found.Works)
+        {
+            return null;
+        }
+
+        if (exit is null)
         {
             // A node has no routes to the guests of a dead one.
             return found.Absent.ContainsKey(to) ? Absence(to) : LostInHost(from, isReaction);
         }
 
         string step = isTunnel ? "tunnel" : "lan";
-        string way = $"from node {sender} to node {receiver} {(isTunnel ? Tunnel(from, to) : $"through {exit?.Device ?? "the LAN"}")}";
+        string way = $"from node {sender} to node {receiver} {(isTunnel ? Tunnel(from, to) : $"through {exit.Device}")}";
         bool hasArrived = found.Seen(to, Kind, isReaction).Any(seen => !seen.IsOutgoing && (!isTunnel || seen.Kind == DeviceKind.Tunnel));
         if (found.Absent.TryGetValue(to, out string? absence))
         {
@@ -96,11 +124,15 @@ internal sealed class HopSteps(TracePath path, TraceEvidence found, CatalogSnaps
         if (hasArrived || found.Works)
         {
             Cause? problem = isTunnel && found.Peer(from, receiver) is { IsTooSmall: false } peer ? peer.Problem : null;
-            return problem is null ? new(step, Ok, $"packets pass {way}") : new(step, Warning, $"packets pass {way}, but {problem.Text}", problem.Next);
+            return problem is null
+                ? new(step, Ok, $"packets pass {way}")
+                : new(step, Warning, $"packets pass {way}, but {problem.Text}", problem.Next);
         }
 
         string lost = $"{Packets(isReaction)} are lost on the way {way}";
-        return isTunnel ? LostInTunnel(lost, from, to) : new(step, Failed, $"{lost}: a switch or a router drops them", Remedy.ShowNode(receiver));
+        return isTunnel
+            ? LostInTunnel(lost, from, to)
+            : new(step, Failed, $"{lost}: a switch or a router drops them", Remedy.ShowNode(receiver));
     }
 
     private TraceStep LostInTunnel(string lost, NodeId from, NodeId to)
@@ -131,7 +163,7 @@ internal sealed class HopSteps(TracePath path, TraceEvidence found, CatalogSnaps
 
     private bool IsInMesh(NodeId node) => now.View.Nodes.GetValueOrDefault(node)?.IsInMesh == true;
 
-    /// <summary>A bridge floods a frame for an unknown MAC to all ports, so a tunnel or the uplink comes before the ports of guests.</summary>
+    /// <summary>Ignores the ports of guests, because a bridge floods a frame for an unknown MAC to all of them.</summary>
     private Sighting? Departure(NodeId node, bool isReaction)
     {
         HashSet<string> guests = [.. now.View.Nics.Where(nic => nic.Node == node).Select(nic => nic.Fact.Device)];

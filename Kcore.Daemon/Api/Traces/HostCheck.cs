@@ -30,9 +30,24 @@ internal sealed class HostCheck(
     {
         CatalogSnapshot now = catalog.Current.Current;
         ForeignFirewall firewall = new(order.HasFailed ? await ReadRulesAsync(token) : ForeignRuleset.Empty);
-        IEnumerable<NodeId> peers = now.View.Nodes.Keys.Where(node => order.Peers.Contains(now.NameOf(node)));
+        IEnumerable<NodeId> peers = now.View.Nodes.Keys.Where(node => order.Peers.Contains(now.NameOf(node)))
+            .Where(node => node != now.Gossip.Members.Self);
         return new NodeEvidence(
-            sightings, [.. peers.Select(peer => Peer(peer, order.IsEncrypted, firewall, now))], BlockOf(order, sightings, firewall));
+            sightings, [.. peers.Select(peer => Peer(peer, order.IsEncrypted, firewall, now))], BlockOf(order, sightings, firewall))
+        {
+            SilentNeighbour = SilentNeighbour(sightings.LastOrDefault(seen => seen.IsAtHost)?.Packet, order.Target),
+        };
+    }
+
+    /// <param name="last">The last packet that the host has received.</param>
+    private IPAddress? SilentNeighbour(ProbeEcho? last, IPAddress target)
+    {
+        using RouteSocket socket = home.OpenRoute();
+        IPAddress destination = last is { Signal: ProbeSignal.Answer or ProbeSignal.Closed } ? last.Destination : target;
+        RouteInfo? route = socket.FindRoute(destination);
+        IPAddress next = route?.Gateway ?? destination;
+        NeighbourInfo? entry = route?.LinkIndex is null ? null : socket.FindNeighbour(route.LinkIndex.Value, next);
+        return entry?.State is NeighbourState.Incomplete or NeighbourState.Failed ? next : null;
     }
 
     private async Task<ForeignRuleset> ReadRulesAsync(CancellationToken token)
@@ -56,7 +71,8 @@ internal sealed class HostCheck(
         Sighting? entry = sightings.LastOrDefault(seen =>
             !seen.IsOutgoing && seen.Packet.Signal == ProbeSignal.Request && seen.Packet.Kind == order.Port.Kind);
         bool isIpv6 = order.Target.AddressFamily == AddressFamily.InterNetworkV6;
-        ProbePacket packet = new(entry?.Master ?? entry?.Device, exit, ProtocolOf(order.Port, isIpv6), order.Port.IsPing ? null : order.Port.Number, "new")
+        int? port = order.Port.IsPing ? null : order.Port.Number;
+        ProbePacket packet = new(entry?.Master ?? entry?.Device, exit, ProtocolOf(order.Port, isIpv6), port, "new")
         {
             V6 = isIpv6,
             From = RangesOf(entry?.Packet.Source),

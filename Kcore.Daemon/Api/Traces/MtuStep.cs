@@ -6,7 +6,9 @@ using static Kcore.Contracts.TraceStep;
 
 namespace Kcore.Daemon.Api.Traces;
 
-/// <summary>Compares a small ping with one of the source's MTU. The target need not answer them, because its node sees them arrive. Pure.</summary>
+/// <summary>
+/// Compares a small ping with one of the source's MTU. The target need not answer them, because its node sees them arrive. Pure.
+/// </summary>
 internal sealed class MtuStep(TracePath path, TraceEvidence found, CatalogSnapshot now)
 {
     private const string Name = "mtu";
@@ -25,8 +27,9 @@ internal sealed class MtuStep(TracePath path, TraceEvidence found, CatalogSnapsh
             _ when !isSmallAnswered && !found.IsDelivered(ProbeKind.Ping) => null,
             _ when !isLargeDelivered && isObserved => Lost($"small packets reach {path.Last.Name}, but {packets} are lost"),
             _ when !isSmallAnswered => new(Name, Ok, $"{packets} reach {path.Last.Name}"),
-            _ when found.Reaction(ProbeKind.LargePing) is not null => Lost($"small answers reach {path.From.Name}, but {packets} are lost"),
-            _ => new(Name, Warning, $"{path.Last.Name} answers small pings, but no {packets}: its MTU may be smaller", path.Last.Guest?.Inspect),
+            _ when found.Reaction(ProbeKind.LargePing) is not null =>
+                Lost($"small answers reach {path.From.Name}, but {packets} are lost"),
+            _ => new(Name, Warning, $"{path.Last.Name} ignores pings in {packets}, so its MTU may be smaller", path.Last.Guest?.Inspect),
         };
     }
 
@@ -35,8 +38,15 @@ internal sealed class MtuStep(TracePath path, TraceEvidence found, CatalogSnapsh
         IEnumerable<PeerEvidence> peers = path.Nodes.SelectMany(node => found.Nodes.GetValueOrDefault(node)?.Peers ?? []);
         Cause? measured = peers.FirstOrDefault(peer => peer.IsTooSmall)?.Problem;
         string nodes = string.Join(" and ", path.Nodes.Select(node => $"node {now.NameOf(node)}"));
-        return measured is null
-            ? new(Name, Failed, $"{text}: a device {(path.Nodes.Length == 1 ? "of" : "between")} {nodes} has a smaller MTU", Remedy.ShowStatus)
-            : new(Name, Failed, $"{text}: {measured.Text}", measured.Next);
+        if (measured is not null)
+        {
+            return new(Name, Failed, $"{text}: {measured.Text}", measured.Next);
+        }
+
+        // Outside of a tunnel, a router can see that the packets are pings.
+        string cause = $"{text}: a device {(path.Nodes.Length == 1 ? "of" : "between")} {nodes} has a smaller MTU";
+        return found.Seen(path.Sender, ProbeKind.Ping).Any(seen => seen.Kind == DeviceKind.Tunnel)
+            ? new(Name, Failed, cause, Remedy.ShowStatus)
+            : new(Name, Warning, $"{cause}, or drops large pings", Remedy.ShowStatus);
     }
 }

@@ -17,15 +17,21 @@ internal sealed class PathSteps(TracePath path, TraceEvidence found, CatalogSnap
 
     private ProbeKind Kind => path.Port.Kind;
 
-    public IEnumerable<TraceStep> All() => Departure().Concat(found.Sent?.LacksNextHop == true ? Unsent() : Journey()).UpToFailure();
+    public IEnumerable<TraceStep> All()
+    {
+        if (found.Sent is null && found.Absent.TryGetValue(path.Sender, out string? absence))
+        {
+            // The guests of a node whose daemon only does not answer may still work.
+            TraceStep absent = _hops.Absence(path.Sender);
+            string text = $"no probe can be sent, because node {now.NameOf(path.Sender)} {absence}";
+            return [now.MemberOf(path.Sender)?.IsActive == true ? absent with { Result = TraceStep.Warning, Text = text } : absent];
+        }
+
+        return Departure().Concat(found.Sent?.LacksNextHop == true ? Unsent() : Journey()).UpToFailure();
+    }
 
     private IEnumerable<TraceStep?> Departure()
     {
-        if (found.Absent.ContainsKey(path.Sender) && found.Sent is null)
-        {
-            yield return _hops.Absence(path.Sender);
-        }
-
         yield return EndSteps.Link(path.From, found.Source)?.On(path.From.Node, now);
         yield return _ends.Address(path.From, found.Source)?.On(path.From.Node, now);
     }
@@ -34,7 +40,9 @@ internal sealed class PathSteps(TracePath path, TraceEvidence found, CatalogSnap
     {
         if (path.NextHop!.Equals(path.Last.Address))
         {
-            yield return path.Last.Node is not null && found.Absent.ContainsKey(path.Last.Node.Value) ? _hops.Absence(path.Last.Node.Value) : null;
+            yield return path.Last.Node is not null && found.Absent.ContainsKey(path.Last.Node.Value)
+                ? _hops.Absence(path.Last.Node.Value)
+                : null;
             yield return EndSteps.Link(path.Last, found.Target)?.On(path.Last.Node, now);
             yield return _ends.Address(path.Last, found.Target)?.On(path.Last.Node, now);
         }

@@ -25,7 +25,9 @@ internal sealed class PortCheck(VmReports reports, LocalVms locals, HomeNamespac
 
         PortQuestion question = new(port.Device, PhysicalAddress.Parse(port.Mac), port.Address);
         IPAddress? used = await question.FindUsedAsync(home, time, token);
-        return port.Address.Equals(used) ? new PortAnswer(port.Device, PortState.Answers) : new PortAnswer(port.Device, PortState.Silent, used);
+        return port.Address.Equals(used)
+            ? new PortAnswer(port.Device, PortState.Answers)
+            : new PortAnswer(port.Device, PortState.Silent, used);
     }
 
     private bool HasCarrier(string device)

@@ -21,8 +21,8 @@ internal sealed class ProbeSender(LocalNode self, CatalogHub catalog, HomeNamesp
 
     private static readonly TimeSpan AttemptLimit = TimeSpan.FromMilliseconds(750), PollInterval = TimeSpan.FromMilliseconds(15);
 
-    /// <param name="IsReturn">True for the place at which a reaction has reached the source.</param>
-    private sealed record Origin(IPAddress Address, int Mtu, Action<byte[]> Send, Func<Sighting, bool> IsReturn);
+    /// <param name="Received">Returns the packets of the trace that were handed to the source so far.</param>
+    private sealed record Origin(IPAddress Address, int Mtu, Action<byte[]> Send, Func<IEnumerable<ProbeEcho>> Received);
 
     public Task<SendResult> SendAsync(SendOrder order, Recording recording, CancellationToken token) => order switch
     {
@@ -42,7 +42,11 @@ internal sealed class ProbeSender(LocalNode self, CatalogHub catalog, HomeNamesp
         {
             await RepeatAsync(
                 () => injector.Send(AddressFrames.Request(mac, guest.Address, order.NextHop!)),
-                () => (nextHop = answers.Read().FirstOrDefault(answer => answer.IsOutgoing && answer.LinkIndex == port.Index)?.Sender) is not null,
+                () =>
+                {
+                    nextHop = answers.Read().FirstOrDefault(answer => answer.IsOutgoing && answer.LinkIndex == port.Index)?.Sender;
+                    return nextHop is not null;
+                },
                 token);
         }
 
@@ -53,7 +57,7 @@ internal sealed class ProbeSender(LocalNode self, CatalogHub catalog, HomeNamesp
 
         Origin origin = new(
             guest.Address, port.Mtu, packet => injector.Send(AddressFrames.Enclose(packet, mac, nextHop)),
-            seen => seen.IsOutgoing && seen.Device == port.Name);
+            () => recording.Read().Where(seen => seen.IsOutgoing && seen.Device == port.Name).Select(seen => seen.Packet));
         return await ProbeAsync(order, origin, recording, token);
     }
 
@@ -64,7 +68,8 @@ internal sealed class ProbeSender(LocalNode self, CatalogHub catalog, HomeNamesp
         using FrameInjector injector = await InjectorAsync(route, entrance, token);
         PhysicalAddress receiver = order.LanGuest is null ? injector.HostMac : PhysicalAddress.Parse(order.LanGuest.Mac);
         Origin origin = new(
-            client, entrance.Mtu, packet => injector.Send(AddressFrames.Enclose(packet, injector.HostMac, receiver)), seen => seen.IsLeaving);
+            client, entrance.Mtu, packet => injector.Send(AddressFrames.Enclose(packet, injector.HostMac, receiver)),
+            () => recording.Read().Where(seen => seen.IsLeaving).Select(seen => seen.Packet));
         return await ProbeAsync(order, origin, recording, token);
     }
 
@@ -72,8 +77,11 @@ internal sealed class ProbeSender(LocalNode self, CatalogHub catalog, HomeNamesp
     {
         using RouteSocket route = home.OpenRoute();
         (LinkInfo device, IPAddress source) = RouteTo(order.Target, route);
-        using Socket socket = home.Run(() => new Socket(order.Target.AddressFamily, SocketType.Raw, ProtocolType.Raw) { Blocking = false });
-        return await ProbeAsync(order, new Origin(source, device.Mtu, Send, seen => seen.IsAtHost), recording, token);
+        using Socket socket =
+            home.Run(() => new Socket(order.Target.AddressFamily, SocketType.Raw, ProtocolType.Raw) { Blocking = false });
+        using HostReplies replies = new(recording.Probes, source);
+        home.Run(replies.Open);
+        return await ProbeAsync(order, new Origin(source, device.Mtu, Send, replies.Read), recording, token);
 
         void Send(byte[] packet)
         {
@@ -105,8 +113,9 @@ internal sealed class ProbeSender(LocalNode self, CatalogHub catalog, HomeNamesp
 
         IEnumerable<ProbeKind> Unanswered() => order.Kinds.Except(Returned().Select(echo => echo.Kind));
 
-        IEnumerable<ProbeEcho> Returned() => recording.Read().Where(origin.IsReturn).Select(seen => seen.Packet)
-            .Where(echo => echo.Signal != ProbeSignal.Request && echo.Destination.Equals(origin.Address)).Distinct();
+        IEnumerable<ProbeEcho> Returned() => origin.Received().Distinct()
+            .Where(echo => echo.Signal != ProbeSignal.Request && echo.Destination.Equals(origin.Address))
+            .Where(echo => echo.Signal != ProbeSignal.Answer || echo.Source.Equals(order.Target));
     }
 
     private async Task RepeatAsync(Action send, Func<bool> isAnswered, CancellationToken token)
@@ -149,7 +158,9 @@ internal sealed class ProbeSender(LocalNode self, CatalogHub catalog, HomeNamesp
             : (device, found.PreferredSource);
     }
 
-    /// <summary>Returns the port of the guest's bridge that leads to the LAN. Other programs may have added TAP devices to the bridge.</summary>
+    /// <summary>
+    /// Returns the port of the guest's bridge that leads to the LAN. Other programs may have added TAP devices to the bridge.
+    /// </summary>
     private LinkInfo UplinkOf(ProbedPort guest, RouteSocket route)
     {
         HashSet<string> guests = [.. catalog.Current.Current.View.Nics.Where(nic => nic.Node == self.Id).Select(nic => nic.Fact.Device)];

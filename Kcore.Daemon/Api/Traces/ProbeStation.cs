@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Programs;
@@ -8,7 +9,8 @@ using Kcore.Netlink.Packet;
 namespace Kcore.Daemon.Api.Traces;
 
 /// <summary>The part of one node in traces. It records first, then may send the probes, and then reports.</summary>
-internal sealed class ProbeStation(LocalNode self, PortCheck ports, ProbeSender sender, HostCheck host, HomeNamespace home, TimeProvider time)
+internal sealed class ProbeStation(
+    LocalNode self, PortCheck ports, ProbeSender sender, HostCheck host, HomeNamespace home, TimeProvider time)
 {
     /// <summary>Each recording costs time for every packet of the host.</summary>
     private const int RecordingsMax = 16;
@@ -20,12 +22,12 @@ internal sealed class ProbeStation(LocalNode self, PortCheck ports, ProbeSender 
 
     public Task<WatchResult> WatchAsync(uint trace, WatchOrder order, CancellationToken token) => RefusingAsync(async () =>
     {
+        PortAnswer[] answers = await Task.WhenAll(order.Ports.Select(port => ports.AskAsync(port, token)));
         if (_open.Count >= RecordingsMax)
         {
             throw Errors.Precondition($"node {self.Name} takes part in {RecordingsMax} traces already", "the command can be repeated");
         }
 
-        PortAnswer[] answers = await Task.WhenAll(order.Ports.Select(port => ports.AskAsync(port, token)));
         Recording recording = new(new Probes(trace), home);
         End(trace);
         _open[trace] = (recording, time.CreateTimer(_ => End(trace), null, RecordingLimit, Timeout.InfiniteTimeSpan));
@@ -62,7 +64,7 @@ internal sealed class ProbeStation(LocalNode self, PortCheck ports, ProbeSender 
         {
             return await work();
         }
-        catch (Exception e) when (e is NetlinkException or IOException)
+        catch (Exception e) when (e is NetlinkException or IOException or SocketException)
         {
             throw Errors.Precondition(
                 $"node {self.Name} cannot send or record probes: {e.Message}",

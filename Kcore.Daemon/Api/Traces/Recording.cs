@@ -26,7 +26,8 @@ internal sealed class Recording(Probes probes, HomeNamespace home) : IDisposable
         if (packets.Count > 0)
         {
             using RouteSocket route = home.OpenRoute();
-            _sightings.AddRange(packets.Select(packet => SightingOf(packet, route)).OfType<Sighting>().Take(SightingsMax - _sightings.Count));
+            _sightings.AddRange(
+                packets.Select(packet => SightingOf(packet, route)).OfType<Sighting>().Take(SightingsMax - _sightings.Count));
         }
 
         return [.. _sightings];

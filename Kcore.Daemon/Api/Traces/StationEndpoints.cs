@@ -9,7 +9,8 @@ namespace Kcore.Daemon.Api.Traces;
 
 /// <summary>One method of <see cref="ProbeStation"/>, which a trace calls on this node or on another one.</summary>
 internal sealed record StationCall<TOrder, TResult>(
-    string Path, JsonTypeInfo<TOrder> Order, JsonTypeInfo<TResult> Result, Func<ProbeStation, uint, TOrder, CancellationToken, Task<TResult>> Run)
+    string Path, JsonTypeInfo<TOrder> Order, JsonTypeInfo<TResult> Result,
+    Func<ProbeStation, uint, TOrder, CancellationToken, Task<TResult>> Run)
 {
     public string PathOf(uint trace) => string.Create(CultureInfo.InvariantCulture, $"{StationEndpoints.Root}/{trace:x}{Path}");
 }
@@ -22,13 +23,16 @@ internal sealed class StationEndpoints(ProbeStation station) : INodeEndpoints
     private const long MaxBody = 16 << 10;
 
     public static StationCall<WatchOrder, WatchResult> Watch { get; } = new(
-        "/watch", StationJson.Default.WatchOrder, StationJson.Default.WatchResult, (s, id, order, token) => s.WatchAsync(id, order, token));
+        "/watch", StationJson.Default.WatchOrder, StationJson.Default.WatchResult,
+        (s, id, order, token) => s.WatchAsync(id, order, token));
 
     public static StationCall<SendOrder, SendResult> Send { get; } = new(
-        "/send", StationJson.Default.SendOrder, StationJson.Default.SendResult, (s, id, order, token) => s.SendAsync(id, order, token));
+        "/send", StationJson.Default.SendOrder, StationJson.Default.SendResult,
+        (s, id, order, token) => s.SendAsync(id, order, token));
 
     public static StationCall<ReportOrder, NodeEvidence> Report { get; } = new(
-        "/report", StationJson.Default.ReportOrder, StationJson.Default.NodeEvidence, (s, id, order, token) => s.ReportAsync(id, order, token));
+        "/report", StationJson.Default.ReportOrder, StationJson.Default.NodeEvidence,
+        (s, id, order, token) => s.ReportAsync(id, order, token));
 
     /// <summary>Whether the request is no change by a user, so that it does not belong into the log.</summary>
     public static bool IsRoutine(PathString path) => path.StartsWithSegments(Root, StringComparison.Ordinal);

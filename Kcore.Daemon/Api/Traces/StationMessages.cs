@@ -51,12 +51,16 @@ internal sealed record SendResult(int Mtu, ImmutableArray<ProbeEcho> Returned)
 
 /// <summary>Ends the recording.</summary>
 /// <param name="Target">The destination of the probe after the translation of a forwarded port.</param>
-/// <param name="Peers">The names of the other nodes of the path.</param>
+/// <param name="Peers">The names of the nodes of the path.</param>
 /// <param name="HasFailed">Only then does the node read the firewall of its host.</param>
 internal sealed record ReportOrder(TracedPort Port, IPAddress Target, ImmutableArray<string> Peers, bool IsEncrypted, bool HasFailed);
 
 /// <param name="Block">The rule of the host's firewall that drops the probe. Null if none is known.</param>
-internal sealed record NodeEvidence(ImmutableArray<Sighting> Sightings, ImmutableArray<PeerEvidence> Peers, Cause? Block);
+internal sealed record NodeEvidence(ImmutableArray<Sighting> Sightings, ImmutableArray<PeerEvidence> Peers, Cause? Block)
+{
+    /// <summary>The next hop of the probe or of its answer, if it has not answered ARP or neighbour discovery.</summary>
+    public IPAddress? SilentNeighbour { get; init; }
+}
 
 internal enum DeviceKind
 {

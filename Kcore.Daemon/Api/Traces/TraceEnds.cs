@@ -40,9 +40,10 @@ internal sealed class TraceEnds(CatalogSnapshot now, bool isIpv6)
     /// <summary>Empty if nothing has the name, or if the address is a free one of a network.</summary>
     public TraceEnd[] Of(GivenEnd given) => given.Address is null ? [.. Named(given.Text)] : [.. At(given.Address)];
 
-    /// <summary>Returns the network in which Kcore assigns this address, or null.</summary>
+    /// <summary>Returns the network in which only Kcore assigns this address, or null. Guests that may spoof can take any.</summary>
     public Network? AssignerOf(IPAddress address) => View.AllNetworks.FirstOrDefault(network =>
-        network.Spec is { IsRouted: false, Type: not NetworkType.Bridge } && Contains(network, address));
+        network.Spec is { IsRouted: false, Type: not NetworkType.Bridge } && Contains(network, address)
+        && !View.NicsOf(network.Uid).Any(nic => nic.Fact.AllowSpoofing));
 
     public static bool Contains(Network network, IPAddress address) =>
         network.Spec.Subnet.Contains(address) || network.Prefix6?.Contains(address) == true;
@@ -93,7 +94,8 @@ internal sealed class TraceEnds(CatalogSnapshot now, bool isIpv6)
             select guest;
     }
 
-    private static bool IsNameOf(string wanted, string name, string? network) => wanted.StartsWith(name, StringComparison.OrdinalIgnoreCase)
+    private static bool IsNameOf(string wanted, string name, string? network) =>
+        wanted.StartsWith(name, StringComparison.OrdinalIgnoreCase)
         && ((string[])["", $".{network}", $".{network}.{DerivedNames.GuestDomain}", $".{DerivedNames.GuestDomain}"])
             .Any(domain => Same(wanted[name.Length..], domain));
 
@@ -126,7 +128,9 @@ internal sealed class TraceEnds(CatalogSnapshot now, bool isIpv6)
     }
 
     /// <summary>A host without IPv4 has only its address in the mesh.</summary>
-    private IPAddress AddressOf(NodeId node) => IPAddress.IsLoopback(View.Nodes[node].HostAddress) ? View.Nodes[node].Vtep : View.Nodes[node].HostAddress;
+    private IPAddress AddressOf(NodeId node) => IPAddress.IsLoopback(View.Nodes[node].HostAddress)
+        ? View.Nodes[node].Vtep
+        : View.Nodes[node].HostAddress;
 
     private TraceEnd Host(NodeId node, IPAddress? address) => new($"node {now.NameOf(node)}", address, node);
 
@@ -141,7 +145,9 @@ internal sealed class TraceEnds(CatalogSnapshot now, bool isIpv6)
         IPAddress? address = View.Leases.GetValueOrDefault(fact.AttachmentId)?.Address ?? fact.Address ?? fact.Learnt.V4;
         if (isIpv6)
         {
-            address = network.Prefix6 is { } prefix && address is not null && fact.HasIpv6 ? Ipv6.AddressOf(prefix, address) : fact.Learnt.V6;
+            address = network.Prefix6 is { } prefix && address is not null && fact.HasIpv6
+                ? Ipv6.AddressOf(prefix, address)
+                : fact.Learnt.V6;
         }
 
         VmFact? vm = _vms.Value[(nic.Node, fact.AttachmentId)].FirstOrDefault();

@@ -44,5 +44,6 @@ internal sealed record TraceEvidence(TracePath Path, PortAnswer? Source, PortAns
             .Select(seen => seen.Packet).MinBy(echo => echo.Signal);
     }
 
-    public PeerEvidence? Peer(NodeId node, string other) => Nodes.GetValueOrDefault(node)?.Peers.FirstOrDefault(peer => peer.Node == other);
+    public PeerEvidence? Peer(NodeId node, string other) =>
+        Nodes.GetValueOrDefault(node)?.Peers.FirstOrDefault(peer => peer.Node == other);
 }

@@ -29,7 +29,8 @@ internal sealed record TracePath(TraceEnd From, TraceEnd To, TracedPort Port, Tr
     public bool IsEncrypted => new[] { From, Last }.Any(end => end.Guest?.Network.Spec.EncryptionInEffect == Encryption.Wireguard);
 
     /// <summary>A ping does not follow a forwarded port, and machines outside often drop large ones.</summary>
-    public bool MeasuresMtu => !IsForwarded && From.Node is not null && To.Node is not null && (Nodes.Length > 1 || !From.IsNode || !To.IsNode);
+    public bool MeasuresMtu =>
+        !IsForwarded && From.Node is not null && To.Node is not null && (Nodes.Length > 1 || !From.IsNode || !To.IsNode);
 
     /// <summary>The address whose MAC a sending guest needs. Null if the source is no guest.</summary>
     public IPAddress? NextHop

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using static Kcore.Contracts.TraceStep;
 
@@ -24,7 +25,8 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
         (TraceEnd from, TraceEnd to) = sources.SelectMany(_ => targets, (source, target) => (source, target)).MinBy(Distance);
         if (from.Node is null && to.Node is null)
         {
-            throw Errors.Invalid($"neither {from.Name} nor {to.Name} is a guest or a node", Remedy.ListNics, "one end must be in the cluster");
+            throw Errors.Invalid(
+                $"neither {from.Name} nor {to.Name} is a guest or a node", Remedy.ListNics, "one end must be in the cluster");
         }
 
         if (from.Guest is not null && from.Guest == to.Guest)
@@ -34,6 +36,12 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
 
         bool canForward = to is { IsNode: true, Address: not null } && !request.Port.IsPing;
         (TraceEnd last, TracedPort lastPort) = (canForward ? ends.Behind(to, request.Port) : null) ?? (to, request.Port);
+        if (last != to && to.Address!.Equals(ClusterAddress.Of(now.View)) && from is { Node: not null, Guest: null or { IsInLan: false } })
+        {
+            // Every server translates the ports of this address itself, so the packets do not visit the node that has it.
+            to = now.IsWitness(from.Node.Value) ? to : to with { Name = "the address of the cluster", Node = from.Node };
+        }
+
         TracePath path = new(from, to, request.Port, last, lastPort);
         ImmutableArray<TraceStep> steps = [.. StepsOf(path, request.IsIpv6, now).UpToFailure()];
         return new TracePlan(steps, steps[^1].Result == Failed ? null : path);
@@ -85,6 +93,13 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
         {
             yield return Closed(path, now);
         }
+
+        Network? local = now.View.LocalNetworks.FirstOrDefault(n => n.Spec.IsTranslated && n.Spec.Gateway.Equals(path.To.Address));
+        if (local is not null && path.To.IsNode && path.From.Node != path.To.Node)
+        {
+            string text = $"{path.To.Address} is the gateway of the nat network {local.Name}, which exists only inside {path.To.Name}";
+            yield return new TraceStep("network", Failed, text, Remedy.ShowNetwork(local.Name));
+        }
     }
 
     private static TraceStep Identity(TraceEnd end, bool isIpv6, bool isSource, CatalogSnapshot now)
@@ -95,8 +110,8 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
             { Node: null } => new("name", Ok, $"{end.Name} is the address of no guest and no node"),
             { Guest: null } when isSource => new("name", Ok, $"the source is {end.Name} itself"),
             { Guest: null, Address: null } =>
-                new("name", Failed, $"the cluster does not know the {family} of {end.Name}, so give the address", Remedy.Run("ip -6 address")),
-            { Guest: null } => new("name", Ok, $"{end.Name} has {end.Address}"),
+                new("name", Failed, $"the cluster does not know the {family} of {end.Name}, so give it", Remedy.Run("ip -6 address")),
+            { Guest: null } => new("name", Ok, $"the target is {end.Name}, at {end.Address}"),
             { Address: null } => Unready(end.Name, end.Guest) ?? new(
                 "name", Failed, $"{end.Name} has no known {family} in network {end.Guest.Network.Name}",
                 Remedy.ShowNic(end.Guest.Nic.Name, end.Guest.Network.Name)),
@@ -117,11 +132,13 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
     };
 
     /// <summary>
-    /// True if the types of the networks forbid the connection. The hosts have no route for it, so a probe would leave by the default route.
+    /// True if the types of the networks forbid the connection. The hosts have no route for it, so a probe would leave by the default
+    /// route.
     /// </summary>
     private static bool IsClosed(TraceEnd from, TraceEnd to)
     {
-        if (to.Guest is null || to.Guest.IsInLan || from.Guest?.Network.Uid == to.Guest.Network.Uid || (from.IsNode && from.Node == to.Node))
+        if (to.Guest is null || to.Guest.IsInLan || from.Guest?.Network.Uid == to.Guest.Network.Uid
+            || (from.IsNode && from.Node == to.Node))
         {
             return false;
         }
@@ -136,14 +153,18 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
         Network? isolated = new[] { target.Network, path.From.Guest?.Network }.FirstOrDefault(network => network?.Spec.Isolated == true);
         if (isolated is not null)
         {
-            string text = $"network {isolated.Name} is isolated, so its guests and those of other networks and hosts do not reach each other";
+            string text =
+                $"network {isolated.Name} is isolated, so its guests and those of other networks and hosts do not reach each other";
             return new("network", Failed, text, Remedy.ShowNetwork(isolated.Name));
         }
 
         string node = now.NameOf(path.To.Node!.Value), network = target.Network.Name;
         string rule = $"{path.Port.Number}:{target.Nic.Name}:{path.Port.Number}{(path.Port.IsUdp ? "/udp" : "")}";
-        Remedy next = path.Port.IsPing ? Remedy.ShowNetwork(network) : Remedy.Run($"kctl set network {network} --publish {rule} --target-node {node}");
-        return new TraceStep("network", Failed, $"others reach the nat network {network} only through forwarded ports of node {node}", next)
+        Remedy next = path.Port.IsPing
+            ? Remedy.ShowNetwork(network)
+            : Remedy.Run($"kctl set network {network} --publish {rule} --target-node {node}");
+        return new TraceStep(
+            "network", Failed, $"others reach the nat network {network} only through forwarded ports of node {node}", next)
         {
             Node = node,
         };

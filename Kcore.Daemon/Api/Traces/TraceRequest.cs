@@ -20,7 +20,9 @@ internal readonly record struct TracedPort(ProbeKind Kind, int Number)
 
     public bool IsUdp => Kind == ProbeKind.Udp;
 
-    public override string ToString() => IsPing ? "ping" : string.Create(CultureInfo.InvariantCulture, $"port {Number}/{(IsUdp ? "udp" : "tcp")}");
+    public override string ToString() => IsPing
+        ? "ping"
+        : string.Create(CultureInfo.InvariantCulture, $"port {Number}/{(IsUdp ? "udp" : "tcp")}");
 }
 
 /// <summary>The arguments of a trace. Pure.</summary>
@@ -38,7 +40,8 @@ internal sealed record TraceRequest(GivenEnd From, GivenEnd To, TracedPort Port,
             throw Invalid("only the target has a port");
         }
 
-        AddressFamily[] families = [.. new[] { source.Address, target.Address }.OfType<IPAddress>().Select(address => address.AddressFamily)];
+        AddressFamily[] families =
+            [.. new[] { source.Address, target.Address }.OfType<IPAddress>().Select(address => address.AddressFamily)];
         bool isIpv6 = ipv6 || families.Contains(AddressFamily.InterNetworkV6);
         return isIpv6 && families.Contains(AddressFamily.InterNetwork)
             ? throw Invalid("a connection cannot use both IPv4 and IPv6")
@@ -60,12 +63,12 @@ internal sealed record TraceRequest(GivenEnd From, GivenEnd To, TracedPort Port,
     /// <summary><c>kctl describe</c> shows forwarded ports as URLs.</summary>
     private static (string Host, string? Port) OfUrl(string text)
     {
-        if (!Uri.TryCreate(text, UriKind.Absolute, out Uri? url) || url.Host.Length == 0)
+        if (!Uri.TryCreate(text, UriKind.Absolute, out Uri? url) || url.Host.Length == 0 || url is { Port: < 0, Scheme: not "ssh" })
         {
-            throw Invalid($"'{text}' is not a URL");
+            throw Invalid($"'{text}' is not a URL with a port");
         }
 
-        int port = url is { Port: < 0, Scheme: "ssh" } ? 22 : url.Port;
+        int port = url.Port < 0 ? 22 : url.Port;
         return (url.Host.Trim('[', ']'), string.Create(CultureInfo.InvariantCulture, $"{port}/{(url.Scheme == "udp" ? "udp" : "tcp")}"));
     }
 
@@ -94,7 +97,9 @@ internal sealed record TraceRequest(GivenEnd From, GivenEnd To, TracedPort Port,
 
         byte first = address.GetAddressBytes()[0];
         bool isSpecial = isIpv6 ? first is 0 or 0xff || address.IsIPv6LinkLocal : first is 0 or 127 or >= 224;
-        return isSpecial ? throw Invalid($"{address} is not the address of one machine in a network") : new IPAddress(address.GetAddressBytes());
+        return isSpecial
+            ? throw Invalid($"{address} is not the address of one machine in a network")
+            : new IPAddress(address.GetAddressBytes());
     }
 
     private static TracedPort PortOf(string text)
@@ -109,5 +114,6 @@ internal sealed record TraceRequest(GivenEnd From, GivenEnd To, TracedPort Port,
         };
     }
 
-    private static RefusedException Invalid(string text, params string[] hints) => Errors.Invalid(text, Remedy.Run("kctl help trace"), [.. hints]);
+    private static RefusedException Invalid(string text, params string[] hints) =>
+        Errors.Invalid(text, Remedy.Run("kctl help trace"), [.. hints]);
 }

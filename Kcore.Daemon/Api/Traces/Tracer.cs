@@ -34,14 +34,15 @@ internal sealed class Tracer(LocalNode self, CatalogHub catalog, ProbeStation st
             steps = [.. steps, .. new PathSteps(plan.Path, found, now).All()];
         }
 
-        return new TraceReport(request.From.Text, request.To.Text, steps, steps[^1]);
+        return new TraceReport(request.From.Text, request.To.Text, steps, TraceSteps.Verdict(steps));
     }
 
     private async Task<TraceEvidence> CollectAsync(Run run, CancellationToken token)
     {
         TracePath path = run.Path;
         NodeId[] nodes = [.. path.Nodes.Distinct()];
-        Dictionary<NodeId, WatchResult> watching = await AllAsync(run, nodes, StationEndpoints.Watch, node => WatchOrderOf(path, node), token);
+        Dictionary<NodeId, WatchResult> watching =
+            await AllAsync(run, nodes, StationEndpoints.Watch, node => WatchOrderOf(path, node), token);
         TraceEvidence found = new(path, AnswerOf(path.From), AnswerOf(path.Last));
         try
         {
@@ -53,12 +54,9 @@ internal sealed class Tracer(LocalNode self, CatalogHub catalog, ProbeStation st
         finally
         {
             // This also ends the recordings after a failure.
-            string[] names = [.. nodes.Select(run.Now.NameOf)];
-            bool hasFailed = !found.Works;
+            ReportOrder order = new(path.LastPort, path.Last.Address!, [.. nodes.Select(run.Now.NameOf)], path.IsEncrypted, !found.Works);
             Dictionary<NodeId, NodeEvidence> reports = await AllAsync(
-                run, watching.Keys, StationEndpoints.Report,
-                node => new ReportOrder(path.LastPort, path.Last.Address!, [.. names.Except([run.Now.NameOf(node)])], path.IsEncrypted, hasFailed),
-                CancellationToken.None);
+                run, watching.Keys, StationEndpoints.Report, _ => order, CancellationToken.None);
             found = found with { Nodes = reports, Absent = run.Absent };
         }
 
@@ -119,7 +117,7 @@ internal sealed class Tracer(LocalNode self, CatalogHub catalog, ProbeStation st
         {
             return await proxy.SendAsync(node, HttpMethod.Post, call.PathOf(run.Id), order, call.Order, call.Result, null, limit.Token);
         }
-        catch (Exception e) when (e is RefusedException { Problem.Code: ErrorCode.Unavailable } || (e is OperationCanceledException && limit.IsOver))
+        catch (Exception e) when (e is RefusedException { Problem.Code: ErrorCode.Unavailable } || limit.IsOver)
         {
             run.Absent[node] = $"does not answer node {self.Name}";
             return null;

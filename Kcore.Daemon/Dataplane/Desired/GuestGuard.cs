@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Naming;
+using Kcore.Netlink.Packet;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 
@@ -107,6 +108,10 @@ internal static class GuestGuard
         "meta protocol ip iifname @not_ip drop",
         "iifname . arp saddr ether . arp saddr ip @guest_pairs accept",
         "arp saddr ip 0.0.0.0 accept",
+
+        // The guest only answers the two questions by which Kcore searches for its address (AddressFrames.Questions), so this is no claim.
+        $"arp daddr ip {AddressFrames.Asker} drop",
+        "arp daddr ip 0.0.0.0 iifname . arp daddr ether @guest_macs drop",
         "meta protocol arp iifname @not_arp drop",
     ];
 

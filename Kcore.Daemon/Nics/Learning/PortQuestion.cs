@@ -22,7 +22,9 @@ internal sealed record PortQuestion(string Device, PhysicalAddress Mac, IPAddres
     public async Task<bool> IsAnsweredAsync(HomeNamespace home, TimeSpan limit, TimeProvider time, CancellationToken token) =>
         await AskAsync([Address], home, limit, time, token) is not null;
 
-    /// <summary>Returns <see cref="Address"/> if the guest has it. Otherwise returns its address in the same /24 of IPv4, or null.</summary>
+    /// <summary>
+    /// Returns <see cref="Address"/> if the guest has it. Otherwise returns its address in the same /24 of IPv4, or null.
+    /// </summary>
     public async Task<IPAddress?> FindUsedAsync(HomeNamespace home, TimeProvider time, CancellationToken token)
     {
         IPAddress? own = await AskAsync([Address], home, SlowGuest, time, token);

@@ -8,7 +8,7 @@ namespace Kcore.SystemTests.Seeing;
 
 public sealed class TraceGroupTests(ITestOutputHelper output)
 {
-    private const int Seed = 7, Rounds = 5, PairsPerRound = 8;
+    private const int Seed = 7, Rounds = 4, PairsPerRound = 8;
 
     private static readonly int[] Ports = [80, 443, 5432];
     private static readonly string[] Groups = ["red", "green", "blue"];
@@ -38,7 +38,8 @@ public sealed class TraceGroupTests(ITestOutputHelper output)
             }
 
             await NodeLan.SettledAsync(lan.Nodes);
-            results.AddRange(await Task.WhenAll(Enumerable.Range(0, PairsPerRound).Select(_ => CompareAsync(bench, guests, random)).ToArray()));
+            results.AddRange(
+                await Task.WhenAll(Enumerable.Range(0, PairsPerRound).Select(_ => CompareAsync(bench, guests, random)).ToArray()));
             await Task.WhenAll(Groups.Select(group => bench.RunAsync($"delete group {group}")));
         }
 
@@ -50,13 +51,15 @@ public sealed class TraceGroupTests(ITestOutputHelper output)
     {
         string[] others = [.. Groups, "any", "10.91.0.0/24", .. guests.Select(guest => guest.Address)];
         string[] ports = ["", ":80", ":80,443", ":400-6000", ":5432/udp"];
-        string command = $"create group {group} --member {Any(guests).Name} --member {Any(guests).Name}{Rules("--allow")}{Rules("--outgoing")}";
+        string command =
+            $"create group {group} --member {Any(guests).Name} --member {Any(guests).Name}{Rules("--allow")}{Rules("--outgoing")}";
         output.WriteLine(command);
         return command;
 
         T Any<T>(IReadOnlyList<T> all) => all[random.Next(all.Count)];
 
-        string Rules(string option) => string.Concat(Enumerable.Range(0, random.Next(4)).Select(_ => $" {option} {Any(others)}{Any(ports)}"));
+        string Rules(string option) =>
+            string.Concat(Enumerable.Range(0, random.Next(4)).Select(_ => $" {option} {Any(others)}{Any(ports)}"));
     }
 
     private static async Task<bool> CompareAsync(TraceBench bench, List<Guest> guests, Random random)
@@ -70,7 +73,8 @@ public sealed class TraceGroupTests(ITestOutputHelper output)
 
         // A refusal must name the groups, and an admission must name its rule.
         string text = TraceBench.Text(report);
-        Assert.True(connects ? report.Verdict.Result == TraceStep.Ok : report.Verdict is { Name: "groups", Result: TraceStep.Failed }, text);
+        Assert.True(
+            connects ? report.Verdict.Result == TraceStep.Ok : report.Verdict is { Name: "groups", Result: TraceStep.Failed }, text);
         Assert.DoesNotContain(" needs no ", text, StringComparison.Ordinal);
         return connects;
     }

@@ -24,9 +24,11 @@ public sealed class TraceTests(ITestOutputHelper output)
         bench.Listen(db.Namespace, 5432);
         TraceReport working = await bench.SaysAsync(Usual, Works);
         Assert.Equal(
-            ["name", "name", "nic", "arp", "groups", "tunnel", "nic", "arp", "groups", "mtu", "port"], working.Steps.Select(step => step.Name));
+            ["name", "name", "nic", "arp", "groups", "tunnel", "nic", "arp", "groups", "mtu", "port"],
+            working.Steps.Select(step => step.Name));
         await bench.SaysAsync($"{Usual} --ipv6", Works);
         await bench.SaysAsync($"{cluster.C.Name} DB.private.kcore.internal:5432", Works);
+        await bench.SaysAsync($"{cluster.C.Name} db:5432 --ipv6", Works);
         await bench.SaysAsync($"{web.Address} {NodeLan.Outside}", Works);
 
         await InGuestsAsync(bench, db);
@@ -52,8 +54,10 @@ public sealed class TraceTests(ITestOutputHelper output)
         await bench.SaysAsync("web 10.92.0.77", "no guest of network private has the address 10.92.0.77");
         await bench.SaysAsync("web db:80", "no program listens on port 80/tcp");
         await bench.SaysAsync("web db:53/udp --ipv6", "no program listens on port 53/udp");
-        await WithRuleAsync(db.Namespace, "inet", "input", "tcp dport 5432 drop", () => bench.SaysAsync(Usual, "a firewall in the guest drops"));
-        await WithRuleAsync(db.Namespace, "inet", "input", "tcp dport 5432 reject", () => bench.SaysAsync($"{Usual} -6", "guest db rejects"));
+        await WithRuleAsync(
+            db.Namespace, "inet", "input", "tcp dport 5432 drop", () => bench.SaysAsync(Usual, "a firewall in the guest drops"));
+        await WithRuleAsync(
+            db.Namespace, "inet", "input", "tcp dport 5432 reject", () => bench.SaysAsync($"{Usual} -6", "guest db rejects"));
 
         // Kcore would restore the address of a namespace, so the guest only denies having it.
         await WithRuleAsync(db.Namespace, "arp", "input", $"arp daddr ip {db.Address} drop", async () =>
@@ -63,6 +67,10 @@ public sealed class TraceTests(ITestOutputHelper output)
             await bench.SaysAsync(Usual, $"the guest db uses 10.92.0.99 instead of {db.Address}");
             await Command.OutputAsync("ip", "-n", db.Namespace, "address", "del", "10.92.0.99/32", "dev", "lo");
         });
+
+        // The answers to the search are not counted as spoofing.
+        string counted = (await Netns.ExecAsync(db.Node.Namespace, "nft", "list", "set", "bridge", "kcore", "not_arp")).OrThrow().Stdout;
+        Assert.Contains($"\"{db.Nic.Device}\" counter packets 0 ", counted, StringComparison.Ordinal);
     }
 
     private static async Task InGroupsAsync(TraceBench bench, ProtectedCluster cluster)
@@ -73,7 +81,8 @@ public sealed class TraceTests(ITestOutputHelper output)
         await bench.IsRepairedAsync($"{Usual} --ipv6", "no rule of firewall group data allows web to connect to db on port 5432/tcp");
         await bench.RunAsync("create group front --member web --outgoing any:443");
         await bench.IsRepairedAsync(Usual, "no outgoing rule of firewall group front allows web");
-        Assert.Contains("the outgoing rule data:5432 of firewall group front allows it", Text(await bench.TraceAsync(Usual)), StringComparison.Ordinal);
+        string steps = Text(await bench.TraceAsync(Usual));
+        Assert.Contains("the outgoing rule data:5432 of firewall group front allows it", steps, StringComparison.Ordinal);
         await bench.RunAsync("delete group front");
         await bench.RunAsync("delete group data");
     }
@@ -121,6 +130,16 @@ public sealed class TraceTests(ITestOutputHelper output)
         await bench.SaysAsync(outside, "is not forwarded to a guest");
         await bench.RunAsync("publish 8080:db:5432 --network private");
         await bench.SaysAsync(outside, $"{Works}: db accepts connections on port 5432/tcp");
+        await bench.SaysAsync($"{cluster.A.Name} {cluster.A.Name}:8080", Works);
+        await bench.SaysAsync("10.77.0.254 db:5432", "also needs a route to network private");
+        await bench.SaysAsync("web 10.77.0.222:80", "10.77.0.222 does not answer ARP");
+        await WithRuleAsync(host, "inet", "input", "tcp sport 2222 drop", () => bench.SaysAsync($"{name} {name}:2222", "drops them"));
+        await bench.RunAsync("set cluster --address 10.77.0.50");
+        foreach (LanNode node in cluster.Lan.Nodes)
+        {
+            await bench.SaysAsync($"{node.Name} 10.77.0.50:8080", $"{Works}: db accepts");
+        }
+
         await bench.SaysAsync($"web http://{cluster.C.Address}:8080/", Works);
     }
 
