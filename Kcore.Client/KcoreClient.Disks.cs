@@ -8,6 +8,8 @@ public sealed partial class KcoreClient
 {
     public Reply<DiskReport> ListDisks(string? vm = null) => Get(Routes.Disks.With("vm", vm), Json.DiskReport);
 
+    public Reply<StorageReport> ListStorages() => Get(Routes.Storages, Json.StorageReport);
+
     public Reply<DiskInfo> AttachDisk(string vm, AttachDiskRequest request) =>
         Post(Paths.Vm(vm) + Routes.VmDisks, Body(request, Json.AttachDiskRequest), Json.DiskInfo);
 

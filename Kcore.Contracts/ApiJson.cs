@@ -74,6 +74,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(VmPing))]
 [JsonSerializable(typeof(VmDiagnosis))]
 [JsonSerializable(typeof(TraceReport))]
+[JsonSerializable(typeof(StorageReport))]
 [JsonSerializable(typeof(VmProgress))]
 [JsonSerializable(typeof(SnapshotReport))]
 [JsonSerializable(typeof(SnapshotRequest))]

@@ -214,6 +214,9 @@ public sealed record BackupSummary(
 
     /// <summary>Each VM has a backup at the other site that is at least as new. Null if a VM has none there.</summary>
     public DateTimeOffset? LastCopy { get; init; }
+
+    /// <summary>The free space of the directory when the nodes last read it, as after each run. Null if none has.</summary>
+    public long? FreeBytes { get; init; }
 }
 
 /// <summary>The ages of the backups of a schedule, for <c>kctl status</c>.</summary>

@@ -110,6 +110,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature Mesh = new(Unreleased, "cannot reach other nodes through the mesh");
     public static readonly Feature VmDoctor = new(Unreleased, "has no doctor for VMs");
     public static readonly Feature Trace = new(Unreleased, "cannot send the probes of a trace");
+    public static readonly Feature StorageSpace = new(Unreleased, "does not report the space of its storages");
     public static readonly Feature Timeline = new(Unreleased, "does not keep the timeline");
     public static readonly Feature FailoverCauses = new(Unreleased, "accepts no automatic failover from an unreadable or missing disk");
 

@@ -40,6 +40,7 @@ public sealed partial record Remedy
 
     public static Remedy ListDisks => Kctl($"get disks").Anywhere().Button("Show the disks", "listDisks");
 
+    public static Remedy ListStorages => Kctl($"get storage").Anywhere().Button("Show the space", "listStorages");
     public static Remedy ListImages => Kctl($"get images").Button("Show the images", "listImages");
 
     public static Remedy ListImagesWide => Kctl($"get images -o wide").Button("Show the images", "listImages");
@@ -157,6 +158,8 @@ public sealed partial record Remedy
     {
         Arguments = ImmutableSortedDictionary<string, string>.Empty.Add("publish", string.Join(' ', rules)),
     };
+
+    public static Remedy SetLinkUp(string vm, string network) => Kctl($"set vm {vm} --link up --network {network}").Anywhere();
 
     public static Remedy Unprotect(string vm) => Kctl($"set vm {vm} --protect=false").Anywhere();
 

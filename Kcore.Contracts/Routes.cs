@@ -155,6 +155,8 @@ public static class Routes
     public const string Doctor = "/v1/doctor";
 
     public const string Trace = "/v1/trace";
+
+    public const string Storages = "/v1/storages";
     public const string Events = "/v1/events";
     public const string RecentEvents = "/v1/events/recent";
     public const string Timeline = "/v1/timeline";

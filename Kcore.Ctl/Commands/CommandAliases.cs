@@ -20,6 +20,7 @@ internal static class CommandAliases
         ["image", "images"],
         ["snapshot", "snapshots"],
         ["disk", "disks"],
+        ["storage", "storages"],
         ["device", "devices"],
         ["ip", "ips"],
         ["backup", "backups"],

@@ -81,6 +81,16 @@ internal static class DiskCommands
         });
     }
 
+    public static Command BuildGetStorages(Func<ParseResult, Session> open)
+    {
+        var command = new CommandWithExamples("storages", "List the storages of all nodes, and what fills them.", "kctl get storage");
+        return command.Does(open, (_, session) => session.PrintReport(
+            session.Client.ListStorages(),
+            report => (report.Storages, report.Missing),
+            (output, storages) => StorageText.WriteList(output, storages, session.IsWide),
+            StorageText.NameOf));
+    }
+
     public static Command BuildDelete(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("the detached disk, as kctl get disks shows it");

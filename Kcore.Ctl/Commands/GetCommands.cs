@@ -14,11 +14,11 @@ internal static class GetCommands
         new(
             "get",
             "List VMs, disks, devices, snapshots, networks, nodes, NICs, addresses, images, firewall groups, backup schedules, users, tokens, alerts, "
-                + "logins, tasks or events.")
+                + "storages, logins, tasks or events.")
         {
             VmViews.BuildGet(open), DiskCommands.BuildGet(open), SnapshotCommands.BuildGet(open), ImageCommands.BuildGet(open), Networks(open), Nodes(open), Nics(open), Ips(open), ScheduleCommands.BuildGet(open), GroupCommands.BuildGet(open),
             AccountCommands.Users.BuildGet(open), AccountCommands.Tokens.BuildGet(open), LoginCommands.BuildGet(open),
-            AlertCommands.BuildGet(open), DeviceCommands.BuildGet(open),
+            AlertCommands.BuildGet(open), DeviceCommands.BuildGet(open), DiskCommands.BuildGetStorages(open),
             TaskCommands.BuildGet(open), EventsCommand.Build(open, "kctl get events"), All(open), Watching.Option,
         };
 

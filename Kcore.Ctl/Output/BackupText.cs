@@ -56,6 +56,7 @@ internal static class BackupText
             .Add("Name", backup.Name)
             .Add("State", backup.State)
             .Add("To", spec.To)
+            .Add("Free", backup.FreeBytes is null ? "not known yet" : ByteSize.Text(backup.FreeBytes.Value))
             .Add("At", TimesOf(backup))
             .Add("Nodes", string.Join(", ", spec.Nodes ?? []))
             .Add("VMs", spec.Vms is { } some ? string.Join(", ", some) : "all")

@@ -51,6 +51,25 @@ internal static class UnitText
         return text.Append(".service").ToString();
     }
 
+    /// <summary>As <c>systemd-escape --path --suffix=TYPE</c>.</summary>
+    public static string OfPath(string path, string type) => string.Concat(Encoding.UTF8.GetBytes(path[1..]).Select(b => (char)b switch
+    {
+        '/' => "-",
+        var plain when char.IsAsciiLetterOrDigit(plain) || plain is ':' or '_' or '.' => plain.ToString(),
+        _ => string.Create(CultureInfo.InvariantCulture, $"\\x{b:x2}"),
+    })) + $".{type}";
+
+    /// <summary>
+    /// Returns the mount units that a directory and its parents would have. An order after a missing unit has no effect.
+    /// </summary>
+    public static IEnumerable<string> MountsAbove(string directory)
+    {
+        const int NameMax = 255;
+        string[] parts = directory.Split('/', StringSplitOptions.RemoveEmptyEntries);
+        return Enumerable.Range(1, parts.Length).Select(count => OfPath($"/{string.Join('/', parts[..count])}", "mount"))
+            .Where(unit => unit.Length <= NameMax);
+    }
+
     /// <summary>Returns the text of a unit file. It has an [Install] section if the unit starts with the host.</summary>
     public static string File(ProgramDescription program)
     {

@@ -124,7 +124,7 @@ internal static partial class FindingKinds
         Follows = Causes.Drive,
         Topic = FindingTopic.Vms,
         Meaning = "The disks of the VMs may soon fill a disk of the host",
-        Advice = "Free space, for example by deleting images",
+        Advice = "Free space. The finding names the largest snapshot or detached disk, or the cache of images",
     });
 
     public static readonly FindingKind CpusUnequal = Declare(new("processors", "unequal", Severity.Warning)

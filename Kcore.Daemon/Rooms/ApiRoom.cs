@@ -104,6 +104,7 @@ internal static class ApiRoom
             .AddSingleton<IVmMover>(p => p.GetRequiredService<MoveTasks>())
             .AddSingleton<VmCreation>()
             .AddSingleton<DiskLists>()
+            .AddSingleton<StorageLists>()
             .AddSingleton<SnapshotPlaces>()
             .AddSingleton<NetworkChanges>()
             .AddSingleton<IVmReferences, VmReferences>()

@@ -49,8 +49,8 @@ internal sealed partial class TransferWorkers(
     WorkerProgram program, NodeOptions options, SharePasswordSource passwords, IHostApplicationLifetime daemon, TimeProvider time,
     ILogger logger)
 {
-    /// <summary>For jobs that read no disk. The drives of a NAS may have to spin up first.</summary>
-    private static readonly TimeSpan ListingSilenceMax = TimeSpan.FromMinutes(2);
+    /// <summary>For jobs that read no disk. It is longer than the limit of a mount, which waits for a NAS to wake.</summary>
+    private static readonly TimeSpan ListingSilenceMax = TimeSpan.FromSeconds(150);
 
     private readonly ConcurrentDictionary<string, JobGrant> _grants = new(StringComparer.Ordinal);
 

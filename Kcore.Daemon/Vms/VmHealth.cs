@@ -35,10 +35,7 @@ internal sealed class VmHealth(
             [
                 .. vms.Where(v => !IsLeftOnFailedDrive(v.Vm, catalog.Current.Current))
                     .Select(v => DiskTrouble(v.Vm, v.Status) ?? Trouble(v.Vm, v.Status, now)).OfType<Finding>(),
-                .. from storage in directories.Storages.Keys.Prepend<string?>(null)
-                   let space = Space(storage, vms)
-                   where space is not null
-                   select FindingKinds.StorageNearlyFull.For(storage, space),
+                .. _disks.Storages.Select(storage => Space(storage, vms)).OfType<Finding>(),
                 .. Memory() is { } memory
                     ? [FindingKinds.MemoryOvercommitted.For(memory, Remedy.ShowUsage)]
                     : Array.Empty<Finding>(),
@@ -131,7 +128,7 @@ internal sealed class VmHealth(
 
     /// <summary>Warns if the disks of the VMs may soon fill a disk of the host.</summary>
     /// <param name="storage">As <see cref="VmDisk.Storage"/>.</param>
-    private string? Space(string? storage, (VmRecord Vm, VmStatus Status)[] vms)
+    private Finding? Space(string? storage, (VmRecord Vm, VmStatus Status)[] vms)
     {
         if (!vms.Any(v => v.Vm.AllDisks.Any(d => d.Storage == storage)))
         {
@@ -142,12 +139,21 @@ internal sealed class VmHealth(
         try
         {
             var drive = Host.Files.SpaceOf(directory);
-            return Space(directory, drive.Total, drive.Free, () => vms.SelectMany(v => _disks.Of(v.Vm))
+            string? text = Space(directory, drive.Total, drive.Free, () => vms.SelectMany(v => _disks.Of(v.Vm))
                 .Where(d => d.Spec.Storage == storage).Sum(d => Math.Max(0, d.Spec.Bytes - Host.Files.UsedBytes(d.Path))));
+            if (text is null)
+            {
+                return null;
+            }
+
+            CatalogSnapshot now = catalog.Current.Current;
+            Dispensable? largest = new SpaceAccount(directories).Largest(storage, now.NameOf(now.Gossip.Members.Self));
+            string relief = largest is null ? "" : $"; {largest.Text} takes {DiskSpace.Text(largest.Bytes)}, and no VM needs it to run";
+            return FindingKinds.StorageNearlyFull.For(storage, text + relief, largest?.Next ?? Remedy.ListStorages);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return $"the free space of {directory} cannot be read: {e.Message}";
+            return FindingKinds.StorageNearlyFull.For(storage, $"the free space of {directory} cannot be read: {e.Message}");
         }
     }
 

@@ -17,8 +17,10 @@ public sealed record SurveyJob(string Directory)
 
         // A merge may remove a file during the first attempt. The survey takes no lock, because that would put merges off.
         SurveyedVm? Read(string folder) => TryVmOf(context, place.Path, folder) ?? TryVmOf(context, place.Path, folder);
-        return place.Readable(() =>
-            new Survey(IdOf(place.Path), [.. BackupDirectory.Names(place.Path).Select(Read).OfType<SurveyedVm>()]));
+        return place.Readable(() => new Survey(IdOf(place.Path), [.. BackupDirectory.Names(place.Path).Select(Read).OfType<SurveyedVm>()])
+        {
+            FreeBytes = new DriveInfo(place.Path).AvailableFreeSpace,
+        });
     }
 
     private static SurveyedVm? TryVmOf(TransferContext context, string directory, string folder)
@@ -60,7 +62,11 @@ public sealed record SurveyJob(string Directory)
 }
 
 /// <param name="Directory">The id of the directory. Null if it has none.</param>
-public sealed record Survey(string? Directory, ImmutableArray<SurveyedVm> Vms);
+public sealed record Survey(string? Directory, ImmutableArray<SurveyedVm> Vms)
+{
+    /// <summary>Null if the directory could not be read.</summary>
+    public long? FreeBytes { get; init; }
+}
 
 /// <param name="Vm">Has the name of the folder.</param>
 /// <param name="Bytes">Size of the latest backup.</param>

@@ -8,8 +8,8 @@ namespace Kcore.Transfers.Shares;
 /// <param name="Point">The mount point.</param>
 internal sealed record ShareUnit(ShareAddress Share, string Point)
 {
-    /// <summary>For a mount, and for an unmount.</summary>
-    private const int TimeoutSeconds = 20;
+    /// <summary>For a mount, and for an unmount. A NAS may have to start its drives one after the other.</summary>
+    private const int TimeoutSeconds = 120;
 
     private const int NameMax = 255;
 

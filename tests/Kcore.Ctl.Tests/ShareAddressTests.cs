@@ -91,7 +91,7 @@ public sealed class ShareAddressTests
     [Theory]
     [InlineData("Created symlink\nmount.nfs: access denied", "mount.nfs: access denied")]
     [InlineData("mount error(13): Permission denied\nRefer to the manual", "mount error(13): Permission denied")]
-    [InlineData("Created symlink", "the server has not answered within 20 s")]
+    [InlineData("Created symlink", "the server has not answered within 120 s")]
     public void The_cause_of_a_failed_mount_is_the_complaint_of_its_helper(string output, string cause) =>
         Assert.Equal(cause, ShareUnit.CauseIn(output.Split('\n')));
 

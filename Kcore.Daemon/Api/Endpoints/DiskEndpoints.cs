@@ -12,13 +12,16 @@ using static Kcore.Daemon.Api.Requests.Declaration;
 namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes of data disks and detached disks.</summary>
-internal sealed class DiskEndpoints(VmRoutes vmRoutes, DiskService disks, DiskLists lists, NodeProxy proxy, TargetNode target) : IApiEndpoints
+internal sealed class DiskEndpoints(
+    VmRoutes vmRoutes, DiskService disks, DiskLists lists, StorageLists storages, NodeProxy proxy, TargetNode target) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
         Get<DiskReport>(Viewer, "/v1/disks?vm&local!", "listDisks",
             "Lists the disks of VMs and the detached ones. `state` is `Attached`, `Waiting`, `Detaching` or `Kept`. `formerVm` had a detached disk last.")
             .Answers(call => lists.ListAsync(call.Text("vm"), call.Flag("local"), call.Caller, call.Token)).Shows(Shown.Disks),
+        Get<StorageReport>(Viewer, "/v1/storages?local!", "listStorages", "Lists the storages of all nodes, and what fills them.")
+            .Answers(call => storages.ListAsync(call.Flag("local"), call.Caller, call.Token)).Shows(Shown.All),
         Post<AttachDiskRequest, DiskInfo>(Operator, "/v1/vms/{name}/disks?dryRun!", "attachDisk",
             "Attaches a new disk, or with `from` a detached one.")
             .Answers((call, request) => disks.AttachAsync(call.Name, request, call.Token, call.Flag("dryRun")))

@@ -17,4 +17,7 @@ internal sealed record BackupSight(string Place, ulong Revision)
     public long Bytes { get; init; }
 
     public long TotalBytes { get; init; }
+
+    /// <summary>The free space of the directory, at least 1. Zero if it is not known.</summary>
+    public long FreeBytes { get; init; }
 }

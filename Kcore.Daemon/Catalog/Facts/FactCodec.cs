@@ -262,7 +262,15 @@ internal static partial class FactCodec
         Time(ref f, 2, v?.Until) ?? DateTimeOffset.UnixEpoch,
         f.OptionalFlag(3, v?.IsStopping));
 
-    private static BackupFact Backup(ref MapFields f, BackupFact? v) => new(f.Text(1, v?.Schedule), f.Text(2, v?.Vm), f.Text(3, v?.Node))
+    private static BackupFact Backup(ref MapFields f, BackupFact? v)
+    {
+        BackupFact fact = BackupFields(ref f, v);
+        long free = (long)f.OptionalNumber(41, (ulong?)v?.Sight?.FreeBytes, long.MaxValue);
+        return fact.Sight is null ? fact : fact with { Sight = fact.Sight with { FreeBytes = free } };
+    }
+
+    private static BackupFact BackupFields(ref MapFields f, BackupFact? v) => new(
+        f.Text(1, v?.Schedule), f.Text(2, v?.Vm), f.Text(3, v?.Node))
     {
         Requested = Time(ref f, 4, v?.Requested),
         Made = Time(ref f, 5, v?.Made),

@@ -93,8 +93,8 @@ internal sealed class DriveWatch(
 
         bool hasPartInFailover = HasPartInFailover(read.Read(catalog.Current, HasPartInFailover));
 
-        // The drive of an unused storage may sleep.
-        string[] used = [node.DataDir, directories.Data, .. vms.SelectMany(RootsOf)];
+        // The drive of a storage may sleep while its VMs are stopped.
+        string[] used = [node.DataDir, directories.Data, .. vms.Where(v => v.IsWanted || !v.IsHere).SelectMany(RootsOf)];
         foreach (string directory in used.Union(urgent, StringComparer.Ordinal))
         {
             TimeSpan usual = hasPartInFailover && directory == node.DataDir ? ForFailover : Rarely;

@@ -45,6 +45,13 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
         return new SnapshotFiles(vm, Name[..Math.Min(Name.Length, NameMax - suffix.Length)] + suffix);
     }
 
+    /// <summary>Returns the snapshot that a file belongs to, also if it is unfinished. Null for any other file.</summary>
+    public static string? NameIn(string path)
+    {
+        Match match = DiskName().Match(Path.GetFileName(path).Split('.')[0]);
+        return match.Success ? match.Groups["name"].Value : null;
+    }
+
     /// <summary>Sets the time of the last write of a disk, which is the time of a snapshot, and flushes the disk.</summary>
     public static void Date(string path, DateTimeOffset time)
     {

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Records;
 
@@ -20,7 +19,8 @@ internal static class DeviceUnitLines
 
     /// <summary>systemd translates DeviceAllow= to device numbers before it starts anything, so the driver and the disks must exist by then.</summary>
     public static IEnumerable<string> Order(VmRecord vm) =>
-        from unit in Taken(vm).Select(d => d.IsPci ? "modprobe@vfio_pci.service" : UnitOf(d.Place)).Distinct(StringComparer.Ordinal)
+        from unit in Taken(vm).Select(d => d.IsPci ? "modprobe@vfio_pci.service" : UnitText.OfPath(d.Place, "device"))
+            .Distinct(StringComparer.Ordinal)
         from setting in (string[])["Wants", "After"]
         select $"{setting}={unit}";
 
@@ -33,12 +33,4 @@ internal static class DeviceUnitLines
                 FormattableString.Invariant($"LimitMEMLOCK={vm.Spec.MemoryBytes + LockedExtra}")]
             : Array.Empty<string>(),
     ];
-
-    /// <summary>As <c>systemd-escape --path --suffix=device</c>.</summary>
-    private static string UnitOf(string path) => string.Concat(System.Text.Encoding.UTF8.GetBytes(path[1..]).Select(b => (char)b switch
-    {
-        '/' => "-",
-        var plain when char.IsAsciiLetterOrDigit(plain) || plain is ':' or '_' or '.' => plain.ToString(),
-        _ => string.Create(CultureInfo.InvariantCulture, $"\\x{b:x2}"),
-    })) + ".device";
 }

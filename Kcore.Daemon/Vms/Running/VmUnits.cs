@@ -72,6 +72,9 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
         [
             $"Wants={TapOf(vm.Name)}",
             $"After={TapOf(vm.Name)}",
+
+            // At a shutdown, the guest then ends before a share or a network drive goes away.
+            $"After={string.Join(' ', RootsOf(vm).SelectMany(UnitText.MountsAbove).Distinct())}",
             .. DeviceUnitLines.Order(vm),
             $"StartLimitIntervalSec={StartsWithinSeconds}",
             $"StartLimitBurst={MaxStarts}",
@@ -139,6 +142,12 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             "CapabilityBoundingSet=",
         ],
     };
+
+    private IEnumerable<string> RootsOf(VmRecord vm)
+    {
+        DiskStore disks = new(Directories);
+        return disks.StoragesOf(vm).Select(disks.RootOf);
+    }
 
     /// <summary>The hypervisor as a child process of the daemon, for hosts without systemd.</summary>
     /// <param name="start">Null if the description is only used to find a running hypervisor.</param>

@@ -119,6 +119,8 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             ])
         {
             LastCopy = state.LastCopy,
+            FreeBytes =
+                state.Vms.SelectMany(vm => vm.Reach.Readers).Select(reader => reader.Sight?.FreeBytes).Where(free => free > 0).Min(),
         };
     }
 

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
@@ -13,8 +14,8 @@ namespace Kcore.Daemon.Vms.Schedules;
 internal sealed class BackupSurveys(
     LocalNode self, CatalogHub catalog, BackupSchedules schedules, TransferWorkers workers, TimeProvider time)
 {
-    /// <summary>A user can mount a share or remove files at any time.</summary>
-    private static readonly TimeSpan Usual = TimeSpan.FromHours(1), InDoubt = TimeSpan.FromMinutes(1);
+    /// <summary>For a node that misses a backup. There are no other periodic surveys, because each would wake a NAS.</summary>
+    private static readonly TimeSpan InDoubt = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<string, Occasion> _last = new(StringComparer.Ordinal);
 
@@ -34,7 +35,7 @@ internal sealed class BackupSurveys(
         }
 
         return !state.Vms.Any(vm => vm.Node is not null)
-            && (last.Backups != present.Backups || time.GetElapsedTime(last.Begun) >= (state.Vms.Any(IsInDoubt) ? InDoubt : Usual));
+            && (last.Backups != present.Backups || (state.Vms.Any(IsInDoubt) && time.GetElapsedTime(last.Begun) >= InDoubt));
     }
 
     public async Task RunAsync(string name, CancellationToken token)
@@ -46,9 +47,9 @@ internal sealed class BackupSurveys(
         }
 
         Occasion occasion = OccasionOf(before, now);
-        Survey found = await ReadAsync(before.Schedule, token);
+        Survey? found = await ReadAsync(before, token);
         now = catalog.Current.Current;
-        if (StateOf(name, now) is { } state && state.Schedule.Place == before.Schedule.Place)
+        if (found is not null && StateOf(name, now) is { } state && state.Schedule.Place == before.Schedule.Place)
         {
             await PublishAsync(before, state, found, now, token);
         }
@@ -93,7 +94,11 @@ internal sealed class BackupSurveys(
 
         BackupFact Change(BackupFact fact)
         {
-            var sight = new BackupSight(schedule.Place, revisions.GetValueOrDefault(fact.Vm)) { Directory = found.Directory };
+            var sight = new BackupSight(schedule.Place, revisions.GetValueOrDefault(fact.Vm))
+            {
+                Directory = found.Directory,
+                FreeBytes = found.FreeBytes is null ? 0 : Math.Max(1, found.FreeBytes.Value),
+            };
             if (!folders.TryGetValue(fact.Vm, out SurveyedVm? vm))
             {
                 // A deleted VM is listed until its folder is gone.
@@ -108,17 +113,20 @@ internal sealed class BackupSurveys(
         }
     }
 
-    private async Task<Survey> ReadAsync(BackupSchedule schedule, CancellationToken token)
+    /// <summary>Returns null if the last result stays. A server that does not answer says nothing about its backups.</summary>
+    private async Task<Survey?> ReadAsync(ScheduleState state, CancellationToken token)
     {
+        BackupSchedule schedule = state.Schedule;
         try
         {
             var job = new SurveyJob(schedule.Spec.To!) { Marks = schedule.Nodes.Contains(self.Name) };
             return (await workers.RunAsync(new WorkerOrder { Survey = job }, JobGrant.OfDaemon, task: null, token)).Survey!;
         }
-        catch (RefusedException)
+        catch (RefusedException e)
         {
             // The next backup or restore reports the cause.
-            return new Survey(null, []);
+            bool hasResult = state.Vms.Any(vm => OwnOf(vm)?.Sight is not null);
+            return hasResult && e.Problem.Code == ErrorCode.Unavailable ? null : new Survey(null, []);
         }
     }
 

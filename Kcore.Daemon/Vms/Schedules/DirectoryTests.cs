@@ -48,7 +48,8 @@ internal sealed class DirectoryTests(TransferWorkers workers, TimeProvider time)
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
             string place = job.Repository is null ? job.To : $"{job.To} or {job.Repository.Address}";
-            throw Errors.Unavailable($"{place} has not answered within {most.TotalSeconds:0} s", "its server may be down");
+            throw Errors.Unavailable(
+                $"{place} has not answered within {most.TotalSeconds:0} s", "its server may be down, or still waking up");
         }
     }
 }

@@ -13,7 +13,7 @@ const INTERVAL = 3000, UNUSED_MAX = 30;
 /** All nodes answer some questions, so a large cluster is asked less often. */
 const MILLISECONDS_PER_NODE = 50;
 
-const ALL_NODES: Operation[] = ["getUsage", "listEvents", "listTasks", "listDisks", "listImages", "listSnapshots"];
+const ALL_NODES: Operation[] = ["getUsage", "listEvents", "listTasks", "listDisks", "listImages", "listSnapshots", "listStorages"];
 
 let nodeCount = 1;
 

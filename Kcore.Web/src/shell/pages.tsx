@@ -26,6 +26,7 @@ import { Tokens } from "../views/settings/Tokens";
 import { Users } from "../views/settings/Users";
 import { Disks } from "../views/storage/Disks";
 import { Images } from "../views/storage/Images";
+import { Space } from "../views/storage/Space";
 import { VmPage } from "../views/vms/VmPage";
 import { Vms } from "../views/vms/Vms";
 import { sections, type Section } from "../views/sections";
@@ -43,6 +44,7 @@ export const PAGES: Record<string, Page | undefined> = {
   ports: { list: Ports },
   nics: { list: Nics },
   trace: { list: Trace },
+  space: { list: Space },
   images: { list: Images },
   disks: { list: Disks },
   backups: { list: Backups },

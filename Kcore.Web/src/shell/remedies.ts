@@ -26,6 +26,7 @@ export const REMEDIES: Handlers = {
   getGroup: show("groups"),
   listGroups: show("groups"),
   listDisks: show("disks"),
+  listStorages: show("space"),
   listImages: show("images"),
   listSchedules: show("backups"),
   listTasks: show("tasks"),

@@ -19,7 +19,9 @@ export const sections = {
       { page: "ports", title: "Port forwarding" }, { page: "nics", title: "NICs" }, { page: "trace", title: "Trace", needs: "trace" },
     ],
   },
-  storage: { title: "Storage", tabs: [{ page: "images", title: "Images" }, { page: "disks", title: "Disks" }] },
+  storage: {
+    title: "Storage", tabs: [{ page: "space", title: "Space" }, { page: "images", title: "Images" }, { page: "disks", title: "Disks" }],
+  },
   backups: { title: "Backups", tabs: [{ page: "backups", title: "Backups" }] },
   nodes: { title: "Nodes", tabs: [{ page: "nodes", title: "Nodes" }, { page: "map", title: "Map" }, { page: "doctor", title: "Doctor" }] },
   activity: {

@@ -9,7 +9,7 @@ public sealed class AppearanceTests : PageTest
     internal static readonly string[] Lists =
     [
         "overview", "vms", "networks", "groups", "ports", "nics", "images", "disks", "backups", "nodes", "nodes/node-a", "map", "doctor", "tasks", "events",
-        "timeline", "trace", "users", "tokens", "alerts", "cluster",
+        "timeline", "trace", "space", "users", "tokens", "alerts", "cluster",
     ];
 
     internal static readonly string[] Objects =

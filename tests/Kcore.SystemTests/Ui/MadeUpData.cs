@@ -39,6 +39,7 @@ internal static class MadeUpData
         cluster.Answer(Routes.RecentEvents, """{"events":[],"missing":[]}""");
         cluster.Answer(Routes.Timeline, """{"entries":[],"missing":[]}""");
         cluster.Answer(Routes.Disks, """{"disks":[],"missing":[]}""");
+        cluster.Answer(Routes.Storages, """{"storages":[],"missing":[]}""");
         cluster.Answer(Routes.Devices, """{"devices":[],"missing":[]}""");
         cluster.Answer(Routes.UsageHistory, """{"node":"node-a","intervalSeconds":15,"points":[]}""");
     }
@@ -267,6 +268,10 @@ internal static class MadeUpData
             new("data", "web-01", "node-a", "Attached", 100 * GiB, GiB, "/web-01/data"),
         ];
         cluster.Answer(Routes.Disks, new DiskReport([.. own, new("old-data", null, "node-a", "Kept", 100 * GiB, 3 * GiB, "/kept/old-data")], []));
+        StorageSpace space = new(900 * GiB, 400 * GiB, 320 * GiB, 80 * GiB, 60 * GiB, 4 * GiB, 3 * GiB);
+        StorageInfo usual = new("default", "node-a", "/var/lib/kcore-vm") { Space = space };
+        StorageInfo asleep = new("nas", "node-a", "/srv/nas") { Reason = "it has not answered within 3 s, so its drive sleeps or hangs" };
+        cluster.Answer(Routes.Storages, new StorageReport([usual, asleep], []));
         cluster.Answer(Routes.Disks + "?vm=web-01", new DiskReport([.. own], []));
         cluster.Answer(Routes.Snapshots, """{"snapshots":[{"vm":"web-01","name":"before-upgrade","node":"node-a"}],"missing":[]}""");
     }

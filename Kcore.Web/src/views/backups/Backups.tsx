@@ -93,6 +93,7 @@ function ScheduleCard({ of: schedule }: { of: Schedule }) {
         <Fact name="Times">{timesOf(schedule)} <small>· Next: {nextOf(schedule)}</small></Fact>
         <Fact name="Directory">{spec.to} <small>on {listOf(spec.nodes ?? [])}</small></Fact>
         <Fact name="Space">{space > 0 && <>{size(space)} {ofDeleted > 0 && <small>· {size(ofDeleted)} of deleted VMs</small>}</>}</Fact>
+        {schedule.freeBytes !== undefined && <Fact name="Free space">{size(schedule.freeBytes)}</Fact>}
         <Fact name="Retention">{retentionOf(spec)}</Fact>
         <Fact name="Check">{spec.boot ? "Reads all backups, and boots each new one" : spec.check && "Reads all backups after each new one"}</Fact>
         <Fact name="Offsite copy"

@@ -19,7 +19,7 @@ public sealed class RoleTests
     private const string Viewing = """
         logIn logOut whoAmI listVms getVm pingVm listDisks listSnapshots listImages listSchedules listBackups listGroups getGroup listNetworks getNetwork
         listAddresses listNics listNodes getNode getCluster getVersion getOpenApi getStatus getDoctor getDigest getUsage getUsageHistory streamEvents
-        listEvents getTimeline diagnoseVm listTasks listFindings setPassword listLogins deleteLogin offerTotp setTotp
+        listEvents getTimeline listStorages diagnoseVm listTasks listFindings setPassword listLogins deleteLogin offerTotp setTotp
         """;
 
     private const string Operating = """

@@ -46,11 +46,16 @@ internal sealed class VmBench : IAsyncDisposable
     private NodeData? _data;
     private WebApplication? _daemon;
 
-    private VmBench(string? node)
+    private VmBench(string? node, string? storage)
     {
         _namespace = _lab.AddNamespace("vms");
         KernelLab.Ip(_namespace, "link set lo up");
         _options = LoneNode.OptionsIn(_lab.Folder);
+        if (storage is not null)
+        {
+            _options = _options with { Storages = _options.Storages.Add(storage, Directory.CreateDirectory(PathOf(storage)).FullName) };
+        }
+
         _options.Node.Name = node ?? _options.Node.Name;
         _options.Dataplane.DefaultNetwork = false;
         Host = new DeviceTree(PathOf("host"));
@@ -70,11 +75,11 @@ internal sealed class VmBench : IAsyncDisposable
     public IServiceProvider Services => _daemon!.Services;
 
     /// <summary>Starts a node that has the network <see cref="Network"/>. Skips the test if this machine cannot run it.</summary>
-    public static async Task<VmBench> StartAsync(string? node = null)
+    public static async Task<VmBench> StartAsync(string? node = null, string? storage = null)
     {
         Skip.IfNot(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
         Assert.True(HypervisorUser.Find() is null, "the user of the installed package cannot open the devices of another namespace: ./dev test hides it");
-        VmBench bench = new(node);
+        VmBench bench = new(node, storage);
         try
         {
             await bench.StartDaemonAsync();
