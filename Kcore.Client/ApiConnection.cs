@@ -40,6 +40,10 @@ public sealed class ApiConnection(ApiEndpoint endpoint, CancellationToken token)
     public void Copy(HttpMethod method, string path, byte[]? content, TimeSpan timeout, Action<ReadOnlySpan<byte>> onPiece) =>
         Send(method, path, content, timeout, protocol: null, (response, _) => Read(response, onPiece));
 
+    /// <summary>Lets a method read the body of a reply as it arrives.</summary>
+    public void Download(string path, TimeSpan timeout, Action<Stream> read) =>
+        Send(HttpMethod.Get, path, null, timeout, protocol: null, (response, _) => read(response.Content.ReadAsStream()));
+
     /// <summary>Passes every line of a reply to <paramref name="onLine"/> as it arrives. Returns when the daemon ends the stream.</summary>
     public void Lines(HttpMethod method, string path, byte[]? content, TimeSpan timeout, Action<byte[]> onLine)
     {

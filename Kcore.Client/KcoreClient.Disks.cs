@@ -16,6 +16,9 @@ public sealed partial class KcoreClient
     public Reply<DiskInfo> SetDisk(string vm, string disk, SetDiskRequest request) =>
         Patch(Paths.Disk(vm, disk), Body(request, Json.SetDiskRequest), Json.DiskInfo);
 
+    public Reply<DiskInfo> MoveDisk(string vm, string disk, MoveDiskRequest request, Action<VmProgress>? onProgress = null) =>
+        Follow(Paths.Disk(vm, disk) + "/move", Body(request, Json.MoveDiskRequest), onProgress).Member("disk", Json.DiskInfo);
+
     public Reply<DiskInfo> DetachDisk(string vm, string disk, string? suffix = null) =>
         Delete(Paths.Disk(vm, disk).With("suffix", suffix), Json.DiskInfo);
 
@@ -42,6 +45,9 @@ public sealed partial class KcoreClient
     /// <param name="disk">Null for the boot disk.</param>
     public void UploadDisk(Upload upload, long bytes, string? disk, string? storage, Action<ApiStream> use) =>
         Connection.Upgrade(upload.Path().With("bytes", bytes).With("disk", disk).With("storage", storage), Routes.DiskProtocol, ReadTimeout, use);
+
+    public Reply<DiskInfo> CloneDisks(Upload upload, CloneDisksRequest request, Action<VmProgress>? onProgress = null) =>
+        Follow(upload.Path("/clone"), Body(request, Json.CloneDisksRequest), onProgress).Member("disk", Json.DiskInfo);
 
     public Reply<ChangeReceipt> UploadTpm(Upload upload, byte[] tpm) => Post(upload.Path(Routes.Tpm), tpm);
 
@@ -89,6 +95,10 @@ public sealed partial class KcoreClient
     public Reply<DeletedBackups> DeleteBackups(string schedule, DeleteBackupsRequest request, Action<VmProgress>? onProgress = null) =>
         Follow(Paths.Backup(schedule) + "/delete", Body(request, Json.DeleteBackupsRequest), onProgress)
             .Member("deleted", Json.DeletedBackups);
+
+    public Reply<GuestFileList> ListBackupFiles(FileInBackup file) => Get(file.PathBelow("/files"), Json.GuestFileList);
+
+    public void GetBackupFile(FileInBackup file, Action<Stream> read) => Connection.Download(file.PathBelow("/file"), ReadTimeout, read);
 
     public Reply<ImmutableArray<SingleBackup>> ListBackups(string schedule, string vm) =>
         List(Paths.Named(Paths.Backup(schedule) + Routes.BackupVms, vm), Json.ImmutableArraySingleBackup);

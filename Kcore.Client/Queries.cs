@@ -113,3 +113,12 @@ public sealed record PlannedDisk(string Name, long Bytes, long DataBytes)
 {
     internal string AddTo(string path) => path.With("disk", Name).With("bytes", Bytes).With("data", DataBytes);
 }
+
+/// <summary>A file or a directory of a guest, in a backup of a schedule.</summary>
+/// <param name="FileSystem">As <see cref="GuestFileSystem.Device"/>. Null for the directories as the guest sees them.</param>
+public sealed record FileInBackup(string Schedule, string Vm, string Backup, string Path, string? FileSystem)
+{
+    internal string PathBelow(string route) =>
+        (Paths.Named(Paths.Named(Paths.Backup(Schedule) + Routes.BackupVms, Vm), Backup) + route)
+            .With("path", Path).With("filesystem", FileSystem);
+}

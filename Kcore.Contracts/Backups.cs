@@ -174,6 +174,9 @@ public sealed record RestoreBackupRequest
 
     /// <summary>The VM that gets <see cref="Disk"/>. Null means <see cref="Vm"/>.</summary>
     public string? AttachTo { get; init; }
+
+    /// <summary>If true, the VM reads <see cref="Disk"/> in the backup, and gets no copy.</summary>
+    public bool? ReadOnly { get; init; }
 }
 
 /// <summary>One backup of a VM: a row of <c>kctl backup list</c>.</summary>

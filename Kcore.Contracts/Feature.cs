@@ -111,6 +111,9 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature VmDoctor = new(Unreleased, "has no doctor for VMs");
     public static readonly Feature Trace = new(Unreleased, "cannot send the probes of a trace");
     public static readonly Feature StorageSpace = new(Unreleased, "does not report the space of its storages");
+    public static readonly Feature OmittedDisks = new(Unreleased, "cannot leave a disk out of backups");
+    public static readonly Feature DiskMoves = new(Unreleased, "cannot move a disk to another storage");
+    public static readonly Feature BackupsInPlace = new(Unreleased, "cannot read a backup in place");
     public static readonly Feature Timeline = new(Unreleased, "does not keep the timeline");
     public static readonly Feature FailoverCauses = new(Unreleased, "accepts no automatic failover from an unreadable or missing disk");
 

@@ -10,6 +10,9 @@ public sealed record SnapshotInfo(string Vm, string Name, string Node, DateTimeO
 {
     /// <summary>The data disks in the snapshot. Null if there are none.</summary>
     public ImmutableArray<VmDiskRequest>? Disks { get; init; }
+
+    /// <summary>In the answer to its creation: the disks that the snapshot leaves out. Null if there are none.</summary>
+    public ImmutableArray<string>? OmittedDisks { get; init; }
 }
 
 /// <param name="Snapshots">Sorted by VM, the oldest one first.</param>

@@ -184,6 +184,9 @@ public sealed record VmDiskRequest
 
     /// <inheritdoc cref="AttachDiskRequest.StorageName"/>
     public string? StorageName { get; init; }
+
+    /// <inheritdoc cref="AttachDiskRequest.Backup"/>
+    public bool? Backup { get; init; }
 }
 
 /// <summary>Request of <c>kctl set vm</c>. Null members stay unchanged. New values for CPU and memory take effect at the next start.</summary>

@@ -11,5 +11,6 @@ internal static class BooleanFlag
         word.Split('=', 2) is [['-', ..] name, var text] && BooleanText.Parse(text) is { } value && IsFlag(root, name) ? $"{name}={(value ? "true" : "false")}" : word;
 
     private static bool IsFlag(Command command, string name) =>
-        command.Options.Any(o => o is Option<bool> && (o.Name == name || o.Aliases.Contains(name))) || command.Subcommands.Any(c => IsFlag(c, name));
+        command.Options.Any(o => o is Option<bool> or Option<bool?> && (o.Name == name || o.Aliases.Contains(name)))
+        || command.Subcommands.Any(c => IsFlag(c, name));
 }

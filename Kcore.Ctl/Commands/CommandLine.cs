@@ -121,15 +121,19 @@ internal static class CommandLine
         root.Add(new Command("backup", "Back up VMs, and list, check or delete their backups.")
         {
             BackupVm.Build(Open), BackupFiles.BuildList(Open), BackupFiles.BuildCheck(Open), DeleteBackups.Build(Open),
+            GuestFileCommands.BuildList(Open),
         });
-        root.Add(new Command("restore", "Restore a VM or one of its disks from a backup.") { RestoreVm.Build(Open), RestoreVm.BuildDisk(Open) });
+        root.Add(new Command("restore", "Restore a VM, one of its disks or a file from a backup.")
+        {
+            RestoreVm.Build(Open), RestoreVm.BuildDisk(Open), GuestFileCommands.BuildRestore(Open),
+        });
         root.Add(new Command("snapshot", "Take a snapshot of all disks of a VM.") { SnapshotCommands.BuildCreate(Open) });
         root.Add(new Command("rollback", "Restore the disks of a VM from a snapshot.") { SnapshotCommands.BuildRollback(Open) });
         root.Add(new Command("import", "Bring a VM from Proxmox, libvirt or an OVA.") { ImportVm.Build(Open) });
         root.Add(new Command("export", "Copy the disk of a VM to a file.") { ExportVm.Build(Open) });
-        root.Add(new Command("move", "Move a VM (live migration) or a NIC to another node; also called kctl migrate.")
+        root.Add(new Command("move", "Move a VM (live migration) or a NIC to another node, or a disk; also called kctl migrate.")
         {
-            VmCommands.BuildMove(Open), NicCommands.BuildMove(Open),
+            VmCommands.BuildMove(Open), NicCommands.BuildMove(Open), DiskCommands.BuildMove(Open),
         });
         root.Add(new Command("clone", "Create a VM with the disks and settings of another one.") { CloneVm.Build(Open) });
         root.Add(new Command("rename", "Give a VM another name.") { RenameVm.Build(Open) });

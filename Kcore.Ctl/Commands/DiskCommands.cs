@@ -15,12 +15,13 @@ internal static class DiskCommands
         var name = new Option<string?>("--name") { Description = "name of the disk, by which the guest finds it, too (default: disk1, disk2, ...)", HelpName = "NEW" };
         var storage = new Option<string?>("--storage") { Description = "directory for the disk, by its name in the configuration of the VM's node", HelpName = "STORAGE" };
         var from = new Option<string?>("--from") { Description = "attach this detached disk instead of a new one (kctl get disks)", HelpName = "DISK" };
+        Option<bool?> backup = Backup();
         var command = new CommandWithExamples(
             "disk",
             "Attach a new or a detached disk to a VM, also to a running one (hot-plug).",
             "kctl attach disk db-01 --size 100G",
             "kctl attach disk db-01 --size 100G --name data --storage fast",
-            "kctl attach disk db-02 --from db-01-data") { vm, size, name, storage, from };
+            "kctl attach disk db-02 --from db-01-data") { vm, size, name, storage, from, backup };
         return command.Does(open, (parsed, session) =>
         {
             string wanted = Required(parsed, vm, "VM");
@@ -30,6 +31,7 @@ internal static class DiskCommands
                 SizeBytes = Sizes.Parse("--size", parsed.GetValue(size), ByteSize.GiB),
                 StorageName = parsed.GetValue(storage),
                 From = parsed.GetValue(from),
+                Backup = parsed.GetValue(backup),
             };
             if (request is { SizeBytes: null, From: null })
             {
@@ -57,15 +59,44 @@ internal static class DiskCommands
     {
         Argument<string?> vm = Vm(), disk = Disk();
         var size = new Option<string?>("--size") { Description = "200G, at once; a bare number is GiB. A disk can only grow", HelpName = "SIZE" };
+        Option<bool?> backup = Backup();
         var command = new CommandWithExamples(
-            "disk", "Resize a data disk of a VM, also of a running one. A disk can only grow.", "kctl set disk db-01 data --size 200G")
+            "disk",
+            "Resize a data disk of a VM, also of a running one, or leave it out of backups. A disk can only grow.",
+            "kctl set disk db-01 data --size 200G",
+            "kctl set disk db-01 media --backup=false") { vm, disk, size, backup };
+        return command.Does(open, (parsed, session) =>
         {
-            vm, disk, size,
+            bool? isBackedUp = parsed.GetValue(backup);
+            string? sizeText = isBackedUp is null ? parsed.Required(size) : parsed.GetValue(size);
+            var request = new SetDiskRequest { SizeBytes = Sizes.Parse("--size", sizeText, ByteSize.GiB), Backup = isBackedUp };
+            Print(session, session.Client.SetDisk(Required(parsed, vm, "VM"), Required(parsed, disk, "disk"), request), DiskText.WriteChanged);
+        });
+    }
+
+    public static Command BuildMove(Func<ParseResult, Session> open)
+    {
+        Argument<string?> vm = Vm(), disk = Disk();
+        var storage = new Option<string?>("--storage")
+        {
+            Description = "a storage of the VM's node, as kctl get storage shows it",
+            HelpName = "STORAGE",
+        };
+        var command = new CommandWithExamples(
+            "disk", "Move a data disk to another storage of its node. The VM keeps running.", "kctl move disk db-01 data --storage fast")
+        {
+            vm, disk, storage,
         };
         return command.Does(open, (parsed, session) =>
         {
-            var request = new SetDiskRequest { SizeBytes = Sizes.Parse("--size", parsed.Required(size), ByteSize.GiB) };
-            Print(session, session.Client.SetDisk(Required(parsed, vm, "VM"), Required(parsed, disk, "disk"), request), DiskText.WriteChanged);
+            (string owner, string name) = (Required(parsed, vm, "VM"), Required(parsed, disk, "disk"));
+            var request = new MoveDiskRequest(parsed.Required(storage));
+            Reply<DiskInfo> moved = LongRequest.Run(
+                session,
+                $"disk '{name}'",
+                ("the move goes on", Remedy.ListTasks),
+                show => session.Client.MoveDisk(owner, name, request, show));
+            Print(session, moved, DiskText.WriteMoved);
         });
     }
 
@@ -112,6 +143,12 @@ internal static class DiskCommands
             session.Surroundings.Error.WriteLine(Printable.Of(remark));
         }
     }
+
+    private static Option<bool?> Backup() => new("--backup")
+    {
+        Description = "--backup=false leaves the disk out of backups and snapshots",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
 
     private static Argument<string?> Vm() => new("VM") { Arity = ArgumentArity.ZeroOrOne, Description = "the VM" };
 

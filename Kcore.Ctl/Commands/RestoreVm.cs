@@ -101,11 +101,18 @@ internal static class RestoreVm
         var limit = new RateOption();
         var disk = new Option<string?>("--disk") { Description = "the disk in the backup (default: disk0, from which the VM boots)", HelpName = "NAME" };
         var to = new Option<string?>("--attach-to") { Description = "the VM that gets the disk (default: the VM of the backup)", HelpName = "VM" };
+        var inPlace = new Option<bool>("--read-only")
+        {
+            Description = "make no copy: the VM reads the backup, so its node must reach the directory",
+        };
         var command = new CommandWithExamples(
             "disk",
             "Attach one disk of a backup read-only to a VM, to fetch single files.",
-            "kctl restore disk web-01 --from /mnt/backup",
-            "kctl restore disk db-01 --from /mnt/backup --disk data --attach-to rescue") { name, from, schedule, passwordFile, backup, disk, to, limit };
+            "kctl restore disk web-01 --from /mnt/backup --read-only",
+            "kctl restore disk db-01 --from /mnt/backup --disk data --attach-to rescue")
+        {
+            name, from, schedule, passwordFile, backup, disk, to, inPlace, limit,
+        };
         return command.Does(open, (parsed, session) =>
         {
             (string? which, string? part, string? vm) =
@@ -117,6 +124,7 @@ internal static class RestoreVm
                     Backup = which,
                     Disk = part ?? NbdClient.BootDisk,
                     AttachTo = vm,
+                    ReadOnly = parsed.GetValue(inPlace) ? true : null,
                     Limit = ScheduleRestore.TextOf(limit.Read(parsed)),
                 })
                 : LocalJob.Run(session, new DiskRestoreJob(
@@ -125,6 +133,7 @@ internal static class RestoreVm
                     Backup = which,
                     Disk = part,
                     AttachTo = vm,
+                    IsInPlace = parsed.GetValue(inPlace),
                     Limit = limit.Read(parsed),
                 }.Run);
             DiskCommands.Print(session, attached, DiskText.WriteAttached);
@@ -137,7 +146,7 @@ internal static class RestoreVm
         });
     }
 
-    private static Option<string?> Backup() =>
+    public static Option<string?> Backup() =>
         new("--backup") { Description = "the backup, as kctl backup list names it (default: the latest one)", HelpName = "NAME" };
 
     private static ExitCode Run(Session session, RestoreJob job)

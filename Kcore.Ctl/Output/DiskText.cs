@@ -15,14 +15,26 @@ internal static class DiskText
     }
 
     public static void WriteDetached(TextWriter output, DiskInfo disk) => output.WriteLine(Printable.Of(
-        disk.State == "Lost" ? $"detached disk '{disk.Name}', whose file is missing on node {disk.Node}"
+        disk.State == "Released" ? $"detached disk '{disk.Name}', which was read in a backup"
+        : disk.State == "Lost" ? $"detached disk '{disk.Name}', whose file is missing on node {disk.Node}"
         : disk.Vm is null ? $"detached a disk, which is kept as '{disk.Name}' on node {disk.Node}"
         : $"disk '{disk.Name}' will be detached from VM '{disk.Vm}' on node {disk.Node}"));
 
-    public static void WriteChanged(TextWriter output, DiskInfo disk) =>
-        output.WriteLine(Printable.Of($"updated disk '{disk.Name}' of VM '{disk.Vm}' on node {disk.Node} ({ByteSize.Text(disk.SizeBytes)})"));
+    public static void WriteChanged(TextWriter output, DiskInfo disk)
+    {
+        string facts = ByteSize.Text(disk.SizeBytes) + (disk.Backup == false ? ", left out of backups and snapshots" : "");
+        output.WriteLine(Printable.Of($"updated disk '{disk.Name}' of VM '{disk.Vm}' on node {disk.Node} ({facts})"));
+    }
 
-    private static string StateOf(DiskInfo disk) => disk.ReadOnly == true ? $"{disk.State}, read-only" : disk.State;
+    public static void WriteMoved(TextWriter output, DiskInfo disk) => output.WriteLine(
+        Printable.Of($"disk '{disk.Name}' of VM '{disk.Vm}' is in storage {disk.StorageName ?? StorageUsage.Default} on node {disk.Node}"));
+
+    private static string StateOf(DiskInfo disk) => disk switch
+    {
+        { ReadOnly: true } => $"{disk.State}, read-only",
+        { Backup: false } => $"{disk.State}, no backup",
+        _ => disk.State,
+    };
 
     /// <summary>Returns what is not done yet, or null.</summary>
     public static string? Remark(DiskInfo disk) => disk switch

@@ -9,7 +9,8 @@ internal static class SnapshotText
     public static string NameOf(SnapshotInfo snapshot) => $"{snapshot.Vm}/{snapshot.Name}";
 
     public static void WriteCreated(TextWriter output, SnapshotInfo snapshot) =>
-        output.WriteLine(Printable.Of($"created Snapshot '{NameOf(snapshot)}' on node {snapshot.Node}"));
+        output.WriteLine(Printable.Of(
+            $"created Snapshot '{NameOf(snapshot)}' on node {snapshot.Node}{Omissions.Clause(snapshot.OmittedDisks)}"));
 
     public static void WriteList(TextWriter output, ImmutableArray<SnapshotInfo> snapshots, TimeText times)
     {

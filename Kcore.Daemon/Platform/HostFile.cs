@@ -26,8 +26,10 @@ internal abstract class HostFile : Stream
     /// <summary>Replaces a part of the file by zeros that occupy no space. Returns false if the file system cannot do this.</summary>
     public abstract bool TryClear(long at, long bytes);
 
-    /// <summary>Makes this file share all blocks of another one, as they are at one moment. Returns false if the file system cannot do this.</summary>
-    public abstract bool TryShare(HostFile source);
+    /// <summary>Makes this file share a range of another one, as it is at one moment. Writes to both files wait meanwhile.</summary>
+    /// <param name="bytes">Whole blocks of the file system, unless the range ends with the source.</param>
+    /// <returns>False if the file system cannot do this.</returns>
+    public abstract bool TryShare(HostFile source, long at, long bytes);
 
     /// <summary>Returns the ranges that are not holes.</summary>
     public abstract List<(long From, long To)> DataRanges();

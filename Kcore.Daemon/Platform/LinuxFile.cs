@@ -7,8 +7,8 @@ namespace Kcore.Daemon.Platform;
 /// <param name="file">Closed with this object.</param>
 internal sealed class LinuxFile(SafeFileHandle file) : HostFile
 {
-    // FICLONE in linux/fs.h: _IOW(0x94, 9, int)
-    private const nuint ShareBlocks = 0x40049409;
+    // FICLONERANGE in linux/fs.h: _IOW(0x94, 13, struct file_clone_range)
+    private const nuint ShareBlocks = 0x4020940d;
 
     // SEEK_DATA and SEEK_HOLE in unistd.h
     private const int SeekData = 3;
@@ -35,7 +35,12 @@ internal sealed class LinuxFile(SafeFileHandle file) : HostFile
 
     public override bool TryClear(long at, long bytes) => bytes == 0 || Allocate(file, MakeHole, at, bytes) == 0;
 
-    public override bool TryShare(HostFile source) => Control(file, ShareBlocks, ((LinuxFile)source).Descriptor) == 0;
+    public override bool TryShare(HostFile source, long at, long bytes)
+    {
+        // The members of struct file_clone_range: the source, its offset, the length, and the offset in this file.
+        long[] range = [((LinuxFile)source).Descriptor, at, bytes, at];
+        return Control(file, ShareBlocks, range) == 0;
+    }
 
     public override List<(long From, long To)> DataRanges()
     {
@@ -95,7 +100,7 @@ internal sealed class LinuxFile(SafeFileHandle file) : HostFile
 
     // LibraryImport would generate unsafe code, which only Kcore.Netlink may contain. Marshalling these parameters is trivial.
     [DllImport("libc", EntryPoint = "ioctl", SetLastError = true)]
-    private static extern int Control(SafeFileHandle file, nuint request, int argument);
+    private static extern int Control(SafeFileHandle file, nuint request, long[] argument);
 
     [DllImport("libc", EntryPoint = "lseek", SetLastError = true)]
     private static extern long Seek(SafeFileHandle file, long offset, int whence);

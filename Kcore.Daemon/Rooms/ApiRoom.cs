@@ -189,6 +189,7 @@ internal static class ApiRoom
         .AddSingleton<IApiEndpoints, ImageEndpoints>()
         .AddSingleton<IApiEndpoints, UploadEndpoints>()
         .AddSingleton<IApiEndpoints, BackupEndpoints>()
+        .AddSingleton<IApiEndpoints, BackupFileEndpoints>()
         .AddSingleton<IApiEndpoints, GroupEndpoints>()
         .AddSingleton<IApiEndpoints, NetworkEndpoints>()
         .AddSingleton<IApiEndpoints, AddressEndpoints>()

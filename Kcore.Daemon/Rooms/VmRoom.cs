@@ -2,6 +2,7 @@ using Kcore.Daemon.Api.Peers;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Consoles;
@@ -112,6 +113,7 @@ internal static class VmRoom
             .AddSingleton<VmPower>()
             .AddSingleton<VmRename>()
             .AddSingleton<DiskService>()
+            .AddSingleton<DiskMoves>()
             .AddSingleton<VmNicService>()
             .AddSingleton(new KernelFiles(""))
             .AddSingleton(p => new HostDevices(p.GetRequiredService<KernelFiles>(), p.GetRequiredService<VmRunner>().Restarts))
@@ -138,6 +140,8 @@ internal static class VmRoom
             .AddSingleton<ScheduledBackups>()
             .AddSingleton<ScheduledCopies>()
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<BackupReports>())
+            .AddSingleton<BackupVisits>()
+            .AddUpkeep<BackupDisks>()
             .AddUpkeep<BackupLoop>()
             .AddUpkeep<StartGate>()
             .AddUpkeep<VmLoop>()

@@ -84,10 +84,18 @@ internal sealed class TransferWorker(TextWriter output, TimeProvider time) : IRe
         { DirectoryTest: { } job } => new WorkerLine { DirectoryTest = job.Run(context) },
         { Restore: { } job } => new WorkerLine { Vm = Restore(job, context) },
         { DiskRestore: { } job } => new WorkerLine { Disk = job.Run(context).Value },
+        { Serving: { } job } => WithoutResult(job.Run, context),
+        { Browsing: { } job } => WithoutResult(job.Run, context),
         { Import: { } job } => new WorkerLine { Import = job.Run(context) },
         { Cloning: { } job } => new WorkerLine { Vm = job.Run(context).Value },
         _ => throw new ArgumentException("the order has no job", nameof(order)),
     };
+
+    private static WorkerLine WithoutResult(Action<TransferContext> run, TransferContext context)
+    {
+        run(context);
+        return new WorkerLine();
+    }
 
     private static VmReceipt Restore(RestoreJob job, TransferContext context)
     {

@@ -3,6 +3,7 @@ using System.Text.Json.Serialization;
 using Kcore.Contracts;
 using Kcore.Transfers.Backups;
 using Kcore.Transfers.Clones;
+using Kcore.Transfers.Files;
 using Kcore.Transfers.Imports;
 using Kcore.Transfers.Offsite;
 using Kcore.Transfers.Restores;
@@ -38,6 +39,10 @@ internal sealed record WorkerOrder
     public RestoreJob? Restore { get; init; }
 
     public DiskRestoreJob? DiskRestore { get; init; }
+
+    public ServeDiskJob? Serving { get; init; }
+
+    public BrowseJob? Browsing { get; init; }
 
     public CloneJob? Cloning { get; init; }
 

@@ -18,7 +18,7 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Attaches, enlarges and detaches data disks of this node's VMs, and deletes kept disks, at the request of users.</summary>
 internal sealed class DiskService(
     LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, VmReports reports, ProtectionService protection, VmDisks disks, VmDirectories directories,
-    SizeWarnings sizes, TimeProvider time)
+    SizeWarnings sizes, ICatalog catalog, TimeProvider time)
 {
     /// <summary>How long a command waits for the guest. <see cref="GuestDisks"/> continues afterwards.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(12);
@@ -45,6 +45,11 @@ internal sealed class DiskService(
             throw Errors.Invalid("a new disk needs a size", Remedy.Run("kctl attach disk --help"));
         }
 
+        if (request.BackupFile is not null && (kept is not null || storage is not null))
+        {
+            throw Errors.Invalid("a disk that is read in a backup has neither a storage nor a detached disk");
+        }
+
         if (kept is not null && storage != kept.Storage)
         {
             throw Errors.Invalid(
@@ -60,8 +65,10 @@ internal sealed class DiskService(
         }
 
         VmDisk.CheckPossible(vm);
+        CheckOmission(request.Backup == false);
         var planned = VmDisk.New(name, vm.Disks, request.Name, bytes, storage, vm.OtherPorts);
-        ImmutableArray<string>? warnings = WarningsOf(vm with { Disks = [planned with { Bytes = length }] }, planned);
+        ImmutableArray<string>? warnings =
+            request.BackupFile is null ? WarningsOf(vm with { Disks = [planned with { Bytes = length }] }, planned) : null;
         if (dryRun)
         {
             return new DiskInfo(planned.Name, name, self.Name, "Waiting", bytes, 0, "") { StorageName = storage, Warnings = warnings };
@@ -73,8 +80,13 @@ internal sealed class DiskService(
         await ChangeAsync(vm, v =>
         {
             VmDisk.CheckPossible(v);
-            bool isReadOnly = request.ReadOnly == true;
-            added = VmDisk.New(name, v.Disks, request.Name, bytes, storage, v.OtherPorts) with { AttachedAt = time.GetUtcNow(), IsReadOnly = isReadOnly };
+            added = VmDisk.New(name, v.Disks, request.Name, bytes, storage, v.OtherPorts) with
+            {
+                AttachedAt = time.GetUtcNow(),
+                IsReadOnly = request.ReadOnly == true || request.BackupFile is not null,
+                IsOmitted = request.Backup == false || request.BackupFile is not null,
+                BackupFile = request.BackupFile,
+            };
             VmRecord changed = v with { Disks = v.Disks.Add(added), HasPorts = true };
             if (disks.FaultOf(v) is null)
             {
@@ -95,8 +107,12 @@ internal sealed class DiskService(
         }, token);
         LocalVm local = locals.Of(vm);
         local.Event(EventTypes.VmDiskAttached, $" has a new disk {added!.Name}");
-        await TimeLimit.TryAsync(t => local.Status.WhenAsync(s => s.Disks?.Wanted.Contains(added) == true, t), Timeout, time, token);
+        await TimeLimit.TryAsync(t => local.Status.WhenAsync(IsSettled, t), Timeout, time, token);
         return Describe(vm, added.Name) with { Warnings = warnings };
+
+        // The guest gets a disk in a backup when its server has started.
+        bool IsSettled(VmStatus status) => status.Disks is { } guest && guest.Wanted.Contains(added)
+            && (added.BackupFile is null || !guest.Waiting.ContainsKey(added.Name));
     }
 
     /// <summary>Detaches a disk, which becomes a kept one as soon as the guest has released it.</summary>
@@ -115,35 +131,45 @@ internal sealed class DiskService(
 
         await ChangeAsync(vm, v => v with { Disks = [.. v.Disks.Select(d => d.Name == disk ? d with { KeptAs = d.KeptAs ?? kept } : d)] }, token);
         await TimeLimit.TryAsync(t => table.Current.WhenAsync(s => s.Find(name)?.Disks.Any(d => d.Name == disk) != true, t), Timeout, time, token);
+        string gone = found.BackupFile is null ? "Lost" : "Released";
         return reports.DisksOf(locals.Find(name)).FirstOrDefault(d => d.Name == disk)
-            ?? (_files.Kept.All().FirstOrDefault(k => k.Name == kept) is { } file ? Describe(file) : new DiskInfo(disk, null, self.Name, "Lost", found.Bytes, 0, "") { StorageName = found.Storage });
+            ?? _files.Kept.All().Where(k => k.Name == kept).Select(Describe).FirstOrDefault()
+            ?? new DiskInfo(disk, null, self.Name, gone, found.Bytes, 0, "") { StorageName = found.Storage };
     }
 
-    /// <summary>Enlarges a disk, and tells a running guest.</summary>
+    /// <summary>Enlarges a disk and tells a running guest, or changes whether backups have the disk.</summary>
     public async Task<DiskInfo> SetAsync(string name, string disk, SetDiskRequest request, CancellationToken token, bool dryRun = false)
     {
         VmRecord vm = locals.FindReady(name);
+        if (disk == VmDisk.Boot && request.Backup is not null)
+        {
+            throw Errors.Invalid($"every backup of VM '{name}' has the disk from which it boots", Remedy.ListDisksOf(name));
+        }
+
         VmDisk found = Find(vm, disk);
-        long bytes = VmDisk.SizeFor(VmRequest.CheckDisk(request.SizeBytes, next: Remedy.ListDisksOf(name)), found.Bytes)
-            ?? throw Errors.Invalid("the new size is missing", Remedy.Run("kctl set disk --help"));
+        long? asked = VmDisk.SizeFor(VmRequest.CheckDisk(request.SizeBytes, next: Remedy.ListDisksOf(name)), found.Bytes);
+        if (asked is null && request.Backup is null)
+        {
+            throw Errors.Invalid("the new size is missing", Remedy.Run("kctl set disk --help"));
+        }
+
         if (found.IsReadOnly)
         {
             throw Errors.Precondition($"disk '{disk}' of VM '{name}' is read-only", Remedy.ListDisksOf(name));
         }
 
-        SparseFile.CheckGrowth(found.Bytes, bytes);
-        ImmutableArray<string>? warnings = WarningsOf(vm, found with { Bytes = bytes });
+        SparseFile.CheckGrowth(found.Bytes, asked ?? found.Bytes);
+        CheckOmission(request.Backup == false);
+        ImmutableArray<string>? warnings = asked is null ? null : WarningsOf(vm, found with { Bytes = asked.Value });
         if (dryRun)
         {
             return Describe(vm, disk) with { Warnings = warnings };
         }
 
-        using RunningJob job = await jobs.BeginAsync(name, Job.Resize, token);
-        string? cause = await GrowAsync(vm, found, bytes, token);
-        if (bytes != found.Bytes)
+        string? cause = asked is null ? null : await ResizeAsync(vm, found, asked.Value, token);
+        if (request.Backup == found.IsOmitted)
         {
-            locals.Of(vm).Event(
-                EventTypes.VmDiskResized, $" has a larger disk {disk}: {ByteSize.Text(found.Bytes)} → {ByteSize.Text(bytes)}");
+            await OmitAsync(vm, disk, !found.IsOmitted, token);
         }
 
         DiskInfo changed = Describe(vm, disk) with { Warnings = warnings };
@@ -196,22 +222,50 @@ internal sealed class DiskService(
         return new ChangeReceipt("deleted", "Disk", kept.Name, self.Name);
     }
 
-    /// <summary>Attaches the disks of a manifest that the VM lacks, and enlarges others. Disks that the manifest does not mention stay.</summary>
+    /// <summary>Attaches the disks of a manifest that the VM lacks, and changes others. Disks that it does not mention stay.</summary>
+    /// <param name="request">The checked <paramref name="body"/>.</param>
     /// <param name="receipt">The result of all other changes.</param>
-    public async Task<VmReceipt> AddMissingAsync(VmRequest request, VmReceipt receipt, bool dryRun, CancellationToken token)
+    public async Task<VmReceipt> AddMissingAsync(
+        CreateVmRequest body, VmRequest request, VmReceipt receipt, bool dryRun, CancellationToken token)
     {
-        ImmutableArray<VmDisk> present = locals.Find(request.Name).Disks;
-        VmDisk[] different =
-            [.. request.Disks.Where(d => !present.Any(p => p.Name == d.Name && p.Bytes == VmDisk.SizeFor(d.Bytes, p.Bytes)))];
-        receipt = receipt with { Warnings = [.. receipt.Warnings, .. WarningsOf(locals.Find(request.Name), different) ?? []] };
-        foreach (VmDisk disk in dryRun ? [] : different)
+        VmRecord vm = locals.Find(request.Name);
+        VmDiskRequest[] entries = [.. (body.Disks ?? []).TakeLast(request.Disks.Length)];
+        List<VmDisk> sized = [];
+        List<Func<Task>> steps = [];
+        foreach ((VmDisk disk, VmDiskRequest entry) in request.Disks.Zip(entries))
         {
-            await (present.Any(p => p.Name == disk.Name)
-                ? SetAsync(request.Name, disk.Name, new SetDiskRequest { SizeBytes = disk.Bytes }, token)
-                : AttachAsync(request.Name, new AttachDiskRequest { Name = disk.Name, SizeBytes = disk.Bytes, StorageName = disk.Storage }, token));
+            VmDisk? present = vm.Disks.FirstOrDefault(d => d.Name == disk.Name);
+            bool hasSize = present is not null && present.Bytes == VmDisk.SizeFor(disk.Bytes, present.Bytes);
+            if (!hasSize)
+            {
+                sized.Add(disk);
+            }
+
+            if (present is null)
+            {
+                AttachDiskRequest added = new()
+                {
+                    Name = disk.Name,
+                    SizeBytes = disk.Bytes,
+                    StorageName = disk.Storage,
+                    Backup = entry.Backup,
+                };
+                steps.Add(() => AttachAsync(vm.Name, added, token));
+            }
+            else if (!hasSize || entry.Backup == present.IsOmitted)
+            {
+                SetDiskRequest change = new() { SizeBytes = hasSize ? null : disk.Bytes, Backup = entry.Backup };
+                steps.Add(() => SetAsync(vm.Name, disk.Name, change, token));
+            }
         }
 
-        return different.Length == 0 ? receipt : receipt with { Verb = "updated", Fields = [.. receipt.Fields, "disks"] };
+        receipt = receipt with { Warnings = [.. receipt.Warnings, .. WarningsOf(vm, [.. sized]) ?? [], .. Misplaced(vm, request)] };
+        foreach (Func<Task> step in dryRun ? [] : steps)
+        {
+            await step();
+        }
+
+        return steps.Count == 0 ? receipt : receipt with { Verb = "updated", Fields = [.. receipt.Fields, "disks"] };
     }
 
     /// <summary>Checks whether the disks of a VM fit on this node before they are copied to it.</summary>
@@ -220,10 +274,51 @@ internal sealed class DiskService(
     public void CheckSpace(VmRequest request, IEnumerable<long> bytes) => DiskSpace.Check(
         request.Disks.Select(d => d.Storage).Prepend(null).Zip(bytes, (storage, data) => (_files.RootOf(storage), data)), $"the disks of VM '{request.Name}'", isForGuests: false);
 
+    /// <summary>A manifest moves no disk, because that can take hours.</summary>
+    private IEnumerable<string> Misplaced(VmRecord vm, VmRequest request) =>
+        from wanted in request.Disks
+        where wanted.Storage is not null && _files.HasStorageOf(wanted)
+        where vm.Disks.Any(d => d.Name == wanted.Name && d.Storage != wanted.Storage)
+        select $"disk '{wanted.Name}' is not in storage '{wanted.Storage}'; "
+            + $"to move it: kctl move disk {vm.Name} {wanted.Name} --storage {wanted.Storage}";
+
+    /// <inheritdoc cref="GrowAsync" path="/returns"/>
+    private async Task<string?> ResizeAsync(VmRecord vm, VmDisk disk, long bytes, CancellationToken token)
+    {
+        using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Resize, token);
+
+        // The job may have waited for a move of the disk.
+        string? cause = await GrowAsync(vm, Find(locals.FindReady(vm.Name), disk.Name), bytes, token);
+        if (bytes != disk.Bytes)
+        {
+            locals.Of(vm).Event(
+                EventTypes.VmDiskResized, $" has a larger disk {disk.Name}: {ByteSize.Text(disk.Bytes)} → {ByteSize.Text(bytes)}");
+        }
+
+        return cause;
+    }
+
+    private async Task OmitAsync(VmRecord vm, string disk, bool isOmitted, CancellationToken token)
+    {
+        await ChangeAsync(vm, v => v.WithDisk(disk, d => d with { IsOmitted = isOmitted }), token);
+        string effect = isOmitted ? "leave it out" : "have it again";
+        locals.Of(vm).Event(EventTypes.VmDiskChanged, $" has changed its disk {disk}: backups and snapshots {effect}");
+    }
+
+    /// <summary>An older node would forget the choice when it gets the VM or its replica.</summary>
+    private void CheckOmission(bool isRequested)
+    {
+        if (isRequested)
+        {
+            catalog.Current.Current.Require(Feature.OmittedDisks);
+        }
+    }
+
     private ImmutableArray<string>? WarningsOf(VmRecord vm, params VmDisk[] wanted) =>
         sizes.Of(vm with { Disks = [.. wanted] }, vm).ToImmutableArray() is { IsEmpty: false } warnings ? warnings : null;
 
-    private static VmDisk Find(VmRecord vm, string disk) =>
+    /// <exception cref="RefusedException">The VM has no data disk with this name.</exception>
+    public static VmDisk Find(VmRecord vm, string disk) =>
         vm.Disks.FirstOrDefault(d => d.Name == disk)
         ?? throw (disk == VmDisk.Boot
             ? Errors.Invalid($"VM '{vm.Name}' boots from its disk '{disk}'", Remedy.ShowVm(vm.Name), "kctl set vm --disk resizes it")
@@ -262,7 +357,7 @@ internal sealed class DiskService(
         }
     }
 
-    private DiskInfo Describe(VmRecord vm, string disk) => reports.DisksOf(locals.Find(vm.Name)).FirstOrDefault(d => d.Name == disk)
+    public DiskInfo Describe(VmRecord vm, string disk) => reports.DisksOf(locals.Find(vm.Name)).FirstOrDefault(d => d.Name == disk)
         ?? throw Errors.NotFound($"another command has detached the disk '{disk}' of VM '{vm.Name}'", Remedy.ListDisks);
 
     private DiskInfo Describe(DiskFile kept) => new(kept.Name, null, self.Name, "Kept", Host.Files.LengthOf(kept.Path), Host.Files.UsedBytes(kept.Path), kept.Path) { StorageName = kept.Storage };

@@ -56,7 +56,7 @@ internal sealed class VmApply(
                 locals.Find(request.Name), request, body.Nics is { IsDefaultOrEmpty: false } ? Checkable(request, options) : [], token);
         }
 
-        VmReceipt receipt = await disks.AddMissingAsync(request, compared, options.IsDryRun, token);
+        VmReceipt receipt = await disks.AddMissingAsync(body, request, compared, options.IsDryRun, token);
         receipt = await nics.ApplyAsync(body, request, receipt, options.IsDryRun, token);
         return await devices.ApplyAsync(body, receipt, options.IsDryRun, token);
     }

@@ -186,6 +186,7 @@ internal sealed class VmReports(
                 {
                     StorageName = d.Storage,
                     ReadOnly = d.IsReadOnly ? true : null,
+                    Backup = d.IsOmitted ? false : null,
                     Reason = reason,
                 };
             }),

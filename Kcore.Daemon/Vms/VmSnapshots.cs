@@ -80,9 +80,11 @@ internal sealed class VmSnapshots(
         return await AloneAsync(vm, async (local, ended) =>
         {
             // The job may have waited for a resize.
-            await copy.TakeAsync(table.Current.Current.Find(vm.Id) ?? vm, local, snapshot, report, ended);
+            VmRecord present = table.Current.Current.Find(vm.Id) ?? vm;
+            await copy.TakeAsync(present, snapshot, report, ended);
             Commit(vm, local, snapshot, now);
-            return _snapshots.Describe(snapshot, self.Name);
+            ImmutableArray<string> omitted = [.. present.Disks.Where(d => d.IsOmitted && !d.IsLeaving).Select(d => d.Name)];
+            return _snapshots.Describe(snapshot, self.Name) with { OmittedDisks = omitted.IsEmpty ? null : omitted };
         }, token);
     }
 
@@ -147,7 +149,7 @@ internal sealed class VmSnapshots(
                 ? RollbackDisks.Shrinking(VmDisk.Boot, bytes, Host.Files.LengthOf(wanted.Disk))
                 : [$"disk '{VmDisk.Boot}' was lost, so it is empty in the snapshot of the previous state"];
             await nextStart.CheckAsync(present, getsOtherDisks: true, ended);
-            await copy.PrepareRollbackAsync(wanted, report, ended);
+            await copy.PrepareRollbackAsync(wanted, disks.Next, report, ended);
             SnapshotFiles kept = SnapshotFiles.New(files, "before-rollback-", time.GetUtcNow());
             if (!dataDisks.IsEmpty)
             {

@@ -13,7 +13,7 @@ namespace Kcore.Transfers.Backups;
 /// <summary>Everything that a backup has besides its disks: the VM, and the state of its cluster.</summary>
 /// <param name="Manifests">The networks, groups and schedules of the cluster, and the VM at the end.</param>
 /// <param name="Disks">The names of the disks to back up, the boot disk first.</param>
-/// <param name="DataDisks">The names of all data disks of the VM.</param>
+/// <param name="DataDisks">The data disks of the VM that the node keeps at one moment.</param>
 internal sealed record BackupDescription(JsonArray Manifests, string? Instance, ImmutableArray<string> Disks, ImmutableArray<string> DataDisks)
 {
     /// <summary>The name of a disk that <c>kctl restore disk</c> has attached. Further ones have a number after a hyphen.</summary>
@@ -21,6 +21,9 @@ internal sealed record BackupDescription(JsonArray Manifests, string? Instance, 
 
     /// <summary>The whole disks and the disk controllers of the host that the VM has. A backup lacks their data.</summary>
     public ImmutableArray<DeviceInfo> Omitted { get; private init; } = [];
+
+    /// <summary>The data disks that a user leaves out of backups.</summary>
+    public ImmutableArray<string> OmittedDisks { get; private init; } = [];
 
     public static BackupDescription Of(KcoreClient client, string vm)
     {
@@ -50,7 +53,8 @@ internal sealed record BackupDescription(JsonArray Manifests, string? Instance, 
         }
 
         JsonArray disks = manifest["spec"]?["disks"]?.AsArray() ?? [];
-        ImmutableArray<string> dataDisks = [.. disks.Select(d => (string?)d!["name"]).OfType<string>()];
+        ILookup<bool, string?> byOmission = disks.ToLookup(d => (bool?)d!["backup"] == false, d => (string?)d!["name"]);
+        ImmutableArray<string> dataDisks = [.. byOmission[false].OfType<string>()];
         string[] borrowed = Borrowed(client, vm, dataDisks);
         disks.RemoveAll(d => borrowed.Contains((string?)d!["name"], StringComparer.Ordinal));
 
@@ -65,6 +69,7 @@ internal sealed record BackupDescription(JsonArray Manifests, string? Instance, 
 
         return new BackupDescription(all, detail.InstanceId, [NbdClient.BootDisk, .. dataDisks.Except(borrowed, StringComparer.Ordinal)], dataDisks)
         {
+            OmittedDisks = [.. byOmission[true].OfType<string>()],
             Omitted = [.. (detail.Devices ?? []).Where(device => device.HasData == true)],
         };
     }

@@ -70,6 +70,9 @@ public sealed record MadeBackup(string Vm, string File, long Bytes, long ReadByt
     /// <inheritdoc cref="Backups"/>
     public long TotalBytes { get; init; }
 
+    /// <summary>The data disks that the backup leaves out. Null if there are none.</summary>
+    public ImmutableArray<string>? OmittedDisks { get; init; }
+
     /// <inheritdoc cref="VmDetail.InstanceId"/>
     public string? InstanceId { get; init; }
 }

@@ -192,9 +192,15 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
 
         long size = files.Sum(f => new FileInfo(f).Length);
         string further = disks.Length == 1 ? "" : $" in {disks.Length} disks", based = last is null ? "" : $", based on {Path.GetFileName(last)}";
+        var made = new MadeBackup(vm, path, size, read, consistency, last, _damaged)
+        {
+            InstanceId = description.Instance,
+            OmittedDisks = description.OmittedDisks.IsEmpty ? null : description.OmittedDisks,
+        };
         context.Report.Note(
-            $"backed up VM '{vm}' to {ShareAddress.UrlOf(path)} ({ByteSize.Text(size)}{further}{based}, {Meaning(consistency)})");
-        return new MadeBackup(vm, path, size, read, consistency, last, _damaged) { InstanceId = description.Instance };
+            $"backed up VM '{vm}' to {ShareAddress.UrlOf(path)} ({ByteSize.Text(size)}{further}{based}, {Meaning(consistency)})"
+            + Omissions.Clause(made.OmittedDisks));
+        return made;
     }
 
     /// <summary>Merges now what the new backup would make superfluous.</summary>

@@ -74,6 +74,7 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
 
         // The disks may be encrypted with a key in the TPM.
         disks = disks with { Tpm = VmFromDisk.Optional(() => context.Client.GetTpm(Source)), NeedsAddresses = true };
+        disks = disks with { LocalSource = IsOnServingNode(context.Client, request) ? Source : null };
         var warnings = new ReceiptWarnings(context.Report);
         foreach (VmDeviceRequest device in original.Devices ?? [])
         {
@@ -83,6 +84,14 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
         Reply<VmReceipt> receipt = disks.Create(context with { Report = warnings }, request);
         Array.ForEach(precautions, warnings.Warn);
         return warnings.AddTo(receipt);
+    }
+
+    /// <summary>Whether the serving node has the original, and gets the clone.</summary>
+    private bool IsOnServingNode(KcoreClient client, CreateVmRequest request)
+    {
+        string serving = client.GetVersion().Value.Node;
+        string target = request.TargetNode is null ? serving : client.GetNode(request.TargetNode).Value.Summary.Name;
+        return target == serving && client.GetVm(Source.Split('/')[0]).Value.Summary.Node == serving;
     }
 
     /// <summary>Refuses a taken or foreign address before the disks are transferred.</summary>

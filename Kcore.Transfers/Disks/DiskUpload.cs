@@ -18,6 +18,17 @@ internal sealed class DiskUpload(TransferContext context, CreateVmRequest reques
         RemoteDisk.ForDisks(context).UploadDisk(_upload, bytes, further?.Name, further?.StorageName, stream => RemoteDisk.Use(context, stream, write));
     }
 
+    /// <summary>Lets the node copy all disks from one of its own VMs, so that they can share their blocks.</summary>
+    /// <param name="source">A VM, or one of its snapshots as VM/SNAPSHOT.</param>
+    public void CloneFrom(string source)
+    {
+        var disks = new CloneDisksRequest(source, RemoteDisk.Further(request), request.StorageSizeBytes);
+        RemoteDisk.WhenReadable(context, source, () => true, () => context.Client.CloneDisks(_upload, disks, Report));
+
+        void Report(VmProgress step) => context.Report.Relay(
+            $"VM '{request.Name}'", step with { Progress = step.Progress is { } p ? p with { What = $"disk of {request.Name}" } : null });
+    }
+
     /// <param name="uefiVariables">The content of <see cref="Routes.UefiVariables"/>.</param>
     /// <param name="tpm">The content of <see cref="Routes.Tpm"/>.</param>
     public void Complete(byte[] uefiVariables, byte[] tpm, UploadOrigin origin)

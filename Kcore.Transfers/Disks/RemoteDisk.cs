@@ -20,20 +20,28 @@ public static class RemoteDisk
     /// <exception cref="ProblemException">The node refuses, or no daemon answers.</exception>
     public static void Open(TransferContext context, DiskRead read, Action<ApiStream> use)
     {
-        string vm = read.Source.Split('/')[0];
         bool hasBegun = false;
+        WhenReadable(context, read.Source, () => !hasBegun, () => ForDisks(context).ReadDisk(read, stream =>
+        {
+            hasBegun = true;
+            use(stream);
+        }));
+    }
+
+    /// <summary>Repeats a request for as long as other readers have the disks, or their VM changes its state.</summary>
+    /// <param name="source">A VM, or one of its snapshots as VM/SNAPSHOT.</param>
+    /// <inheritdoc cref="Open" path="/exception"/>
+    internal static void WhenReadable(TransferContext context, string source, Func<bool> mayRepeat, Action request)
+    {
+        string vm = source.Split('/')[0];
         for (long settled = context.Time.GetTimestamp(); ;)
         {
             try
             {
-                ForDisks(context).ReadDisk(read, stream =>
-                {
-                    hasBegun = true;
-                    use(stream);
-                });
+                request();
                 return;
             }
-            catch (ProblemException failure) when (!hasBegun && failure.Problem.Reason == Reasons.Busy)
+            catch (ProblemException failure) when (mayRepeat() && failure.Problem.Reason == Reasons.Busy)
             {
                 if (context.Client.GetVm(vm).Value.Summary.State is "Running" or "Paused" or "Stopped" or "Failed")
                 {

@@ -13,6 +13,9 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
     /// <summary>The content of <see cref="Routes.Tpm"/>.</summary>
     public byte[] Tpm { get; init; } = [];
 
+    /// <summary>A VM or a snapshot on the node of the new VM, which then copies the disks itself.</summary>
+    public string? LocalSource { get; init; }
+
     /// <summary>Bytes per second. Null is no limit.</summary>
     public long? Limit { get; init; }
 
@@ -72,14 +75,17 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
         // The name may be taken. Copying the disks can take hours, so ask first.
         request = Placed(context, request);
         var upload = new DiskUpload(context, request);
-        SendingPace? pace = context.PaceOf(Limit);
         return upload.OrUndo(Next, () =>
         {
-            List<long> data = [];
-            Open((_, source) => data.Add(source.DataBytes()));
-            Check(context, Checkable(request), data);
-            Open((name, source) => upload.Write(name, source.Size, disk =>
-                source.CopyTo(context, name == NbdClient.BootDisk ? $"disk of {request.Name}" : $"disk {name} of {request.Name}", disk, pace)));
+            if (LocalSource is null)
+            {
+                Send(context, request, upload);
+            }
+            else
+            {
+                upload.CloneFrom(LocalSource);
+            }
+
             upload.Complete(UefiVariables, Tpm, Origin);
             MakeWay?.Invoke();
             try
@@ -92,6 +98,18 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
                 return upload.Create(request with { Nics = [.. request.Nics!.Value.Select(n => n with { Ip = null })] });
             }
         });
+    }
+
+    private void Send(TransferContext context, CreateVmRequest request, DiskUpload upload)
+    {
+        // A backup may leave disks of the request out.
+        Dictionary<string, long> data = new(StringComparer.Ordinal);
+        Open((name, source) => data[name] = source.DataBytes());
+        IEnumerable<string> all = RemoteDisk.Further(request).Select(d => d.Name!).Prepend(NbdClient.BootDisk);
+        Check(context, Checkable(request), all.Select(name => data.GetValueOrDefault(name)));
+        SendingPace? pace = context.PaceOf(Limit);
+        string Title(string name) => name == NbdClient.BootDisk ? $"disk of {request.Name}" : $"disk {name} of {request.Name}";
+        Open((name, source) => upload.Write(name, source.Size, disk => source.CopyTo(context, Title(name), disk, pace)));
     }
 
     private bool MayDropAddresses(CreateVmRequest request) => !NeedsAddresses && (request.Nics ?? []).Any(nic => nic.Ip is not null);

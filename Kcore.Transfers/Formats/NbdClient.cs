@@ -141,17 +141,11 @@ public sealed partial class NbdClient
     public IEnumerable<DiskPart> Parts(long at, long length) => Status(_allocation, at, length).Select(s => new DiskPart(s.At, s.Length, (s.Flags & 2) != 0));
 
     /// <summary>Returns the numbers of the blocks that may have data in a range, in ascending order.</summary>
-    public IEnumerable<long> DataBlocks(long at, long length)
-    {
-        long next = 0;
-        foreach (DiskPart part in Parts(at, length).Where(p => p is { IsZero: false, Length: > 0 }))
-        {
-            for (next = Math.Max(next, part.At / BlockSum.BlockBytes); next * BlockSum.BlockBytes < part.At + part.Length; next++)
-            {
-                yield return next;
-            }
-        }
-    }
+    public IEnumerable<long> DataBlocks(long at, long length) =>
+        BlocksIn(Parts(at, length).Where(p => !p.IsZero).Select(p => (p.At, p.Length)));
+
+    /// <summary>Returns the numbers of the blocks that <see cref="Changes"/> touch, in ascending order.</summary>
+    public IEnumerable<long> ChangedBlocks() => BlocksIn(Changes());
 
     /// <summary>Returns everything that may have changed since the given moment, in ascending order. This is the whole disk if the server does not know.</summary>
     public IEnumerable<(long At, long Length)> Changes() =>
@@ -162,6 +156,18 @@ public sealed partial class NbdClient
         error == NoSpace ? new("no space is left on the disk") { HResult = NoSpace } : new($"the disk reports error {error}");
 
     private static InvalidDataException Unrequested() => new("the NBD server sent other data than was requested");
+
+    private static IEnumerable<long> BlocksIn(IEnumerable<(long At, long Length)> ranges)
+    {
+        long next = 0;
+        foreach ((long at, long length) in ranges.Where(range => range.Length > 0))
+        {
+            for (next = Math.Max(next, at / BlockSum.BlockBytes); next * BlockSum.BlockBytes < at + length; next++)
+            {
+                yield return next;
+            }
+        }
+    }
 
     private IEnumerable<(long At, int Length)> PiecesOf(IEnumerable<long> blocks)
     {

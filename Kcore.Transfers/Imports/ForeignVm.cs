@@ -26,6 +26,9 @@ internal sealed record ForeignDisk(ForeignFile File, DiskHardware Hardware, stri
     /// <summary>Whether the old firmware may have booted from this disk, even if it is not the first one.</summary>
     public bool MayBoot { get; init; }
 
+    /// <summary>Whether the old backups left this disk out.</summary>
+    public bool IsOmitted { get; init; }
+
     /// <summary>The old controller, if <see cref="DiskControllers"/> has replaced it.</summary>
     public string? Replaces { get; init; }
 }

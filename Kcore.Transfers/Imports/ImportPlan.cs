@@ -36,7 +36,7 @@ internal sealed class ImportPlan
             Firmware = Firmware(),
             Hardware = Identity() with { Disks = Disks(disks, sizes) },
             StorageSizeBytes = Math.Max(sizes[0], ByteSize.MiB),
-            Disks = [.. sizes.Select((bytes, i) => new VmDiskRequest { Name = DiskName(i), SizeBytes = Math.Max(bytes, ByteSize.MiB) }).Skip(1)],
+            Disks = [.. sizes.Select((bytes, i) => RequestFor(disks[i], DiskName(i), bytes)).Skip(1)],
             Nics = Nics(choices),
             Devices = mapping.Requests,
             Labels = Labels(),
@@ -135,6 +135,9 @@ internal sealed class ImportPlan
         Kept.AddRange(others.Where(text => text.Length > 0));
         return hardware;
     }
+
+    private static VmDiskRequest RequestFor(ForeignDisk disk, string name, long bytes) =>
+        new() { Name = name, SizeBytes = Math.Max(bytes, ByteSize.MiB), Backup = disk.IsOmitted ? false : null };
 
     private ImmutableArray<DiskHardware> Disks(List<ForeignDisk> chosen, IReadOnlyList<long> sizes)
     {

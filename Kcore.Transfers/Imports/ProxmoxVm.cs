@@ -135,7 +135,11 @@ internal sealed class ProxmoxVm(Setting config)
             }
             else
             {
-                _vm.Disks.Add(new ForeignDisk(FileOf(drive), Place(drive, bus, index, pci)) { MayBoot = order.Contains(drive.Name) });
+                _vm.Disks.Add(new ForeignDisk(FileOf(drive), Place(drive, bus, index, pci))
+                {
+                    MayBoot = order.Contains(drive.Name),
+                    IsOmitted = !IsOn(drive["backup"] ?? "1"),
+                });
                 _vm.Replace(ForeignVm.OwnTuning, drive, "cache", "aio", "iothread", "discard", "queues", "detect_zeroes");
             }
         }

@@ -127,6 +127,7 @@ internal static class VmManifest
             Name = disk.Text("name"),
             SizeBytes = size,
             StorageName = disk.Text("storageName"),
+            Backup = disk.Flag("backup"),
             Image =
                 image is null ? (size is not null ? null : throw disk.Wrong("a disk needs an image", Remedy.Declare("image: debian-13")))
                 : IsPlaceholder(image)

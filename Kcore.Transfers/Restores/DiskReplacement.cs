@@ -74,6 +74,11 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
             context.Report.Warn($"snapshot {vm}/{snapshot} is no longer needed, but was not deleted: {failure.Problem.Message}");
         }
 
+        foreach (string disk in stored.OmittedDisks)
+        {
+            context.Report.Warn($"disk '{disk}' was not restored, because it was left out of the backup");
+        }
+
         if (transfer.LacksTpm)
         {
             context.Report.Warn($"VM '{vm}' keeps its present TPM, because its node has an older version; an encrypted disk may need its recovery key");

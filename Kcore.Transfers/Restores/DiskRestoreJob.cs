@@ -1,7 +1,9 @@
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Backups;
+using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
+using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;
@@ -22,41 +24,56 @@ public sealed record DiskRestoreJob(BackupOrigin Origin, string? Vm)
     /// <summary>Bytes per second. Null is no limit.</summary>
     public long? Limit { get; init; }
 
+    /// <summary>Whether the VM reads the disk in the backup, instead of getting a copy.</summary>
+    public bool IsInPlace { get; init; }
+
     /// <exception cref="ProblemException">The disk was not attached.</exception>
     public Reply<DiskInfo> Run(TransferContext context)
     {
-        BackupPlace Open() => new(context, Origin);
-        using BackupPlace place = Vm is null ? Open() : OthersOf(context, Vm).Reach(Open);
-        string name = Vm ?? (place.HasOneVm ? place.Folders()[0] : throw ProblemException.Invalid("name is required", Remedy.ListVms));
-        VmIdentity[] present = [.. context.Client.ListVms().Value.Select(vm => new VmIdentity(vm.Name, vm.InstanceId))];
-        OtherBackups others = OthersOf(context, name);
-        string folder = others.Reach(() => place.Find(Array.Find(present, vm => vm.Name == name) ?? new VmIdentity(name, null)));
+        if (IsInPlace && (Origin.Repository is not null || Limit is not null))
+        {
+            throw ProblemException.Invalid(
+                "--read-only reads a backup in a directory or on a share, and copies nothing", Remedy.Run("kctl help restore disk"),
+                "an offsite copy and --limit need the command without --read-only");
+        }
 
-        // The choice decides which offsite copy is downloaded.
-        _ = place.Choose(folder, Backup);
-        using IDisposable? held = place.Hold(folder);
-        var stored = StoredVm.Open(place, folder, place.Choose(folder, Backup), others);
-        string disk = stored.Disks.FirstOrDefault(d => Disk is null ? BackupFolder.DiskOf(stored.Backup, d) == place.Path : d == Disk)
-            ?? stored.Disks.FirstOrDefault(d => d.Equals(Disk ?? NbdClient.BootDisk, StringComparison.OrdinalIgnoreCase))
-            ?? throw ProblemException.Instead($"the backup has no disk '{Disk}'", Disk!, stored.Disks[^1], $"it has {string.Join(", ", stored.Disks)}");
-        VmIdentity? own = Array.Find(present, vm => vm.Name == name) ?? Array.Find(present, stored.Identity.IsSameAs);
-        return Attach(context, stored, disk, AttachTo ?? own?.Name ?? stored.Request.Name);
+        VmIdentity[] present = [.. context.Client.ListVms().Value.Select(known => new VmIdentity(known.Name, known.InstanceId))];
+        using var backup = OpenBackup.Of(context, Origin, Vm, Backup, present, Again);
+        string disk = backup.FindDisk(Disk);
+        VmIdentity? own = Array.Find(present, known => known.Name == backup.Vm) ?? Array.Find(present, backup.Stored.Identity.IsSameAs);
+        string vm = AttachTo ?? own?.Name ?? backup.Stored.Request.Name;
+        VmDetail target = context.Client.GetVm(vm).Value;
+        var request = new AttachDiskRequest { Name = FreeName(target), ReadOnly = true };
+        if (!IsInPlace)
+        {
+            // The disk arrives as a detached one, so that an interruption leaves nothing that kctl get disks does not show.
+            string kept = new DiskTransfer(context, backup.Stored, vm, Limit).ToKeptDisk(disk, request.Name);
+            return context.Client.AttachDisk(vm, request with { From = kept });
+        }
+
+        NodeSummary node = context.Client.GetNode(target.Summary.Node).Value.Summary;
+        if (node.FeatureLevel < Feature.BackupsInPlace.Level)
+        {
+            throw ProblemException.Invalid(Feature.BackupsInPlace.LackOf(node.Name, node.Version), Remedy.ListVersions);
+        }
+
+        // The node may have to wake the share.
+        string file = backup.FileOf(disk);
+        return RemoteDisk.ForDisks(context)
+            .AttachDisk(vm, request with { BackupFile = ShareAddress.UrlOf(file), SizeBytes = DiskLayer.Read(file).Bytes });
     }
 
-    private OtherBackups OthersOf(TransferContext context, string vm)
-    {
-        string options = (Disk is null ? "" : $" --disk {Disk}") + (AttachTo is null ? "" : $" --attach-to {AttachTo}")
-            + (Limit is null ? "" : $" --limit {Limit / 1024}K");
-        return new(context, Origin, vm, Backup is not null, from => Remedy.Declare($"kctl restore disk {vm} {from}{options}"));
-    }
-
-    /// <summary>The disk arrives as a detached one, so that an interruption leaves nothing that <c>kctl get disks</c> does not show.</summary>
-    private Reply<DiskInfo> Attach(TransferContext context, StoredVm stored, string disk, string vm)
+    private static string FreeName(VmDetail vm)
     {
         const string Restored = BackupDescription.RestoredDisk;
-        VmDetail present = context.Client.GetVm(vm).Value;
-        string name = Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? Restored : $"{Restored}-{i}").First(n => present.Disks.All(d => d.Name != n));
-        string kept = new DiskTransfer(context, stored, vm, Limit).ToKeptDisk(disk, name);
-        return context.Client.AttachDisk(vm, new AttachDiskRequest { Name = name, From = kept, ReadOnly = true });
+        return Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? Restored : $"{Restored}-{i}")
+            .First(name => vm.Disks.All(d => d.Name != name));
+    }
+
+    private Remedy Again(string vm, string from)
+    {
+        string options = (Disk is null ? "" : $" --disk {Disk}") + (AttachTo is null ? "" : $" --attach-to {AttachTo}")
+            + (Limit is null ? "" : $" --limit {Limit / 1024}K") + (IsInPlace ? " --read-only" : "");
+        return Remedy.Declare($"kctl restore disk {vm} {from}{options}");
     }
 }

@@ -17,7 +17,11 @@ namespace Kcore.Transfers.Restores;
 internal sealed record StoredVm(string Backup, CreateVmRequest Request, ImmutableArray<Manifest> Manifests, BackupRecord Record)
 {
     /// <summary>The names of the disks, the boot disk first.</summary>
-    public ImmutableArray<string> Disks => [NbdClient.BootDisk, .. RemoteDisk.Further(Request).Select(d => d.Name!)];
+    public ImmutableArray<string> Disks =>
+        [NbdClient.BootDisk, .. RemoteDisk.Further(Request).Where(d => d.Backup != false).Select(d => d.Name!)];
+
+    /// <summary>The data disks that the VM had, and that the backup leaves out.</summary>
+    public IEnumerable<string> OmittedDisks => RemoteDisk.Further(Request).Where(d => d.Backup == false).Select(d => d.Name!);
 
     /// <summary>The devices of the host that the VM had. A restored VM does not get them.</summary>
     public ImmutableArray<VmDeviceRequest> Devices { get; private init; } = [];

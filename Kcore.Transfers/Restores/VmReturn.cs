@@ -186,6 +186,11 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
             notes.Warn($"VM '{request.Name}' had the VLANs {old.Vlans} on network '{old.Network}', and has none on network '{nic.Network}'");
         }
 
+        foreach (string disk in stored.OmittedDisks)
+        {
+            notes.Warn($"disk '{disk}' of VM '{request.Name}' is empty, because it was left out of the backup");
+        }
+
         foreach (VmDiskRequest iso in was.Isos ?? [])
         {
             notes.Warn(

@@ -41,12 +41,39 @@ internal sealed class StoredDisk : IDisposable
     /// <exception cref="InvalidDataException">A block is damaged.</exception>
     public IEnumerable<(long At, ReadOnlyMemory<byte> Data)> Read(BlockSet? only = null)
     {
+        IEnumerable<SummedBlock> all = Sums?.Blocks() ?? _disk.Nbd.DataBlocks(0, Size).Select(block => new SummedBlock(block, 0));
+        return Checked(all.Where(b => only?.Contains(b.Block) != false));
+    }
+
+    /// <summary>Reads any range inside the disk.</summary>
+    /// <inheritdoc cref="Read" path="/exception"/>
+    public void ReadAt(long at, Span<byte> into)
+    {
+        List<SummedBlock> blocks = [];
+        for (long block = at / BlockSum.BlockBytes; block * BlockSum.BlockBytes < at + into.Length; block++)
+        {
+            UInt128? sum = Sums is null ? UInt128.Zero : Sums.SumOf(block);
+            if (sum is not null)
+            {
+                blocks.Add(new SummedBlock(block, sum.Value));
+            }
+        }
+
+        into.Clear();
+        foreach ((long start, ReadOnlyMemory<byte> data) in Checked(blocks))
+        {
+            long from = Math.Max(start, at), to = Math.Min(start + data.Length, at + into.Length);
+            data.Span[(int)(from - start)..(int)(to - start)].CopyTo(into[(int)(from - at)..]);
+        }
+    }
+
+    private IEnumerable<(long At, ReadOnlyMemory<byte> Data)> Checked(IEnumerable<SummedBlock> blocks)
+    {
         using BlockSum? sum = Sums is null ? null : new BlockSum(Sums.Key);
 
         // Reads are sent in advance, so several pieces are expected at a time.
         Queue<SummedBlock> expected = [];
-        IEnumerable<SummedBlock> all = Sums?.Blocks() ?? _disk.Nbd.DataBlocks(0, Size).Select(block => new SummedBlock(block, 0));
-        using IEnumerator<(long At, ReadOnlyMemory<byte> Data)> pieces = _disk.ReadBlocks(all.Where(b => only?.Contains(b.Block) != false).Select(b =>
+        using IEnumerator<(long At, ReadOnlyMemory<byte> Data)> pieces = _disk.ReadBlocks(blocks.Select(b =>
         {
             expected.Enqueue(b);
             return b.Block;

@@ -96,6 +96,27 @@ internal sealed class SumsFile : IDisposable
         }
     }
 
+    /// <summary>Returns the checksum of one block. Null if the block has only zeros.</summary>
+    public UInt128? SumOf(long block)
+    {
+        Span<byte> bytes = stackalloc byte[EntryBytes];
+        for (long low = 0, high = Count - 1; low <= high;)
+        {
+            long middle = (low + high) / 2;
+            _file.Position = HeaderBytes + (middle * EntryBytes);
+            _file.ReadExactly(bytes);
+            SummedBlock entry = EntryOf(bytes);
+            if (entry.Block == block)
+            {
+                return entry.Sum;
+            }
+
+            (low, high) = entry.Block < block ? (middle + 1, high) : (low, middle - 1);
+        }
+
+        return null;
+    }
+
     /// <summary>Returns the blocks that differ from those of another disk, or that only one of both has.</summary>
     /// <param name="other">In ascending order.</param>
     public BlockSet DifferenceFrom(IEnumerable<(long Block, UInt128 Sum)> other)

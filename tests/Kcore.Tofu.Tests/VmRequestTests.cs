@@ -33,9 +33,17 @@ public sealed class VmRequestTests
             Text(VmRequests.ForUpdate(prior, Plan.Of(VmSchema.Vm, prior, Config).State, Detail.Spec!)));
     }
 
+    [Fact]
+    public void A_disk_with_another_storage_is_moved()
+    {
+        Value planned = PlanFor("{'disks': [{'image': 'debian-12'}, {'name': 'data', 'size_bytes': '1G', 'storage_name': 'fast'}]}").State;
+
+        Assert.Equal([("data", "fast")], VmRequests.MovedDisks(Created.State, planned));
+        Assert.Empty(VmRequests.MovedDisks(planned, planned));
+    }
+
     [Theory]
     [InlineData("{'name': 'shop'}", "must be stopped")]
-    [InlineData("{'disks': [{'image': 'debian-12'}, {'name': 'data', 'size_bytes': '1G', 'storage_name': 'fast'}]}", "cannot change its storage")]
     public void A_change_without_a_dry_run_is_refused_by_the_provider(string changes, string reason) => Assert.Contains(
         reason,
         Assert.Throws<ProblemException>(() => VmRequests.ForUpdate(Created.State, PlanFor(changes).State, Detail.Spec!)).Message,

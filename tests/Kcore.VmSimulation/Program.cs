@@ -20,11 +20,13 @@ internal static class Program
                 return await RunAsync(first, count, arguments[0] == "run" ? 1 : count, null);
             case ["transitions"]:
                 return await TransitionScenes.PrintAsync(Console.Out);
+            case ["disk-moves"]:
+                return await DiskMoveSteps.RunAsync(Console.Out);
             case ["contract", .. var directory]:
                 return await (directory is [] ? QemuContract.RunSimulatedAsync() : QemuContract.RunRealAsync(directory[0]));
             default:
                 await Console.Error.WriteLineAsync(
-                    "usage: run FIRST COUNT | survey FIRST COUNT | replay SEED | transitions | contract [DIRECTORY]");
+                    "usage: run FIRST COUNT | survey FIRST COUNT | replay SEED | transitions | disk-moves | contract [DIRECTORY]");
                 return 64;
         }
     }

@@ -164,8 +164,11 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
                 OptionalVm(restore.AttachTo);
                 PlainName(restore.Disk, "disk");
                 break;
-            case SetPasswordRequest or SetTotpRequest or SetGroupRequest:
-            case null or StopVmRequest or MoveVmRequest or SnapshotRequest or RollbackRequest or AttachDiskRequest or SetDiskRequest or CreateGroupRequest:
+            case AttachDiskRequest attach:
+                OnlyAdmins(attach.BackupFile is not null, "name a file of a backup");
+                break;
+            case SetPasswordRequest or SetTotpRequest or SetGroupRequest or MoveDiskRequest:
+            case null or StopVmRequest or MoveVmRequest or SnapshotRequest or RollbackRequest or SetDiskRequest or CreateGroupRequest:
                 break;
             default:
                 throw Denied("send this request", "the role admin");

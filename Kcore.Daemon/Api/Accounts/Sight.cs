@@ -17,7 +17,7 @@ internal sealed class Sight(Account account, CatalogView view)
     public Account Account => account;
 
     /// <summary>Whether the subject of such a task is a VM.</summary>
-    public static bool IsVmTask(string? kind) => kind is "move" or "copy" or "snapshot" or "rollback" or "restore";
+    public static bool IsVmTask(string? kind) => kind is "move" or "move-disk" or "copy" or "snapshot" or "rollback" or "restore";
 
     /// <summary>Whether a pattern of names can match a VM of the account.</summary>
     public bool Overlaps(string pattern) => account.Vms is not { } own

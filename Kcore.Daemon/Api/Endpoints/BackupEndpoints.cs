@@ -122,7 +122,8 @@ internal sealed class BackupEndpoints(
         }
 
         // The newest feature comes first. A node without roles would restore with the rights of root.
-        Feature needed = (request.OtherMachine ?? request.OwnerIsOff) is not null ? Feature.AbandonedVms
+        Feature needed = request.ReadOnly is not null ? Feature.BackupsInPlace
+            : (request.OtherMachine ?? request.OwnerIsOff) is not null ? Feature.AbandonedVms
             : ApiCaller.Of(context) is { UserId: ApiCaller.Nobody } ? Feature.Roles
             : request != new RestoreBackupRequest { Vm = request.Vm, As = request.As } ? Feature.RestoreOptions
             : Feature.BackupSchedules;

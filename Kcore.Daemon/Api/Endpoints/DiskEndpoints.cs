@@ -3,8 +3,11 @@ using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Schedules;
 using Microsoft.AspNetCore.Http;
 using static Kcore.Daemon.Api.Requests.Audience;
 using static Kcore.Daemon.Api.Requests.Declaration;
@@ -13,7 +16,8 @@ namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes of data disks and detached disks.</summary>
 internal sealed class DiskEndpoints(
-    VmRoutes vmRoutes, DiskService disks, DiskLists lists, StorageLists storages, NodeProxy proxy, TargetNode target) : IApiEndpoints
+    VmRoutes vmRoutes, DiskService disks, DiskMoves moves, DiskLists lists, StorageLists storages, NodeProxy proxy, TargetNode target,
+    BackupDisks backupDisks, TaskBoard tasks) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -24,11 +28,14 @@ internal sealed class DiskEndpoints(
             .Answers(call => storages.ListAsync(call.Flag("local"), call.Caller, call.Token)).Shows(Shown.All),
         Post<AttachDiskRequest, DiskInfo>(Operator, "/v1/vms/{name}/disks?dryRun!", "attachDisk",
             "Attaches a new disk, or with `from` a detached one.")
-            .Answers((call, request) => disks.AttachAsync(call.Name, request, call.Token, call.Flag("dryRun")))
-            .Through(vmRoutes.OwnerAsync),
+            .Answers(AttachAsync).Through(vmRoutes.OwnerAsync),
         Patch<SetDiskRequest, DiskInfo>(Operator, "/v1/vms/{name}/disks/{disk}?dryRun!", "setDisk",
-            "Resizes a data disk. A disk can only grow.")
+            "Resizes a data disk, or leaves it out of backups and snapshots. A disk can only grow.")
             .Answers((call, request) => disks.SetAsync(call.Name, call.Value("disk"), request, call.Token, call.Flag("dryRun")))
+            .Through(vmRoutes.OwnerAsync),
+        Post<MoveDiskRequest, VmProgress>(Operator, "/v1/vms/{name}/disks/{disk}/move", "moveDisk",
+            "Moves a data disk to another storage of its node, in a task that ends with `disk`. The VM keeps running.")
+            .Writes((call, request) => call.FollowAsync(tasks.Start(MoveOf(call.Name, call.Value("disk"), request))))
             .Through(vmRoutes.OwnerAsync),
         Delete<DiskInfo>(Operator, "/v1/vms/{name}/disks/{disk}?suffix", "detachDisk",
             "Detaches and keeps a data disk. Its state is `Detaching` while the guest uses it, or `Lost` if its file was missing. "
@@ -38,6 +45,29 @@ internal sealed class DiskEndpoints(
         Delete<ChangeReceipt>(Operator, "/v1/kept-disks/{disk}?targetNode", "deleteKeptDisk", "Deletes a detached disk with its data.")
             .Answers(call => disks.Delete(call.Value("disk"))).Through(HolderAsync).Shows(Shown.All),
     ];
+
+    private async Task<DiskInfo> AttachAsync(ApiCall call, AttachDiskRequest request)
+    {
+        if (request.BackupFile is not null)
+        {
+            if (call.Caller is not { UserId: 0 })
+            {
+                throw Errors.Denied(
+                    "only root can let a VM read a backup in place, because the daemon opens its files as root",
+                    "kctl restore disk works with --schedule, or without --read-only");
+            }
+
+            await backupDisks.CheckAsync(request.BackupFile, call.Token);
+        }
+
+        return await disks.AttachAsync(call.Name, request, call.Token, call.Flag("dryRun"));
+    }
+
+    private TaskPlan MoveOf(string vm, string disk, MoveDiskRequest request) => new(
+        "move-disk",
+        vm,
+        $"move disk {disk} of VM {vm} to storage {ObjectName.Check(request.StorageName, "storage")}",
+        async (task, token) => task.Keep(new VmProgress { Disk = await moves.MoveAsync(vm, disk, request, task.Report, token) }));
 
     /// <summary>Leads a request to the node of a kept disk. If several have one with this name, the request must name the node.</summary>
     private async Task HolderAsync(HttpContext context, RequestDelegate serve)

@@ -5,9 +5,11 @@ using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Microsoft.AspNetCore.Http;
 using static Kcore.Daemon.Api.Requests.Audience;
 using static Kcore.Daemon.Api.Requests.Declaration;
@@ -17,12 +19,15 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// <summary>The routes on which restores, clones and imports send disks: for a new VM (uploads), or for one that exists (transfers).</summary>
 internal sealed class TransferEndpoints(
     VmRoutes vmRoutes, TargetNode target, DiskWriter writer, VmRestores restores, DiskTransfers transfers, VmStandby standby,
-    LocalNode self, TimeProvider time) : IApiEndpoints
+    LocalVms locals, VmSnapshots snapshots, DiskReader reader, LocalNode self, TimeProvider time) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
         Upgrade(Admin, "/v1/disks/{name}?id&bytes&disk&storage&targetNode", "uploadDisk", "Receives a disk for a new VM by the protocol `nbd`.")
             .Writes(UploadAsync).Through(target.Named("this disk")).Through(transfers.WriteAsync).OnlyWith("disk", "storage"),
+        Post<CloneDisksRequest, VmProgress>(Admin, "/v1/disks/{name}/clone?id&targetNode", "cloneDisks",
+            "Copies all disks for a new VM from a VM of the same node, instead of receiving them.")
+            .Writes(CloneAsync).Through(target.Named("this disk")).Through(transfers.WriteAsync),
         Post<Stream, ChangeReceipt>(Admin, "/v1/disks/{name}/tpm?id&targetNode", "uploadTpm", "Receives the state of the TPM for a new VM.")
             .Answers((call, _) => ReceiveAsync(call, tpm => restores.ReceiveTpm(call.Name, IdOf(call), tpm))).Through(target.Named("this disk")),
         Post<Stream, ChangeReceipt>(Admin, "/v1/disks/{name}?id&image&instance&uuid&backup&copyOf&layout&targetNode",
@@ -63,6 +68,18 @@ internal sealed class TransferEndpoints(
             ? writer.ServeDataDiskAsync(call.Name, IdOf(call), disk, call.Query["storage"], bytes, Accept(call), call.Token)
             : writer.ServeAsync(call.Name, IdOf(call), bytes, Accept(call), call.Token));
     }
+
+    private Task CloneAsync(ApiCall call, CloneDisksRequest request) => ProgressLines.ServeAsync(call.Http, async lines =>
+    {
+        string[] names = request.Source.Split('/', 2);
+        VmRecord original = locals.Find(names[0]);
+        SnapshotFiles? snapshot = names is [_, var name] ? snapshots.Find(original, name) : null;
+        DiskSource source = reader.SourceOf(original, snapshot, [.. request.Disks.Select(d => d.Name ?? "")]);
+        await standby.SetAsideUnusableAsync(call.Name);
+        Disk boot = await lines.ReportWhileAsync(
+            report => writer.CloneAsync(call.Name, IdOf(call), source, request, report, call.Token), time);
+        await lines.WriteAsync(new VmProgress { Disk = new DiskInfo(boot.Name, call.Name, self.Name, "Waiting", boot.Spec.Bytes, 0, "") });
+    });
 
     private void Complete(ApiCall call, byte[] uefiVariables) => writer.Complete(
         call.Name, IdOf(call), call.Text("image") ?? "", call.Query["instance"], uefiVariables, call.Query["uuid"],

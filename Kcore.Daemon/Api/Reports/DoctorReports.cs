@@ -6,6 +6,8 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Dataplane.Links;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Devices;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 
 namespace Kcore.Daemon.Api.Reports;
@@ -14,7 +16,9 @@ namespace Kcore.Daemon.Api.Reports;
 /// Reports all findings of this node by check, and the current differences of its kernel. It sends no packets, because the paths to other nodes are probed
 /// continuously.
 /// </summary>
-internal sealed class DoctorReports(LocalNode self, NodeFindings findings, PlanReports plans, ICatalog catalog, HostDevices devices)
+internal sealed class DoctorReports(
+    LocalNode self, NodeFindings findings, PlanReports plans, ICatalog catalog, HostDevices devices, KernelFiles kernel,
+    VmDirectories directories, VmTable table)
 {
     public async Task<DoctorReport> ReportAsync(CancellationToken token)
     {
@@ -28,8 +32,16 @@ internal sealed class DoctorReports(LocalNode self, NodeFindings findings, PlanR
         return new DoctorReport(
             self.Name,
             checks.All(c => c.Result != "failed"),
-            [.. checks.Select(c => c with { Note = c.Name switch { "host" => iommu, "paths" => link, _ => null } })]);
+            [.. checks.Select(c => c with { Note = c.Name switch { "host" => iommu, "paths" => link, "disk" => XfsAdvice(), _ => null } })]);
     }
+
+    /// <summary>A change of the file system is easy only before the first VM.</summary>
+    private string? XfsAdvice() =>
+        !self.IsWitness && table.Current.Current.Records.IsEmpty
+        && Mount.Of(directories.Data, kernel.Lines("/proc/self/mountinfo"))?.Type == "ext4"
+            ? $"{directories.Data} is on ext4, where each snapshot and clone copies its disks; "
+                + "they share their blocks if you mount XFS there before the first VM"
+            : null;
 
     private async Task<ImmutableArray<Finding>> DriftAsync(CancellationToken token)
     {

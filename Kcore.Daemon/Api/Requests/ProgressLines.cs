@@ -11,6 +11,8 @@ internal sealed class ProgressLines
 {
     public const string MediaType = "application/x-ndjson";
 
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromMilliseconds(500);
+
     private readonly HttpContext _context;
 
     private ProgressLines(HttpContext context) => _context = context;
@@ -34,6 +36,27 @@ internal sealed class ProgressLines
     /// <summary>Writes the lines of a task until it ends. It goes on if the client disconnects.</summary>
     public static Task FollowAsync(HttpContext context, DaemonTask task) =>
         ServeAsync(context, lines => task.FollowAsync(lines.WriteAsync, context.RequestAborted));
+
+    /// <summary>Writes the latest progress of work twice a second. The work must end if the client disconnects.</summary>
+    public async Task<T> ReportWhileAsync<T>(Func<Action<TransferProgress>, Task<T>> work, TimeProvider time)
+    {
+        TransferProgress? latest = null;
+        Task<T> working = work(progress => Volatile.Write(ref latest, progress));
+        try
+        {
+            while (await Task.WhenAny(working, Task.Delay(ReportInterval, time)) != working)
+            {
+                TransferProgress? progress = Interlocked.Exchange(ref latest, null);
+                await (progress is null ? Task.CompletedTask : WriteAsync(new VmProgress { Progress = progress }));
+            }
+        }
+        finally
+        {
+            await ((Task)working).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return await working;
+    }
 
     public async Task WriteAsync(VmProgress line)
     {

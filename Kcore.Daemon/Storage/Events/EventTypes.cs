@@ -38,6 +38,8 @@ internal static class EventTypes
     public static readonly EventType VmDiskAttached = new(Topic.Disks, "A disk was attached to a VM");
     public static readonly EventType VmDiskDetached = new(Topic.Disks, "A disk was detached from a VM");
     public static readonly EventType VmDiskResized = new(Topic.Disks, "A disk of a VM was resized");
+    public static readonly EventType VmDiskChanged = new(Topic.Disks, "A disk of a VM was left out of backups, or included again");
+    public static readonly EventType VmDiskMoved = new(Topic.Disks, "A disk of a VM was moved to another storage");
     public static readonly EventType VmSnapshotCreated = new(Topic.Disks, "A snapshot was created");
     public static readonly EventType VmSnapshotDeleted = new(Topic.Disks, "A snapshot was deleted");
     public static readonly EventType VmRolledBack = new(

@@ -3,6 +3,7 @@ using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Monitors;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Backups;
@@ -75,26 +76,51 @@ internal sealed class DiskConnection(Stream server, HostFile? file, Cancellation
     /// <param name="copied">Receives the number of bytes after each piece, and may end the copy with an exception.</param>
     /// <exception cref="IOException">The disk cannot be read, or the file cannot be written.</exception>
     /// <exception cref="OperationCanceledException">The disk cannot be used any more, for example because it was detached.</exception>
-    public async Task CopyAsync(Disk disk, SparseFile target, Action<int> copied)
+    public Task CopyAsync(Disk disk, SparseFile target, Action<long> copied, SendingPace? pace) => ReadAsync(disk, null, async from =>
+    {
+        foreach ((long at, ReadOnlyMemory<byte> data) in from.ReadBlocks(from.DataBlocks(0, from.Size)))
+        {
+            ShortDisk.ThrowIfAny(disk);
+            target.Skip(at - target.Length);
+            target.WritePages(data.Span);
+            copied(data.Length);
+            await CopiedAsync(data.Length, pace, token);
+            await Task.Yield();
+        }
+
+        // A lost end of the file looks like a hole.
+        ShortDisk.ThrowIfAny(disk);
+        target.Skip(from.Size - target.Length);
+    });
+
+    /// <summary>Overwrites the blocks of a file that <see cref="DiskPoint.ExportChangesAsync"/> names with those of the moment.</summary>
+    /// <inheritdoc cref="CopyAsync"/>
+    public Task UndoChangesAsync(Disk disk, HostFile target, Action<long> copied) => ReadAsync(disk, DiskPoint.Moment, async from =>
+    {
+        foreach ((long at, ReadOnlyMemory<byte> data) in from.ReadBlocks(from.ChangedBlocks()))
+        {
+            for (int offset = 0; offset < data.Length; offset += SparseFile.BlockBytes)
+            {
+                ReadOnlySpan<byte> block = data.Span[offset..Math.Min(offset + SparseFile.BlockBytes, data.Length)];
+                if (block.ContainsAnyExcept((byte)0) || !target.TryClear(at + offset, block.Length))
+                {
+                    target.WriteAt(block, at + offset);
+                }
+            }
+
+            target.NoteCopied(data.Length);
+            copied(data.Length);
+            await Task.Yield();
+        }
+    });
+
+    private async Task ReadAsync(Disk disk, string? since, Func<NbdClient, Task> read)
     {
         await using CancellationTokenRegistration closing = token.Register(server.Dispose);
         try
         {
             server.ReadTimeout = (int)ReadTimeout.TotalMilliseconds;
-            var from = new NbdClient(_reading, disk.Export);
-            foreach ((long at, ReadOnlyMemory<byte> data) in from.ReadBlocks(from.DataBlocks(0, from.Size)))
-            {
-                ShortDisk.ThrowIfAny(disk);
-                target.Skip(at - target.Length);
-                target.WritePages(data.Span);
-                file?.NoteCopied(data.Length);
-                copied(data.Length);
-                await Task.Yield();
-            }
-
-            // A lost end of the file looks like a hole.
-            ShortDisk.ThrowIfAny(disk);
-            target.Skip(from.Size - target.Length);
+            await read(new NbdClient(_reading, disk.Export, since));
         }
         catch (Exception e) when (e is InvalidDataException or ObjectDisposedException || token.IsCancellationRequested)
         {

@@ -48,6 +48,9 @@ internal sealed record DiskQuery(PointName? Point, string? Moment, string? Disk,
 /// <param name="Ended">Cancelled when the disks cannot be read any more.</param>
 internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection, Task>, CancellationToken, Task> Open, CancellationToken Ended)
 {
+    /// <summary>Calls <see cref="DiskPoint.ExportChangesAsync"/> if a guest writes the disk, and returns whether it has.</summary>
+    public Func<Disk, Task<bool>> TryExportChanges { get; init; } = _ => Task.FromResult(false);
+
     /// <summary>Serves a disk to one client until it disconnects.</summary>
     /// <param name="name">As <see cref="Disks.Disk.Name"/>.</param>
     /// <param name="accept">Returns the connection to the client. Called when the disk can be read.</param>
@@ -80,11 +83,24 @@ internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection,
         }
     }
 
-    /// <inheritdoc cref="DiskConnection.CopyAsync"/>
-    public Task CopyAsync(string name, SparseFile target, Action<int> copied)
+    /// <summary>Copies a disk, as it is at this moment, to an empty file of this node. The caller flushes it.</summary>
+    /// <param name="pace">Limits data that is copied, and not shared. Null is no limit.</param>
+    /// <inheritdoc cref="DiskConnection.CopyAsync" path="/exception"/>
+    public async Task CopyAsync(DiskPair pair, CopyProgress progress, SendingPace? pace)
     {
-        Disk disk = Find(name);
-        return Open(disk, server => server.CopyAsync(disk, target, copied), Ended);
+        Disk disk = Find(pair.Name);
+        if (!pair.CanShare || !await DiskCopy.TryShareAsync(pair.From, pair.To, progress.Shared, Ended))
+        {
+            await Open(disk, server => server.CopyAsync(disk, pair.To, progress.Copied, pace), Ended);
+        }
+        else if (await TryExportChanges(disk))
+        {
+            // The file has gone on since the moment, so some of the shared blocks are too new.
+            await Open(disk, server => server.UndoChangesAsync(disk, pair.To.Handle, progress.Copied), Ended);
+        }
+
+        ShortDisk.ThrowIfAny(disk);
+        Ended.ThrowIfCancellationRequested();
     }
 
     /// <param name="dropped">Called after each connection that <see cref="DiskConnection.WasDropped"/>.</param>

@@ -15,6 +15,10 @@ using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Backups;
 
+/// <summary>Disks that can be read at one moment.</summary>
+/// <param name="Snapshot">Has the disks, unless it is null.</param>
+internal sealed record DiskSource(VmRecord Vm, SnapshotFiles? Snapshot, DiskSet Disks);
+
 /// <summary>
 /// Serves the disks of a VM as they are at one moment, by the protocol NBD. A running guest goes on and notices nothing. What it overwrites meanwhile is kept in temporary
 /// files.
@@ -49,30 +53,39 @@ internal sealed class DiskReader(
             return;
         }
 
-        string[] dataDisks = [.. DisksOf(vm, snapshot).Data.Select(d => d.Name)];
-        if (!dataDisks.ToHashSet(StringComparer.Ordinal).SetEquals(query.DataDisks))
-        {
-            string source = snapshot is null ? $"VM '{vm.Name}'" : $"snapshot '{vm.Name}/{snapshot.Name}'";
-            throw Errors.Precondition(
-                $"{source} has other data disks than the command expects: {(dataDisks.Length == 0 ? "none" : string.Join(", ", dataDisks))}",
-                Remedy.Run("kctl version"), "the disks have just changed, or kctl is older than node " + self.Name);
-        }
-
         await ReadAsync(
-            vm,
-            snapshot,
+            SourceOf(vm, snapshot, query.DataDisks),
             query.Point,
             moment => query.Moment is { } name ? HoldAsync(vm, name, moment, accept) : moment.ServeAsync(VmDisk.Boot, accept, token, query, pace),
             token);
     }
 
-    /// <summary>Makes all disks of a VM readable while a method runs.</summary>
+    /// <summary>Returns the disks that a client has named. It may leave out only those that backups leave out.</summary>
     /// <param name="snapshot">As for <see cref="ServeAsync"/>.</param>
+    /// <exception cref="RefusedException">The client knows other disks.</exception>
+    public DiskSource SourceOf(VmRecord vm, SnapshotFiles? snapshot, IReadOnlyCollection<string> dataDisks)
+    {
+        DiskSet all = snapshot is null ? _store.Of(vm).Attached.Reachable : _snapshots.SetOf(snapshot);
+        DiskSet wanted = new(all.Where(d => !d.Spec.IsOmitted || dataDisks.Contains(d.Name)));
+        if (wanted.Data.Select(d => d.Name).ToHashSet(StringComparer.Ordinal).SetEquals(dataDisks))
+        {
+            return new DiskSource(vm, snapshot, wanted);
+        }
+
+        string source = snapshot is null ? $"VM '{vm.Name}'" : $"snapshot '{vm.Name}/{snapshot.Name}'";
+        string names = all.Count == 1 ? "none" : string.Join(", ", all.Data.Select(d => d.Name));
+        throw Errors.Precondition(
+            $"{source} has other data disks than the command expects: {names}",
+            Remedy.Run("kctl version"), "the disks have just changed, or kctl is older than node " + self.Name);
+    }
+
+    /// <summary>Makes disks of a VM readable while a method runs.</summary>
     /// <param name="point">As for <see cref="DiskPoint.BeginAsync"/>.</param>
     /// <param name="use">Cancelled if the disks cannot be read any more. This method then returns or throws.</param>
     /// <exception cref="RefusedException">The disks cannot be read now.</exception>
-    public async Task ReadAsync(VmRecord vm, SnapshotFiles? snapshot, PointName? point, Func<DiskMoment, Task> use, CancellationToken token)
+    public async Task ReadAsync(DiskSource source, PointName? point, Func<DiskMoment, Task> use, CancellationToken token)
     {
+        (VmRecord vm, SnapshotFiles? snapshot, DiskSet disks) = source;
         LocalVm local = locals.Of(vm);
         if (vm.Phase != VmPhase.Ready)
         {
@@ -87,7 +100,11 @@ internal sealed class DiskReader(
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token);
         try
         {
-            DiskSet disks = DisksOf(vm, snapshot);
+            if (snapshot is null && HasMoved(disks, locals.Find(vm.Name)))
+            {
+                throw new RefusedException(Problem.Busy(vm.Name, $"a disk of VM '{vm.Name}' has just moved", Remedy.ListDisksOf(vm.Name)));
+            }
+
             if (ShortDisk.Among(disks) is { } found)
             {
                 throw snapshot is null ? found.Refusal(vm, "be backed up or cloned") : Errors.Precondition(
@@ -120,8 +137,9 @@ internal sealed class DiskReader(
         }
     }
 
-    /// <summary>Returns the disks of a VM or of a snapshot. The VM boots from the first one.</summary>
-    private DiskSet DisksOf(VmRecord vm, SnapshotFiles? snapshot) => snapshot is null ? _store.Of(vm).Attached.Reachable : _snapshots.SetOf(snapshot);
+    /// <summary>A reader may have waited for the move of a disk to another storage.</summary>
+    private static bool HasMoved(DiskSet disks, VmRecord present) =>
+        disks.Any(disk => present.Disks.Any(d => d.Name == disk.Name && d.Storage != disk.Spec.Storage));
 
     private DiskMoment FilesOf(VmFiles files, DiskSet disks, CancellationToken token) =>
         new(disks, (disk, use, ended) => OpenFileAsync(files, disk.Path, disk.Export, isWritable: false, use, ended), token);
@@ -179,7 +197,16 @@ internal sealed class DiskReader(
                 ? ConnectAsync(files.Reading, file: null, read, ended)
                 : OpenFileAsync(files, disk.Path, disk.Export, isWritable: false, read, ended);
 
-            await local.WhileAsync(v => HasAll(v, disks), t => use(new DiskMoment(disks, OpenDiskAsync, t)), token);
+            async Task<bool> TryExportChangesAsync(Disk disk, CancellationToken ended)
+            {
+                await (exported.Contains(disk) ? point.ExportChangesAsync(disk, ended) : Task.CompletedTask);
+                return exported.Contains(disk);
+            }
+
+            await local.WhileAsync(
+                v => HasAll(v, disks),
+                t => use(new DiskMoment(disks, OpenDiskAsync, t) { TryExportChanges = disk => TryExportChangesAsync(disk, t) }),
+                token);
         }
         finally
         {

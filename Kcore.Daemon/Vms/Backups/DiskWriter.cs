@@ -16,7 +16,8 @@ namespace Kcore.Daemon.Vms.Backups;
 /// Receives the disks of a VM that is restored from a backup. The VM is then created with a usual request, and continues with these disks (<see cref="VmDisks.Settle"/>).
 /// </summary>
 internal sealed class DiskWriter(
-    LocalNode self, VmTable table, VmJobs jobs, VmDirectories directories, VmDisks disks, DiskReader reader, TimeProvider time)
+    LocalNode self, VmTable table, VmJobs jobs, VmDirectories directories, VmDisks disks, DiskReader reader, CopyLimit limit,
+    TimeProvider time)
 {
     /// <summary>A restore whose files have not changed for this long was killed. While it receives a disk, it writes all the time.</summary>
     private static readonly TimeSpan AbandonedAfter = TimeSpan.FromDays(1);
@@ -29,6 +30,56 @@ internal sealed class DiskWriter(
     /// <exception cref="RefusedException">The name is taken, or the disk has no place.</exception>
     public async Task ServeAsync(string vm, string id, long bytes, Func<Task<Stream>> accept, CancellationToken token)
     {
+        CheckNew(vm, id, bytes);
+        using RunningJob job = jobs.Begin(vm, Job.Restore, token);
+        await reader.ReceiveFileAsync(directories.Of(vm), CreateBootDisk(vm, id, bytes).Pending, accept, token);
+    }
+
+    /// <summary>Serves an empty data disk by NBD until the client disconnects. <see cref="ServeAsync"/> must have begun with the boot disk.</summary>
+    /// <param name="disk">As <see cref="VmDisk.Name"/>.</param>
+    /// <param name="storage">As <see cref="VmDisk.Storage"/>.</param>
+    /// <inheritdoc cref="ServeAsync"/>
+    public async Task ServeDataDiskAsync(string vm, string id, string disk, string? storage, long bytes, Func<Task<Stream>> accept, CancellationToken token)
+    {
+        Disk added = CreateDataDisk(vm, id, disk, storage, bytes);
+        await reader.ReceiveDataDiskAsync(directories.Of(vm), added.Spec.Port, added.Pending, accept, token);
+    }
+
+    /// <summary>Copies all disks from a VM or a snapshot of this node, instead of receiving them.</summary>
+    /// <returns>The boot disk.</returns>
+    /// <inheritdoc cref="ServeAsync"/>
+    public async Task<Disk> CloneAsync(
+        string vm, string id, DiskSource source, CloneDisksRequest wanted, Action<TransferProgress> report, CancellationToken token)
+    {
+        long bootBytes = Math.Max(source.Disks.Boot.Spec.Bytes, wanted.BootBytes ?? 0);
+        CheckNew(vm, id, bootBytes);
+        using RunningJob job = jobs.Begin(vm, Job.Restore, token);
+        try
+        {
+            List<Disk> targets = [CreateBootDisk(vm, id, bootBytes)];
+            foreach (Disk disk in source.Disks.Data)
+            {
+                VmDiskRequest entry = wanted.Disks.First(d => d.Name == disk.Name);
+                targets.Add(CreateDataDisk(vm, id, disk.Name, entry.StorageName, Math.Max(disk.Spec.Bytes, entry.SizeBytes ?? 0)));
+            }
+
+            using var copies = new DiskPairs();
+            copies.Open(source.Disks, new DiskSet(targets));
+            await new MomentCopy(reader, source) { Pace = limit.Pace(time) }.RunAsync(copies, report, token);
+            return targets[0];
+        }
+        catch (IOException e) when (DiskSpace.IsFull(e))
+        {
+            throw DiskSpace.Refusal(directories.Data, $"the disks of VM '{vm}'", null);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw Errors.Unavailable($"VM '{vm}' was not created: {e.Message}", Remedy.ShowVm(source.Vm.Name));
+        }
+    }
+
+    private void CheckNew(string vm, string id, long bytes)
+    {
         Witnesses.Exclude(self, "disks");
         VmFiles files = directories.Of(ObjectName.Check(vm, "VM"));
         disks.CheckMounted(table.Current.Current);
@@ -40,17 +91,24 @@ internal sealed class DiskWriter(
         }
 
         VmRequest.CheckDisk(bytes, next: null);
+        _ = IdOf(id);
         DeleteAbandoned();
-        string label = IdOf(id).ToString("x32", CultureInfo.InvariantCulture);
-        using RunningJob job = jobs.Begin(vm, Job.Restore, token);
-        await ReceiveAsync(files, new DiskLabel(label, time.GetUtcNow(), IsRestored: false), bytes, accept, token);
     }
 
-    /// <summary>Serves an empty data disk by NBD until the client disconnects. <see cref="ServeAsync"/> must have begun with the boot disk.</summary>
-    /// <param name="disk">As <see cref="VmDisk.Name"/>.</param>
-    /// <param name="storage">As <see cref="VmDisk.Storage"/>.</param>
-    /// <inheritdoc cref="ServeAsync"/>
-    public async Task ServeDataDiskAsync(string vm, string id, string disk, string? storage, long bytes, Func<Task<Stream>> accept, CancellationToken token)
+    private Disk CreateBootDisk(string vm, string id, long bytes)
+    {
+        VmFiles files = directories.Of(vm);
+
+        // Data disks of an earlier VM must not become part of this one.
+        _store.Kept.KeepAll(vm);
+        VmDisks.MakeDirectory(files);
+        new DiskLabel(IdOf(id).ToString("x32", CultureInfo.InvariantCulture), time.GetUtcNow(), IsRestored: false).Write(files.Label);
+        Disk boot = _store.Of(vm, VmDisk.ForBoot(bytes));
+        NewDisks.CreateEmpty(boot);
+        return boot;
+    }
+
+    private Disk CreateDataDisk(string vm, string id, string disk, string? storage, long bytes)
     {
         VmFiles files = directories.Of(ObjectName.Check(vm, "VM"));
         if (!IsReceived(vm, files, id) || DiskLabel.Read(files.Label) is not { } label)
@@ -61,23 +119,12 @@ internal sealed class DiskWriter(
         VmRequest.CheckDisk(bytes, next: null);
         _store.CheckStorage(storage, table.Current.Current);
         VmDisk[] present = DataDisksIn(label);
-        var added = VmDisk.New(vm, [.. present], disk, bytes, storage);
-        NewDisks.CreateEmpty(_store.Of(vm, added));
+        Disk added = _store.Of(vm, VmDisk.New(vm, [.. present], disk, bytes, storage));
+        NewDisks.CreateEmpty(added);
 
         // Later than the file, because the disk of this name is deleted if the VM cannot be created.
-        (label with { DataDisks = [.. present, added] }).Write(files.Label);
-        await reader.ReceiveDataDiskAsync(files, added.Port, UnfinishedOf(vm, added), accept, token);
-    }
-
-    private async Task ReceiveAsync(VmFiles files, DiskLabel label, long bytes, Func<Task<Stream>> accept, CancellationToken token)
-    {
-        // Data disks of an earlier VM must not become part of this one.
-        _store.Kept.KeepAll(files.Name);
-        VmDisks.MakeDirectory(files);
-        label.Write(files.Label);
-        Disk boot = _store.Of(files.Name, VmDisk.ForBoot(bytes));
-        NewDisks.CreateEmpty(boot);
-        await reader.ReceiveFileAsync(files, boot.Pending, accept, token);
+        (label with { DataDisks = [.. present, added.Spec] }).Write(files.Label);
+        return added;
     }
 
     /// <summary>Makes the received disks usable.</summary>

@@ -1,3 +1,5 @@
+using Kcore.Transfers.Formats;
+
 namespace Kcore.Daemon.Vms.Copies;
 
 /// <summary>A request, or a part of a long write.</summary>

@@ -191,6 +191,16 @@ internal sealed partial class DiskStore(VmDirectories directories)
         return disk with { Storage = isMissing ? null : chosen, MissingStorage = isMissing ? chosen : null };
     }
 
+    /// <summary>As <see cref="Place(VmDisk)"/>. If the other node has moved a disk to another storage, its replica stays.</summary>
+    /// <param name="known">This node's record with the name of the VM. Null if there is none.</param>
+    public ImmutableArray<VmDisk> Place(VmRecord vm, VmRecord? known) =>
+    [
+        .. from disk in vm.Disks
+           let replica = known?.Id == vm.Id && !known.IsHere ? known.Disks.FirstOrDefault(disk.IsSameAs) : null
+           let hasMoved = replica is not null && replica.ChosenStorage != disk.ChosenStorage && HasStorageOf(replica)
+           select hasMoved ? disk with { Storage = replica.Storage, MissingStorage = null } : Place(disk),
+    ];
+
     /// <summary>Returns the directories that a VM can have, beginning with the usual one.</summary>
     public IEnumerable<string> FoldersOf(string vm) => Storages.Select(s => FolderOf(vm, s));
 
@@ -230,6 +240,15 @@ internal sealed partial class DiskStore(VmDirectories directories)
                 OwnFiles.Delete(Of(vm.Name, disk).Pending);
                 OwnFiles.Delete(new DiskFile(disk.Name, storage, PathOf(vm.Name, disk)), warrant, DiskLabel.Read(LabelOf(vm.Name, storage)));
             }
+        }
+    }
+
+    /// <summary>Deletes the empty files of the disks that a VM reads in backups, so that they do not become detached disks.</summary>
+    public void DeletePlaceholders(VmRecord vm)
+    {
+        foreach (Disk disk in Of(vm).Where(d => d.Spec.BackupFile is not null && d.Exists && d.DataBytes() == 0))
+        {
+            OwnFiles.Delete(new DiskFile(disk.Name, disk.Spec.Storage, disk.Path), DiskWarrant.Unused);
         }
     }
 

@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Vms.Disks;
 
 /// <summary>
 /// Decides what a roll back does with the data disks of a VM. Only disks that have been attached since the snapshot was made get its content. A disk that has the name of
-/// another one by now becomes a kept disk, and disks that were attached later stay as they are. Pure.
+/// another one by now becomes a kept disk, and disks that the snapshot lacks stay as they are. Pure.
 /// </summary>
 /// <param name="Replaced">The present disks whose content becomes part of the snapshot with the disks as they were before.</param>
 /// <param name="Next">The disks of the snapshot. <see cref="VmDisk.KeptAs"/> is set for those that the VM does not get.</param>
@@ -24,10 +24,10 @@ internal sealed record RollbackDisks(ImmutableArray<VmDisk> Replaced, ImmutableA
         foreach (VmDisk disk in snapshot)
         {
             VmDisk? present = vm.Disks.FirstOrDefault(d => d.Name == disk.Name);
-            if (present is { IsLeaving: false } && (present.AttachedAt, present.Storage) == (disk.AttachedAt, disk.Storage))
+            if (present is { IsLeaving: false } && present.IsSameAs(disk))
             {
                 replaced.Add(present);
-                next.Add(disk with { Port = present.Port });
+                next.Add(present with { Bytes = disk.Bytes });
                 warnings.AddRange(Shrinking(disk.Name, present.Bytes, disk.Bytes));
             }
             else if (present is null && VmDisk.IsPossible(vm) && ports.TryDequeue(out int port))
@@ -43,7 +43,8 @@ internal sealed record RollbackDisks(ImmutableArray<VmDisk> Replaced, ImmutableA
             }
         }
 
-        warnings.AddRange(vm.Disks.Except(replaced).Where(d => !d.IsLeaving).Select(d => $"disk '{d.Name}' was attached after the snapshot and stays as it is"));
+        IEnumerable<VmDisk> untouched = vm.Disks.Except(replaced).Where(d => !d.IsLeaving);
+        warnings.AddRange(untouched.Select(d => $"disk '{d.Name}' is not in the snapshot, and stays as it is"));
         return new RollbackDisks(replaced.ToImmutable(), next.ToImmutable(), warnings.ToImmutable());
     }
 

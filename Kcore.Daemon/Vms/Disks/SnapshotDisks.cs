@@ -63,7 +63,7 @@ internal sealed class SnapshotDisks(VmDirectories directories)
         {
             DiskBytes = boot.DiskBytes + dataDisks.Sum(d => d.Bytes),
             UsedBytes = boot.UsedBytes + dataDisks.Sum(d => Host.Files.UsedBytes(PathOf(snapshot, d))),
-            Disks = [.. dataDisks.Select(d => new VmDiskRequest { Name = d.Name, SizeBytes = d.Bytes, StorageName = d.Storage })],
+            Disks = [.. dataDisks.Select(d => d.ToRequest())],
         };
     }
 

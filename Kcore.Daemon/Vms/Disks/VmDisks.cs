@@ -139,6 +139,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
 
         long length = Host.Files.LengthOf(files.Disk);
         string? instance = InstanceOf(files.Seed);
+        IEnumerable<VmDisk> found = dataDisks.Select(file => ExistingOf(file, vm));
         VmRecord continued = vm with
         {
             // A guest keeps its UUID, or the older hardware without one. A copy has no instance id, and is a new machine.
@@ -149,7 +150,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
             InstanceId = instance,
             Disks = keepsDataDisks
                 ? []
-                : [.. dataDisks.Select(ExistingOf).Concat(vm.Disks).DistinctBy(d => d.Name).Select((disk, port) => disk with { Port = port })],
+                : [.. found.Concat(vm.Disks).DistinctBy(d => d.Name).Select((disk, port) => disk with { Port = port })],
         };
         string created = label.CreatedAt.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture);
         ImmutableArray<string> warnings = label.IsRestored == true ? [] : [$"VM '{vm.Name}' continues with its disk of {created} UTC, which was still on this node; kctl delete vm {vm.Name} deletes it"];
@@ -241,6 +242,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <returns>The record without them.</returns>
     public VmRecord KeepReadOnly(VmRecord vm)
     {
+        _store.DeletePlaceholders(vm);
         foreach (Disk disk in _store.Of(vm).Reachable.Where(d => d.Spec.IsReadOnly && d.Exists))
         {
             _store.Kept.Keep(new DiskFile(disk.Name, disk.Spec.Storage, disk.Path), vm.Name, _store.Kept.NameFor(vm.Name, disk.Name));
@@ -293,6 +295,9 @@ internal sealed partial class VmDisks(VmDirectories directories)
                 // Complete an interrupted roll back, because some data disks may have neither their old name nor their new one.
                 _snapshots.Replace(new SnapshotFiles(files, before), vm.CreatedAt);
             }
+
+            new MovingDisks(directories).Settle(vm);
+            _store.DeletePlaceholders(vm);
 
             // Also in storages, where nothing else would find what an interrupted snapshot or roll back has left.
             _snapshots.DeleteUnfinished(files);
@@ -360,7 +365,11 @@ internal sealed partial class VmDisks(VmDirectories directories)
         return disk is null ? $"its disk {path} is missing" : null;
     }
 
-    private static VmDisk ExistingOf(DiskFile file) => new(file.Name, Host.Files.LengthOf(file.Path), Port: 0) { Storage = file.Storage };
+    private static VmDisk ExistingOf(DiskFile file, VmRecord wanted) => new(file.Name, Host.Files.LengthOf(file.Path), Port: 0)
+    {
+        Storage = file.Storage,
+        IsOmitted = wanted.Disks.Any(d => d.Name == file.Name && d.IsOmitted),
+    };
 
     private static DiskLabel Unlabelled(string disk) => new(Uid.NewRandom().ToString("x32", CultureInfo.InvariantCulture), new DateTimeOffset(Host.Files.LastWriteOf(disk)));
 

@@ -12,7 +12,11 @@ namespace Kcore.Daemon.Vms.Drivers;
 /// <param name="Serial">With it, the guest recognises the disk.</param>
 /// <param name="HasDirectIo">As <see cref="VmLaunch.HasDirectIo"/>.</param>
 /// <param name="Hardware">That of an imported VM. It may have another place for the disk.</param>
-internal sealed record PluggedDisk(string Id, int Port, string Path, string Serial, bool HasDirectIo, bool IsReadOnly = false, VmHardware? Hardware = null);
+internal sealed record PluggedDisk(string Id, int Port, string Path, string Serial, bool HasDirectIo, bool IsReadOnly = false, VmHardware? Hardware = null)
+{
+    /// <summary>The socket of an NBD server, which the guest reads instead of <see cref="Path"/>.</summary>
+    public string? Server { get; init; }
+}
 
 /// <summary>
 /// Devices that a guest can get and lose while it runs. Each has a PCIe port, because no device can be added to the root bus of a running guest. The ports have fixed
@@ -124,6 +128,18 @@ internal static class HotPlug
             node["read-only"] = true;
         }
 
+        if (disk.Server is not null)
+        {
+            // Reads wait this long for a daemon that restarts.
+            const int ReconnectSeconds = 30;
+            node["file"] = new JsonObject
+            {
+                ["driver"] = "nbd",
+                ["server"] = new JsonObject { ["type"] = "unix", ["path"] = disk.Server },
+                ["reconnect-delay"] = ReconnectSeconds,
+            };
+        }
+
         return node;
     }
 
@@ -133,15 +149,19 @@ internal static class HotPlug
         ["driver"] = "raw",
         ["node-name"] = name,
         ["discard"] = "unmap",
+        ["file"] = FileNode(path, hasDirectIo),
+    };
 
-        // Bypass the page cache of the host, because the guest has its own. Use threads, because native AIO blocks QEMU while a sparse file allocates new blocks.
-        ["file"] = new JsonObject
-        {
-            ["driver"] = "file",
-            ["filename"] = path,
-            ["aio"] = "threads",
-            ["cache"] = new JsonObject { ["direct"] = hasDirectIo },
-        },
+    /// <summary>
+    /// Returns the options for the file of a disk. It bypasses the page cache of the host, because the guest has its own. It uses threads,
+    /// because native AIO blocks QEMU while a sparse file allocates new blocks.
+    /// </summary>
+    public static JsonObject FileNode(string path, bool hasDirectIo) => new()
+    {
+        ["driver"] = "file",
+        ["filename"] = path,
+        ["aio"] = "threads",
+        ["cache"] = new JsonObject { ["direct"] = hasDirectIo },
     };
 
     /// <summary>Returns the arguments of <c>device_add</c>.</summary>

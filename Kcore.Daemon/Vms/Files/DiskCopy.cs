@@ -4,20 +4,24 @@ using Kcore.Daemon.Platform;
 namespace Kcore.Daemon.Vms.Files;
 
 /// <summary>
-/// Copies a cached image to the disk of a VM and enlarges it. On file systems that share blocks between files (XFS, btrfs), the copy takes no time or space. On
-/// others, only the parts with data are copied.
+/// Copies a file of this node. On file systems that share blocks between files (XFS, btrfs), the copy takes no space. On others, only the
+/// parts with data are copied.
 /// </summary>
 internal static class DiskCopy
 {
     private const int BlockBytes = 1024 * 1024;
 
+    /// <summary>Sharing takes time for each extent, and a guest cannot write meanwhile. A piece has at most 1,024 extents.</summary>
+    private const long PieceBytes = 4 * 1024 * 1024;
+
+    /// <summary>Copies a cached image to the disk of a VM, and enlarges it.</summary>
     /// <exception cref="IOException">A file cannot be read or written. <see cref="DiskSpace"/> recognises a full disk.</exception>
     public static async Task RunAsync(string image, string disk, long sizeBytes, Action<TransferProgress>? progress, CancellationToken token)
     {
         using HostFile source = Host.Files.Open(image, OpenMode.Read, followsLinks: true);
         using var target = new SparseFile(disk);
         target.Clear();
-        if (!TryShare(source, target))
+        if (!await TryShareAsync(source, target, shared: null, token))
         {
             long data = source.DataRanges().Sum(p => p.To - p.From);
             DiskSpace.Check(Path.GetDirectoryName(disk)!, "the disk of the VM", data);
@@ -28,16 +32,38 @@ internal static class DiskCopy
         target.Flush();
     }
 
-    /// <summary>Makes an empty file equal to another one, which may be written meanwhile: it is copied as it is at one moment.</summary>
-    /// <returns>False if the file system cannot share blocks between files.</returns>
-    public static bool TryShare(HostFile source, SparseFile target)
+    /// <summary>Tries the first block. The target stays empty.</summary>
+    public static bool CanShare(HostFile source, SparseFile target)
     {
-        if (!target.Handle.TryShare(source))
+        bool canShare = source.Length > 0 && target.Handle.TryShare(source, 0, Math.Min(source.Length, SparseFile.BlockBytes));
+        target.Clear();
+        return canShare;
+    }
+
+    /// <summary>Makes an empty file share the blocks of another one. If that is written meanwhile, each piece has its own moment.</summary>
+    /// <param name="shared">Receives the number of bytes after each piece.</param>
+    /// <returns>False if the file system refuses. The target is then empty.</returns>
+    public static async Task<bool> TryShareAsync(HostFile source, SparseFile target, Action<long>? shared, CancellationToken token)
+    {
+        long length = source.Length, next = 0;
+        foreach ((long from, long to) in source.DataRanges())
         {
-            return false;
+            for (next = Math.Max(next, from / PieceBytes * PieceBytes); next < Math.Min(to, length); next += PieceBytes)
+            {
+                token.ThrowIfCancellationRequested();
+                long bytes = Math.Min(PieceBytes, length - next);
+                if (!target.Handle.TryShare(source, next, bytes))
+                {
+                    target.Clear();
+                    return false;
+                }
+
+                shared?.Invoke(bytes);
+                await Task.Yield();
+            }
         }
 
-        target.Skip(target.Handle.Length);
+        target.Skip(length);
         return true;
     }
 

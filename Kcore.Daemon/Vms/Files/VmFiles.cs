@@ -53,6 +53,9 @@ internal sealed record VmFiles(string Directory, string Sockets)
     /// <summary>Socket on which a disk that no hypervisor uses can be read.</summary>
     public string ReadingFile => Reading + "-file";
 
+    /// <summary>Socket on which the hypervisor reads a disk with a <see cref="VmDisk.BackupFile"/>.</summary>
+    public string BackupOf(VmDisk disk) => string.Create(CultureInfo.InvariantCulture, $"{Reading}-{disk.Port}");
+
     /// <summary>What the guest has overwritten since the disk began to be read. The names of data disks are behind that of this file.</summary>
     public string Overwritten => Path.Combine(Directory, "overwritten.tmp");
 

@@ -106,6 +106,9 @@ internal sealed class DirtyBitmaps(QmpMonitor guest, string disk = QemuCommand.D
     public Task AddAsync(string name, int blockBytes, bool isRecording, CancellationToken token) => guest.ExecuteAsync(
         "block-dirty-bitmap-add", new JsonObject { ["node"] = disk, ["name"] = name, ["granularity"] = blockBytes, ["disabled"] = !isRecording }, token);
 
+    public Task StopAsync(string name, CancellationToken token) =>
+        guest.ExecuteAsync("block-dirty-bitmap-disable", new JsonObject { ["node"] = disk, ["name"] = name }, token);
+
     public Task RemoveAsync(string name, CancellationToken token) =>
         guest.ExecuteAsync("block-dirty-bitmap-remove", new JsonObject { ["node"] = disk, ["name"] = name }, token);
 

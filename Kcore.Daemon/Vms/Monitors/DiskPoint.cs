@@ -18,6 +18,10 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
     /// <summary>The name of the boot disk for NBD clients (<see cref="Disks.Disk.Export"/>).</summary>
     public const string Export = "disk";
 
+    /// <summary>The name under which NBD clients find the changes of <see cref="ExportChangesAsync"/>.</summary>
+    public const string Moment = "moment";
+
+    private const string Changes = DirtyBitmaps.Frozen + Moment;
     private const string Before = "before";
     private const string Filter = "keeper";
     private const string Access = "access";
@@ -51,6 +55,10 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
             {
                 await BitmapsOf(disk).BeginAsync(name, token);
             }
+            else
+            {
+                await BitmapsOf(disk).AddAsync(Changes, BlockBytes, isRecording: true, token);
+            }
         }
 
         // The moment that is read is the one when the disks begin to use the filters. One command changes all of them, and writes to any disk wait until it is done.
@@ -69,6 +77,20 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
         }
 
         return present;
+    }
+
+    /// <summary>
+    /// Lets the export of a disk tell which blocks the guest has changed from the moment until now. The moment must have no name. This
+    /// ends the connections to the export.
+    /// </summary>
+    public async Task ExportChangesAsync(Disk disk, CancellationToken token)
+    {
+        // QEMU marks a block when its request has ended, and the file may have the data before that.
+        await guest.Graph.DrainAsync(disk, token);
+        await BitmapsOf(disk).StopAsync(Changes, token);
+        await _exports.RemoveAsync(disk.Own(Point), token);
+        string node = disk.Own(guest.Version >= _isExact ? Access : Point);
+        await _exports.AddAsync(disk.Own(Point), node, disk.Export, description: null, Changes, token, disk.Node);
     }
 
     /// <summary>Removes everything that <see cref="BeginAsync"/> makes, except the bitmap of changes. Idempotent.</summary>

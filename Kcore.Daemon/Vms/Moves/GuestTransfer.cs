@@ -7,6 +7,7 @@ using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Moves;
 

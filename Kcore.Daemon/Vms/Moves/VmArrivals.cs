@@ -114,7 +114,7 @@ internal sealed class VmArrivals(
                 Remedy.ShowNodeUsage, "--to can name another node", "kctl set vm --memory makes the VM smaller");
         }
 
-        ImmutableArray<VmDisk> placed = [.. vm.Disks.Select(_store.Place)];
+        ImmutableArray<VmDisk> placed = _store.Place(vm, table.Current.Current.Find(vm.Name));
         Files.CheckSpace(vm, placed, dataBytes);
         _heardAt[vm.Id] = time.GetTimestamp();
 

@@ -3,6 +3,7 @@ using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Protection;
 

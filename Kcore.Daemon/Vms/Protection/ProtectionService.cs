@@ -116,7 +116,7 @@ internal sealed class ProtectionService(
     /// Changes the disk, or the protection itself, while the replica does not count. Afterwards, the replica is made equal again.
     /// </summary>
     /// <exception cref="RefusedException">Unavailable: the log does not answer, so the replica still counts.</exception>
-    private async Task WithoutReplicaAsync(VmRecord vm, Func<Task> change, CancellationToken token)
+    public async Task WithoutReplicaAsync(VmRecord vm, Func<Task> change, CancellationToken token)
     {
         if (!vms.Of(vm).IsUnprotecting)
         {

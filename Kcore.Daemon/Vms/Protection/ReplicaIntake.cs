@@ -44,7 +44,8 @@ internal sealed class ReplicaIntake(
                 Remedy.ShowVm(vm.Name), "the command can be repeated");
         }
 
-        VmRecord copy = vm.AsReplica(new VmProtection(from, vm.Protection.Copy)) with { Disks = [.. vm.Disks.Select(_store.Place)] };
+        ImmutableArray<VmDisk> placed = _store.Place(vm, table.Current.Current.Find(vm.Name));
+        VmRecord copy = vm.AsReplica(new VmProtection(from, vm.Protection.Copy)) with { Disks = placed };
         if (announcement.History is not { } history)
         {
             table.Change(now => Reconfigure(now.Find(vm.Name), copy, announcement.UefiVariables));

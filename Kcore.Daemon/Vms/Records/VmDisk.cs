@@ -42,6 +42,16 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsReadOnly { get; init; }
 
+    /// <summary>Whether backups and snapshots leave the disk out. Replicas and clones of the VM have it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsOmitted { get; init; }
+
+    /// <summary>
+    /// As <see cref="AttachDiskRequest.BackupFile"/>. The file of such a disk on this node stays empty. The guest gets the disk after each
+    /// start, because only the daemon can serve it.
+    /// </summary>
+    public string? BackupFile { get; init; }
+
     /// <summary>The storage that a user chose, whether the present node has it or not.</summary>
     [JsonIgnore]
     public string? ChosenStorage => MissingStorage ?? Storage;
@@ -58,6 +68,11 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     /// <summary>Name of the block node and of the device in QMP.</summary>
     [JsonIgnore]
     public string Id => IsBoot ? Boot : NodePrefix + Name;
+
+    /// <summary>Whether both mean the same disk, which may have been resized or moved, but was not detached.</summary>
+    public bool IsSameAs(VmDisk other) => (Name, AttachedAt) == (other.Name, other.AttachedAt);
+
+    public VmDiskRequest ToRequest() => new() { Name = Name, SizeBytes = Bytes, StorageName = Storage, Backup = IsOmitted ? false : null };
 
     /// <summary>Returns a boot disk. It is always in the usual directory, and has no port.</summary>
     public static VmDisk ForBoot(long bytes) => new(Boot, bytes, Port: -1);

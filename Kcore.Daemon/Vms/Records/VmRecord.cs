@@ -191,7 +191,10 @@ internal sealed record VmRecord
 
     /// <summary>Returns the record with another size of one of <see cref="AllDisks"/>.</summary>
     public VmRecord Resized(string disk, long bytes) =>
-        disk == VmDisk.Boot ? this with { DiskBytes = bytes } : this with { Disks = [.. Disks.Select(d => d.Name == disk ? d with { Bytes = bytes } : d)] };
+        disk == VmDisk.Boot ? this with { DiskBytes = bytes } : WithDisk(disk, d => d with { Bytes = bytes });
+
+    public VmRecord WithDisk(string name, Func<VmDisk, VmDisk> change) =>
+        this with { Disks = [.. Disks.Select(d => d.Name == name ? change(d) : d)] };
 
     /// <summary>The id for display, with the first 8 hexadecimal digits.</summary>
     public string ShortId => "vm-" + Id.ToString("x32", CultureInfo.InvariantCulture)[..8];

@@ -170,7 +170,7 @@ internal sealed record VmRequest
         Disks = vm.Image.IsNone && vm.Disks.IsEmpty ? null :
         [
             .. vm.Image.IsNone ? (VmDiskRequest[])[] : [RequestFor(vm.Image)],
-            .. vm.Disks.Where(d => !d.IsLeaving).Select(d => new VmDiskRequest { Name = d.Name, SizeBytes = d.Bytes, StorageName = d.Storage }),
+            .. vm.Disks.Where(d => d is { IsLeaving: false, BackupFile: null }).Select(d => d.ToRequest()),
         ],
         Isos = vm.Isos.IsEmpty ? null : [.. vm.Isos.Select(RequestFor)],
         Devices = vm.Devices.All(d => d.IsLeaving) ? null : [.. vm.Devices.Where(d => !d.IsLeaving).Select(d => d.ToRequest())],
@@ -334,7 +334,9 @@ internal sealed record VmRequest
                 Remedy.Declare($"disks: [{{image: {disks[0].Image}}}]"), "storageSizeBytes is its size");
         }
 
-        return ImageOf(disks[0], caller);
+        return disks[0].Backup == false
+            ? throw Invalid("every backup has the disk from which the VM boots", "only a data disk can have backup: false")
+            : ImageOf(disks[0], caller);
     }
 
     private static GuestSystem? CheckSystem(string? text) => Word(text, "os", "linux", "windows", "other") switch
@@ -359,7 +361,10 @@ internal sealed record VmRequest
                 "a VM boots from one disk, so only the first one has an image", "a data disk has a size: {name: data, sizeBytes: 100G}")
             : CheckDisk(d.SizeBytes, next: null) is not { } bytes
                 ? throw Invalid("a data disk needs a size", "for example: {name: data, sizeBytes: 100G}")
-            : disks.Add(VmDisk.New(vm, disks, d.Name, bytes, string.IsNullOrWhiteSpace(d.StorageName) ? null : d.StorageName.Trim().ToLowerInvariant())));
+            : disks.Add(VmDisk.New(vm, disks, d.Name, bytes, StorageOf(d)) with { IsOmitted = d.Backup == false }));
+
+    private static string? StorageOf(VmDiskRequest disk) =>
+        string.IsNullOrWhiteSpace(disk.StorageName) ? null : disk.StorageName.Trim().ToLowerInvariant();
 
     /// <summary>Validates a keyword and returns it in lower case; null if none was given.</summary>
     public static string? Word(string? text, string field, params ReadOnlySpan<string> known)

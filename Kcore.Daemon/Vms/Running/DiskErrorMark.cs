@@ -47,10 +47,10 @@ internal sealed class DiskErrorMark(Action<string> marked)
     /// <summary>Returns the disks whose errors count. A failover would not repair a read-only disk, because it has no replica.</summary>
     public static VmRecord Watched(VmRecord vm) => vm.Protection is null ? vm : vm.Replicated();
 
-    /// <summary>Notes a failed request of the guest. Ignores CD drives and disks of the host.</summary>
+    /// <summary>Notes a failed request of the guest. Ignores CD drives, disks of the host, and backups.</summary>
     public void Note(VmRecord vm, FailedRequest request)
     {
-        VmDisk? disk = Watched(vm).AllDisks.FirstOrDefault(d => d.Id == request.Node);
+        VmDisk? disk = Watched(vm).AllDisks.FirstOrDefault(d => d.Id == request.Node && d.BackupFile is null);
         if (disk is not null)
         {
             Note($"its disk {disk.Name} has failed a {(request.IsRead ? "read" : "write")} of its guest ({request.Reason})");

@@ -22,8 +22,9 @@ internal sealed record DiskReadings(ImmutableArray<VmDisk> Wanted, ImmutableDict
 /// Gives a running guest the data disks that the record of its VM names, and takes the others away. The files of disks that the guest has released become kept disks.
 /// Every step compares the record with the hypervisor, so it can be repeated after a crash of the daemon.
 /// </summary>
-internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, TimeProvider time)
+internal sealed class GuestDisks(LocalVm local, VmTable table, VmDirectories directories, TimeProvider time)
 {
+    private readonly DiskStore _store = new(directories);
     private readonly GuestDevices _devices = new(time);
     private RunningProcess? _process;
     private bool _isComplete;
@@ -37,7 +38,7 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
         if (!_isComplete || local.HasUnrecordedDisks)
         {
             (_isComplete, local.HasUnrecordedDisks) = (true, false);
-            if (files.AsFound(vm) != vm && TryRecord(vm))
+            if (_store.AsFound(vm) != vm && TryRecord(vm))
             {
                 return;
             }
@@ -45,7 +46,8 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
 
         DiskReadings? known = local.Status.Current.Disks;
         bool isDone = process == _process && known?.Wanted == vm.Disks && vm.Disks.All(d => !d.IsLeaving);
-        if (isDone || (vm.Disks.IsEmpty && known is null))
+        bool awaitsBackup = vm.Disks.Any(d => d.BackupFile is not null && known?.Waiting.ContainsKey(d.Name) == true);
+        if ((isDone && !awaitsBackup) || (vm.Disks.IsEmpty && known is null))
         {
             return;
         }
@@ -105,7 +107,7 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
         try
         {
             BlockNode[] nodes = await guest.Blocks.NodesAsync(token);
-            foreach (Disk disk in files.Of(vm).Where(d => d.Exists && nodes.Any(n => n.Name == d.Node && n.Bytes < Host.Files.LengthOf(d.Path))))
+            foreach (Disk disk in _store.Of(vm).Where(d => d.Exists && nodes.Any(n => n.Name == d.Node && n.Bytes < Host.Files.LengthOf(d.Path))))
             {
                 await guest.ResizeDiskAsync(disk.Node, Host.Files.LengthOf(disk.Path), token);
             }
@@ -123,7 +125,7 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
     {
         try
         {
-            table.Change(vm, files.AsFound);
+            table.Change(vm, _store.AsFound);
             return true;
         }
         catch (StorageException)
@@ -143,7 +145,7 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
                 : disk.IsLeaving ? await UnplugAsync(guest, disk, devices.Contains(disk.Id), token)
                 : devices.Contains(disk.Id) ? null
                 : vm.Hardware is null && !devices.Contains(HotPlug.Port(disk.Port)) ? "the VM was started before it could get disks while it runs"
-                : await GuestDevices.PlugAsync(guest, Of(files.Of(vm.Name, disk), vm.Hardware), token);
+                : await GuestDevices.PlugAsync(guest, PluggedOf(vm, disk), token);
             if (reason is not null)
             {
                 waiting[disk.Name] = reason;
@@ -160,13 +162,21 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
         }
 
         await guest.Blocks.RemoveAsync(disk.Id, token);
+        await new StorageMirror(guest).CloseUnusedAsync(token);
         return null;
     }
 
+    private PluggedDisk PluggedOf(VmRecord vm, VmDisk disk) => Of(_store.Of(vm.Name, disk), vm.Hardware) with
+    {
+        Server = disk.BackupFile is null ? null : directories.Of(vm.Name).BackupOf(disk),
+    };
+
     private void Release(VmRecord vm, VmDisk disk)
     {
-        DiskFile? file = files.Of(vm.Name).FirstOrDefault(f => (f.Name, f.Storage) == (disk.Name, disk.Storage));
-        string end = file is null ? "whose file is missing" : $"which is kept as {files.Kept.Keep(file, local.First.Name, disk.KeptAs!)}";
+        _store.DeletePlaceholders(vm with { Disks = [disk] });
+        DiskFile? file = _store.Of(vm.Name).FirstOrDefault(f => (f.Name, f.Storage) == (disk.Name, disk.Storage));
+        string end = file is not null ? $"which is kept as {_store.Kept.Keep(file, local.First.Name, disk.KeptAs!)}"
+            : disk.BackupFile is null ? "whose file is missing" : "which it has read in a backup";
         table.Change(vm, v => v with { Disks = [.. v.Disks.Where(d => d.Port != disk.Port || !d.IsLeaving)] });
         local.Event(EventTypes.VmDiskDetached, $" has lost its disk {disk.Name}, {end}");
     }

@@ -44,6 +44,9 @@ internal enum Job
 
     /// <summary>Reserves or switches the addresses of the NICs.</summary>
     Readdress,
+
+    /// <summary>Moves a disk to another storage. Ends with a <see cref="Change"/>.</summary>
+    MoveDisk,
 }
 
 /// <summary>What happens if a job begins while another one runs for the same VM.</summary>
@@ -84,6 +87,11 @@ internal static class JobRules
 
         // The end of a snapshot deletes all unfinished ones.
         (Job.Adopt, Job.Adopt or Job.Snapshot) or (Job.Snapshot, Job.Adopt) => Overlap.Wait,
+
+        // The others use the path of the disk, and the end of a snapshot deletes all unfinished files.
+        (Job.MoveDisk, Job.Read or Job.Resize or Job.Snapshot or Job.Adopt) => Overlap.Wait,
+        (Job.Read or Job.Resize or Job.Snapshot or Job.Adopt, Job.MoveDisk) => Overlap.Wait,
+        (Job.MoveDisk, Job.MoveDisk or Job.BeginPhase) => Overlap.Refuse,
         (Job.Readdress, Job.Readdress) => Overlap.Wait,
         (Job.ServeFile, Job.ServeFile) or (Job.Change, Job.Change) => Overlap.Queue,
         (Job.Snapshot, Job.Snapshot) or (Job.Restore, Job.Restore) => Overlap.Refuse,
@@ -102,6 +110,7 @@ internal static class JobRules
         (running, next) switch
         {
             (Job.Resize, _) => $"a disk of VM '{vm}' is being resized",
+            (Job.MoveDisk, _) => $"a disk of VM '{vm}' is being moved to another storage",
             (Job.Read, Job.Resize) => $"the disks of VM '{vm}' cannot be resized while they are read for a backup, an export or a snapshot",
             (Job.Read, _) => $"the disk of VM '{vm}' is being read already",
             (Job.Snapshot or Job.Adopt, _) => $"another command changes the snapshots of VM '{vm}'",

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -14,12 +15,15 @@ namespace Kcore.Daemon.Vms.Running;
 
 /// <summary>The present state of a VM of this node. The phases in <see cref="VmLoop"/> report it, and the API reads it.</summary>
 /// <param name="first">The record when the daemon began with this VM. A renamed VM gets another object, so id and name never change.</param>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle to close.")]
 internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode self, EventLog events, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(15);
 
     private readonly Published<object> _wakes = new(new object());
+
+    private readonly SemaphoreSlim _stepping = new(1);
 
     private bool _isHeld;
     private DiskErrorMark? _diskMark;
@@ -33,6 +37,9 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
 
     /// <summary>Whether a command may have created or resized a disk, and could not store this in the record.</summary>
     public bool HasUnrecordedDisks { get; set; }
+
+    /// <summary>Whether a move of a disk may have left files for <see cref="Disks.MovingDisks.Settle"/>.</summary>
+    public bool HasMovingDisks { get; set; } = true;
 
     public DiskErrorMark DiskMark =>
         LazyInitializer.EnsureInitialized(ref _diskMark, () => new DiskErrorMark(error => Event(EventTypes.VmDiskFailed, $": {error}")));
@@ -67,7 +74,10 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
             read.Read(_wakes);
             try
             {
-                read.Within(await step(record));
+                using Turn turn = await Turn.TakeAsync(_stepping, token);
+
+                // A command may have changed the record during the wait.
+                read.Within(ReferenceEquals(Find(table.Current.Current), record) ? await step(record) : TimeSpan.Zero);
                 pause.Reset();
             }
             catch (Exception e) when (e is LateAnswerException or TimeoutException && !token.IsCancellationRequested)
@@ -85,6 +95,14 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
 
             await read.ChangedAsync(token);
         }
+    }
+
+    /// <summary>Performs short work of a command while no step runs, so that the guest is neither started nor continued.</summary>
+    public async Task BetweenStepsAsync(Func<Task> work, CancellationToken token)
+    {
+        using Turn turn = await Turn.TakeAsync(_stepping, token);
+        Wake();
+        await work();
     }
 
     /// <summary>Performs a step during which the guest is paused. Nobody else continues it meanwhile.</summary>

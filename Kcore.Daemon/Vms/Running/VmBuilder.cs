@@ -106,7 +106,7 @@ internal sealed class VmBuilder(
             throw new VmStartException($"its disk belongs to another VM '{vm.Name}', which this node does not know; if it is the right disk: rm {files.Label}");
         }
 
-        DiskSet attached = _store.AttachedOf(vm);
+        DiskSet attached = _store.AttachedOf(vm with { Disks = vm.Disks.RemoveAll(d => d.BackupFile is not null) });
         ImmutableArray<PluggedDisk> data = [.. attached.Data.Select(disk => GuestDisks.Of(disk, vm.Hardware))];
         if (data.FirstOrDefault(d => !Host.Files.Exists(d.Path)) is { } lost)
         {

@@ -93,7 +93,18 @@ internal sealed partial class VmSupervision
 
     private async Task ClearAsync(VmRecord vm, IVmMonitor monitor, CancellationToken token)
     {
-        if (monitor is QmpMonitor qemu && !_isCleared)
+        if (monitor is not QmpMonitor qemu)
+        {
+            return;
+        }
+
+        if (!vm.Disks.IsEmpty)
+        {
+            // The move of a disk ends with its connection. The guest may be paused, and may still have the old file.
+            await new StorageMirror(qemu).EndAsync(_store.Of(vm).Reachable, () => local.IsHeld, token);
+        }
+
+        if (!_isCleared)
         {
             // A restart of the daemon may have interrupted a backup. The agent must be asked to thaw, and the temporary file would grow.
             await local.Agent.ForgetAsync();

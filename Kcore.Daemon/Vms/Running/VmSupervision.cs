@@ -45,7 +45,7 @@ internal sealed partial class VmSupervision(
     private readonly StartDelay _delay = new(local, ping, time);
     private readonly CrashWatch _crashes = new(local);
     private readonly ShortDiskWatch _shortDisks = new(local, directories);
-    private readonly GuestDisks _disks = new(local, table, new DiskStore(directories), time);
+    private readonly GuestDisks _disks = new(local, table, directories, time);
     private readonly GuestNics _nics = new(local, table, directories.Of(local.First.Name), nics, runner, time);
     private readonly GuestAddresses _addresses = new(local, table, directories.Of(local.First.Name), addresses, jobs, runner, time);
     private readonly GuestHostDevices _devices = new(local, table, hostDevices, directories, time);
@@ -76,6 +76,7 @@ internal sealed partial class VmSupervision(
     /// <returns>Maximum time to wait before the next call.</returns>
     public async Task<TimeSpan> TurnAsync(VmRecord vm, CancellationToken token)
     {
+        SettleDisks(vm);
         local.DiskMark.Recall(vm, _labels);
         bool hasJob = HasJob(local.Watch.Read(jobs.Current, HasJob));
         VmRun run = await LookAsync(vm, token);
@@ -212,6 +213,18 @@ internal sealed partial class VmSupervision(
     {
         await local.Agent.ForgetAsync();
         await CloseAsync();
+    }
+
+    private void SettleDisks(VmRecord vm)
+    {
+        try
+        {
+            local.HasMovingDisks = local.HasMovingDisks && !new MovingDisks(directories).Settle(vm);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // A drive has failed. The next turn tries again.
+        }
     }
 
     /// <summary>Whether nothing is left to do or to retry, so that only an event of the hypervisor or a command needs another turn.</summary>

@@ -27,14 +27,24 @@ internal sealed class BackupRestore(CatalogHub catalog, TaskBoard tasks, Transfe
         long? limit = Text(request.Limit) is not { } text ? null : TransferRate.Read(text) is >= ByteSize.MiB and var rate ? rate
             : throw Errors.Invalid($"the limit '{text}' is not a rate of at least 1 MiB/s", TransferRate.Examples);
         bool?[] flags = [request.Stopped, request.Replace, request.Force, request.OtherMachine, request.OwnerIsOff];
-        if (disk is null ? attachTo is not null : (clone ?? node ?? network) is not null || flags.Contains(true))
+        if (disk is null ? attachTo is not null || request.ReadOnly == true : (clone ?? node ?? network) is not null || flags.Contains(true))
         {
             throw Errors.Invalid(
-                disk is null ? "attachTo needs a disk" : "the restore of a single disk has only backup, attachTo and limit");
+                disk is null ? "attachTo and readOnly need a disk" : "the restore of a disk has only backup, attachTo, readOnly and limit");
         }
 
         return disk is not null
-            ? new WorkerOrder { DiskRestore = new DiskRestoreJob(origin, vm) { Backup = backup, Disk = disk, AttachTo = attachTo, Limit = limit } }
+            ? new WorkerOrder
+            {
+                DiskRestore = new DiskRestoreJob(origin, vm)
+                {
+                    Backup = backup,
+                    Disk = disk,
+                    AttachTo = attachTo,
+                    Limit = limit,
+                    IsInPlace = request.ReadOnly == true,
+                },
+            }
             : new WorkerOrder
             {
                 Restore = new RestoreJob(origin, [vm])

@@ -123,7 +123,7 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
 
         Func<BackupFact, BackupFact> change = Made(made, begun, time.GetUtcNow(), failedCheck);
         await schedules.UpdateAsync(schedule.Name, [identity], fact => change(fact) with { MadeSerial = serial }, token);
-        Event(EventTypes.VmBackedUp, vm.Vm, $"was backed up to {schedule.Spec.To}");
+        Event(EventTypes.VmBackedUp, vm.Vm, $"was backed up to {schedule.Spec.To}{Omissions.Clause(made.OmittedDisks)}");
     }
 
     private void Event(EventType type, string vm, string result) =>

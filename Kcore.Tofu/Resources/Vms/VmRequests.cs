@@ -41,7 +41,6 @@ internal static class VmRequests
     public static CreateVmRequest ForUpdate(Value prior, Value planned, CreateVmRequest present)
     {
         CheckRename(planned["name"].AsText, present);
-        CheckStorages(prior, planned);
         CheckBootDisk(prior, planned);
         if (Vm["nics"].Changes(prior, planned))
         {
@@ -60,7 +59,7 @@ internal static class VmRequests
             Disks =
             [
                 .. (present.Disks ?? []).Where(disk => disk.Image is not null),
-                .. (changes.Disks ?? []).Where((disk, index) => index > 0 || disk.Image is null),
+                .. (changes.Disks ?? []).Where((disk, index) => index > 0 || disk.Image is null).Select(disk => ChangeOf(disk, present)),
             ],
             Os = changes.Os ?? present.Os,
             Labels = CreationMark.Of(present) is { } mark ? changes.Labels?.SetItem(CreationMark.Label, mark) : changes.Labels,
@@ -78,9 +77,29 @@ internal static class VmRequests
     /// <summary>Returns the names of the data disks that the plan creates.</summary>
     public static IEnumerable<string> AddedDisks(Value prior, Value planned) => RemovedDisks(planned, prior);
 
+    /// <summary>Returns the data disks that the plan gives another storage. A request for the whole VM never moves a disk.</summary>
+    public static IEnumerable<(string Disk, string Storage)> MovedDisks(Value prior, Value planned) =>
+        from pair in Disk.Pair(planned["disks"], prior["disks"])
+        let storage = pair.Element["storage_name"].AsText
+        where !pair.Partner["name"].IsNull && !string.IsNullOrEmpty(storage) && Disk["storage_name"].Changes(pair.Partner, pair.Element)
+        select (pair.Element["name"].AsText!, storage);
+
+    /// <summary>Returns the entry of an update for a disk that the VM may have already.</summary>
+    private static VmDiskRequest ChangeOf(VmDiskRequest wanted, CreateVmRequest present)
+    {
+        VmDiskRequest? known = present.Disks?.FirstOrDefault(disk => disk.Name is not null && disk.Name == wanted.Name);
+        return known is null ? wanted : wanted with { StorageName = null, Backup = wanted.Backup ?? (known.Backup == false ? true : null) };
+    }
+
     private static CreateVmRequest RequestOf(Value value)
     {
         CreateVmRequest request = JsonValues.ToContract(Vm, value, ApiJson.Default.CreateVmRequest);
+        if (request.Disks is { } disks)
+        {
+            // Older nodes refuse this member.
+            request = request with { Disks = [.. disks.Select(disk => disk.Backup == true ? disk with { Backup = null } : disk)] };
+        }
+
         return request.Nics is { } nics
             ? request with { Nics = [.. nics.Select(nic => nic with { Network = WithoutNode(nic.Network!) })] }
             : request;
@@ -125,20 +144,6 @@ internal static class VmRequests
                 $"VM '{present.Name}' must be stopped and without high availability to be renamed to '{name}'",
                 [$"to keep its name, set name = \"{present.Name}\""],
                 present.Protect == true ? Remedy.Unprotect(present.Name) : Remedy.Stop(present.Name)));
-        }
-    }
-
-    private static void CheckStorages(Value prior, Value planned)
-    {
-        foreach ((Value disk, Value before) in Disk.Pair(planned["disks"], prior["disks"]))
-        {
-            if (!before["name"].IsNull && disk["storage_name"] is Value.Text { Content: not "" }
-                && Disk["storage_name"].Changes(before, disk))
-            {
-                throw ProblemException.Invalid(
-                    $"disk '{disk["name"].AsText}' of VM '{prior["name"].AsText}' cannot change its storage",
-                    Remedy.ListDisksOf(prior["name"].AsText!));
-            }
         }
     }
 }

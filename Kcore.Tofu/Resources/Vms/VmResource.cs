@@ -113,6 +113,11 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
         ObservedVm vm = Existing(prior);
         Report(DryRun(UpdateOf(prior, planned, vm), update: true), warn);
         WarnOfLosses(prior, planned, warn);
+        foreach ((string disk, string storage) in VmRequests.MovedDisks(prior, planned))
+        {
+            CheckStorage(vm.Summary, disk, storage);
+        }
+
         if (VmSchema.Vm["nics"].Changes(prior, planned))
         {
             CheckPorts(VmPorts.Of(vm.Summary, prior, planned, vm.NicName));
@@ -136,6 +141,11 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
         {
             DiskInfo detached = cluster.Forwarded(client => client.DetachDisk(name, disk));
             warn($"disk '{disk}' of VM '{name}' is {detached.State.ToLowerInvariant()}; kctl get disks lists it");
+        }
+
+        foreach ((string disk, string storage) in VmRequests.MovedDisks(prior, planned))
+        {
+            _ = cluster.Forwarded(client => client.MoveDisk(name, disk, new MoveDiskRequest(storage)));
         }
 
         _handover.Attach(prior, planned);
@@ -198,6 +208,17 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
         }
 
         _finder.AwaitRemoval(vm.Summary);
+    }
+
+    /// <summary>The move of a disk has no dry run.</summary>
+    private void CheckStorage(VmSummary vm, string disk, string storage)
+    {
+        if (!Client.ListStorages().Value.Storages.Any(s => s.Node == vm.Node && s.Name.Equals(storage, StringComparison.OrdinalIgnoreCase)))
+        {
+            throw ProblemException.Invalid(
+                $"disk '{disk}' of VM '{vm.Name}' cannot move, because node {vm.Node} lists no storage '{storage}'",
+                Remedy.Run("kctl get storage"));
+        }
     }
 
     private CreateVmRequest CreationOf(Value planned) => CreationMark.AddTo(VmRequests.ForCreation(planned), origin);

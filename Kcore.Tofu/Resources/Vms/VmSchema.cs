@@ -19,7 +19,8 @@ internal static class VmSchema
         DiskSpec.Attribute("format", "The format of the image, if Kcore cannot detect it. It cannot change.").Kept().IgnoringCase(),
         DiskSpec.Attribute("name", "The name of a data disk. Required for one."),
         DiskSpec.Attribute("size_bytes", "The size of a data disk. It never shrinks."),
-        DiskSpec.Attribute("storage_name", "The storage of a data disk. It cannot change.").Kept().IgnoringCase());
+        DiskSpec.Attribute("storage_name", "The storage of a data disk. Another one moves the disk.").Kept().IgnoringCase(),
+        DiskSpec.Attribute("backup", "False leaves a data disk out of backups and snapshots.").Or(true));
 
     public static Block Nic { get; } = new(
         NicSpec.Attribute("network", "The name or the id of the network.").Required().Spelled(WithoutNode),

@@ -11,7 +11,10 @@ public sealed class FolderTests
     {
         ["Kcore.Ctl"] = ["", "Output", "Consoles", "Ui", "Upgrades", "Commands", "Containers", "Cni", "Docker"],
         ["Kcore.Transfers"] =
-            ["", "Formats", "Programs", "Shares", "Disks", "Manifests", "Store", "Offsite", "Clones", "Imports", "Backups", "Restores"],
+        [
+            "", "Formats", "Programs", "Shares", "Disks", "Manifests", "Store", "Offsite", "Clones", "Imports", "Backups", "Restores",
+            "Files",
+        ],
         ["Kcore.Tofu"] = ["Schemas", "Codecs", "Planning", "Resources", "Resources.Vms", "Plugin.Wire", "Plugin", ""],
     };
 

@@ -87,7 +87,7 @@ public sealed class SnapshotCopyTests : IDisposable
 
         await using Stream server = await Host.Current.ConnectAsync(Files.Reading, default);
         using var target = new SparseFile(Target);
-        await new DiskConnection(server, file: null, _ended.Token).CopyAsync(disk, target, copied);
+        await new DiskConnection(server, file: null, _ended.Token).CopyAsync(disk, target, bytes => copied((int)bytes), pace: null);
         return expected;
     }
 }

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Kcore.Client;
 using Kcore.Fuzz.Mutators;
+using Kcore.Transfers.Files;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Offsite;
 using Kcore.Transfers.Shares;
@@ -12,7 +13,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>The checksums and the manifest of a backup, the checksums that a node sends, and the settings of an off-site repository.</summary>
 internal static class BackupTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Stored, Sent, Records, Secrets, Repositories, Shares, Locks];
+    public static readonly Func<FuzzTarget>[] All = [Stored, Sent, Records, Secrets, Repositories, Shares, Locks, GuestPaths];
 
     /// <summary>The input lacks the SHA-256 at its end, because no changed file would get past it.</summary>
     private static FuzzTarget Stored()
@@ -106,6 +107,22 @@ internal static class BackupTargets
         bytes => ResticRepository.Check(Encoding.UTF8.GetString(bytes)) is var address && ResticRepository.Check(address) == address
             ? address
             : throw new FuzzFailureException("The usual form changes when it is checked again.", bytes))
+    {
+        IsRefusal = exception => exception is ProblemException,
+    };
+
+    private static FuzzTarget GuestPaths() => new(
+        "guest-path",
+        new ByteMutator(isBigEndian: true),
+        ["/etc/../nginx/./a b"u8.ToArray(), @"C:\Users\..\me"u8.ToArray()],
+        bytes =>
+        {
+            string path = GuestPath.Of(Encoding.UTF8.GetString(bytes)), name = GuestPath.NameOf(path);
+            bool isPlain = name is not ("" or "." or "..") && !name.Contains('/', StringComparison.Ordinal);
+            return isPlain && GuestPath.Quoted(path)[1..^1].All(c => char.IsAsciiLetterOrDigit(c) || c == '\\')
+                ? path
+                : throw new FuzzFailureException("The name can leave its directory, or the path is no plain argument.", bytes);
+        })
     {
         IsRefusal = exception => exception is ProblemException,
     };

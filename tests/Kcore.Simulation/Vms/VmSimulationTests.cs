@@ -1,3 +1,4 @@
+using System.Globalization;
 using Kcore.Daemon.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
@@ -40,6 +41,14 @@ public sealed class VmSimulationTests : IDisposable
 
     [Fact]
     public async Task A_seed_repeats_its_run_in_another_process() => Assert.Equal(await RunAsync("replay", "3"), await RunAsync("replay", "3"));
+
+    [Fact]
+    public async Task The_move_of_a_disk_survives_a_crash_and_a_power_cut_at_each_step()
+    {
+        int[] steps = [.. (await RunAsync("disk-moves")).Select(series => int.Parse(series.Split(' ')[0], CultureInfo.InvariantCulture))];
+        Assert.Equal(10, steps.Length);
+        Assert.All(steps, count => Assert.InRange(count, 10, 200));
+    }
 
     /// <summary>If the protocol has changed on purpose, <c>KCORE_WRITE_DOCS=1</c> rewrites the files.</summary>
     [Fact]

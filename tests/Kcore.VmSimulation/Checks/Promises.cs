@@ -270,7 +270,8 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
         TimeSpan unconfirmed = (owner.Daemon!.Process.Uptime - owner.Daemon.Get<ProtectedVms>().Of(vm).Confirmation.At) / owner.Machine.ClockRate;
         bool mayBeStale = peer.Machine.Volumes.Any(volume => volume.IsFailing)
             || (_harmedAt.TryGetValue(peer, out TimeSpan harmed) && Scheduler.Now - harmed < unconfirmed + TimeSpan.FromMilliseconds(1));
-        return mayBeStale || peer.Daemon?.Table.Current.Current.Find(vm.Name) is { IsHere: true } ? null : FaultOfFiles(peer, vm);
+        VmRecord replica = vm with { Disks = Store.Place(vm, peer.Find(vm.Name)) };
+        return mayBeStale || peer.Daemon?.Table.Current.Current.Find(vm.Name) is { IsHere: true } ? null : FaultOfFiles(peer, replica);
     }
 
     private void FollowConsents()

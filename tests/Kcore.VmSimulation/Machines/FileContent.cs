@@ -71,6 +71,18 @@ internal sealed record FileContent(long Length, ImmutableSortedDictionary<long, 
         return this with { Pages = Pages.RemoveRange(cleared), BadPages = BadPages.Except(cleared) };
     }
 
+    /// <summary>Returns the content with the pages of another file in a range.</summary>
+    public FileContent Shared(FileContent source, long at, long bytes)
+    {
+        FileContent cleared = Cleared(at, bytes);
+        return cleared with
+        {
+            Length = Math.Max(Length, at + bytes),
+            Pages = cleared.Pages.SetItems(source.Pages.Where(page => page.Key >= at && page.Key - at < bytes)),
+            BadPages = cleared.BadPages.Union(source.BadPages.Where(page => page >= at && page - at < bytes)),
+        };
+    }
+
     public FileContent Resized(long length) => Cleared(length, long.MaxValue) with { Length = length };
 }
 

@@ -183,7 +183,8 @@ internal sealed class SimulatedFiles(SimulatedProcess process) : IFileSystem
 
         public override bool TryClear(long at, long bytes) => bytes == 0 || Change(Content.Cleared(at, bytes));
 
-        public override bool TryShare(HostFile source) => process.Machine.SharesBlocks && Change(((OpenFile)source).Content);
+        public override bool TryShare(HostFile source, long at, long bytes) =>
+            process.Machine.SharesBlocks && Change(Content.Shared(((OpenFile)source).Content, at, bytes));
 
         public override List<(long From, long To)> DataRanges() => [.. Content.Pages.Keys.Select(at => (at, Math.Min(at + FileContent.PageBytes, Length)))];
 

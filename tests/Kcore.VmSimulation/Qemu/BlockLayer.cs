@@ -131,6 +131,9 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
             case "block-dirty-bitmap-merge":
                 BitmapOf(arguments, arguments["target"]).Blocks.UnionWith(BitmapOf(arguments, arguments["bitmaps"]![0]).Blocks);
                 break;
+            case "block-dirty-bitmap-disable":
+                BitmapOf(arguments, arguments["name"]).IsEnabled = false;
+                break;
             case "block-dirty-bitmap-remove":
                 Find(arguments["node"]).Bitmaps.Remove(BitmapOf(arguments, arguments["name"]));
                 break;
@@ -272,7 +275,7 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
 
     private void Cancel(Mirror mirror, bool isForced) => qemu.Spawn(async () =>
     {
-        mirror.Copy.Target!.IsCancelled = isForced;
+        mirror.Copy.Target?.IsCancelled = isForced;
         using Turn turn = await DrainAsync();
         await (isForced ? Task.CompletedTask : SendAsync(mirror, BlockRequest.Flush));
         Advance(mirror, "concluded");

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Vms.Copies;
+using Kcore.Transfers.Formats;
 using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;
@@ -111,11 +112,13 @@ internal sealed class Bitmap(string name, int granularity, bool isEnabled)
 {
     public string Name => name;
 
+    public bool IsEnabled { get; set; } = isEnabled;
+
     public HashSet<long> Blocks { get; } = [];
 
     public long DirtyBytes => (long)Blocks.Count * granularity;
 
     public bool Has(long at) => Blocks.Contains(at / granularity);
 
-    public void NoteWrite(BlockRequest request) => Blocks.UnionWith(isEnabled && request.IsChange ? [request.At / granularity] : []);
+    public void NoteWrite(BlockRequest request) => Blocks.UnionWith(IsEnabled && request.IsChange ? [request.At / granularity] : []);
 }

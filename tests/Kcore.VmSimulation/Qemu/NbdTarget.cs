@@ -1,5 +1,6 @@
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Copies;
+using Kcore.Transfers.Formats;
 using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;

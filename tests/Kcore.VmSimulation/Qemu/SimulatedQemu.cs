@@ -56,6 +56,9 @@ internal sealed class SimulatedQemu
     /// <summary>The last command that has arrived. QEMU executes it also if its sender has ended since.</summary>
     public string? LastCommand { get; private set; }
 
+    /// <summary>How many commands its monitors have received.</summary>
+    public int Commands { get; private set; }
+
     public bool Runs => State == "running" && Process.IsWorking;
 
     /// <summary>The number in the UEFI variables. Zero if there are none.</summary>
@@ -164,6 +167,7 @@ internal sealed class SimulatedQemu
         {
             JsonNode request = JsonNode.Parse(line)!;
             LastCommand = (string?)request["execute"];
+            Commands++;
             Process.Spawn(
                 () => request["execute"] is null ? AnswerAsync(monitor, request, Task.CompletedTask) : earlier = AnswerAsync(monitor, request, earlier));
         }

@@ -28,6 +28,7 @@ internal sealed class Story : IDisposable
         ([Command.Stop, Command.Start], [Fault.Crash, Fault.Hang, Fault.PowerCut]),
         ([Command.Drain], [Fault.Reboot, Fault.RestartDaemon]),
         ([Command.Snapshot, Command.RollBack, Command.AttachDisk, Command.DetachDisk, Command.DeleteSnapshot, Command.Move], [Fault.PowerCut, Fault.FullDisk]),
+        ([Command.AttachDisk, Command.MoveDisk, Command.MoveDisk, Command.RollBack, Command.Move], [Fault.PowerCut, Fault.Crash]),
         ([Command.Rename, Command.Rename, Command.AttachDisk, Command.Move], [Fault.PowerCut, Fault.Crash, Fault.Split]),
         ([Command.Start, Command.Backup, Command.Stop], [Fault.SitePowerCut, Fault.SitePowerCut, Fault.SiteLosesHost, Fault.Election]),
         ([Command.Start, Command.Protect], [Fault.DaemonsStop, Fault.DaemonsStop, Fault.HostsShutDown, Fault.Election]),

@@ -39,6 +39,7 @@ internal enum Command
     DetachDisk,
     GrowDisk,
     Rename,
+    MoveDisk,
 }
 
 /// <summary>Gives commands to the services of the daemons, as their endpoints do. Any command may be refused.</summary>
@@ -84,6 +85,10 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
     }
 
     private static Task Ignore(VmProgress progress) => Task.CompletedTask;
+
+    private static Task<DiskInfo> MoveDiskAsync(SimulatedDaemon daemon, string vm, VmDisk disk, CancellationToken token) =>
+        daemon.Get<DiskMoves>()
+            .MoveAsync(vm, disk.Name, new MoveDiskRequest(disk.Storage is null ? Machine.Storage : StorageUsage.Default), _ => { }, token);
 
     private static Task MoveAsync(SimulatedDaemon daemon, string vm, MoveVmRequest request, CancellationToken token) =>
         daemon.Get<VmMoves>().MoveAsync(daemon.Get<LocalVms>().Find(vm), request, Ignore, token);
@@ -155,6 +160,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             Command.AttachDisk => disks.AttachAsync(
                 name, new AttachDiskRequest { Name = $"d{++_names}", SizeBytes = DiskBytes, StorageName = storage }, token),
             Command.DetachDisk => disks.DetachAsync(name, vm.AllDisks[^1].Name, suffix: null, token),
+            Command.MoveDisk => MoveDiskAsync(daemon, name, vm.AllDisks[^1], token),
             _ when disk.IsBoot => ApplyAsync(daemon, new CreateVmRequest { Name = name, Os = "linux", StorageSizeBytes = disk.Bytes + DiskBytes }, token),
             _ => disks.SetAsync(name, disk.Name, new SetDiskRequest { SizeBytes = disk.Bytes + DiskBytes }, token),
         };

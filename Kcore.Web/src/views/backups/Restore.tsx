@@ -43,7 +43,8 @@ function commandOf(schedule: string, request: Request) {
     "kctl", "restore", request.disk ? "disk" : "vm", request.vm, "--schedule", schedule, ...option("--backup", request.backup), ...option("--as", request.as),
     ...option("--disk", request.disk), ...option("--attach-to", request.attachTo), ...option("--target-node", request.targetNode),
     ...option("--network", request.network), ...option("--limit", request.limit), request.stopped && "--stopped", request.replace && "--replace",
-    request.force && "--force", request.otherMachine && "--other-machine", request.ownerIsOff && "--owner-is-off");
+    request.force && "--force", request.otherMachine && "--other-machine", request.ownerIsOff && "--owner-is-off",
+    request.readOnly && "--read-only");
 }
 
 function Restore({ schedule: first, name, backup: preselected }: { schedule: string; name: string; backup: string }) {
@@ -58,6 +59,7 @@ function Restore({ schedule: first, name, backup: preselected }: { schedule: str
 
     // A VM that is off would boot with two file systems of the same UUID.
     disk: "", attachTo: vm?.state === "Running" ? name : "", ownerIsOff: false, otherMachine: false, stopped: false,
+    readOnly: false,
   };
   const { values, field } = useForm(initial);
   const backup = backups?.find(one => one.name === values.backup) ?? backups?.find(one => !one.damage) ?? backups?.[0], disks = backup?.disks ?? [];
@@ -66,7 +68,7 @@ function Restore({ schedule: first, name, backup: preselected }: { schedule: str
 
   const common = { vm: name, backup: backup?.name, limit: values.limit || undefined }, stopped = values.stopped || undefined;
   const placed = { ...common, stopped, targetNode: values.targetNode || undefined, network: values.network || undefined };
-  const request: Request = how === "disk" ? { ...common, disk, attachTo: values.attachTo }
+  const request: Request = how === "disk" ? { ...common, disk, attachTo: values.attachTo, readOnly: values.readOnly || undefined }
     : how === "replace" ? { ...common, stopped, replace: true, force: true, otherMachine: values.otherMachine || undefined }
       : how === "lost" ? { ...placed, ownerIsOff: values.ownerIsOff } : { ...placed, as: values.as === name ? undefined : values.as };
 
@@ -104,6 +106,8 @@ function Restore({ schedule: first, name, backup: preselected }: { schedule: str
           <Select label="Attach it to" required {...field("attachTo")}
             options={[{ value: "", label: "Choose a VM" }, ...new Set(vms.value.filter(one => one.state !== "Unknown").map(one => one.name))]} />
         </Row>
+        <Checkbox label="Read it in the backup, without a copy" {...field("readOnly")}
+          hint="The node of the VM must reach the backups. They are not pruned until you detach the disk." />
         <Warning>Detach the disk before the guest boots again, because its file systems have the UUIDs of the original.</Warning>
       </>}
       {creates && servers.value.length > 1 && (

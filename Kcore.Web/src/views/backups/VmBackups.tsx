@@ -13,6 +13,7 @@ import { Table } from "../../kit/Table";
 import { lacksBackup, seriesOf, type LatestBackup } from "../vms/vm";
 import { DeleteButton } from "./DeleteBackups";
 import { editSchedule } from "./EditSchedule";
+import { FilesButton } from "./Files";
 import { restoreVm } from "./Restore";
 import { hasFailed, nextOf, timesOf } from "./schedule";
 import { BackUpButton, BackupState, Failures, RestoreButton } from "./Series";
@@ -47,6 +48,7 @@ function SeriesCard({ of: series }: { of: LatestBackup }) {
                   <Button needs="restoreBackup" label={`Restore the backup of ${moment(backup.time)}`}
                     onClick={() => restoreVm(schedule.name, vm, backup.name)}>Restore</Button>
                 )}
+                {!backup.damage && <FilesButton schedule={schedule.name} vm={vm} backup={backup} />}
                 <DeleteButton schedule={schedule.name} series={series} backup={backup} />
               </>}
               empty={<Empty title="The directory has no backups of this VM" />} />

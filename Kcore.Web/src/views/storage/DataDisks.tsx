@@ -1,15 +1,16 @@
 import { HardDrive } from "lucide-preact";
-import { call } from "../../api/client";
+import { call, follow, type Report } from "../../api/client";
 import { addressOf } from "../../api/cluster";
 import { useQuery } from "../../api/query";
 import type { Schema, Vm } from "../../api/types";
+import { may } from "../../api/user";
 import { State } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
 import { Dialog, openDialog } from "../../kit/Dialog";
-import { Row, Select, SizeField, TextField, useEdit, useForm, type Bound } from "../../kit/Form";
-import { parseSize, size, sizeOf, sizeText } from "../../kit/format";
+import { Row, Select, SizeField, Switch, TextField, useEdit, useForm, type Bound } from "../../kit/Form";
+import { command, parseSize, size, sizeOf, sizeText } from "../../kit/format";
 import { Card, Empty, Incomplete, Loaded } from "../../kit/Layout";
-import { notify } from "../../kit/notices";
+import { notify, notifyError } from "../../kit/notices";
 import { Table } from "../../kit/Table";
 
 export type Disk = Schema<"DiskInfo">;
@@ -19,7 +20,8 @@ const REMARKS: Record<string, string> = {
   Detaching: "The guest has not released it yet. At the latest, the VM loses it when it stops",
 };
 
-export const usageOf = (disk: Disk) => `${sizeOf(disk.usedBytes, disk.sizeBytes)} used${disk.storageName ? `, storage ${disk.storageName}` : ""}`;
+export const usageOf = (disk: Disk) =>
+  [`${sizeOf(disk.usedBytes, disk.sizeBytes)} used`, disk.storageName && `storage ${disk.storageName}`].filter(Boolean).join(", ");
 
 export const DiskName = (field: Bound<string>) => (
   <TextField label="Name in the guest" placeholder="disk1, disk2 …" error={field.value.trim().length > 20 && "Use at most 20 characters."} {...field} />
@@ -63,6 +65,33 @@ function ResizeDisk({ vm, disk }: { vm: Vm; disk: Disk }) {
   );
 }
 
+function MoveDisk({ vm, disk }: { vm: Vm; disk: Disk }) {
+  const storages = useQuery("listStorages", {}).value?.storages ?? [], { values, field } = useForm({ storage: "" });
+  const options = storages.filter(one => one.node === vm.node && one.name !== (disk.storageName ?? "default"))
+    .map(({ name, space }) => ({ value: name, label: `${name} · ${space ? `${size(space.freeBytes)} free` : "not readable"}` }));
+  const storageName = values.storage || (options[0]?.value ?? "");
+
+  async function move(report: Report) {
+    await follow(report, "moveDisk", { name: addressOf(vm), disk: disk.name }, { storageName });
+    notify(`${disk.name} was moved to the storage ${storageName}`);
+  }
+
+  return (
+    <Dialog title={`Move ${disk.name}`} submit="Move" disabled={!storageName} onSubmit={move} outcome="The VM keeps running."
+      command={storageName && command("kctl", "move", "disk", vm.name, disk.name, "--storage", storageName)}>
+      {options.length > 0
+        ? <Select label="Storage" options={options} {...field("storage")} value={storageName} hint="Its snapshots stay where they are." />
+        : <p>{vm.node} has no other storage. The section storage of /etc/kcore/kcored.yaml gives names to further directories.</p>}
+    </Dialog>
+  );
+}
+
+const BackupSwitch = ({ vm, disk }: { vm: Vm; disk: Disk }) => disk.readOnly ? null : (
+  <Switch label={`Backups and snapshots have ${disk.name}`} name={`backup-${disk.name}`} value={disk.backup !== false}
+    disabled={!may("setDisk")}
+    onChange={backup => void call("setDisk", { name: addressOf(vm), disk: disk.name }, { backup }).catch(notifyError)} />
+);
+
 function DetachDisk({ vm, disk }: { vm: Vm; disk: Disk }) {
   async function detach() {
     const left = await call("detachDisk", { name: addressOf(vm), disk: disk.name });
@@ -72,7 +101,8 @@ function DetachDisk({ vm, disk }: { vm: Vm; disk: Disk }) {
   return (
     <Dialog title={`Detach ${disk.name} from ${vm.name}?`} submit="Detach" onSubmit={detach}>
       <p>First unmount it in the guest.</p>
-      <p>The disk is kept on {disk.node} with its data. Under Storage, you can attach it again or delete it.</p>
+      {disk.readOnly && disk.backup === false ? <p>The backup stays as it is.</p>
+        : <p>The disk is kept on {disk.node} with its data. Under Storage, you can attach it again or delete it.</p>}
     </Dialog>
   );
 }
@@ -90,6 +120,7 @@ export function DataDisks({ vm }: { vm: Vm }) {
             columns={[
               { title: "Disk", cell: disk => <>{disk.name}{!REMARKS[disk.state] && <div><small>/dev/disk/by-id/virtio-{disk.name}</small></div>}</> },
               { title: "Size", cell: usageOf },
+              { title: "In backups", cell: disk => <BackupSwitch vm={vm} disk={disk} /> },
               {
                 title: "State", kind: "text",
                 cell: ({ state, reason }) => <><State of={state} />{REMARKS[state] && <div><small>{REMARKS[state]}{reason && `: ${reason}`}</small></div>}</>,
@@ -97,6 +128,8 @@ export function DataDisks({ vm }: { vm: Vm }) {
             ]}
             actions={disk => disk.state !== "Detaching" && <>
               <Button needs="setDisk" label={`Resize ${disk.name}`} onClick={() => openDialog(<ResizeDisk vm={vm} disk={disk} />)}>Resize</Button>
+              <Button needs="moveDisk" label={`Move ${disk.name}`}
+                onClick={() => openDialog(<MoveDisk vm={vm} disk={disk} />)}>Move</Button>
               <Button needs="detachDisk" label={`Detach ${disk.name}`} onClick={() => openDialog(<DetachDisk vm={vm} disk={disk} />)}>Detach</Button>
             </>}
             empty={missing.length === 0 && <Empty title="No data disks">A data disk keeps its data when you detach it, and fits into another VM.</Empty>} />

@@ -20,7 +20,9 @@ export function TakeSnapshot({ vm }: { vm: Vm }) {
 
   async function take(report: Report) {
     const { snapshot, warnings } = await follow(report, "createSnapshot", { name: addressOf(vm) }, { name: values.name || undefined });
-    notify(`The snapshot ${snapshot?.name ?? ""} of ${vm.name} was taken`, warnings);
+    notify(`The snapshot ${snapshot?.name ?? ""} of ${vm.name} was taken`, [
+      ...warnings, ...(snapshot?.omittedDisks ?? []).map(disk => `it leaves the disk ${disk} out`),
+    ]);
   }
 
   return (

@@ -25,7 +25,7 @@ public sealed class RoleTests
     private const string Operating = """
         createVm setVm deleteVm startVm stopVm restartVm renameVm copyVm moveVm failOverVm attachVmNic detachVmNic openConsole openScreen getVmLog
         attachDisk setDisk detachDisk createSnapshot deleteSnapshot rollBackVm readDisk getUefiVariables getTpm readSnapshotDisk getSnapshotUefiVariables
-        getSnapshotTpm abandonVm runSchedule restoreBackup followTask cancelTask
+        getSnapshotTpm moveDisk abandonVm runSchedule restoreBackup followTask cancelTask
         """;
 
     private const string ViewingAll = "getPlan getMetrics", OperatingAll = "deleteKeptDisk createGroup setGroup deleteGroup trace";
@@ -64,6 +64,8 @@ public sealed class RoleTests
         POST /v1/vms/bank/abandon
         POST /v1/vms/bank/snapshots/first/rollback {}
         POST /v1/vms/shop-1/disks {'from':'bank-data'}
+        POST /v1/vms/shop-1/disks {'backupFile':'/nowhere/bank/a.qcow2','sizeBytes':1048576}
+        POST /v1/vms/bank/disks/data/move {'storageName':'fast'}
         DELETE /v1/kept-disks/bank-data
         POST /v1/backups/nightly/run {}
         POST /v1/backups/nightly/run {'vms':['shop-1','bank']}

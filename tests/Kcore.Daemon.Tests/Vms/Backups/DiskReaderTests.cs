@@ -44,7 +44,7 @@ public sealed class DiskReaderTests : IAsyncLifetime
     public async Task A_resize_is_refused_while_the_disks_are_read_and_possible_afterwards()
     {
         var read = new TaskCompletionSource();
-        Task reading = _reader.ReadAsync(_vm, null, null, _ => read.Task, CancellationToken.None);
+        Task reading = _reader.ReadAsync(_reader.SourceOf(_vm, null, []), null, _ => read.Task, CancellationToken.None);
 
         Problem refusal = await RefusalAsync(_jobs.BeginAsync(_vm.Name, Job.Resize, CancellationToken.None));
 
@@ -67,7 +67,7 @@ public sealed class DiskReaderTests : IAsyncLifetime
         await ReadAsync();
         Assert.Equal(1, begun);
 
-        Task ReadAsync() => _reader.ReadAsync(_vm, null, null, _ => Task.FromResult(++begun), CancellationToken.None);
+        Task ReadAsync() => _reader.ReadAsync(_reader.SourceOf(_vm, null, []), null, _ => Task.FromResult(++begun), CancellationToken.None);
     }
 
     private async Task<Problem> RefusalAsync(Task waiting)

@@ -33,7 +33,9 @@ public sealed class DiskWriterTests : IAsyncLifetime
         _further = new DiskStore(directories);
         _table = new VmTable(_database.Database);
         _files = directories.Of(VmSample.Record.Name);
-        _writer = new DiskWriter(_node.Self, _table, new VmJobs(TimeProvider.System), directories, new VmDisks(directories), null!, TimeProvider.System);
+        _writer = new DiskWriter(
+            _node.Self, _table, new VmJobs(TimeProvider.System), directories, new VmDisks(directories), null!, new CopyLimit(null),
+            TimeProvider.System);
         VmDisks.MakeDirectory(_files);
         new DiskLabel(0xa1.ToString("x32", null), DateTimeOffset.UnixEpoch).Write(_files.Label);
         File.WriteAllText(_files.Disk + ".part", "restored");

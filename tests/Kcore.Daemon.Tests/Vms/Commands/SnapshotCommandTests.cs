@@ -23,7 +23,7 @@ public sealed class SnapshotCommandTests
 
         KctlResult back = await bench.RunAsync("rollback vm db/one --force");
 
-        Assert.Contains("disk 'later' was attached after the snapshot", back.Stderr, StringComparison.Ordinal);
+        Assert.Contains("disk 'later' is not in the snapshot", back.Stderr, StringComparison.Ordinal);
         Assert.Equal(["data first", "disk0 first", ""], await bench.TextsAsync("db"));
         VmDetail rolledBack = await bench.DescribeAsync("db");
         Assert.Equal((original.Uuid, original.Summary.State), (rolledBack.Uuid, rolledBack.Summary.State));

@@ -19,6 +19,7 @@ public sealed class GuestDisksTests : IAsyncLifetime
     private readonly TestDatabase _database = new();
     private readonly VmTable _table;
     private readonly LocalVm _vm;
+    private readonly VmDirectories _directories;
     private readonly DiskStore _files;
     private GuestDisks? _disks;
 
@@ -27,7 +28,8 @@ public sealed class GuestDisksTests : IAsyncLifetime
         _table = new VmTable(_database.Database);
         _table.Change(_ => VmSample.Record);
         _vm = new LocalVm(VmSample.Record, _table, _node.Self, _node.Events, TimeProvider.System, NullLogger.Instance);
-        _files = new DiskStore(new VmDirectories(Path.Combine(_directory, "data"), Path.Combine(_directory, "run")));
+        _directories = new VmDirectories(Path.Combine(_directory, "data"), Path.Combine(_directory, "run"));
+        _files = new DiskStore(_directories);
     }
 
     private VmRecord Record => _table.Current.Current.Find(VmSample.Record.Name)!;
@@ -67,7 +69,7 @@ public sealed class GuestDisksTests : IAsyncLifetime
             Assert.Empty(_files.Kept.All());
         }
 
-        await new GuestDisks(_vm, _table, _files, TimeProvider.System).TurnAsync(Record, process: null, CancellationToken.None);
+        await new GuestDisks(_vm, _table, _directories, TimeProvider.System).TurnAsync(Record, process: null, CancellationToken.None);
         Assert.Empty(Record.Disks);
         Assert.Equal("web-01-data", Assert.Single(_files.Kept.All()).Name);
     }
@@ -93,7 +95,7 @@ public sealed class GuestDisksTests : IAsyncLifetime
     public async Task A_VM_that_is_off_loses_a_disk_at_once_even_if_its_file_is_lost()
     {
         _table.Change(VmSample.Record, v => v with { Disks = [new VmDisk("data", 1 << 20, 0) { KeptAs = "web-01-data" }] });
-        await new GuestDisks(_vm, _table, _files, TimeProvider.System).TurnAsync(Record, process: null, CancellationToken.None);
+        await new GuestDisks(_vm, _table, _directories, TimeProvider.System).TurnAsync(Record, process: null, CancellationToken.None);
         Assert.Empty(Record.Disks);
     }
 
@@ -106,7 +108,7 @@ public sealed class GuestDisksTests : IAsyncLifetime
 
     private Task TurnAsync(QemuGuest guest, bool isNewDaemon = false)
     {
-        _disks = isNewDaemon || _disks is null ? new GuestDisks(_vm, _table, _files, TimeProvider.System) : _disks;
+        _disks = isNewDaemon || _disks is null ? new GuestDisks(_vm, _table, _directories, TimeProvider.System) : _disks;
         return _disks.TurnAsync(Record, guest.Hypervisor, CancellationToken.None);
     }
 }

@@ -48,7 +48,7 @@ public sealed partial class DiskMirrorTests
         var connection = new DiskConnection(server, file: null, default);
         using var target = new SparseFile(Path.Combine(_directory, "backup.raw"));
 
-        Exception? failure = await Record.ExceptionAsync(() => Task.Run(() => connection.CopyAsync(Boot, target, _ => { })));
+        Exception? failure = await Record.ExceptionAsync(() => Task.Run(() => connection.CopyAsync(Boot, target, _ => { }, pace: null)));
 
         Assert.Equal((isUnreadable, isUnreadable), (failure is IOException, connection.WasDropped));
     }

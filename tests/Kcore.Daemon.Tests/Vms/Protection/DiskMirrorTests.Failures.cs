@@ -4,6 +4,7 @@ using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.TestKit;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
 

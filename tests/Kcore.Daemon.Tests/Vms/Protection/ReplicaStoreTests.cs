@@ -9,6 +9,7 @@ using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Transfers.Formats;
 using static Kcore.Daemon.Tests.Vms.Protection.CopyNode;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Vms.Copies;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
 

@@ -152,7 +152,7 @@ internal sealed class ServedCopy : IAsyncDisposable
 
         public override bool TryClear(long at, long bytes) => file.TryClear(at, bytes);
 
-        public override bool TryShare(HostFile source) => file.TryShare(source);
+        public override bool TryShare(HostFile source, long at, long bytes) => file.TryShare(source, at, bytes);
 
         public override List<(long From, long To)> DataRanges() => file.DataRanges();
 

@@ -1,12 +1,11 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
-using Kcore.Transfers.Formats;
 
-namespace Kcore.Daemon.Vms.Copies;
+namespace Kcore.Transfers.Formats;
 
 /// <summary>A kind of request (NBD_CMD_*).</summary>
-internal enum CopyCommand : ushort
+public enum CopyCommand : ushort
 {
     Read = 0,
     Write = 1,
@@ -23,13 +22,13 @@ internal enum CopyCommand : ushort
     /// </summary>
     Sums = 0x4b53,
 
-    /// <summary>Not part of NBD. Saves one block (<see cref="KeptBlocks"/>). Only for the connection of a comparison.</summary>
+    /// <summary>Not part of NBD. Saves one block before a comparison overwrites it. Only for the connection of a comparison.</summary>
     Keep = 0x4b4b,
 }
 
 /// <summary>The header of a request. The data of a write follows it.</summary>
 /// <param name="Cookie">Repeated in the reply.</param>
-internal readonly record struct CopyRequest(CopyCommand Command, ushort Flags, ulong Cookie, ulong At, uint Length)
+public readonly record struct CopyRequest(CopyCommand Command, ushort Flags, ulong Cookie, ulong At, uint Length)
 {
     public const int HeaderBytes = 28;
 
@@ -69,7 +68,7 @@ internal readonly record struct CopyRequest(CopyCommand Command, ushort Flags, u
 
 /// <summary>The header of a simple reply. The data of a read follows it if there is no error.</summary>
 /// <param name="Error">A number of errno.h. 0 for success.</param>
-internal readonly record struct CopyReply(uint Error, ulong Cookie)
+public readonly record struct CopyReply(uint Error, ulong Cookie)
 {
     public const int HeaderBytes = 16;
 
@@ -91,10 +90,10 @@ internal readonly record struct CopyReply(uint Error, ulong Cookie)
 }
 
 /// <summary>
-/// The part of the protocol NBD that a mirror needs: the fixed newstyle handshake with one disk, and simple replies
+/// The part of the protocol NBD that a mirror and a backup in place need: the fixed newstyle handshake with one disk, and simple replies
 /// (https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md).
 /// </summary>
-internal static class CopyProtocol
+public static class CopyProtocol
 {
     /// <summary>The longest read or write in bytes. QEMU has the same limit (NBD_MAX_BUFFER_SIZE).</summary>
     public const int DataMax = 32 * 1024 * 1024;
@@ -118,6 +117,9 @@ internal static class CopyProtocol
     /// <summary>NBD_FLAG_HAS_FLAGS, SEND_FLUSH, SEND_TRIM and SEND_WRITE_ZEROES.</summary>
     private const ushort Abilities = 1 | 4 | 32 | 64;
 
+    /// <summary>NBD_FLAG_HAS_FLAGS and READ_ONLY.</summary>
+    private const ushort ReadOnly = 1 | 2;
+
     /// <summary>Not part of NBD. The export <see cref="Synchronized"/> has this flag if the server knows <see cref="CopyCommand.Sums"/>.</summary>
     private const ushort SendsSums = 0x8000;
 
@@ -133,7 +135,17 @@ internal static class CopyProtocol
     /// <returns>The name under which the client has chosen the copy. Null if it does not want the copy.</returns>
     /// <exception cref="InvalidDataException">The client does not speak the protocol.</exception>
     /// <exception cref="IOException">The connection has ended.</exception>
-    public static async Task<string?> OfferAsync(Stream client, long bytes, bool isSound, CancellationToken token)
+    public static Task<string?> OfferAsync(Stream client, long bytes, bool isSound, CancellationToken token) => OfferAsync(
+        client, bytes, name => name == Synchronized ? Abilities | SendsSums : isSound && name == Continued ? Abilities : null, token);
+
+    /// <summary>Offers a disk that can only be read, under any name.</summary>
+    /// <returns>False if the client does not want the disk.</returns>
+    /// <inheritdoc cref="OfferAsync(Stream, long, bool, CancellationToken)" path="/exception"/>
+    public static async Task<bool> OfferReadOnlyAsync(Stream client, long bytes, CancellationToken token) =>
+        await OfferAsync(client, bytes, _ => ReadOnly, token) is not null;
+
+    /// <param name="flagsOf">Returns the flags of the disk with a name. Null if there is no such disk.</param>
+    private static async Task<string?> OfferAsync(Stream client, long bytes, Func<string, int?> flagsOf, CancellationToken token)
     {
         byte[] greeting = new byte[18];
         BinaryPrimitives.WriteUInt64BigEndian(greeting, Greeting);
@@ -153,10 +165,11 @@ internal static class CopyProtocol
             }
 
             byte[] data = await TakeAsync(client, (int)length, token);
-            bool isDisk = option is Go or Information && NameIn(data) is { } name && (name == Synchronized || (isSound && name == Continued));
+            int? flags = option is Go or Information && NameIn(data) is { } name ? flagsOf(name) : null;
+            bool isDisk = flags is not null;
             if (isDisk)
             {
-                BinaryPrimitives.WriteUInt16BigEndian(disk.AsSpan(10), (ushort)(Abilities | (NameIn(data) == Synchronized ? SendsSums : 0)));
+                BinaryPrimitives.WriteUInt16BigEndian(disk.AsSpan(10), (ushort)flags!.Value);
                 await SendAsync(client, Reply(option, Described, disk), token);
             }
 

@@ -1,0 +1,75 @@
+using System.Net.Http.Headers;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Tasks;
+using Kcore.Daemon.Vms.Schedules;
+using Kcore.Gossip;
+using Kcore.Transfers.Files;
+using Kcore.Transfers.Restores;
+using Kcore.Transfers.Store;
+using Microsoft.AspNetCore.Http;
+using static Kcore.Daemon.Api.Requests.Audience;
+using static Kcore.Daemon.Api.Requests.Declaration;
+
+namespace Kcore.Daemon.Api.Endpoints;
+
+/// <summary>The routes of the files that a guest had at a backup. A live node that has the backup answers them.</summary>
+internal sealed class BackupFileEndpoints(
+    BackupSchedules schedules, BackupRestore restores, BackupVisits visits, LocalNode self, CatalogHub catalog, NodeProxy proxy)
+    : IApiEndpoints
+{
+    private readonly BackupHolders _holders = new(restores, self, catalog, proxy);
+
+    public IEnumerable<ApiRoute> Declare() =>
+    [
+        Get<GuestFileList>(Admin, "/v1/backups/{name}/vms/{vm}/{backup}/files?path&filesystem", "listBackupFiles",
+            "Lists a directory of the guest in a backup. The first request can take a minute.")
+            .Writes(call => AskAsync(call, isDownload: false, (list, _) => call.ReplyAsync(list))).Through(HolderAsync),
+        Get<Stream>(Admin, "/v1/backups/{name}/vms/{vm}/{backup}/file?path&filesystem", "getBackupFile",
+            "Returns a file of the guest in a backup, or a directory as a tar archive. After an error, the connection breaks off.")
+            .Writes(call => AskAsync(call, isDownload: true, (list, job) => SendAsync(call, list.Entry, job))).Through(HolderAsync),
+    ];
+
+    private static string VmOf(ApiCall call) => BackupRestore.CheckVm(call.Value("vm"));
+
+    private static string BackupOf(ApiCall call) => ObjectName.Check(call.Value("backup"), "backup");
+
+    private static async Task SendAsync(ApiCall call, GuestFile entry, Stream job)
+    {
+        // A browser must never show what a guest has written as a page of this node.
+        string name = entry.Kind == GuestFile.Directory ? entry.Name + ".tar" : entry.Name;
+        HttpResponse response = call.Http.Response;
+        response.ContentType = "application/octet-stream";
+        response.Headers.ContentDisposition = new ContentDispositionHeaderValue("attachment") { FileNameStar = name }.ToString();
+        try
+        {
+            for (byte[] piece = await Frames.ReadAsync(job, call.Token); piece.Length > 0; piece = await Frames.ReadAsync(job, call.Token))
+            {
+                await response.Body.WriteAsync(piece, call.Token);
+            }
+        }
+        catch (IOException)
+        {
+            call.Http.Abort();
+        }
+    }
+
+    private Task AskAsync(ApiCall call, bool isDownload, Func<GuestFileList, Stream, Task> use)
+    {
+        BackupSchedule schedule = schedules.StateOf(call.Name).Schedule;
+        var vm = new VmIdentity(VmOf(call), new Machines(catalog.Current.Current.View).Find(VmOf(call))?.Instance);
+        var backup = new VisitedBackup(new BackupOrigin(schedule.Spec.To!) { Schedule = schedule.Name }, vm, BackupOf(call));
+        return visits.AskAsync(backup, new FileQuestion(call.Text("path"), call.Text("filesystem"), isDownload), use, call.Token);
+    }
+
+    private async Task HolderAsync(HttpContext context, RequestDelegate serve)
+    {
+        var call = new ApiCall(context);
+        NodeId node = await _holders.FindAsync(context, schedules.StateOf(call.Name), VmOf(call), BackupOf(call));
+        catalog.Current.Current.Require(Feature.BackupsInPlace, on: node);
+        await (node == self.Id ? serve(context) : proxy.ForwardAsync(context, node, $"the backups of VM '{VmOf(call)}'"));
+    }
+}

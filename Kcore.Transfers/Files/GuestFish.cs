@@ -1,0 +1,137 @@
+using System.Buffers.Text;
+using System.Diagnostics;
+using System.Security.Cryptography;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Transfers.Programs;
+
+namespace Kcore.Transfers.Files;
+
+/// <summary>guestfish has refused a command, or has ended.</summary>
+internal sealed class GuestFishException(string message) : Exception(message);
+
+/// <summary>
+/// The shell of libguestfs, which reads file systems inside a small VM of its own. It never runs as root, because a guest may have prepared
+/// its disk for an attack. It ends with its input.
+/// </summary>
+internal sealed class GuestFish : IDisposable
+{
+    private const string Program = "guestfish", User = "nobody", Group = "nogroup", ErrorMark = "libguestfs: error: ";
+
+    private static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(5);
+
+    /// <summary>Ends the output of a command. A guest cannot know it.</summary>
+    private readonly string _end = "end-" + RandomNumberGenerator.GetHexString(32);
+    private readonly CancellationToken _token;
+    private readonly CancellationTokenRegistration _cancellation;
+    private readonly Process _process;
+
+    /// <param name="directory">Has the sockets of the disks. It is given to the user of the program, for its temporary files.</param>
+    public GuestFish(TransferContext context, string directory)
+    {
+        List<string> identity = [];
+        if (Environment.IsPrivilegedProcess)
+        {
+            ChildProgram.Run(context, "chown", "--recursive", "--no-dereference", $"{User}:{Group}", directory);
+            bool hasKvmGroup = File.ReadLines("/etc/group").Any(line => line.StartsWith("kvm:", StringComparison.Ordinal));
+            identity = [$"--reuid={User}", $"--regid={Group}", hasKvmGroup ? "--groups=kvm" : "--clear-groups"];
+        }
+
+        var start = new ProcessStartInfo("setpriv", [.. identity, "--no-new-privs", "setsid", "sh", "-c", $"exec {Program} 2>&1"])
+        {
+            UseShellExecute = false,
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+            WorkingDirectory = directory,
+        };
+        start.Environment["LIBGUESTFS_BACKEND"] = "direct";
+        start.Environment["LIBGUESTFS_CACHEDIR"] = "/var/tmp";
+        foreach (string variable in (string[])["HOME", "TMPDIR", "XDG_RUNTIME_DIR"])
+        {
+            start.Environment[variable] = directory;
+        }
+
+        (_process, _token) = (ProgramPath.Start(start), context.Token);
+        _cancellation = _token.Register(() => _process.Kill(entireProcessTree: true));
+    }
+
+    /// <exception cref="ProblemException">libguestfs is not installed.</exception>
+    public static void CheckInstalled() => _ = ProgramPath.Find(Program) ?? throw new ProblemException(new Problem(
+        ErrorCode.FailedPrecondition,
+        $"host {Environment.MachineName} reads files in backups with libguestfs, which is not installed",
+        ["kctl restore disk --read-only needs no package: it lets a VM read the disk"],
+        Remedy.Run("apt-get install guestfish libguestfs-xfs")));
+
+    /// <summary>Runs a command, and returns its lines.</summary>
+    /// <param name="command">Its arguments come from <see cref="GuestPath.Quoted(string)"/>.</param>
+    /// <exception cref="GuestFishException">The command has failed.</exception>
+    public string[] Run(string command)
+    {
+        string[] lines = [.. Lines(command)];
+        string? error = Array.Find(lines, line => line.StartsWith(ErrorMark, StringComparison.Ordinal));
+        return error is null ? lines : throw new GuestFishException(error[ErrorMark.Length..]);
+    }
+
+    /// <summary>Runs a command whose last argument is a file that it writes, and passes the content of that file on.</summary>
+    /// <inheritdoc cref="Run" path="/exception"/>
+    public void Read(string command, Action<Stream> read)
+    {
+        // In Base64, no content can look like a message or like the end.
+        using IEnumerator<string> lines = Lines($"{command} - | base64 --wrap=65536").GetEnumerator();
+        try
+        {
+            using var content = new PieceStream(() => lines.MoveNext() ? Decoded(lines.Current) : null);
+            read(content);
+            content.CopyTo(Stream.Null);
+        }
+        finally
+        {
+            // The next command must not get the rest of this one.
+            while (lines.MoveNext())
+            {
+                _token.ThrowIfCancellationRequested();
+            }
+        }
+    }
+
+    public void Dispose()
+    {
+        _cancellation.Dispose();
+        _process.StandardInput.BaseStream.Dispose();
+        if (!_process.WaitForExit(EndLimit))
+        {
+            _process.Kill(entireProcessTree: true);
+        }
+
+        _process.Dispose();
+    }
+
+    private static byte[] Decoded(string line)
+    {
+        // A message can begin in the middle of a line of data.
+        int message = line.IndexOf(ErrorMark, StringComparison.Ordinal);
+        return !line.Contains(':', StringComparison.Ordinal) && Base64.IsValid(line)
+            ? Convert.FromBase64String(line)
+            : throw new GuestFishException(message < 0 ? line[Math.Max(0, line.Length - 200)..] : line[(message + ErrorMark.Length)..]);
+    }
+
+    private IEnumerable<string> Lines(string command)
+    {
+        try
+        {
+            // With the dash, guestfish goes on after an error.
+            _process.StandardInput.Write($"-{command}\necho {_end}\n");
+        }
+        catch (IOException)
+        {
+            // The output says why the program has ended.
+        }
+
+        string last = "";
+        for (string? line = _process.StandardOutput.ReadLine(); line != _end; line = _process.StandardOutput.ReadLine())
+        {
+            _token.ThrowIfCancellationRequested();
+            yield return last = line ?? throw new GuestFishException($"{Program} has ended: {last[Math.Max(0, last.Length - 200)..]}");
+        }
+    }
+}

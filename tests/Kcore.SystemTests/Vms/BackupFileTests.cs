@@ -1,0 +1,113 @@
+using System.Security.Cryptography;
+using Kcore.Contracts;
+using Kcore.SystemTests.Ui;
+using Kcore.TestKit;
+using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
+using Xunit.Abstractions;
+
+namespace Kcore.SystemTests.Vms;
+
+/// <summary>Single files from a backup with ext4, XFS on LVM and NTFS. Each start of libguestfs takes half a minute without KVM.</summary>
+public sealed class BackupFileTests(ITestOutputHelper output)
+{
+    private const string Odd = "<img src=x> \"$(id)\"\n|x";
+
+    private static readonly TimeSpan Slow = TimeSpan.FromMinutes(10);
+
+    [Trait("Category", "slow")]
+    [SkippableFact]
+    public Task Files_return_by_kctl_and_in_a_browser_and_a_prune_waits_for_them() => ProtectedCluster.RunAsync(output, async cluster =>
+    {
+        Skip.IfNot(File.Exists("/usr/bin/guestfish"), "needs libguestfs (./dev setup slow installs it)");
+        Chromium.Require();
+        (LanNode node, LanNode other, string root) = (cluster.A, cluster.B, cluster.Lan.Directory);
+        string share = Directory.CreateDirectory($"{root}/share").FullName, fetched = Directory.CreateDirectory($"{root}/fetched").FullName;
+        byte[] large = RandomNumberGenerator.GetBytes(24 << 20);
+        await CreateVmAsync(cluster, large);
+        await RunAsync(node, "create", "schedule", "nightly", "--to", share, "--new", "--node", node.Name);
+        await RunAsync(node, "backup", "vm", "db", "--schedule", "nightly", "--wait");
+
+        // Another node forwards these requests, and all of them use one VM of libguestfs.
+        string[] scheduled = ["--schedule", "nightly"];
+        KctlResult listed = await RunAsync(other, ["backup", "files", "db", "/etc", "-o", "json", .. scheduled]);
+        GuestFileList etc = listed.Read(ApiJson.Default.GuestFileList);
+        Assert.Equal([Odd, "app.conf"], etc.Files.Select(file => file.Name));
+        Assert.Equal(["ext4", "ntfs", "xfs"], etc.FileSystems.Select(f => f.Type).Order(StringComparer.Ordinal));
+        await RunAsync(other, ["restore", "file", "db", "/etc", "--to", fetched, .. scheduled]);
+        await RunAsync(other, ["restore", "file", "db", @"C:\notes.txt", "--filesystem", "/dev/sdc1", "--to", fetched, .. scheduled]);
+        string[] names = ["etc/app.conf", $"etc/{Odd}", "notes.txt"];
+        Assert.Equal(["on ext4", "odd", "on NTFS"], names.Select(name => File.ReadAllText($"{fetched}/{name}")));
+        KctlResult missing = await other.KctlAsync(["backup", "files", "db", "/nowhere", .. scheduled]);
+        Assert.Contains("has no /nowhere", missing.Stderr, StringComparison.Ordinal);
+
+        await using (Browser page = await Browser.OpenAsync(other.Socket, root))
+        {
+            page.Driver.ExecuteCdpCommand("Browser.setDownloadBehavior", new() { ["behavior"] = "allow", ["downloadPath"] = fetched });
+            await page.GoAsync("vms/db/backups");
+            await page.PressAsync("Files", "Open etc");
+            await page.SeesAsync("<img src=x>", "dialog");
+            Assert.Empty(await new Appearance(1280, IsDark: false).FaultsAsync(page, "backup-files"));
+            await page.PressAsync("Download app.conf");
+            await Until.SeenAsync("the download", () => Task.FromResult(File.Exists($"{fetched}/app.conf") ? null : "no file"));
+            Assert.Equal("on ext4", await File.ReadAllTextAsync($"{fetched}/app.conf"));
+            page.AssertNoErrors();
+        }
+
+        // The end of the daemon ends its visit, so only the next command holds the backup.
+        string first = Path.GetFileNameWithoutExtension(Directory.GetFiles($"{share}/db", "*.qcow2").Single());
+        await RunAsync(node, "backup", "vm", "db", "--to", share);
+        await ProtectedCluster.RestartAsync(node);
+        await Until.SeenAsync("the visit has ended", () => Task.FromResult(Locks(share).FirstOrDefault()));
+        Task<KctlResult> download = RunAsync(
+            node, "restore", "file", "db", "/large", "--from", share, "--backup", first, "--filesystem", "/dev/data/files",
+            "--to", fetched);
+        await Until.SeenAsync("the download has begun", () => Task.FromResult(Locks(share).Length > 0 ? null : "no lock"));
+        KctlResult prune = await RunAsync(node, "backup", "delete", "db", "--backup", first, "--from", share);
+
+        Assert.Equal(large, await File.ReadAllBytesAsync($"{fetched}/large"));
+        Assert.Contains("waiting", prune.Stderr, StringComparison.Ordinal);
+        Assert.Empty(Directory.GetFiles($"{share}/db", $"{first}.*"));
+        await download;
+    });
+
+    private static string[] Locks(string share) => Directory.GetFiles($"{share}/db", "*.kcore-lock");
+
+    private static async Task<KctlResult> RunAsync(LanNode node, params string[] words) => (await node.KctlAsync(words, Slow)).OrThrow();
+
+    private static async Task CreateVmAsync(ProtectedCluster cluster, byte[] large)
+    {
+        await RunAsync(
+            cluster.A, "create", "vm", "db", "--network", ProtectedCluster.Network, "--image", cluster.Image, "--memory", "160M", "--disk",
+            "64M", "--firmware", "bios", "--stopped");
+        await RunAsync(cluster.A, "attach", "disk", "db", "--name", "lvm", "--size", "512M");
+        await RunAsync(cluster.A, "attach", "disk", "db", "--name", "ntfs", "--size", "64M");
+        string source = Path.Combine(cluster.Lan.Directory, "large"), script = Path.Combine(cluster.Lan.Directory, "script");
+        await File.WriteAllBytesAsync(source, large);
+        IEnumerable<string> drives = (await cluster.A.VmAsync("db")).Disks.Select(disk => $"add-drive {disk.Path} format:raw");
+        await File.WriteAllTextAsync(script, $"""
+            {string.Join('\n', drives)}
+            run
+            part-disk /dev/sda mbr
+            mkfs ext4 /dev/sda1
+            mount /dev/sda1 /
+            mkdir /etc
+            write /etc/app.conf "on ext4"
+            write "/etc/{Odd.Replace("\"", "\\\"", StringComparison.Ordinal).Replace("\n", "\\n", StringComparison.Ordinal)}" odd
+            umount /
+            pvcreate /dev/sdb
+            vgcreate data /dev/sdb
+            lvcreate files data 400
+            mkfs xfs /dev/data/files
+            mount /dev/data/files /
+            upload {source} /large
+            umount /
+            part-disk /dev/sdc mbr
+            mkfs ntfs /dev/sdc1
+            mount /dev/sdc1 /
+            write /notes.txt "on NTFS"
+            umount /
+            """);
+        (await Command.RunAsync("guestfish", ["--file", script], limit: Slow)).OrThrow();
+    }
+}
