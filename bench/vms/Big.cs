@@ -56,7 +56,7 @@ internal sealed class Big(VmLab lab, int gibibytes)
     private static async Task KctlAsync(LanNode node, params string[] words) => (await node.KctlAsync(words, _limit)).OrThrow();
 
     /// <summary>Reads past the page cache, uses several processors (-W) and flushes the result, as Kcore does.</summary>
-    private static async Task ConvertAsync(params string[] words)
+    public static async Task ConvertAsync(params string[] words)
     {
         (await Command.RunAsync("qemu-img", ["convert", "-U", "-W", "-T", "none", .. words], limit: _limit)).OrThrow();
         (await Command.RunAsync("sync", [words[^1]], limit: _limit)).OrThrow();

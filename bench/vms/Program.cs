@@ -7,6 +7,7 @@ using Kcore.TestKit;
 // 'install' installs Debian from an ISO file on the screen of a VM.
 // 'storm' mixes all commands with faults and power cuts, and checks that no flushed write is lost. 'big' measures copies of disks with much data.
 // 'everyday' repeats ordinary work, and fails if the memory, descriptors, threads, processes or files of a node keep growing.
+// 'storage' measures snapshots and clones on XFS, and the move of a disk to another storage.
 if (args is ["faults"])
 {
     return await Faults.RunAsync() == 0 ? 0 : 1;
@@ -21,15 +22,16 @@ if (args is ["install"])
 var options = ProgramArguments.Read(args, "Measures and checks VMs. 'faults' and 'install' take no other arguments.", line => (
     Parts: line.Parts(
         "create, traffic, moves, backups and memory (default); or one of protect, writes, storm, everyday, import and upload; "
+            + "or storage with any of snapshot and moves; "
             + "or big with any of backups, snapshot, moves, protection, restart, offsite, memory and empty",
         "create", "traffic", "moves", "backups", "memory", "protect", "writes", "storm", "everyday", "import", "upload",
-        "big", "snapshot", "protection", "restart", "offsite", "empty"),
+        "storage", "big", "snapshot", "protection", "restart", "offsite", "empty"),
     Rounds: line.Number("--rounds", args.Contains("writes") ? 3 : 10, "create, traffic, moves, writes: rounds"),
     Vms: line.Number("--vms", 20, "memory: number of VMs"),
     Backups: line.Number("--backups", 50, "backups: their number"),
     Minutes: line.Number("--minutes", 60, "storm, everyday: the duration"),
     Seed: line.Number("--seed", 1, "storm, everyday: the seed"),
-    Gibibytes: line.Number("--gibibytes", 4, "big, import, upload: size of the data"),
+    Gibibytes: line.Number("--gibibytes", 4, "big, storage, import, upload: size of the data"),
     Seconds: line.Number("--seconds", 3, "writes: duration of each measurement"),
     Lans: line.Number("--lans", 1, "protect: clusters that share the power cuts"),
     Cuts: line.Number("--cuts", 50, "protect: power cuts of the VM's host, or 0", least: 0),
@@ -67,6 +69,12 @@ if (words.Contains("import"))
 if (words.Contains("upload"))
 {
     await FileUpload.RunAsync(options.Gibibytes);
+    return 0;
+}
+
+if (words.Remove("storage"))
+{
+    await Storage.RunAsync(words, options.Gibibytes);
     return 0;
 }
 
