@@ -151,6 +151,9 @@ public sealed record RestoreBackupRequest
     /// <summary>Null means the node that has the backups.</summary>
     public string? TargetNode { get; init; }
 
+    /// <summary>As <see cref="CreateVmRequest.StorageName"/>. Null means the one that the VM had, if the node has it.</summary>
+    public string? StorageName { get; init; }
+
     /// <summary>The only network of the VM. Null means those that it had.</summary>
     public string? Network { get; init; }
 

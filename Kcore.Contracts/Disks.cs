@@ -40,7 +40,8 @@ public sealed record MoveDiskRequest(string StorageName);
 /// <param name="Source">A VM, or one of its snapshots as VM/SNAPSHOT.</param>
 /// <param name="Disks">All data disks of the source, with their storages and their least sizes.</param>
 /// <param name="BootBytes">The least size of the boot disk.</param>
-public sealed record CloneDisksRequest(string Source, ImmutableArray<VmDiskRequest> Disks, long? BootBytes = null);
+/// <param name="StorageName">As <see cref="CreateVmRequest.StorageName"/>.</param>
+public sealed record CloneDisksRequest(string Source, ImmutableArray<VmDiskRequest> Disks, long? BootBytes = null, string? StorageName = null);
 
 /// <summary>Request of <c>kctl set disk</c>.</summary>
 public sealed record SetDiskRequest

@@ -51,6 +51,9 @@ public sealed record ImportVmRequest
     /// <summary>By default, the node of the upload gets the VM.</summary>
     public string? TargetNode { get; init; }
 
+    /// <inheritdoc cref="CreateVmRequest.StorageName"/>
+    public string? StorageName { get; init; }
+
     /// <summary>The new networks by the old ones, or by the keys of NICs. The empty key stands for all others. <c>none</c> leaves a NIC out.</summary>
     public ImmutableSortedDictionary<string, string>? Networks { get; init; }
 

@@ -42,6 +42,8 @@ public sealed record VmField(string Member, string Flag, string Placeholder, VmF
         new("storageSizeBytes", "--disk", "SIZE", Bytes, Size,
             "40G; a bare number is GiB (default: 10G or the size of the image, whichever is larger)")
         { BareUnit = ByteSize.GiB, ChangeHelp = "40G, at once; a bare number is GiB. A disk can only grow" },
+        new("storageName", "--storage", "NAME", Word, Size, "a storage of kctl get storage for the boot disk and for new data disks")
+        { Label = "Storage", ChangeHelp = null },
         new("description", "--description", "TEXT", RemovableText, Notes, "one line that says what the VM is for. '' removes it"),
         new("restart", "--restart", "WHEN", Word, Power, "on-failure (default): start the VM again after a crash of the hypervisor; "
             + "always: also after its guest has shut itself down; never: do not start it again"),

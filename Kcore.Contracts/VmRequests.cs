@@ -33,6 +33,11 @@ public sealed record CreateVmRequest
     [JsonConverter(typeof(ByteSizeConverter))]
     public long? StorageSizeBytes { get; init; }
 
+    /// <summary>
+    /// The storage of the VM itself, with its boot disk, and of data disks that name none. Null or <c>default</c> is the usual directory.
+    /// </summary>
+    public string? StorageName { get; init; }
+
     /// <summary>At most 8 NICs. Several can be on one network. Null means one NIC on the network <c>default</c>.</summary>
     public ImmutableArray<VmNicRequest>? Nics { get; init; }
 
@@ -307,6 +312,12 @@ public sealed record MoveVmRequest
 {
     /// <summary>Name or id of the target node. Null chooses the node with the most free capacity that can take the VM.</summary>
     public string? To { get; init; }
+
+    /// <summary>
+    /// The storage of the VM on the target node, and of the data disks that are in its present one. Without <see cref="To"/>, the VM stays on
+    /// its node, and must be stopped.
+    /// </summary>
+    public string? StorageName { get; init; }
 
     /// <summary>If true, shuts the VM down before the move. If it ran, it starts on the target node.</summary>
     public bool? Offline { get; init; }

@@ -16,6 +16,11 @@ internal static class CloneVm
         var stopped = new Option<bool>("--stopped") { Description = "do not start the clone" };
         var cpus = new Option<int?>("--cpus") { Description = "vCPUs (default: as the original)", HelpName = "COUNT" };
         var memory = new Option<string?>("--memory") { Description = "4G or 4096M; a bare number is MiB (default: as the original)", HelpName = "SIZE" };
+        var storage = new Option<string?>("--storage")
+        {
+            Description = "a storage of kctl get storage for the clone (default: as the original)",
+            HelpName = "NAME",
+        };
         var networks = new Option<string[]>("--network")
         {
             Description = "use this network instead of those of the original; repeatable, once for each NIC",
@@ -33,7 +38,7 @@ internal static class CloneVm
             "kctl clone vm web-01 web-02",
             "kctl clone vm web-01/before-upgrade --as test-01 --network lab --stopped")
         {
-            source, name, other, target, stopped, cpus, memory, networks, ips,
+            source, name, other, target, stopped, cpus, memory, storage, networks, ips,
         };
         return command.Does(open, (parsed, session) =>
         {
@@ -47,6 +52,7 @@ internal static class CloneVm
                     Remedy.Run($"kctl clone vm {CommandText.Quoted(original)} {CommandText.Quoted(suggested)}")),
                 Cpu = parsed.GetValue(cpus),
                 MemoryBytes = Sizes.Parse(memory.Name, parsed.GetValue(memory), ByteSize.MiB),
+                StorageName = GivenText.Of(parsed.GetValue(storage)),
                 Nics = NicFlags.Read(session, original, parsed.GetValue(networks) ?? [], parsed.GetValue(ips) ?? [], macs: []),
                 DesiredState = parsed.GetValue(stopped) ? "stopped" : null,
             };

@@ -44,6 +44,7 @@ internal static class ImportVm
         };
         var bootDisk = new Option<string?>("--boot-disk") { Description = "the disk with the system, by its old name, such as scsi1", HelpName = "NAME" };
         var cpuType = (Option<string?>)VmFlags.OptionOf(VmField.Find("cpuType")!);
+        var storage = (Option<string?>)VmFlags.OptionOf(VmField.Find("storageName")!);
         var target = new Option<string?>("--target-node") { Description = "the node that gets the VM (default: this one)", HelpName = "NODE" };
         var dryRun = new Option<bool>("--dry-run") { Description = "only make the checks, and list what is kept, changed and lost" };
         var limit = new RateOption();
@@ -54,7 +55,7 @@ internal static class ImportVm
             "kctl import vm db.xml --network br0=office --file vda=/srv/db.qcow2",
             "kctl import vm erp.ova --network office --dry-run")
         {
-            file, name, networks, addresses, macs, files, devices, bootDisk, cpuType, target, dryRun, limit,
+            file, name, networks, addresses, macs, files, devices, bootDisk, cpuType, storage, target, dryRun, limit,
         };
         return command.Does(open, (parsed, session) =>
         {
@@ -70,6 +71,7 @@ internal static class ImportVm
                 Devices = ImportChoices.Pairs(devices.Name, parsed.GetValue(devices)),
                 BootDisk = parsed.GetValue(bootDisk),
                 CpuType = parsed.GetValue(cpuType),
+                StorageName = GivenText.Of(parsed.GetValue(storage)),
             };
             var job = new ImportJob(path, choices)
             {

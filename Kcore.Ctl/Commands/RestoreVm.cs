@@ -29,6 +29,11 @@ internal static class RestoreVm
             Description = "the node that gets the VM (default: this one; --all spreads the VMs over all nodes)",
             HelpName = "NODE",
         };
+        var storage = new Option<string?>("--storage")
+        {
+            Description = "a storage of kctl get storage for the VM (default: the one that it had)",
+            HelpName = "NAME",
+        };
         var networks = new Option<string[]>("--network")
         {
             Description = "use this network instead of those in the backup; repeatable, once for each NIC",
@@ -51,7 +56,8 @@ internal static class RestoreVm
             "kctl restore vm web-01 --from /mnt/backup --as test-01 --network lab",
             "kctl restore vm --all --from sftp:backup@far.example:/srv/kcore --password-file /root/restic-password")
         {
-            names, all, from, schedule, passwordFile, backup, other, stopped, target, networks, replace, force, otherMachine, ownerIsOff, limit,
+            names, all, from, schedule, passwordFile, backup, other, stopped, target, storage, networks, replace, force, otherMachine,
+            ownerIsOff, limit,
         };
         return command.Does(open, (parsed, session) =>
         {
@@ -64,6 +70,7 @@ internal static class RestoreVm
                     Backup = GivenText.Of(parsed.GetValue(backup)),
                     Stopped = parsed.GetValue(stopped) ? true : null,
                     TargetNode = GivenText.Of(parsed.GetValue(target)),
+                    StorageName = GivenText.Of(parsed.GetValue(storage)),
                     Limit = ScheduleRestore.TextOf(limit.Read(parsed)),
                     Replace = parsed.GetValue(replace) ? true : null,
                     Force = parsed.GetValue(force) ? true : null,
@@ -83,6 +90,7 @@ internal static class RestoreVm
                 Backup = GivenText.Of(parsed.GetValue(backup)),
                 IsStopped = parsed.GetValue(stopped),
                 TargetNode = GivenText.Of(parsed.GetValue(target)),
+                Storage = GivenText.Of(parsed.GetValue(storage)),
                 Networks = [.. (parsed.GetValue(networks) ?? []).Select(network => network.Trim())],
                 Limit = limit.Read(parsed),
                 Replaces = parsed.GetValue(replace),

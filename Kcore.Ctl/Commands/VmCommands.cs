@@ -168,6 +168,11 @@ internal static class VmCommands
             Description = "the target node (default: the one with the replica, or a suitable one with the most free capacity)",
             HelpName = "NODE",
         };
+        var storage = new Option<string?>("--storage")
+        {
+            Description = "its storage on the target node. Without --to, a stopped VM moves to this storage of its own node",
+            HelpName = "NAME",
+        };
         var offline = new Option<bool>("--offline") { Description = "shut the VM down first, and start it on the target node" };
         var dryRun = new Option<bool>("--dry-run") { Description = "only check whether the VM can move, and name the node that would get it" };
         var limits = new MoveLimitFlags();
@@ -176,14 +181,20 @@ internal static class VmCommands
             "Move a VM to another node. A running VM moves by live migration, and keeps its addresses and connections. kctl migrate vm does the same.",
             "kctl move vm web-01",
             "kctl move vm web-01 --to node-b",
+            "kctl move vm web-01 --storage fast",
             "kctl move vm web-01 --offline")
         {
-            name, to, offline, dryRun, limits.Bandwidth, limits.Timeout,
+            name, to, storage, offline, dryRun, limits.Bandwidth, limits.Timeout,
         };
         return command.Does(open, (parsed, session) =>
         {
             string vm = parsed.Required(name);
-            MoveVmRequest request = limits.Read(parsed) with { To = parsed.GetValue(to), Offline = parsed.GetValue(offline) ? true : null };
+            MoveVmRequest request = limits.Read(parsed) with
+            {
+                To = parsed.GetValue(to),
+                StorageName = GivenText.Of(parsed.GetValue(storage)),
+                Offline = parsed.GetValue(offline) ? true : null,
+            };
             if (!parsed.GetValue(dryRun))
             {
                 VmReceipts.Print(session, Move(session, vm, request));

@@ -114,6 +114,7 @@ internal static class VmRoom
             .AddSingleton<VmRename>()
             .AddSingleton<DiskService>()
             .AddSingleton<DiskMoves>()
+            .AddSingleton<VmRelocation>()
             .AddSingleton<VmNicService>()
             .AddSingleton(new KernelFiles(""))
             .AddSingleton(p => new HostDevices(p.GetRequiredService<KernelFiles>(), p.GetRequiredService<VmRunner>().Restarts))

@@ -24,13 +24,16 @@ internal sealed class DiskMoves(
     {
         using RunningJob job = await jobs.BeginAsync(locals.FindReady(name).Name, Job.MoveDisk, token);
         VmRecord vm = locals.FindReady(name);
+        string? storage = directories.StorageNamed(request.StorageName);
         if (disk == VmDisk.Boot)
         {
-            throw Errors.Invalid($"VM '{name}' boots from its disk '{disk}', and only data disks can move", Remedy.ListDisksOf(name));
+            throw Errors.Invalid(
+                $"VM '{name}' boots from its disk '{disk}', which moves only with the VM itself",
+                Remedy.Run($"kctl move vm {name} --storage {storage ?? StorageUsage.Default}"));
         }
 
         Disk from = _store.Of(name, DiskService.Find(vm, disk));
-        Disk to = _store.Of(name, from.Spec with { Storage = StorageOf(request), MissingStorage = null });
+        Disk to = _store.Of(name, from.Spec with { Storage = storage, MissingStorage = null });
         if (to.Path != from.Path)
         {
             await RunAsync(new Move(vm, locals.Of(vm), from, to), report, token);
@@ -41,12 +44,6 @@ internal sealed class DiskMoves(
     }
 
     private static string NameOf(Disk disk) => disk.Spec.Storage ?? StorageUsage.Default;
-
-    private string? StorageOf(MoveDiskRequest request)
-    {
-        string name = request.StorageName.Trim().ToLowerInvariant();
-        return name == StorageUsage.Default && !directories.Storages.ContainsKey(name) ? null : name;
-    }
 
     private async Task RunAsync(Move move, Action<TransferProgress> report, CancellationToken token)
     {
@@ -112,7 +109,7 @@ internal sealed class DiskMoves(
 
         async Task CheckUnwrittenAsync()
         {
-            VmRun run = await runner.LookAsync(move.Vm, directories.Of(move.Vm.Name), token);
+            VmRun run = await runner.LookAsync(move.Vm, directories.Of(move.Vm), token);
             if (run is not { Process: null, IsStarting: false } || DiskStamp.Of(MovingDisks.PathOf(move.From)) != stamp)
             {
                 throw new IOException("the VM was started meanwhile");

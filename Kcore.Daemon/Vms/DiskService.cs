@@ -39,13 +39,13 @@ internal sealed class DiskService(
         long length = kept is null ? 0 : Host.Files.LengthOf(kept.Path);
         long? asked = VmRequest.CheckDisk(request.SizeBytes, next: Remedy.Run("kctl attach disk --help"));
         long bytes = VmDisk.SizeFor(asked, length) ?? length;
-        string? storage = string.IsNullOrWhiteSpace(request.StorageName) ? kept?.Storage : request.StorageName.Trim().ToLowerInvariant();
+        string? storage = directories.StorageNamed(request.StorageName, kept is null ? vm.Storage : kept.Storage);
         if (bytes == 0)
         {
             throw Errors.Invalid("a new disk needs a size", Remedy.Run("kctl attach disk --help"));
         }
 
-        if (request.BackupFile is not null && (kept is not null || storage is not null))
+        if (request.BackupFile is not null && (kept is not null || storage != vm.Storage))
         {
             throw Errors.Invalid("a disk that is read in a backup has neither a storage nor a detached disk");
         }
@@ -272,15 +272,19 @@ internal sealed class DiskService(
     /// <param name="bytes">The data on each disk. The VM boots from the first one.</param>
     /// <exception cref="RefusedException">ResourceExhausted, or NotFound: this node does not have the storage of a disk.</exception>
     public void CheckSpace(VmRequest request, IEnumerable<long> bytes) => DiskSpace.Check(
-        request.Disks.Select(d => d.Storage).Prepend(null).Zip(bytes, (storage, data) => (_files.RootOf(storage), data)), $"the disks of VM '{request.Name}'", isForGuests: false);
+        request.WithStoragesOf(directories).AllDisks.Zip(bytes, (disk, data) => (_files.RootOf(disk.Storage), data)),
+        $"the disks of VM '{request.Name}'",
+        isForGuests: false);
 
     /// <summary>A manifest moves no disk, because that can take hours.</summary>
     private IEnumerable<string> Misplaced(VmRecord vm, VmRequest request) =>
-        from wanted in request.Disks
-        where wanted.Storage is not null && _files.HasStorageOf(wanted)
-        where vm.Disks.Any(d => d.Name == wanted.Name && d.Storage != wanted.Storage)
-        select $"disk '{wanted.Name}' is not in storage '{wanted.Storage}'; "
-            + $"to move it: kctl move disk {vm.Name} {wanted.Name} --storage {wanted.Storage}";
+        from wanted in request.AllDisks
+        let storage = directories.StorageNamed(wanted.Storage)
+        where !string.IsNullOrWhiteSpace(wanted.Storage) && _files.Storages.Contains(storage)
+        where vm.AllDisks.Any(d => d.Name == wanted.Name && d.Storage != storage)
+        let move = wanted.IsBoot ? $"kctl move vm {vm.Name}" : $"kctl move disk {vm.Name} {wanted.Name}"
+        let name = storage ?? StorageUsage.Default
+        select $"disk '{wanted.Name}' is not in storage '{name}'; to move it: {move} --storage {name}";
 
     /// <inheritdoc cref="GrowAsync" path="/returns"/>
     private async Task<string?> ResizeAsync(VmRecord vm, VmDisk disk, long bytes, CancellationToken token)

@@ -23,7 +23,7 @@ internal sealed class LostVms(VmTable table, VmDirectories directories) : IFindi
                 return
                 [
                     .. from directory in Host.Files.DirectoriesIn(directories.OfVms)
-                       let files = directories.Of(Path.GetFileName(directory))
+                       let files = directories.In(storage: null, Path.GetFileName(directory))
 
                        // A disk that is alone in its directory was kept by a user of an older version.
                        where known.Find(files.Name.Split('.')[0]) is null && Host.Files.Exists(files.Disk)

@@ -237,7 +237,7 @@ internal sealed class VmChanges(
         {
             // No start can begin during the edit.
             CheckStopped(present, difference);
-            if (difference.Changed.Contains(HardwareChanges.NewTpm) && TpmReset.Run(directories, vm.Name) is { } kept)
+            if (difference.Changed.Contains(HardwareChanges.NewTpm) && TpmReset.Run(directories.Of(vm)) is { } kept)
             {
                 warning = $"the old state of the TPM is kept in {kept} on node {self.Name}";
             }
@@ -285,7 +285,7 @@ internal sealed class VmChanges(
         var fetched = ImmutableArray.CreateBuilder<VmImage>(isos.Length);
         foreach (VmImage iso in isos)
         {
-            fetched.Add(drives.Find(vm, iso) ?? (await drives.FetchAsync(vm.Name, [iso], progress: null, token))[0]);
+            fetched.Add(drives.Find(vm, iso) ?? (await drives.FetchAsync(vm, [iso], progress: null, token))[0]);
         }
 
         return fetched.ToImmutable();
@@ -310,7 +310,7 @@ internal sealed class VmChanges(
     private async Task<IDisposable?> ReserveForResizeAsync(VmRecord vm, VmComparison difference, CancellationToken token) =>
         difference.Changed.Contains("storageSizeBytes") ? await jobs.BeginAsync(locals.CheckReady(vm).Name, Job.Resize, token) : null;
 
-    private ImmutableArray<string> UncopiedSnapshots(VmRecord vm) => SnapshotFiles.Of(directories.Of(vm.Name)).Length == 0
+    private ImmutableArray<string> UncopiedSnapshots(VmRecord vm) => SnapshotFiles.Of(directories.Of(vm)).Length == 0
         ? []
         : [$"snapshots are not replicated: after a failover, they stay on node {self.Name}, and a rollback needs VM '{vm.Name}' there"];
 }

@@ -17,14 +17,14 @@ namespace Kcore.Daemon.Vms;
 ///                        │          │
 ///                        └──────────┴──► Deleting
 ///
-/// from another node ──► Arriving ──► Ready ◄──► RollingBack, Renaming
+/// from another node ──► Arriving ──► Ready ◄──► RollingBack, Renaming, Relocating
 ///
 /// copy of a protected VM ──► Standby ◄──► Ready
 /// </code>
 /// </summary>
 internal sealed class VmLoop(
     VmTable table, VmBuilder builder, Func<LocalVm, VmSupervision> supervise, VmDeparture departure, VmArrivals arrivals, VmRollback rollback,
-    VmRename rename, VmStandby standby, VmOwnership ownership, LocalVms locals,
+    VmRename rename, VmRelocation relocation, VmStandby standby, VmOwnership ownership, LocalVms locals,
     VmJobs jobs, ProtectedVms protectedVms, TimeProvider time, ILogger logger)
     : Upkeep<LocalVm>("the virtual machines", time, logger)
 {
@@ -75,6 +75,9 @@ internal sealed class VmLoop(
 
             // Gives NICs, directories and record the new name. Another step of this loop continues with that record.
             VmPhase.Renaming => rename.TurnAsync(record, step, token),
+
+            // Removes the files in the storage that does not have the VM, after a command has copied them or was interrupted.
+            VmPhase.Relocating => relocation.TurnAsync(record, step, token),
 
             // Receives the disk. The other node decides when the VM belongs to this one.
             VmPhase.Arriving => arrivals.TurnAsync(record, token),

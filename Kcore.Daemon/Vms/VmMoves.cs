@@ -124,9 +124,16 @@ internal sealed class VmMoves(
 
         VmPlacement.Check(vm, self.Id, to, now);
         departure.CheckDisks(vm);
+        string? storage = string.IsNullOrWhiteSpace(request.StorageName) ? null : request.StorageName;
+        if (storage is not null)
+        {
+            now.Require(Feature.DiskMoves, on: to);
+        }
+
         return new VmMove(Uid.NewRandom(), to, MoveStage.Copying)
         {
             IsLive = isLive,
+            Storage = storage,
             DrainedFrom = request.Draining == true ? VmPlacement.Origin(vm, self.Id, now) : null,
             Limits = MoveLimits.Of(request with { BytesPerSecond = request.BytesPerSecond ?? limit.BytesPerSecond }),
         };
@@ -135,7 +142,8 @@ internal sealed class VmMoves(
     private UInt128 Begin(VmRecord vm, VmMove move)
     {
         VmRecord leaving = locals.BeginPhase(vm, v =>
-            v.IsWanted == vm.IsWanted && v.Disks == vm.Disks && v.Isos.SequenceEqual(vm.Isos) && v.Nics.SequenceEqual(vm.Nics)
+            v.IsWanted == vm.IsWanted && v.Storage == vm.Storage && v.Disks == vm.Disks
+            && v.Isos.SequenceEqual(vm.Isos) && v.Nics.SequenceEqual(vm.Nics)
                 ? v with { Phase = VmPhase.Leaving, Move = move }
                 : v);
         return leaving.Move == move ? move.Attempt : throw Errors.Precondition(

@@ -61,7 +61,7 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
             else
             {
                 VmDisk.CheckPossible(vm);
-                _store.CheckStorageFor(vm, disk.Storage, table.Current.Current);
+                _store.CheckStorageFor(vm, directories.StorageNamed(disk.Storage, vm.Storage), table.Current.Current);
             }
         }
 

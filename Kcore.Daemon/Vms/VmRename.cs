@@ -54,7 +54,7 @@ internal sealed class VmRename(
     /// <param name="vm">A VM in the phase <see cref="VmPhase.Renaming"/>.</param>
     public async Task<TimeSpan> TurnAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
-        (VmFiles files, string newName) = (directories.Of(vm.Name), vm.NewName!);
+        (VmFiles files, string newName) = (directories.Of(vm), vm.NewName!);
         if (Host.Files.Exists(files.Start))
         {
             // The file has the old paths.

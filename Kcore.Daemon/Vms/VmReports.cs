@@ -96,7 +96,7 @@ internal sealed class VmReports(
     public VmDetail Describe(VmRecord vm)
     {
         VmStatus status = locals.Of(vm).Status.Current;
-        string disk = Path.GetFullPath(directories.Of(vm.Name).Disk);
+        string disk = Path.GetFullPath(directories.Of(vm).Disk);
         VmCopyInfo? copyInfo = protection.Describe(vm);
         CatalogSnapshot now = catalog.Current.Current;
         bool marksLearnt = !now.AnyLacks(Feature.LearntAddresses);
@@ -154,7 +154,7 @@ internal sealed class VmReports(
             Copy = copyInfo,
             Groups = [.. now.View.Groups.Where(g => g.Includes(vm.Name)).Select(g => new VmGroupInfo(g.Name, g.Spec.Allow))],
             Published = [.. PortsOf(vm, now)],
-            Snapshots = [.. SnapshotFiles.Of(directories.Of(vm.Name)).Select(s => _snapshots.Describe(s, self.Name))],
+            Snapshots = [.. SnapshotFiles.Of(directories.Of(vm)).Select(s => _snapshots.Describe(s, self.Name))],
         };
     }
 
@@ -174,10 +174,13 @@ internal sealed class VmReports(
     public ImmutableArray<DiskInfo> DisksOf(VmRecord vm)
     {
         DiskReadings? guest = locals.Of(vm).Status.Current.Disks;
-        string boot = directories.Of(vm.Name).Disk;
+        string boot = directories.Of(vm).Disk;
         return
         [
-            new DiskInfo(VmDisk.Boot, vm.Name, self.Name, "Attached", vm.DiskBytes ?? 0, Host.Files.UsedBytes(boot), boot),
+            new DiskInfo(VmDisk.Boot, vm.Name, self.Name, "Attached", vm.DiskBytes ?? 0, Host.Files.UsedBytes(boot), boot)
+            {
+                StorageName = vm.Storage,
+            },
             .. vm.Disks.Select(d =>
             {
                 string? reason = guest?.Waiting.GetValueOrDefault(d.Name);

@@ -51,7 +51,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
 
         async Task<string?> ReceiveAsync(LocalVm local, CancellationToken ended)
         {
-            SnapshotFiles snapshot = SnapshotFiles.New(directories.Of(name), "restored-", time.GetUtcNow());
+            SnapshotFiles snapshot = SnapshotFiles.New(directories.Of(vm), "restored-", time.GetUtcNow());
             ImmutableArray<Disk> files = keepAs is null ? CreateSnapshot(vm, snapshot, disks) : [CreateLoose(name, disks[0])];
             DiskSpace.Check(files.Zip(disks, (file, disk) => (file.Folder, disk.DataBytes)), "the restored data", isForGuests: true);
             var transfer = new Transfer(disks.Zip(files).ToImmutableDictionary(p => p.First.Name, p => p.Second.Pending), result.Task, ended);
@@ -86,7 +86,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         Transfer transfer = Find(name, id);
         string file = transfer.Files.GetValueOrDefault(disk) ?? throw Errors.NotFound($"the transfer has no disk '{disk}'");
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token, transfer.Ended);
-        await reader.ReceiveFileAsync(directories.Of(name), file, accept, ended.Token);
+        await reader.ReceiveFileAsync(directories.Of(locals.Find(name)), file, accept, ended.Token);
     }
 
     /// <summary>Adds the state of a TPM to a transfer that is not completed yet.</summary>
@@ -184,12 +184,12 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         ImmutableArray<VmDisk> data = [];
         foreach (IncomingDisk disk in disks.Skip(1))
         {
-            var added = VmDisk.New(vm.Name, data, ObjectName.Check(disk.Name, "disk"), disk.Bytes, storage: null);
+            var added = VmDisk.New(vm.Name, data, ObjectName.Check(disk.Name, "disk"), disk.Bytes, vm.Storage);
             data = data.Add(vm.Disks.FirstOrDefault(d => d.Name == disk.Name && !d.IsLeaving) is { } present ? present with { Bytes = disk.Bytes } : added);
         }
 
         using var fresh = new NewDisks();
-        DiskSet set = _snapshots.Create(snapshot, [VmDisk.ForBoot(disks[0].Bytes), .. data], fresh);
+        DiskSet set = _snapshots.Create(snapshot, [VmDisk.ForBoot(disks[0].Bytes, vm.Storage), .. data], fresh);
         foreach ((SparseFile file, long bytes) in fresh.Files)
         {
             file.Skip(bytes);

@@ -30,7 +30,8 @@ internal sealed class VmService(
     public async Task CreateAsync(
         VmRequest request, bool dryRun, Func<VmProgress, Task> report, CancellationToken token, string? replaces = null)
     {
-        FailedDrives.Exclude(self.Id, VmDisk.StoragesOf(request.Disks), catalog.Current.Current);
+        request = request.WithStoragesOf(directories);
+        FailedDrives.Exclude(self.Id, VmDisk.StoragesOf(request.AllDisks), catalog.Current.Current);
         HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(request.Hardware?.Fixed);
         HypervisorChoice choice = HypervisorChoice.Choose(host, request.Hypervisor);
         HardwareChoice.Check(request, choice.Kind, host);
@@ -40,6 +41,7 @@ internal sealed class VmService(
         admission.Check(request);
         AdvertisedNetwork.Exclude(self.Id, catalog.Current.Current);
         disks.CheckMounted(table.Current.Current);
+        _store.CheckStorage(request.Storage, table.Current.Current);
         VmLayout? layout = choice.Kind == HypervisorKind.CloudHypervisor ? null : RestoredLayout(request);
         string? machine = request.Hardware?.Machine ?? layout?.Machine;
         VmRecord asked = request.ToRecord(Uid.NewRandom(), choice.Kind, time.GetUtcNow()) with
@@ -66,7 +68,7 @@ internal sealed class VmService(
         choice = choice with { Warnings = [.. choice.Warnings, .. WindowsRequirements.Check(asked, self.Name, host)] };
         Func<VmRecord, VmRecord> withDevices = devices.Assignment(request.Devices);
         _ = withDevices(asked);
-        await runner.CheckUnusedAsync(asked, directories.Of(asked.Name), token);
+        await runner.CheckUnusedAsync(asked, directories.Of(asked), token);
         ImmutableArray<string> kept = [];
         if (dryRun)
         {
@@ -113,7 +115,7 @@ internal sealed class VmService(
         LocalVm local = locals.Of(vm);
         bool isUnreadable = vm.Phase == VmPhase.Unreadable;
         bool runs = isUnreadable
-            ? (await runner.LookAsync(vm, directories.Of(name), token)).Process is not null
+            ? (await runner.LookAsync(vm, directories.Of(vm), token)).Process is not null
             : local.Status.Current.State is VmState.Running or VmState.Starting or VmState.Paused or VmState.Stopping;
         if (!force && runs)
         {
@@ -123,7 +125,7 @@ internal sealed class VmService(
                 "--force deletes it nevertheless");
         }
 
-        int snapshots = SnapshotFiles.Of(directories.Of(name)).Length;
+        int snapshots = SnapshotFiles.Of(directories.Of(vm)).Length;
         ImmutableArray<string> dataDisks = disks.Owns(vm) ? [.. _store.Of(name).Select(f => _store.Kept.NameFor(name, f.Name))] : [];
         VmReceipt receipt = reports.Receipt("deleted", vm, []) with
         {
@@ -180,6 +182,6 @@ internal sealed class VmService(
 
     private string? NewInstance(VmRecord vm) => DhcpIdentity.NewInstance(
         vm.Id,
-        isClone: DiskLabel.Read(directories.Of(vm.Name).Label)?.IsRestored == true,
+        isClone: DiskLabel.Read(directories.Of(vm).Label)?.IsRestored == true,
         hasOlderNodes: catalog.Current.Current.AnyLacks(Feature.DhcpIdentity));
 }

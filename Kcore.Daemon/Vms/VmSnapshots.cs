@@ -36,14 +36,15 @@ internal sealed class VmSnapshots(
     {
         IEnumerable<(string Vm, VmFiles Files)> left = LeftFolders().Select(l => (l.Vm, l.Folder.Files));
         IEnumerable<(string Vm, VmFiles Files)> own =
-            table.Current.Current.Records.Values.Where(v => v.IsHere).Select(v => (v.Name, directories.Of(v.Name)));
+            table.Current.Current.Records.Values.Where(v => v.IsHere).Select(v => (v.Name, directories.Of(v)));
         IEnumerable<SnapshotInfo?> found = left.Concat(own)
             .SelectMany(d => SnapshotFiles.Of(d.Files).Select(s => DescribeOrNull(s, d.Vm)));
         return [.. found.OfType<SnapshotInfo>()];
     }
 
     /// <summary>Whether a snapshot is in the directories of a VM.</summary>
-    public bool Has(string vm, string name) => SnapshotFiles.Of(directories.Of(vm)).Any(s => s.Name == name);
+    public bool Has(string vm, string name) =>
+        table.Current.Current.Find(vm) is { } record && SnapshotFiles.Of(directories.Of(record)).Any(s => s.Name == name);
 
     /// <summary>Gives a VM the snapshots that a failover has left on this node. Does nothing unless the VM is ready.</summary>
     /// <exception cref="RefusedException">Another command changes the snapshots.</exception>
@@ -61,14 +62,14 @@ internal sealed class VmSnapshots(
 
     /// <exception cref="RefusedException">NotFound.</exception>
     public SnapshotFiles Find(VmRecord vm, string name) =>
-        SnapshotFiles.Of(directories.Of(vm.Name)).FirstOrDefault(s => s.Name == name)
+        SnapshotFiles.Of(directories.Of(vm)).FirstOrDefault(s => s.Name == name)
         ?? throw Errors.NotFound($"VM '{vm.Name}' has no snapshot '{name}'", Remedy.ListSnapshots(vm.Name));
 
     /// <summary>Makes a snapshot. The guest goes on. If this fails or is cancelled, nothing is left.</summary>
     public async Task<SnapshotInfo> CreateAsync(string name, SnapshotRequest request, Action<TransferProgress> report, CancellationToken token)
     {
         VmRecord vm = locals.FindReady(name);
-        VmFiles files = directories.Of(name);
+        VmFiles files = directories.Of(vm);
         DateTimeOffset now = time.GetUtcNow();
         SnapshotFiles snapshot = string.IsNullOrWhiteSpace(request.Name) ? SnapshotFiles.New(files, "", now) : new SnapshotFiles(files, ObjectName.CheckNew(request.Name, "snapshot"));
         if (Host.Files.Exists(snapshot.Disk))
@@ -130,7 +131,7 @@ internal sealed class VmSnapshots(
         string name, string snapshot, bool force, Action<TransferProgress> report, CancellationToken cancelled, CancellationToken token)
     {
         VmRecord vm = locals.FindReady(name);
-        VmFiles files = directories.Of(name);
+        VmFiles files = directories.Of(vm);
         SnapshotFiles wanted = Find(vm, snapshot);
         if (!force && locals.Of(vm).Status.Current.State is not (VmState.Stopped or VmState.Failed))
         {
@@ -196,7 +197,7 @@ internal sealed class VmSnapshots(
         }
         catch (IOException e) when (DiskSpace.IsFull(e))
         {
-            throw DiskSpace.Refusal(directories.Data, $"a snapshot of VM '{vm.Name}'", null);
+            throw DiskSpace.Refusal(directories.Of(vm).Root, $"a snapshot of VM '{vm.Name}'", null);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -265,7 +266,7 @@ internal sealed class VmSnapshots(
 
         try
         {
-            _snapshots.DeleteUnfinished(directories.Of(vm.Name));
+            _snapshots.DeleteUnfinished(directories.Of(vm));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -32,7 +32,7 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
             Nics = given.Nics is { } nics
                 ? [.. nics.Select((nic, i) => InPlaceOf(known.Nics?.ElementAtOrDefault(i), nic))]
                 : [.. (known.Nics ?? []).Select(n => n with { Ip = null, MacAddress = null })],
-            Disks = known.Disks,
+            Disks = known.InStorage(given.StorageName).Disks,
             Boot = given.Boot,
             Hardware = given.Hardware ?? known.Hardware,
             SshKeys = given.SshKeys ?? known.SshKeys,
@@ -74,6 +74,7 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
 
         // The disks may be encrypted with a key in the TPM.
         disks = disks with { Tpm = VmFromDisk.Optional(() => context.Client.GetTpm(Source)), NeedsAddresses = true };
+        disks = disks with { NeedsStorage = Settings.StorageName is not null };
         disks = disks with { LocalSource = IsOnServingNode(context.Client, request) ? Source : null };
         var warnings = new ReceiptWarnings(context.Report);
         foreach (VmDeviceRequest device in original.Devices ?? [])
@@ -99,9 +100,7 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
     {
         if (request.Nics?.Any(nic => nic.Ip is not null) == true)
         {
-            // The storage of a data disk is chosen later, and may be missing on this node.
-            ImmutableArray<VmDiskRequest>? disks = request.Disks?.Select(disk => disk with { StorageName = null }).ToImmutableArray();
-            context.Client.CreateVm(request with { Disks = disks }, new DryRun { PlannedDisk = true, PlannedAddresses = true });
+            context.Client.CreateVm(request.WithoutStorages(), new DryRun { PlannedDisk = true, PlannedAddresses = true });
         }
     }
 }

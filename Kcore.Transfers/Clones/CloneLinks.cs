@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Disks;
 
 namespace Kcore.Transfers.Clones;
 
@@ -33,10 +34,7 @@ internal static class CloneLinks
         }
 
         CreateVmRequest unplugged = clone with { Nics = [.. nics.Select((nic, i) => cut.Contains(i) ? nic with { Link = "down" } : nic)] };
-
-        // The storage of a data disk is chosen later, and may be missing on this node.
-        ImmutableArray<VmDiskRequest>? disks = clone.Disks?.Select(disk => disk with { StorageName = null }).ToImmutableArray();
-        return Refusal(() => check(unplugged with { Disks = disks })) is { } refusal
+        return Refusal(() => check(unplugged.WithoutStorages())) is { } refusal
             ? (clone with { DesiredState = "stopped" }, [StaysOff(original.Name, clone.Name, refusal)])
             : (unplugged, [.. cut.Select(i => Disconnected(original.Name, clone.Name, nics[i].Network, SelectorOf(nics, i)))]);
     }

@@ -15,14 +15,15 @@ internal sealed class DiskUpload(TransferContext context, CreateVmRequest reques
     {
         VmDiskRequest? further = RemoteDisk.Further(request).FirstOrDefault(d => d.Name == name);
         long bytes = Math.Max(size, (further is null ? request.StorageSizeBytes : further.SizeBytes) ?? 0);
-        RemoteDisk.ForDisks(context).UploadDisk(_upload, bytes, further?.Name, further?.StorageName, stream => RemoteDisk.Use(context, stream, write));
+        string? storage = further is null ? request.StorageName : further.StorageName;
+        RemoteDisk.ForDisks(context).UploadDisk(_upload, bytes, further?.Name, storage, stream => RemoteDisk.Use(context, stream, write));
     }
 
     /// <summary>Lets the node copy all disks from one of its own VMs, so that they can share their blocks.</summary>
     /// <param name="source">A VM, or one of its snapshots as VM/SNAPSHOT.</param>
     public void CloneFrom(string source)
     {
-        var disks = new CloneDisksRequest(source, RemoteDisk.Further(request), request.StorageSizeBytes);
+        var disks = new CloneDisksRequest(source, RemoteDisk.Further(request), request.StorageSizeBytes, request.StorageName);
         RemoteDisk.WhenReadable(context, source, () => true, () => context.Client.CloneDisks(_upload, disks, Report));
 
         void Report(VmProgress step) => context.Report.Relay(

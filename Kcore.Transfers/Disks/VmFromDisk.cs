@@ -28,6 +28,9 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
     /// <summary>The user has named the addresses. Otherwise they are stored ones, and the VM gets others if they are taken.</summary>
     public bool NeedsAddresses { get; init; }
 
+    /// <summary>The user has named the storage of the VM. Otherwise the VM gets the usual directory if the node lacks its storage.</summary>
+    public bool NeedsStorage { get; init; }
+
     /// <summary>Asks the node whether it would create the VM.</summary>
     /// <param name="bytes">The data on each disk. Null if it is not known yet.</param>
     /// <exception cref="ProblemException">The node refuses.</exception>
@@ -116,7 +119,7 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
 
     private CreateVmRequest Checkable(CreateVmRequest request) => MakeWay is null ? request : StandIn(request);
 
-    /// <summary>Asks the node whether it would create the VM. If it lacks a storage of the original, the data disks go to its usual directory.</summary>
+    /// <summary>Asks the node whether it would create the VM. If it lacks a storage of the original, all disks go to one place.</summary>
     /// <exception cref="ProblemException">The node refuses.</exception>
     private CreateVmRequest Placed(TransferContext context, CreateVmRequest request)
     {
@@ -125,12 +128,17 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
             Check(context, Checkable(request));
             return request;
         }
-        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound && RemoteDisk.Further(request).Any(d => d.StorageName is not null))
+        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound && HasStorages(request))
         {
-            CreateVmRequest usual = request with { Disks = [.. request.Disks!.Value.Select(d => d with { StorageName = null })] };
-            Check(context, Checkable(usual));
-            context.Report.Warn($"the data disks of VM '{request.Name}' are placed in the usual directory: {failure.Problem.Message}");
-            return usual;
+            CreateVmRequest placed = request.WithoutStorages() with { StorageName = NeedsStorage ? request.StorageName : null };
+            Check(context, Checkable(placed));
+            string disks = request.StorageName == placed.StorageName ? "data disks" : "disks";
+            string place = placed.StorageName is null ? "the usual directory" : $"storage '{placed.StorageName}'";
+            context.Report.Warn($"the {disks} of VM '{request.Name}' are placed in {place}: {failure.Problem.Message}");
+            return placed;
         }
     }
+
+    private static bool HasStorages(CreateVmRequest request) =>
+        request.StorageName is not null || RemoteDisk.Further(request).Any(d => d.StorageName is not null);
 }

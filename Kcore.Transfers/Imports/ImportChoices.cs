@@ -35,6 +35,9 @@ public sealed record ImportChoices
     /// <summary>The <see cref="ForeignFile.Key"/> of the boot disk. Null follows the description.</summary>
     public string? BootDisk { get; init; }
 
+    /// <inheritdoc cref="Contracts.CreateVmRequest.StorageName"/>
+    public string? StorageName { get; init; }
+
     /// <inheritdoc cref="Contracts.CreateVmRequest.CpuType"/>
     public string? CpuType { get; init; }
 

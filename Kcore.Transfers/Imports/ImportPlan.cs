@@ -31,6 +31,7 @@ internal sealed class ImportPlan
             Name = name,
             Cpu = vm.Cpus,
             CpuType = choices.CpuType,
+            StorageName = choices.StorageName,
             MemoryBytes = Memory(),
             Os = OldWindows.FailsWithHyperV(vm) ? "other" : vm.Os,
             Firmware = Firmware(),

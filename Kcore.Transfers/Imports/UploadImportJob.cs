@@ -16,6 +16,7 @@ public sealed record UploadImportJob(string Path, ImportVmRequest Request, bool 
             Networks = ImmutableDictionary.Create<string, string>(StringComparer.OrdinalIgnoreCase)
                 .SetItems(Request.Networks ?? ImmutableSortedDictionary<string, string>.Empty),
             Addresses = Request.Addresses ?? [],
+            StorageName = Request.StorageName,
         };
         var job = new ImportJob(Path, choices) { TargetNode = Request.TargetNode, IsDryRun = IsDryRun, IsArchiveOnly = true };
         List<ImportSummary> planned = [];

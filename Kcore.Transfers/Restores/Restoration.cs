@@ -55,6 +55,7 @@ public sealed class Restoration : IDisposable
     private static void Check(RestoreJob job)
     {
         string? conflict = job.IsAll && !job.Vms.IsEmpty ? "--all cannot be combined with names of VMs"
+            : job.Replaces && job.Storage is not null ? "with --replace, the VM stays in its storage; kctl move vm --storage changes it"
             : job.AcceptsOtherMachine && !job.Replaces && !job.OwnerIsOff ? "--other-machine needs --replace or --owner-is-off"
             : job.OwnerIsOff && (job.Replaces || job.As is not null) ? "--owner-is-off restores the VM itself on another node, without --replace and --as"
             : null;

@@ -21,6 +21,9 @@ public sealed record RestoreJob(BackupOrigin Origin, ImmutableArray<string> Vms)
     /// <summary>Null means the serving node. With <see cref="IsAll"/>, and on a witness, it spreads the VMs over all nodes.</summary>
     public string? TargetNode { get; init; }
 
+    /// <inheritdoc cref="RestoreBackupRequest.StorageName"/>
+    public string? Storage { get; init; }
+
     /// <summary>The networks of the NICs, in their order. Empty keeps those of the backup.</summary>
     public ImmutableArray<string> Networks { get; init; } = [];
 
@@ -45,6 +48,7 @@ public sealed record RestoreJob(BackupOrigin Origin, ImmutableArray<string> Vms)
         "",
         .. As is null ? [] : (string[])["--as", As],
         .. TargetNode is null ? [] : (string[])["--target-node", TargetNode],
+        .. Storage is null ? [] : (string[])["--storage", Storage],
         .. Networks.SelectMany(network => (string[])["--network", network]),
         .. Limit is null ? [] : (string[])["--limit", $"{Limit / 1024}K"],
         .. Flag("--stopped", IsStopped),

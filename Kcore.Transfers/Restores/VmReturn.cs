@@ -45,7 +45,7 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
     /// <param name="lost">The name of the VM on a dead node that is given up when the disks have arrived.</param>
     public Reply<VmReceipt> Create(StoredVm stored, VmPlan? plan, string? lost)
     {
-        CreateVmRequest was = stored.Request;
+        CreateVmRequest was = stored.Request.InStorage(job.Storage);
         bool isClone = job.As is not null;
         StatusReport status = context.Client.GetStatus().Value;
         ImmutableArray<NodeSummary> nodes = context.Client.ListNodes().Value;
@@ -70,11 +70,12 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
             : null;
         bool wouldRun = !job.IsStopped && request.DesiredState != "stopped";
         request = wouldRun && obstacle is null ? request : request with { DesiredState = "stopped" };
-        (request, Problem? unprotected) = Protectable(request, wanted => Check(wanted, lost));
+        (request, Problem? unprotected) = Protectable(request, wanted => Check(wanted.WithoutStorages(), lost));
         (request, string[] precautions) = isClone
             ? CloneLinks.ForNew(was, request, CloneLinks.LansOf(context.Client), wanted => Check(wanted, lost))
             : (request, []);
         VmFromDisk source = stored.Source(context, isClone) with { Limit = job.Limit, MakeWay = job.OwnerIsOff ? () => Abandon(lost, was.Name) : null };
+        source = source with { NeedsStorage = job.Storage is not null };
         source = WithLayout(source, stored, nodes.Where(n => n.Name == node || n.Name == status.Node));
         Reply<VmReceipt> receipt = source.Create(context, request);
         Array.ForEach(precautions, notes.Warn);

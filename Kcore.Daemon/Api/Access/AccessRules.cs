@@ -163,6 +163,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
                 OptionalVm(restore.As);
                 OptionalVm(restore.AttachTo);
                 PlainName(restore.Disk, "disk");
+                OnlyAdmins(restore.ReadOnly == true, "read a backup in place");
                 break;
             case AttachDiskRequest attach:
                 OnlyAdmins(attach.BackupFile is not null, "name a file of a backup");

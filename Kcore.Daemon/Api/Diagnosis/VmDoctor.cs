@@ -34,7 +34,7 @@ internal sealed class VmDoctor(
         NodeUsage usage = await meter.MeasureAsync(token);
         LocalVm local = locals.Of(vm);
         Task<AgentState> agent = local.Monitor is QmpMonitor guest
-            ? local.Agent.ProbeAsync(guest, directories.Of(vm.Name).Agent, token)
+            ? local.Agent.ProbeAsync(guest, directories.Of(vm).Agent, token)
             : Task.FromResult(AgentState.Absent);
         return VmCheckRules.Of(found with
         {

@@ -123,6 +123,7 @@ internal sealed class BackupEndpoints(
 
         // The newest feature comes first. A node without roles would restore with the rights of root.
         Feature needed = request.ReadOnly is not null ? Feature.BackupsInPlace
+            : request.StorageName is not null ? Feature.DiskMoves
             : (request.OtherMachine ?? request.OwnerIsOff) is not null ? Feature.AbandonedVms
             : ApiCaller.Of(context) is { UserId: ApiCaller.Nobody } ? Feature.Roles
             : request != new RestoreBackupRequest { Vm = request.Vm, As = request.As } ? Feature.RestoreOptions

@@ -118,7 +118,7 @@ internal sealed class ConsoleEndpoints(
     {
         try
         {
-            return await Platform.Host.Current.ConnectAsync(directories.Of(vm.Name).Screen, token);
+            return await Platform.Host.Current.ConnectAsync(directories.Of(vm).Screen, token);
         }
         catch (IOException)
         {

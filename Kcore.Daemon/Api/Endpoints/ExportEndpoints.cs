@@ -36,7 +36,7 @@ internal sealed class ExportEndpoints(
 
     private SnapshotFiles? SnapshotOf(ApiCall call) => call.Value("snapshot") is { Length: > 0 } name ? snapshots.Find(locals.Find(call.Name), name) : null;
 
-    private FirmwareFiles FirmwareOf(ApiCall call) => SnapshotOf(call)?.Firmware ?? directories.Of(locals.Find(call.Name).Name).Firmware;
+    private FirmwareFiles FirmwareOf(ApiCall call) => SnapshotOf(call)?.Firmware ?? directories.Of(locals.Find(call.Name)).Firmware;
 
     private Task ReadAsync(ApiCall call)
     {

@@ -24,7 +24,7 @@ internal sealed class TransferEndpoints(
     public IEnumerable<ApiRoute> Declare() =>
     [
         Upgrade(Admin, "/v1/disks/{name}?id&bytes&disk&storage&targetNode", "uploadDisk", "Receives a disk for a new VM by the protocol `nbd`.")
-            .Writes(UploadAsync).Through(target.Named("this disk")).Through(transfers.WriteAsync).OnlyWith("disk", "storage"),
+            .Writes(UploadAsync).Through(target.Named("this disk")).Through(transfers.WriteAsync),
         Post<CloneDisksRequest, VmProgress>(Admin, "/v1/disks/{name}/clone?id&targetNode", "cloneDisks",
             "Copies all disks for a new VM from a VM of the same node, instead of receiving them.")
             .Writes(CloneAsync).Through(target.Named("this disk")).Through(transfers.WriteAsync),
@@ -66,7 +66,7 @@ internal sealed class TransferEndpoints(
         await standby.SetAsideUnusableAsync(call.Name);
         await (call.Query["disk"] is [{ } disk]
             ? writer.ServeDataDiskAsync(call.Name, IdOf(call), disk, call.Query["storage"], bytes, Accept(call), call.Token)
-            : writer.ServeAsync(call.Name, IdOf(call), bytes, Accept(call), call.Token));
+            : writer.ServeAsync(call.Name, IdOf(call), bytes, Accept(call), call.Token, call.Query["storage"]));
     }
 
     private Task CloneAsync(ApiCall call, CloneDisksRequest request) => ProgressLines.ServeAsync(call.Http, async lines =>

@@ -5,6 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
@@ -25,7 +26,8 @@ internal interface IVmMover
 
 /// <summary>Makes each move a task of the node that has the VM.</summary>
 internal sealed class MoveTasks(
-    LocalNode self, CatalogHub catalog, TaskBoard tasks, TargetChoice choice, VmMoves moves, LocalVms locals, VmReports reports, NodeProxy proxy) : IVmMover
+    LocalNode self, CatalogHub catalog, TaskBoard tasks, TargetChoice choice, VmMoves moves, VmRelocation relocation, LocalVms locals,
+    VmReports reports, NodeProxy proxy) : IVmMover
 {
     /// <summary>Makes all checks of <see cref="MoveAsync"/>, and changes nothing.</summary>
     /// <exception cref="RefusedException">The VM cannot move.</exception>
@@ -36,7 +38,9 @@ internal sealed class MoveTasks(
         {
             using Reservation trial = choice.Reservations.Begin(isDryRun: true);
             NodeId to = await choice.ChooseAsync(locals.Find(name), request, trial, caller, token);
-            return await moves.TryAsync(locals.Find(name), to, request, token);
+            return IsRelocation(to, request)
+                ? relocation.Try(name, request.StorageName!)
+                : await moves.TryAsync(locals.Find(name), to, request, token);
         }
 
         // An older node would move the VM.
@@ -60,10 +64,24 @@ internal sealed class MoveTasks(
         using Reservation reservation = choice.Reservations.Begin(isDryRun: false);
         NodeId to = await choice.ChooseAsync(locals.Find(name), request, reservation, caller, token);
         request = request with { To = to.ToString() };
+        if (IsRelocation(to, request))
+        {
+            await tasks.Start(RelocationOf(name, request.StorageName!)).FollowAsync(report, token);
+            return;
+        }
+
         await (to == self.Id
             ? moves.MoveAsync(locals.Find(name), request, report, token)
             : tasks.Start(PlanOf(name, to, request)).FollowAsync(report, token));
     }
+
+    private bool IsRelocation(NodeId to, MoveVmRequest request) => to == self.Id && !string.IsNullOrWhiteSpace(request.StorageName);
+
+    private TaskPlan RelocationOf(string vm, string storage) => new(
+        "move-disk",
+        vm,
+        $"move VM {vm} to storage {ObjectName.Check(storage.Trim(), "storage")}",
+        async (task, token) => task.Keep(new VmProgress { Vm = await relocation.MoveAsync(vm, storage, task.Report, token) }));
 
     private TaskPlan PlanOf(string vm, NodeId to, MoveVmRequest request) => new(
         "move",

@@ -39,6 +39,11 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
             return begun.Peer;
         }
 
+        if (!string.IsNullOrWhiteSpace(request.StorageName))
+        {
+            return self.Id;
+        }
+
         UsageReport report = await usage.AllAsync(caller, token);
         CatalogSnapshot now = catalog.Current.Current;
         var placement = VmPlacement.Of(vm, self.Id, report.Nodes, now);

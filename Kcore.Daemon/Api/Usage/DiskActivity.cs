@@ -12,9 +12,8 @@ internal sealed record DiskActivity(string Disk, string Storage, TimeSpan At, Dr
     public static ImmutableArray<DiskActivity> Of(VmRecord vm, QemuCounters? counters) =>
     [
         .. from drive in counters?.Drives ?? []
-           let data = vm.Disks.FirstOrDefault(disk => disk.Id == drive.Node)
-           where data is not null || drive.Node == VmDisk.Boot
-           select new DiskActivity(data?.Name ?? VmDisk.Boot, data?.Storage ?? StorageUsage.Default, counters!.At, drive),
+           join disk in vm.AllDisks on drive.Node equals disk.Id
+           select new DiskActivity(disk.Name, disk.Storage ?? StorageUsage.Default, counters!.At, drive),
     ];
 
     /// <summary>Returns null for no loads.</summary>

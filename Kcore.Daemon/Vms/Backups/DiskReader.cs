@@ -95,7 +95,7 @@ internal sealed class DiskReader(
                     Remedy.ShowState(vm.Name)));
         }
 
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Read, token);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token);
         try
@@ -185,7 +185,7 @@ internal sealed class DiskReader(
                     Problem.Busy(vm.Name, $"the hypervisor of VM '{vm.Name}' has just started", Remedy.ShowState(vm.Name)));
         }
 
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         var point = new DiskPoint(guest, files, local.Agent, disks);
 
         // An earlier one may have been interrupted by a restart of the daemon.
@@ -226,7 +226,7 @@ internal sealed class DiskReader(
         using CancellationTokenSource started = CancellationTokenSource.CreateLinkedTokenSource(token);
         Task starting = local.Status.WhenAsync(s => s.State != present, started.Token);
         _ = starting.ContinueWith(_ => started.CancelAsync(), TaskScheduler.Default);
-        await local.WhileAsync(v => HasAll(v, disks), t => use(FilesOf(directories.Of(vm.Name), disks, t)), started.Token);
+        await local.WhileAsync(v => HasAll(v, disks), t => use(FilesOf(directories.Of(vm), disks, t)), started.Token);
     }
 
     /// <summary>Lets a client write a file that no hypervisor uses, until the client disconnects.</summary>

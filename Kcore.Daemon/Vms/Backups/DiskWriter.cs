@@ -27,17 +27,18 @@ internal sealed class DiskWriter(
     /// <summary>Serves an empty disk by NBD until the client disconnects.</summary>
     /// <param name="id">Chosen by the client. The other methods accept only the disk that was received with this id.</param>
     /// <param name="accept">Returns the connection to the client.</param>
+    /// <param name="storage">As <see cref="CreateVmRequest.StorageName"/>.</param>
     /// <exception cref="RefusedException">The name is taken, or the disk has no place.</exception>
-    public async Task ServeAsync(string vm, string id, long bytes, Func<Task<Stream>> accept, CancellationToken token)
+    public async Task ServeAsync(string vm, string id, long bytes, Func<Task<Stream>> accept, CancellationToken token, string? storage = null)
     {
-        CheckNew(vm, id, bytes);
+        VmFiles files = CheckNew(vm, id, bytes, storage);
         using RunningJob job = jobs.Begin(vm, Job.Restore, token);
-        await reader.ReceiveFileAsync(directories.Of(vm), CreateBootDisk(vm, id, bytes).Pending, accept, token);
+        await reader.ReceiveFileAsync(files, CreateBootDisk(files, id, bytes).Pending, accept, token);
     }
 
     /// <summary>Serves an empty data disk by NBD until the client disconnects. <see cref="ServeAsync"/> must have begun with the boot disk.</summary>
     /// <param name="disk">As <see cref="VmDisk.Name"/>.</param>
-    /// <param name="storage">As <see cref="VmDisk.Storage"/>.</param>
+    /// <param name="storage">As <see cref="VmDiskRequest.StorageName"/>.</param>
     /// <inheritdoc cref="ServeAsync"/>
     public async Task ServeDataDiskAsync(string vm, string id, string disk, string? storage, long bytes, Func<Task<Stream>> accept, CancellationToken token)
     {
@@ -52,11 +53,11 @@ internal sealed class DiskWriter(
         string vm, string id, DiskSource source, CloneDisksRequest wanted, Action<TransferProgress> report, CancellationToken token)
     {
         long bootBytes = Math.Max(source.Disks.Boot.Spec.Bytes, wanted.BootBytes ?? 0);
-        CheckNew(vm, id, bootBytes);
+        VmFiles files = CheckNew(vm, id, bootBytes, wanted.StorageName);
         using RunningJob job = jobs.Begin(vm, Job.Restore, token);
         try
         {
-            List<Disk> targets = [CreateBootDisk(vm, id, bootBytes)];
+            List<Disk> targets = [CreateBootDisk(files, id, bootBytes)];
             foreach (Disk disk in source.Disks.Data)
             {
                 VmDiskRequest entry = wanted.Disks.First(d => d.Name == disk.Name);
@@ -70,7 +71,7 @@ internal sealed class DiskWriter(
         }
         catch (IOException e) when (DiskSpace.IsFull(e))
         {
-            throw DiskSpace.Refusal(directories.Data, $"the disks of VM '{vm}'", null);
+            throw DiskSpace.Refusal(files.Root, $"the disks of VM '{vm}'", null);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -78,32 +79,41 @@ internal sealed class DiskWriter(
         }
     }
 
-    private void CheckNew(string vm, string id, long bytes)
+    private VmFiles CheckNew(string vm, string id, long bytes, string? storage)
     {
         Witnesses.Exclude(self, "disks");
-        VmFiles files = directories.Of(ObjectName.Check(vm, "VM"));
+        VmFiles files = directories.In(directories.StorageNamed(storage), ObjectName.Check(vm, "VM"));
         disks.CheckMounted(table.Current.Current);
-        if (table.Current.Current.Find(vm) is not null || OwnFiles.HasData(files))
+        _store.CheckStorage(files.Storage, table.Current.Current);
+        bool hasDisk = directories.Found(vm).Any(OwnFiles.HasData);
+        if (table.Current.Current.Find(vm) is not null || hasDisk)
         {
             throw Errors.Exists(
-                $"node {self.Name} has {(OwnFiles.HasData(files) ? "a disk" : "a VM")} with the name '{vm}' already",
+                $"node {self.Name} has {(hasDisk ? "a disk" : "a VM")} with the name '{vm}' already",
                 Remedy.ShowVm(vm), "another name is possible (--as)");
         }
 
         VmRequest.CheckDisk(bytes, next: null);
         _ = IdOf(id);
-        DeleteAbandoned();
+        DeleteAbandoned(files.Storage);
+        return files;
     }
 
-    private Disk CreateBootDisk(string vm, string id, long bytes)
+    private Disk CreateBootDisk(VmFiles files, string id, long bytes)
     {
-        VmFiles files = directories.Of(vm);
+        string vm = files.Name;
+
+        // The next requests find the storage by the label, so an interrupted restore must not leave one in another storage.
+        foreach (VmFiles earlier in directories.Found(vm).Where(found => found.Storage != files.Storage).ToArray())
+        {
+            OwnFiles.DeleteMoved(earlier, IdOf(id), DiskWarrant.Unused);
+        }
 
         // Data disks of an earlier VM must not become part of this one.
         _store.Kept.KeepAll(vm);
         VmDisks.MakeDirectory(files);
         new DiskLabel(IdOf(id).ToString("x32", CultureInfo.InvariantCulture), time.GetUtcNow(), IsRestored: false).Write(files.Label);
-        Disk boot = _store.Of(vm, VmDisk.ForBoot(bytes));
+        Disk boot = _store.Of(vm, VmDisk.ForBoot(bytes, files.Storage));
         NewDisks.CreateEmpty(boot);
         return boot;
     }
@@ -117,6 +127,7 @@ internal sealed class DiskWriter(
         }
 
         VmRequest.CheckDisk(bytes, next: null);
+        storage = directories.StorageNamed(storage, files.Storage);
         _store.CheckStorage(storage, table.Current.Current);
         VmDisk[] present = DataDisksIn(label);
         Disk added = _store.Of(vm, VmDisk.New(vm, [.. present], disk, bytes, storage));
@@ -159,7 +170,7 @@ internal sealed class DiskWriter(
         }
 
         (label with { CreatedAt = time.GetUtcNow(), Image = image, IsRestored = true, Uuid = known, Origin = origin }).Write(files.Label);
-        NewDisks.Commit(DataDisksIn(label).Append(VmDisk.ForBoot(0)).Select(d => _store.Of(vm, d)));
+        NewDisks.Commit(DataDisksIn(label).Append(VmDisk.ForBoot(0, files.Storage)).Select(d => _store.Of(vm, d)));
     }
 
     /// <summary>Deletes the received disks, because the VM could not be created. Does nothing if they belong to a VM.</summary>
@@ -181,14 +192,14 @@ internal sealed class DiskWriter(
     }
 
     /// <summary>Deletes what restores have received that were killed long ago. A disk that was received completely stays.</summary>
-    public void DeleteAbandoned()
+    public void DeleteAbandoned(string? storage = null)
     {
-        foreach (string vm in Host.Files.DirectoriesIn(directories.OfVms).Select(d => Path.GetFileName(d)))
+        foreach (string vm in Host.Files.DirectoriesIn(_store.FolderOf("", storage)).Select(d => Path.GetFileName(d)))
         {
             try
             {
                 using RunningJob job = jobs.Begin(vm, Job.Restore, CancellationToken.None);
-                DeleteAbandoned(vm, directories.Of(vm));
+                DeleteAbandoned(vm, directories.In(storage, vm));
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or RefusedException)
             {
@@ -204,7 +215,7 @@ internal sealed class DiskWriter(
             return;
         }
 
-        if (disks.IsForeign(vm))
+        if (disks.IsForeign(files))
         {
             return;
         }

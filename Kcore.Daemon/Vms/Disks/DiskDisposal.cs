@@ -52,7 +52,7 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
         }
         else
         {
-            Keep(vm.Name, reason, () => disks.Remove(vm with { KeepDisk = true }));
+            Keep(directories.Of(vm), reason, () => disks.Remove(vm with { KeepDisk = true }));
         }
     }
 
@@ -62,11 +62,11 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
 
     /// <inheritdoc cref="SetAside(VmRecord)"/>
     public void SetAside(string vm, UInt128 id) =>
-        Keep(vm, "the disk that arrived from another node does not provably descend from it", () => disks.SetAside(vm, id));
+        Keep(directories.Of(vm), "the disk that arrived from another node does not provably descend from it", () => disks.SetAside(vm, id));
 
-    private void Keep(string vm, string reason, Action keep)
+    private void Keep(VmFiles files, string reason, Action keep)
     {
-        var note = new KeptNote(vm.Split('.')[0], reason, DiskLabel.Read(directories.Of(vm).Label));
+        var note = new KeptNote(files.Name.Split('.')[0], reason, DiskLabel.Read(files.Label));
         ImmutableArray<DiskFile> before = _files.Kept.All();
         keep();
         DiskFile[] kept = [.. _files.Kept.All().Except(before)];

@@ -16,7 +16,7 @@ internal sealed class DiskLabels(VmDirectories directories)
     private readonly DiskStore _store = new(directories);
 
     /// <summary>Returns the label of the boot disk. Null if there is none, or if it names another VM.</summary>
-    public DiskLabel? Of(VmRecord vm) => DiskLabel.Read(directories.Of(vm.Name).Label) is { } label && label.IsOf(vm.Id) ? label : null;
+    public DiskLabel? Of(VmRecord vm) => DiskLabel.Read(directories.Of(vm).Label) is { } label && label.IsOf(vm.Id) ? label : null;
 
     /// <summary>Returns the labels of the VM in its storages.</summary>
     public IEnumerable<DiskLabel> InStorages(VmRecord vm) => _store.LabelsOf(vm).Select(DiskLabel.Read).OfType<DiskLabel>().Where(l => l.IsOf(vm.Id));
@@ -32,8 +32,8 @@ internal sealed class DiskLabels(VmDirectories directories)
     public void Write(VmRecord vm, DiskLabel label)
     {
         // The label of the boot disk is written last.
-        IEnumerable<string?> storages = _store.StoragesOf(vm).OrderBy(s => s is null);
-        foreach (string path in storages.Where(s => !directories.Sharing.IsForeign(vm.Name, s)).Select(s => _store.LabelOf(vm.Name, s)))
+        IEnumerable<string?> storages = _store.StoragesOf(vm).OrderBy(s => s == vm.Storage);
+        foreach (string path in storages.Where(s => !directories.Sharing.IsForeign(vm.Name, s)).Select(s => _store.LabelOf(vm, s)))
         {
             if (!Host.Files.DirectoryExists(Path.GetDirectoryName(path)!))
             {
@@ -59,7 +59,7 @@ internal sealed class DiskLabels(VmDirectories directories)
 
             // The label of the boot disk is written last, because it is the one that other nodes get.
             IEnumerable<string> others = _store.LabelsOf(vm).Where(p => Host.Files.DirectoryExists(Path.GetDirectoryName(p)!));
-            foreach (string path in label == known ? others : others.Append(directories.Of(vm.Name).Label))
+            foreach (string path in label == known ? others : others.Append(directories.Of(vm).Label))
             {
                 Write(path, label, vm);
             }
@@ -92,7 +92,7 @@ internal sealed class DiskLabels(VmDirectories directories)
             DiskLabel known = Of(vm) ?? throw new IOException($"the disk of VM '{vm.Name}' has no label");
             if (known.Role == DiskRole.Disk)
             {
-                Write(directories.Of(vm.Name).Label, known with { Error = error }, vm);
+                Write(directories.Of(vm).Label, known with { Error = error }, vm);
             }
         }
     }

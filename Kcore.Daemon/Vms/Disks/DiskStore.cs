@@ -15,13 +15,13 @@ internal sealed partial class DiskStore(VmDirectories directories)
     private const string Prefix = "attached-";
     public const string Extension = ".raw";
 
-    /// <summary>Names the VM whose disks are in a directory of a storage, as <see cref="VmFiles.Label"/> does in the usual directory.</summary>
+    /// <summary>Names the VM whose disks are in a directory of a storage, as <see cref="VmFiles.Label"/> does in its own one.</summary>
     private const string Label = "disks.json";
 
-    public IEnumerable<string?> Storages => directories.Storages.Keys.Prepend<string?>(null);
+    public IEnumerable<string?> Storages => directories.AllStorages;
 
-    /// <summary>Returns the storages of this node in which a VM has disks, beginning with the usual directory.</summary>
-    public IEnumerable<string?> StoragesOf(VmRecord vm) => Storages.Where(s => s is null || vm.Disks.Any(d => d.Storage == s));
+    /// <summary>Returns the storages of this node in which a VM has disks.</summary>
+    public IEnumerable<string?> StoragesOf(VmRecord vm) => Storages.Where(s => s == vm.Storage || vm.Disks.Any(d => d.Storage == s));
 
     /// <summary>Returns the storages that have a directory under the name of a VM, except where it belongs to another node.</summary>
     public IEnumerable<string?> OwnStorages(string vm) =>
@@ -30,7 +30,8 @@ internal sealed partial class DiskStore(VmDirectories directories)
     public KeptDisks Kept => new(this, directories);
 
     /// <exception cref="RefusedException">NotFound: the node does not have the storage.</exception>
-    public string PathOf(string vm, VmDisk disk) => disk.IsBoot ? directories.Of(vm).Disk : Path.Combine(FolderOf(vm, disk.Storage), FileNameOf(disk.Name));
+    public string PathOf(string vm, VmDisk disk) =>
+        Path.Combine(FolderOf(vm, disk.Storage), disk.IsBoot ? VmFiles.DiskName : FileNameOf(disk.Name));
 
     /// <inheritdoc cref="PathOf"/>
     public Disk Of(string vm, VmDisk disk) => new(disk, PathOf(vm, disk));
@@ -106,7 +107,8 @@ internal sealed partial class DiskStore(VmDirectories directories)
     private void CheckMounted(string? storage, VmSet known)
     {
         string root = RootOf(storage);
-        if (storage is not null && (!Host.Files.DirectoryExists(root) || SeemsUnmounted(storage, known)))
+        if (storage is not null
+            && (!Host.Files.DirectoryExists(root) || SeemsUnmounted(storage, known) || SeemsUnmountedForReplicas(storage, known)))
         {
             throw Errors.Precondition(
                 $"{root} {(Host.Files.DirectoryExists(root) ? "has none of the disks" : "does not exist, which is the directory")} of storage '{storage}', so its file system is probably not mounted",
@@ -125,7 +127,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
                 .. from vm in known.Records.Values
                    from disk in vm.AllDisks
                    where disk.Storage == storage && !disk.IsLeaving
-                   where storage is null ? vm.Phase is VmPhase.Ready or VmPhase.Leaving : vm.IsHere || HasFormerDisks(vm)
+                   where IsExpected(vm)
                    select (vm, disk),
             ];
             return expected.Length > 0
@@ -137,29 +139,54 @@ internal sealed partial class DiskStore(VmDirectories directories)
             // The drive has failed, or was unplugged.
             return true;
         }
+
+        bool IsExpected(VmRecord vm)
+        {
+            bool isReady = vm.Phase is VmPhase.Ready or VmPhase.Leaving;
+            return storage == vm.Storage ? isReady : (storage is null ? isReady : vm.IsHere) || HasFormerDisks(vm);
+        }
     }
 
-    /// <summary>As <see cref="SeemsUnmounted"/>, for the usual directory of a node that may have only replicas and arriving VMs.</summary>
-    public bool SeemsUnmountedForReplicas(VmSet known) => known.Records.Values.Any(v => !v.IsHere)
-        && !Host.Files.DirectoryExists(directories.OfVms) && !IsMountPoint(directories.Data);
+    /// <summary>As <see cref="SeemsUnmounted"/>, for a storage that may have only replicas and arriving VMs.</summary>
+    public bool SeemsUnmountedForReplicas(string? storage, VmSet known) => known.Records.Values.Any(v => !v.IsHere && v.Storage == storage)
+        && (storage is null || directories.Storages.ContainsKey(storage))
+        && !Host.Files.DirectoryExists(SignOfVms(storage)) && !IsMountPoint(RootOf(storage));
+
+    /// <summary>
+    /// Returns a directory that exists if a storage has ever been that of a VM. A record without it means that the file system is not
+    /// mounted. In a named storage, <c>vms</c> proves nothing because of <see cref="MakeFolders"/>.
+    /// </summary>
+    public string SignOfVms(string? storage) => storage is null ? directories.OfVms : Path.Combine(RootOf(storage), ".has-vms");
+
+    /// <summary>Call this before a record names a storage as that of its VM.</summary>
+    public void CreateSignOfVms(string? storage)
+    {
+        // The usual directory can get data disks of the VM while it runs.
+        foreach (string? used in ((string?[])[null, storage]).Distinct())
+        {
+            Host.Files.CreateDirectory(SignOfVms(used));
+            Host.Files.FlushDirectory(RootOf(used));
+        }
+    }
 
     /// <summary>Whether this node has given a VM up, and its disks have not become a replica yet.</summary>
     public bool HasFormerDisks(VmRecord vm) =>
-        vm.Phase == VmPhase.Standby && DiskLabel.Read(LabelOf(vm.Name, storage: null))?.Role == DiskRole.Disk;
+        vm.Phase == VmPhase.Standby && DiskLabel.Read(directories.Of(vm).Label)?.Role == DiskRole.Disk;
 
     public static bool IsMountPoint(string directory) => Host.Files.DirectoryExists(directory)
         && Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(directory)) is { } parent
         && Host.Files.FileSystemOf(directory) != Host.Files.FileSystemOf(parent);
 
     /// <summary>Creates the directories in which a running hypervisor finds disks that are attached later. Skips storages that are not there.</summary>
-    public void MakeFolders(string vm)
+    public void MakeFolders(VmRecord vm)
     {
-        foreach (string? storage in Storages.Where(
-            s => s is not null && Host.Files.DirectoryExists(RootOf(s)) && !Host.Files.DirectoryExists(FolderOf(vm, s))))
+        // In the usual directory, a new folder must not become the sign of VMs while replicas wait for its file system.
+        bool IsThere(string? storage) => Host.Files.DirectoryExists(storage is null ? SignOfVms(storage) : RootOf(storage));
+        foreach (string? storage in Storages.Where(s => s != vm.Storage && IsThere(s) && !Host.Files.DirectoryExists(FolderOf(vm.Name, s))))
         {
             try
             {
-                VmDisks.MakeDirectory(FolderOf(vm, storage));
+                VmDisks.MakeDirectory(FolderOf(vm.Name, storage));
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
@@ -191,15 +218,25 @@ internal sealed partial class DiskStore(VmDirectories directories)
         return disk with { Storage = isMissing ? null : chosen, MissingStorage = isMissing ? chosen : null };
     }
 
-    /// <summary>As <see cref="Place(VmDisk)"/>. If the other node has moved a disk to another storage, its replica stays.</summary>
+    /// <summary>
+    /// Returns a VM of another node with the storages that it gets on this one. If the other node has moved a disk to another storage, its
+    /// replica stays.
+    /// </summary>
     /// <param name="known">This node's record with the name of the VM. Null if there is none.</param>
-    public ImmutableArray<VmDisk> Place(VmRecord vm, VmRecord? known) =>
-    [
-        .. from disk in vm.Disks
-           let replica = known?.Id == vm.Id && !known.IsHere ? known.Disks.FirstOrDefault(disk.IsSameAs) : null
-           let hasMoved = replica is not null && replica.ChosenStorage != disk.ChosenStorage && HasStorageOf(replica)
-           select hasMoved ? disk with { Storage = replica.Storage, MissingStorage = null } : Place(disk),
-    ];
+    public VmRecord Place(VmRecord vm, VmRecord? known)
+    {
+        ImmutableArray<VmDisk> present = known?.Id == vm.Id && !known.IsHere ? known.AllDisks : [];
+        VmDisk[] placed =
+        [
+            .. from disk in vm.AllDisks
+               let replica = present.FirstOrDefault(disk.IsSameAs)
+               let stays = replica is not null && HasStorageOf(replica) && (disk.IsBoot || replica.ChosenStorage != disk.ChosenStorage)
+               select stays ? disk with { Storage = replica.Storage, MissingStorage = MissingOf(disk, replica) } : Place(disk),
+        ];
+        return vm with { Storage = placed[0].Storage, MissingStorage = placed[0].MissingStorage, Disks = [.. placed.Skip(1)] };
+
+        static string? MissingOf(VmDisk disk, VmDisk replica) => replica.ChosenStorage == disk.ChosenStorage ? replica.MissingStorage : null;
+    }
 
     /// <summary>Returns the directories that a VM can have, beginning with the usual one.</summary>
     public IEnumerable<string> FoldersOf(string vm) => Storages.Select(s => FolderOf(vm, s));
@@ -207,15 +244,14 @@ internal sealed partial class DiskStore(VmDirectories directories)
     /// <summary>Whether a file is a data disk, or the label in a storage.</summary>
     public static bool IsDiskOrLabel(string path) => Path.GetFileName(path) is var name && (name == Label || DiskName().IsMatch(name));
 
-    /// <summary>Returns the paths of the labels in the storages in which a VM has disks. Skips storages that this node does not have.</summary>
-    public IEnumerable<string> LabelsOf(VmRecord vm) =>
-        directories.Storages.Keys.Where(s => vm.Disks.Any(d => d.Storage == s)).Select(s => LabelOf(vm.Name, s));
+    /// <summary>Returns the paths of the labels in the other storages in which a VM has disks. Skips storages that this node does not have.</summary>
+    public IEnumerable<string> LabelsOf(VmRecord vm) => StoragesOf(vm).Where(s => s != vm.Storage).Select(s => LabelOf(vm, s));
 
     /// <summary>
     /// Whether the label in the directory of a disk names this VM. A file system that is mounted late may have that of an earlier VM of the same name.
     /// </summary>
     public bool IsClaimed(VmRecord vm, VmDisk disk) =>
-        HasStorageOf(disk) && DiskLabel.Read(LabelOf(vm.Name, disk.Storage))?.IsOf(vm.Id) == true;
+        HasStorageOf(disk) && DiskLabel.Read(LabelOf(vm, disk.Storage))?.IsOf(vm.Id) == true;
 
     /// <summary>Whether this node has the copy of a data disk of a VM on another node.</summary>
     public bool HasCopy(VmRecord vm, VmDisk disk) => IsClaimed(vm, disk) && Host.Files.Exists(PathOf(vm.Name, disk));
@@ -228,7 +264,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
     public void DeleteCopies(VmRecord vm, DiskWarrant warrant)
     {
         // A storage whose file system has failed must not prevent that other VMs leave this node.
-        foreach (string? storage in Storages.Where(s => vm.Disks.Any(d => d.Storage == s) && DiskLabel.Read(LabelOf(vm.Name, s))?.IsOf(vm.Id) == true))
+        foreach (string? storage in Storages.Where(s => vm.Disks.Any(d => d.Storage == s) && DiskLabel.Read(LabelOf(vm, s))?.IsOf(vm.Id) == true))
         {
             if (directories.Sharing.IsForeign(vm.Name, storage))
             {
@@ -238,7 +274,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
             foreach (VmDisk disk in vm.Disks.Where(d => d.Storage == storage))
             {
                 OwnFiles.Delete(Of(vm.Name, disk).Pending);
-                OwnFiles.Delete(new DiskFile(disk.Name, storage, PathOf(vm.Name, disk)), warrant, DiskLabel.Read(LabelOf(vm.Name, storage)));
+                OwnFiles.Delete(new DiskFile(disk.Name, storage, PathOf(vm.Name, disk)), warrant, DiskLabel.Read(LabelOf(vm, storage)));
             }
         }
     }
@@ -265,7 +301,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
     /// Returns the record of a VM with all disks in its directories. The daemon may have ended before it stored that a disk was attached, or an older copy of its database
     /// was restored. A complete copy on another node has no such disk, and none was attached since.
     /// </summary>
-    public VmRecord WithUnknown(VmRecord vm) => !VmDisk.IsPossible(vm) || vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm.Name), vm.Id) ? vm : Of(vm.Name)
+    public VmRecord WithUnknown(VmRecord vm) => !VmDisk.IsPossible(vm) || vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm), vm.Id) ? vm : Of(vm.Name)
         .Where(f => vm.Disks.All(d => d.Name != f.Name))
         .DistinctBy(f => f.Name)
         .Aggregate(vm, (v, f) => v.FreePorts.IsEmpty ? v : v with
@@ -275,7 +311,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
         });
 
     /// <summary>As <see cref="WithUnknown"/>, and with the sizes of files that the daemon has enlarged before it could store this.</summary>
-    public VmRecord AsFound(VmRecord vm) => vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm.Name), vm.Id) ? vm
+    public VmRecord AsFound(VmRecord vm) => vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm), vm.Id) ? vm
         : Of(vm).Where(d => d.Exists && Host.Files.LengthOf(d.Path) > d.Spec.Bytes)
             .Aggregate(WithUnknown(vm), (found, d) => found.Resized(d.Name, Host.Files.LengthOf(d.Path)));
 
@@ -290,9 +326,12 @@ internal sealed partial class DiskStore(VmDirectories directories)
 
     private static string FileNameOf(string disk) => Prefix + disk + Extension;
 
-    public string FolderOf(string vm, string? storage) => storage is null ? directories.Of(vm).Directory : VmDirectories.InStorage(RootOf(storage), vm);
+    public string FolderOf(string vm, string? storage) => VmDirectories.InStorage(RootOf(storage), vm);
 
-    public string LabelOf(string vm, string? storage) => storage is null ? directories.Of(vm).Label : Path.Combine(FolderOf(vm, storage), Label);
+    public string LabelOf(VmRecord vm, string? storage) => storage == vm.Storage ? directories.Of(vm).Label : DataLabelOf(vm.Name, storage);
+
+    /// <summary>Returns the path of the label in a storage that is not the one of the VM itself.</summary>
+    public string DataLabelOf(string vm, string? storage) => Path.Combine(FolderOf(vm, storage), Label);
 
     [GeneratedRegex(@"^attached-(?<name>[0-9A-Za-z_-]{1,63})\.raw\z", RegexOptions.ExplicitCapture, Timeout.Infinite)]
     private static partial Regex DiskName();

@@ -137,7 +137,7 @@ internal sealed class DriveWatch(
     private IEnumerable<string> NeededBy(VmRecord vm) => RootsOf(vm).Append(node.DataDir);
 
     private IEnumerable<string> RootsOf(VmRecord vm) =>
-        directories.Storages.Where(s => vm.Disks.Any(d => d.Storage == s.Key)).Select(s => s.Value).Append(directories.Data);
+        directories.Storages.Where(s => vm.AllDisks.Any(d => d.Storage == s.Key)).Select(s => s.Value).Append(directories.Data);
 
     private void Note(string directory, DriveHealth health)
     {

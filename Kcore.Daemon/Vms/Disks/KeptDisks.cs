@@ -95,12 +95,12 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
             Keep(disk, vm, NameFor(vm, disk.Name));
         }
 
-        foreach (string? storage in store.OwnStorages(vm).Where(s => s is not null))
+        foreach (string? storage in store.OwnStorages(vm))
         {
             try
             {
-                OwnFiles.Delete(store.LabelOf(vm, storage) + SparedFile.Extension);
-                OwnFiles.Delete(store.LabelOf(vm, storage));
+                OwnFiles.Delete(store.DataLabelOf(vm, storage) + SparedFile.Extension);
+                OwnFiles.Delete(store.DataLabelOf(vm, storage));
                 OwnFiles.DeleteEmpty(store.FolderOf(vm, storage));
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)

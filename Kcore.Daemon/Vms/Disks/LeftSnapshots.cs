@@ -9,26 +9,33 @@ using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Disks;
 
-/// <summary>The directory with the left snapshots of one VM. Its name is <c>NAME.ID.snapshots</c>. Names of VMs have no dots.</summary>
+/// <summary>
+/// The directory with the left snapshots of one VM. Its name is <c>NAME.ID.snapshots</c>, or <c>NAME.ID.STORAGE.snapshots</c>. The usual
+/// directory always has one of this name, so that no other drive must wake for a search. Names of VMs have no dots.
+/// </summary>
 /// <param name="FormerName">The name that the VM had at the failover.</param>
 internal sealed record LeftFolder(UInt128 Vm, string FormerName, VmFiles Files)
 {
     private const string Suffix = "snapshots";
 
-    public static LeftFolder Of(VmRecord vm, VmDirectories directories) =>
-        new(vm.Id, vm.Name, directories.Of(string.Create(CultureInfo.InvariantCulture, $"{vm.Name}.{vm.Id:x32}.{Suffix}")));
-
-    /// <returns>Null for any other directory.</returns>
-    public static LeftFolder? Parse(VmFiles files)
+    public static LeftFolder Of(VmRecord vm, VmDirectories directories)
     {
-        string[] parts = files.Name.Split('.');
-        if (parts is not [{ Length: > 0 }, { Length: 32 }, Suffix])
+        string?[] parts = [vm.Name, vm.Id.ToString("x32", CultureInfo.InvariantCulture), vm.Storage, Suffix];
+        return new LeftFolder(vm.Id, vm.Name, directories.In(vm.Storage, string.Join('.', parts.OfType<string>())));
+    }
+
+    /// <returns>Null for the name of any other directory.</returns>
+    public static LeftFolder? Parse(string name, VmDirectories directories)
+    {
+        string[] parts = name.Split('.');
+        if (parts is not [{ Length: > 0 }, { Length: 32 }, .. { Length: <= 1 }, Suffix])
         {
             return null;
         }
 
         bool isId = UInt128.TryParse(parts[1], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 id);
-        return isId ? new LeftFolder(id, parts[0], files) : null;
+        string? storage = parts[2..^1].SingleOrDefault();
+        return isId ? new LeftFolder(id, parts[0], directories.In(storage, name)) : null;
     }
 }
 
@@ -49,9 +56,9 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
     public ImmutableArray<LeftFolder> Folders() =>
     [
         .. Host.Files.DirectoriesIn(directories.OfVms)
-            .Select(path => LeftFolder.Parse(directories.Of(Path.GetFileName(path))))
+            .Select(path => LeftFolder.Parse(Path.GetFileName(path), directories))
             .OfType<LeftFolder>()
-            .Where(folder => !disks.IsForeign(folder.Files.Name)),
+            .Where(folder => !disks.IsForeign(folder.Files)),
     ];
 
     public LeftFolder? FolderOf(UInt128 vm) => Folders().FirstOrDefault(folder => folder.Vm == vm);
@@ -62,7 +69,7 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
     /// </summary>
     public void Leave(VmRecord vm)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         _snapshots.DeleteUnfinished(files);
         if (SnapshotFiles.Of(files).IsEmpty || !disks.Owns(vm))
         {
@@ -72,6 +79,11 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
         lock (_turn)
         {
             LeftFolder folder = FolderOf(vm.Id) ?? LeftFolder.Of(vm, directories);
+            if (folder.Files.Storage is not null)
+            {
+                VmDisks.MakeDirectory(_store.FolderOf(folder.Files.Name, storage: null));
+            }
+
             _snapshots.DeleteUnfinished(folder.Files);
             string[] moved = MoveAll(files, folder.Files);
             Additions.Replace(new object());
@@ -84,11 +96,11 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
     /// <summary>Gives the snapshots back to a VM of this node. A snapshot with a missing disk stays. Idempotent.</summary>
     public void Return(LeftFolder folder, VmRecord vm)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         lock (_turn)
         {
             // Without the label, the file system may not be mounted, or the snapshots would pass to an earlier VM of this name.
-            if (_store.IsClaimed(vm, VmDisk.ForBoot(0)) && disks.Owns(vm))
+            if (_store.IsClaimed(vm, vm.BootDisk) && disks.Owns(vm))
             {
                 Report(
                     EventTypes.VmSnapshotsReturned, vm.Name, $"has its snapshots on node {self.Name} again",
@@ -152,10 +164,17 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
             // The usual directory is last, because the others are found by it.
             foreach (string? storage in _store.OwnStorages(folder.Files.Name).Reverse())
             {
-                OwnFiles.DeleteEmpty(_store.FolderOf(folder.Files.Name, storage));
+                if (storage is not null || folder.Files.Storage is null || IsGone(folder.Files))
+                {
+                    OwnFiles.DeleteEmpty(_store.FolderOf(folder.Files.Name, storage));
+                }
             }
         }
     }
+
+    /// <summary>Whether a folder in a named storage does not exist, although the file system of the storage is mounted.</summary>
+    private bool IsGone(VmFiles files) => _store.Storages.Contains(files.Storage)
+        && Host.Files.DirectoryExists(_store.SignOfVms(files.Storage)) && !Host.Files.DirectoryExists(files.Directory);
 
     /// <returns>For each moved snapshot, its name for an event.</returns>
     private string[] MoveAll(VmFiles from, VmFiles to)

@@ -78,7 +78,7 @@ internal sealed class RootWatch(
     private NodeId[] InspectIfMounted(string? storage)
     {
         VmSet known = table.Current.Current;
-        bool waits = _store.SeemsUnmounted(storage, known) || (storage is null && _store.SeemsUnmountedForReplicas(known));
+        bool waits = _store.SeemsUnmounted(storage, known) || _store.SeemsUnmountedForReplicas(storage, known);
         return waits ? [] : roots.Inspect(storage);
     }
 

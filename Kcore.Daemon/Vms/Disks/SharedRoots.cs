@@ -61,7 +61,7 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
 
     public bool IsForeign(string vm, string? storage)
     {
-        if (OthersIn(_store.RootOf(storage)).Length == 0)
+        if (!_store.Storages.Contains(storage) || OthersIn(_store.RootOf(storage)).Length == 0)
         {
             return false;
         }
@@ -73,7 +73,7 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
         }
 
         // Two nodes can have different VMs of one name.
-        DiskLabel? label = DiskLabel.Read(_store.LabelOf(vm, storage));
+        DiskLabel? label = DiskLabel.Read(_store.LabelOf(record with { Name = vm }, storage));
         return label is not null && !label.IsOf(record.Id);
     }
 

@@ -26,7 +26,8 @@ internal sealed class SnapshotDisks(VmDirectories directories)
 
     /// <summary>Returns all disks of an existing snapshot.</summary>
     /// <inheritdoc cref="PathOf"/>
-    public DiskSet SetOf(SnapshotFiles snapshot) => SetOf(snapshot, [VmDisk.ForBoot(Host.Files.LengthOf(snapshot.Disk)), .. Of(snapshot)]);
+    public DiskSet SetOf(SnapshotFiles snapshot) =>
+        SetOf(snapshot, [VmDisk.ForBoot(Host.Files.LengthOf(snapshot.Disk), snapshot.Vm.Storage), .. Of(snapshot)]);
 
     /// <summary>Creates the files of a snapshot. The order lets <see cref="DeleteUnfinished"/> find them: the boot disk, the list, the data disks.</summary>
     /// <param name="disks">The boot disk is the first one.</param>
@@ -70,7 +71,7 @@ internal sealed class SnapshotDisks(VmDirectories directories)
     /// <summary>Deletes what is left of deleted snapshots, and of snapshots and roll backs that were interrupted. Call this only while none is in progress.</summary>
     public void DeleteUnfinished(VmFiles files)
     {
-        if (directories.Sharing.IsForeign(files.Name, storage: null))
+        if (directories.Sharing.IsForeign(files.Name, files.Storage))
         {
             return;
         }
@@ -87,7 +88,7 @@ internal sealed class SnapshotDisks(VmDirectories directories)
         }
 
         OwnFiles.DeleteUnfinished(files);
-        foreach (string? storage in _files.OwnStorages(files.Name).Where(s => s is not null))
+        foreach (string? storage in _files.OwnStorages(files.Name).Where(s => s != files.Storage))
         {
             OwnFiles.DeleteUnfinished(_files.FolderOf(files.Name, storage));
         }

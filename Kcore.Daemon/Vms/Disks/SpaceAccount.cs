@@ -28,7 +28,7 @@ internal sealed class SpaceAccount(VmDirectories directories)
             DiskBytes: vms[true].Sum(DisksOf),
             SnapshotBytes: Snapshots(storage).Sum(snapshot => snapshot.Bytes),
             ReplicaBytes: vms[false].Sum(DisksOf),
-            ImageBytes: storage is null ? CachedBytes() + IsosBesideCache(known) : 0,
+            ImageBytes: (storage is null ? CachedBytes() : 0) + IsosBesideCache(storage, known),
             DetachedBytes: Host.Files.FilesIn(VmDirectories.KeptIn(root)).Where(IsDisk).Sum(Host.Files.UsedBytes));
 
         long DisksOf(VmRecord vm) =>
@@ -67,11 +67,12 @@ internal sealed class SpaceAccount(VmDirectories directories)
         Host.Files.DirectoriesIn(directories.Images).Append(directories.Images).SelectMany(Host.Files.FilesIn);
 
     /// <summary>An ISO file of a VM is a second name of a file in the cache, until that one is deleted.</summary>
-    private long IsosBesideCache(VmSet known)
+    private long IsosBesideCache(string? storage, VmSet known)
     {
         List<string> counted = [.. Cached()];
         long bytes = 0;
-        foreach (string iso in known.Records.Keys.SelectMany(vm => Host.Files.FilesIn(directories.Of(vm).Directory)))
+        IEnumerable<VmRecord> vms = known.Records.Values.Where(vm => vm.Storage == storage);
+        foreach (string iso in vms.SelectMany(vm => Host.Files.FilesIn(directories.Of(vm).Directory)))
         {
             bool isInDrive = Path.GetExtension(iso) == VmFiles.IsoExtension && Path.GetFileNameWithoutExtension(iso).Length == 64;
             if (isInDrive && !counted.Exists(other => Host.Files.IsSameFile(iso, other)))

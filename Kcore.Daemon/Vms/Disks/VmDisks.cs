@@ -40,7 +40,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
                 "if the disks are lost, kctl status says how to restore the VMs; they can also be deleted");
         }
 
-        CheckReplicasMounted(known);
+        CheckReplicasMounted(storage: null, known);
         directories.Sharing.CheckOwn(storage: null);
     }
 
@@ -49,13 +49,14 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// newer one. An empty file system that is mounted is a new drive, which gets the replicas again.
     /// </summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public void CheckReplicasMounted(VmSet known)
+    public void CheckReplicasMounted(string? storage, VmSet known)
     {
-        if (_store.SeemsUnmountedForReplicas(known))
+        string root = _store.RootOf(storage);
+        if (_store.SeemsUnmountedForReplicas(storage, known))
         {
             throw Errors.Precondition(
-                $"{directories.Data} has none of this node's replicas, so its file system is probably not mounted",
-                Remedy.Run($"df {directories.Data}"), $"if that file system is gone for good, create the directory {directories.OfVms}");
+                $"{root} has none of this node's replicas, so its file system is probably not mounted",
+                Remedy.Run($"df {root}"), $"if that file system is gone for good, create the directory {_store.SignOfVms(storage)}");
         }
     }
 
@@ -77,13 +78,13 @@ internal sealed partial class VmDisks(VmDirectories directories)
     public RefusedException? UnmountedOfFormer(VmRecord vm, VmSet known) => _store.HasFormerDisks(vm) ? UnmountedOf(vm, known) : null;
 
     /// <summary>Whether the disk in the directory of the VM is its own, and not that of another node. True if there is none.</summary>
-    public bool Owns(VmRecord vm) => OwnFiles.Owns(directories.Of(vm.Name), vm.Id) && !IsForeign(vm.Name);
+    public bool Owns(VmRecord vm) => OwnFiles.Owns(directories.Of(vm), vm.Id) && !IsForeign(directories.Of(vm));
 
     /// <inheritdoc cref="ISharedRoots.IsForeign"/>
-    public bool IsForeign(string vm) => directories.Sharing.IsForeign(vm, storage: null);
+    public bool IsForeign(VmFiles files) => directories.Sharing.IsForeign(files.Name, files.Storage);
 
     /// <summary>Returns the path to which <see cref="Remove"/> moves a disk that the user wants to keep.</summary>
-    public string KeptPathOf(VmRecord vm) => KeptPath(vm.Name, DiskLabel.Of(vm));
+    public string KeptPathOf(VmRecord vm) => KeptPath(directories.Of(vm), DiskLabel.Of(vm));
 
     /// <summary>
     /// Prepares the directory of a new VM. A disk that is there belongs to a VM that was never deleted, for example before the host was installed again. The new VM
@@ -94,7 +95,13 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <exception cref="RefusedException">The files cannot be read or moved.</exception>
     public (VmRecord Vm, ImmutableArray<string> Warnings) Settle(VmRecord vm, bool dryRun = false) => Checked(vm.Name, () =>
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles wanted = directories.Of(vm);
+        VmFiles files = OwnFiles.HasData(wanted) ? wanted : directories.Found(vm.Name).FirstOrDefault(OwnFiles.HasData) ?? wanted;
+        if (!dryRun && vm.Storage is not null)
+        {
+            _store.CreateSignOfVms(vm.Storage);
+        }
+
         ImmutableArray<DiskFile> dataDisks = _store.Of(vm.Name);
         ImmutableArray<string> Kept() => dataDisks.IsEmpty ? [] : [$"data disks of an earlier VM '{vm.Name}' are kept (kctl get disks): {string.Join(", ", dataDisks.Select(f => f.Name))}"];
         if (!OwnFiles.HasData(files))
@@ -111,14 +118,15 @@ internal sealed partial class VmDisks(VmDirectories directories)
 
         DiskLabel? known = DiskLabel.Read(files.Label);
         DiskLabel label = known ?? Unlabelled(files.Disk);
-        if (!Continues(vm.Name, vm.Image, vm.DiskBytes))
+        if (!Continues(files, vm.Image, vm.DiskBytes))
         {
-            string kept = KeptPath(vm.Name, label), snapshots = SnapshotFiles.Of(files).IsEmpty ? "" : ", and its snapshots are beside it";
+            string kept = KeptPath(files, label), snapshots = SnapshotFiles.Of(files).IsEmpty ? "" : ", and its snapshots are beside it";
             if (!dryRun)
             {
                 Keep(vm.Name, files, label);
                 _store.Kept.KeepAll(vm.Name);
                 OwnFiles.Delete(files, vm.Id, DiskWarrant.Unused);
+                OwnFiles.Delete(wanted, vm.Id, DiskWarrant.Unused);
             }
 
             return (vm, [$"VM '{vm.Name}' has a new disk; the disk of an earlier VM '{vm.Name}' is kept as {kept}{snapshots}", .. Kept()]);
@@ -145,6 +153,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
             // A guest keeps its UUID, or the older hardware without one. A copy has no instance id, and is a new machine.
             Identity = label.Uuid is { } uuid ? MachineIdentity.Of(uuid) : instance is null ? vm.Identity : null,
             DiskBytes = Math.Max(length, VmDisk.SizeFor(vm.DiskBytes, length) ?? 0),
+            Storage = files.Storage,
             CreatedAt = label.CreatedAt,
             Image = vm.Image with { Sha256 = label.Sha256 ?? vm.Image.Sha256, Source = label.Source ?? vm.Image.Source },
             InstanceId = instance,
@@ -159,10 +168,10 @@ internal sealed partial class VmDisks(VmDirectories directories)
 
     /// <summary>Whether a new VM continues with the disk that is in its directory.</summary>
     /// <param name="bytes">The size that the user asks for.</param>
-    public bool Continues(string name, VmImage image, long? bytes)
-    {
-        VmFiles files = directories.Of(name);
+    public bool Continues(string name, VmImage image, long? bytes) => directories.Found(name).Any(files => Continues(files, image, bytes));
 
+    private static bool Continues(VmFiles files, VmImage image, long? bytes)
+    {
         // Older versions wrote no labels. They left only the disk if the user kept it, and a backup names the exact size of the disk.
         DiskLabel? known = DiskLabel.Read(files.Label);
         return Host.Files.Exists(files.Disk) && known?.Role is not (DiskRole.OutdatedCopy or DiskRole.Arriving)
@@ -175,19 +184,14 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <exception cref="RefusedException">The files cannot be read or moved.</exception>
     public void SetAside(string name, UInt128 id) => Checked(name, () =>
     {
-        VmFiles files = directories.Of(name);
         _store.Kept.KeepAll(name);
-        if (IsForeign(name))
-        {
-            return true;
-        }
-
-        if (OwnFiles.HasData(files))
+        VmFiles[] found = [.. directories.Found(name).DefaultIfEmpty(directories.In(storage: null, name)).Where(f => !IsForeign(f))];
+        foreach (VmFiles files in found.Where(OwnFiles.HasData))
         {
             Keep(name, files, DiskLabel.Read(files.Label) ?? Unlabelled(files.Disk));
         }
 
-        OwnFiles.Delete(files, id, DiskWarrant.Unused);
+        Array.ForEach(found, files => OwnFiles.Delete(files, id, DiskWarrant.Unused));
         return true;
     });
 
@@ -223,7 +227,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
     {
         try
         {
-            VmFiles files = directories.Of(vm.Name);
+            VmFiles files = directories.Of(vm);
             return _store.AttachedOf(vm).Select(d => FaultOf(d.Path)).FirstOrDefault(f => f is not null)
                 ?? DiskLabel.Read(files.Label) switch
                 {
@@ -257,7 +261,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <summary>Whether a warrant is sufficient to delete or overwrite all disks that this node has of a VM.</summary>
     public bool Permit(VmRecord vm, DiskWarrant warrant)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         bool wasStarted = OwnFiles.WasStarted(files);
         return Owns(vm) && _labels.InStorages(vm).Append(DiskLabel.Read(files.Label)).All(label => DiskRules.Permit(warrant, label, wasStarted));
     }
@@ -279,8 +283,8 @@ internal sealed partial class VmDisks(VmDirectories directories)
 
     private void RemoveFiles(VmRecord vm, DiskWarrant warrant)
     {
-        VmFiles files = directories.Of(vm.Name);
-        if (IsForeign(vm.Name))
+        VmFiles files = directories.Of(vm);
+        if (IsForeign(files))
         {
             // The data disks in unshared storages are those of this node.
             _store.Kept.KeepAll(vm.Name);
@@ -316,13 +320,13 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <summary>Moves the snapshots in a directory to the kept disks, under the name and the id of their VM.</summary>
     /// <returns>The new paths.</returns>
     public ImmutableArray<string> KeepSnapshots(VmFiles files, string vm, UInt128 id) =>
-        KeepSnapshots(files, vm, Unused(Path.Combine(directories.Kept, $"{vm}-{DiskLabel.ShortIdOf(id)}")));
+        KeepSnapshots(files, vm, Unused(Path.Combine(files.Kept, $"{vm}-{DiskLabel.ShortIdOf(id)}")));
 
     /// <summary>Moves a disk with its snapshots, its UEFI variables and its TPM to the directory of kept disks, which Kcore never deletes.</summary>
     private void Keep(string name, VmFiles files, DiskLabel label)
     {
-        string kept = KeptPath(name, label);
-        Host.Files.CreateDirectory(directories.Kept, Owner);
+        string kept = KeptPath(files, label);
+        Host.Files.CreateDirectory(files.Kept, Owner);
         KeepSnapshots(files, name, kept);
 
         // The disk is last. After a crash in between, it gets the same path again.
@@ -332,8 +336,8 @@ internal sealed partial class VmDisks(VmDirectories directories)
             Host.Files.Move(files.Disk, kept);
         }
 
-        Host.Files.FlushDirectory(directories.Data);
-        Host.Files.FlushDirectory(directories.Kept);
+        Host.Files.FlushDirectory(files.Root);
+        Host.Files.FlushDirectory(files.Kept);
         Host.Files.FlushDirectory(files.Directory);
     }
 
@@ -343,7 +347,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
         var kept = ImmutableArray.CreateBuilder<string>();
         foreach (SnapshotFiles snapshot in SnapshotFiles.Of(files))
         {
-            Host.Files.CreateDirectory(directories.Kept, Owner);
+            Host.Files.CreateDirectory(files.Kept, Owner);
             string path = Unused(Path.ChangeExtension(disk, null) + "-" + snapshot.Name);
             _snapshots.Keep(snapshot, vm, Path.GetFileNameWithoutExtension(path));
             snapshot.Firmware.MoveTo(FirmwareFiles.Beside(path));
@@ -354,7 +358,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
         return kept.ToImmutable();
     }
 
-    private string KeptPath(string name, DiskLabel label) => Unused(Path.Combine(directories.Kept, $"{name}-{label.ShortId}"));
+    private static string KeptPath(VmFiles files, DiskLabel label) => Unused(Path.Combine(files.Kept, $"{files.Name}-{label.ShortId}"));
 
     /// <summary>Returns the path of a file that does not exist yet. A node may keep several disks of a protected VM, whose copy returns to it.</summary>
     private static string Unused(string path) => Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? path + ".raw" : $"{path}-{i}.raw").First(p => !Host.Files.Exists(p));

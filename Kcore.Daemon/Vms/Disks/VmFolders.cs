@@ -28,7 +28,7 @@ internal sealed class VmFolders(VmDirectories directories)
     public void Rename(VmRecord vm, string name)
     {
         VmRecord renamed = vm with { Name = name };
-        HashSet<string?> needed = [null, .. DisksOf(vm).Concat(DisksOf(renamed)).Select(disk => disk.Spec.Storage)];
+        HashSet<string?> needed = [vm.Storage, .. DisksOf(vm).Concat(DisksOf(renamed)).Select(disk => disk.Spec.Storage)];
         foreach (string? storage in _store.Storages)
         {
             try
@@ -60,7 +60,7 @@ internal sealed class VmFolders(VmDirectories directories)
     }
 
     private IEnumerable<Disk> DisksOf(VmRecord vm) =>
-        _store.AttachedOf(vm).Concat(SnapshotFiles.Of(directories.Of(vm.Name)).SelectMany(_snapshots.SetOf));
+        _store.AttachedOf(vm).Concat(SnapshotFiles.Of(directories.Of(vm)).SelectMany(_snapshots.SetOf));
 
     private void CheckComplete(VmRecord vm)
     {

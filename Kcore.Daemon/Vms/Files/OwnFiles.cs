@@ -94,7 +94,14 @@ internal static partial class OwnFiles
     /// </summary>
     /// <exception cref="IOException">The files cannot be read or deleted.</exception>
     /// <exception cref="InvalidOperationException">There is a disk or a snapshot, and the warrant is not sufficient.</exception>
-    public static void Delete(VmFiles files, UInt128 vm, DiskWarrant warrant)
+    public static void Delete(VmFiles files, UInt128 vm, DiskWarrant warrant) => Delete(files, vm, warrant, stays: _ => false);
+
+    /// <summary>Deletes the files of a VM that another storage has now. Its data disks stay, also those in snapshots.</summary>
+    /// <inheritdoc cref="Delete(VmFiles, UInt128, DiskWarrant)"/>
+    public static void DeleteMoved(VmFiles files, UInt128 vm, DiskWarrant warrant) =>
+        Delete(files, vm, warrant, stays: path => DataDiskNames().IsMatch(Path.GetFileName(path)));
+
+    private static void Delete(VmFiles files, UInt128 vm, DiskWarrant warrant, Func<string, bool> stays)
     {
         if (!Owns(files, vm))
         {
@@ -109,7 +116,8 @@ internal static partial class OwnFiles
         if (Host.Files.DirectoryExists(files.Directory))
         {
             // Delete the label last: after a crash, it still shows to which VM the rest belongs.
-            foreach (string file in Host.Files.FilesIn(files.Directory).Where(f => IsOfVm(files, f)).OrderBy(f => f == files.Label).ToArray())
+            string[] own = [.. Host.Files.FilesIn(files.Directory).Where(f => IsOfVm(files, f) && !stays(f))];
+            foreach (string file in own.OrderBy(f => f == files.Label))
             {
                 Host.Files.Delete(file);
             }
@@ -135,6 +143,9 @@ internal static partial class OwnFiles
     private static bool IsWithoutSnapshot(string path) =>
         FirmwareFiles.Beside(path).All.Contains(path) && SnapshotNames().IsMatch(Path.GetFileName(path))
             && !Host.Files.Exists(Path.ChangeExtension(path, ".raw"));
+
+    [GeneratedRegex(@"^(snapshot-[^.]+\.[^.]+\.raw\z|disks\.json)", RegexOptions.ExplicitCapture, Timeout.Infinite)]
+    private static partial Regex DataDiskNames();
 
     // Images are named after their digest, and downloads after a digest of their source.
     [GeneratedRegex(

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Files;
@@ -11,11 +10,21 @@ namespace Kcore.Daemon.Vms.Files;
 internal sealed record VmFiles(string Directory, string Sockets)
 {
     public const string IsoExtension = ".iso";
+    public const string DiskName = "disk0.raw";
 
     /// <summary>The name of the VM.</summary>
     public string Name => Path.GetFileName(Directory);
 
-    public string Disk => Path.Combine(Directory, "disk0.raw");
+    /// <summary>The storage that has <see cref="Directory"/>, as in <see cref="VmDisk.Storage"/>.</summary>
+    public string? Storage { get; init; }
+
+    /// <summary>The directory of <see cref="Storage"/>.</summary>
+    public string Root => Path.GetDirectoryName(Path.GetDirectoryName(Directory))!;
+
+    /// <summary>Gets the disks of the VM that a user keeps. It is in the same storage, so that nothing is copied.</summary>
+    public string Kept => VmDirectories.KeptIn(Root);
+
+    public string Disk => Path.Combine(Directory, DiskName);
 
     /// <summary>Names the VM that the disk belongs to (<see cref="DiskLabel"/>).</summary>
     public string Label => Path.Combine(Directory, "disk0.json");
@@ -80,58 +89,4 @@ internal sealed record VmFiles(string Directory, string Sockets)
 
     /// <summary>A socket for the disk or the memory of a guest that moves while it runs (<see cref="Copies.PeerConnection"/>).</summary>
     public string SocketOf(string connection) => Path.Combine(Sockets, "moving-" + connection);
-}
-
-/// <summary>The parent directories of all VMs' directories.</summary>
-/// <param name="Data">Durable data, by default <c>/var/lib/kcore-vm</c>.</param>
-/// <param name="Runtime">Sockets, which disappear at a reboot. By default <c>/run/kcore-vm</c>.</param>
-internal sealed record VmDirectories(string Data, string Runtime)
-{
-    public static VmDirectories Usual { get; } = new("/var/lib/kcore-vm", "/run/kcore-vm");
-
-    /// <summary>
-    /// Returns the configured directories. By default they are beside those of the daemon, because hypervisors have no access to the daemon's directories.
-    /// </summary>
-    public static VmDirectories For(DaemonOptions options) => new(
-        options.VmData,
-        Path.GetDirectoryName(Path.GetFullPath(options.Node.Socket)) + "-vm")
-    {
-        Storages = options.Storages,
-    };
-
-    /// <summary>Further directories for disks, by the names that users write.</summary>
-    public ImmutableSortedDictionary<string, string> Storages { get; init; } = ImmutableSortedDictionary<string, string>.Empty;
-
-    /// <summary>Tells which of these directories other nodes use too.</summary>
-    public ISharedRoots Sharing { get; init; } = NoSharedRoots.Instance;
-
-    /// <summary>Directory of the image cache.</summary>
-    public string Images => Path.Combine(Data, "images");
-
-    /// <summary>Directory of disks that users kept when they deleted a VM.</summary>
-    public string Kept => KeptIn(Data);
-
-    /// <summary>Directory with one directory for each VM.</summary>
-    public string OfVms => Path.Combine(Data, "vms");
-
-    /// <summary>Exists while units must not start VMs (<see cref="Protection.StartGate"/>). Names of VMs have no dots.</summary>
-    public string StartsWait => Path.Combine(Runtime, "starts.wait");
-
-    /// <summary>Exists from the stop of a VM to the start that was requested with it (<see cref="Running.DueStart"/>).</summary>
-    public string StartDue(string vm) => Path.Combine(Runtime, vm + ".start-due");
-
-    /// <summary>
-    /// Lists the devices that a VM has taken from the host. A hypervisor can change the directories of its VM, and its unit hides the rest of
-    /// <see cref="Runtime"/> also from the commands that run as root.
-    /// </summary>
-    public string TakenDevices(string vm) => Path.Combine(Runtime + "-devices", vm + ".devices");
-
-    public VmFiles Of(string vm) => new(Path.Combine(OfVms, vm), Path.Combine(Runtime, vm));
-
-    /// <param name="root"><see cref="Data"/>, or the directory of a storage.</param>
-    public static string KeptIn(string root) => Path.Combine(root, "kept");
-
-    /// <summary>Returns the directory for the disks of a VM in a storage.</summary>
-    /// <param name="storage">The directory of the storage.</param>
-    public static string InStorage(string storage, string vm) => Path.Combine(storage, "vms", vm);
 }

@@ -17,20 +17,31 @@ internal sealed class ArrivalFiles(
     private readonly DiskLabels _labels = new(directories);
 
     /// <summary>Checks whether each file system has space for the disks that it will get.</summary>
-    /// <param name="placed">The data disks with their storages on this node.</param>
+    /// <param name="vm">With its storages on this node.</param>
     /// <exception cref="RefusedException">A file system has too little space, or a storage is not there.</exception>
-    public void CheckSpace(VmRecord vm, ImmutableArray<VmDisk> placed, ImmutableArray<long> dataBytes)
+    public void CheckSpace(VmRecord vm, ImmutableArray<long> dataBytes)
     {
-        string?[] storages = [null, .. placed.Select(d => d.Storage)];
+        string?[] storages = [.. vm.AllDisks.Select(d => d.Storage)];
         Array.ForEach(storages, s => _store.CheckStorage(s, table.Current.Current));
         bool hasCopy = table.Current.Current.Find(vm.Id) is { Phase: VmPhase.Standby or VmPhase.Arriving };
-        VmRecord copy = (held.Exists(vm) ? HeldCopy.Aside(vm) : vm) with { Disks = placed };
+        VmRecord copy = held.Exists(vm) ? HeldCopy.Aside(vm) : vm;
         IEnumerable<long> needed = hasCopy ? dataBytes.Zip(reused.DataBytesOf(copy), (bytes, present) => Math.Max(0, bytes - present)) : dataBytes;
         DiskSpace.Check(
             storages.Zip(needed, (storage, bytes) => (_store.RootOf(storage), bytes)),
             $"VM '{vm.Name}' with its snapshots on node {self.Name}",
             isForGuests: false);
     }
+
+    /// <summary>Names the disks that do not get the storage that the user expects.</summary>
+    public ImmutableArray<string> WarningsOf(VmRecord wanted, VmRecord placed) =>
+    [
+        .. from disk in placed.AllDisks
+           where disk.MissingStorage is not null
+           select $"disk '{disk.Name}' is in {directories.Data}, because node {self.Name} has no storage '{disk.MissingStorage}'",
+        .. from pair in wanted.AllDisks.Zip(placed.AllDisks)
+           where wanted.Move?.Storage is not null && pair.First.Storage == wanted.Storage && pair.Second.Storage != wanted.Storage
+           select $"disk '{pair.First.Name}' is in {_store.RootOf(pair.Second.Storage)}, because its replica was there",
+    ];
 
     /// <summary>Deletes what a move that has failed has left. Idempotent.</summary>
     public void DiscardReceived(VmRecord vm)
@@ -46,7 +57,7 @@ internal sealed class ArrivalFiles(
     /// <summary>Writes the disks and the other files of a VM. The disk from which it boots gets its name last.</summary>
     public async Task StoreAsync(VmRecord vm, CopyBases? copy, Stream body, CancellationToken token)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         DiskSet set = _store.AttachedOf(vm);
         string variables = Disk.PendingOf(files.FirmwareVariables);
 

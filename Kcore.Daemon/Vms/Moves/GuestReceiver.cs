@@ -35,7 +35,7 @@ internal sealed class GuestReceiver(
         HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware);
         guest.Check(vm, self.Name, host, HostProcessor.Read());
         await EndAsync(vm, token);
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         await nics.SetQueuesAsync(vm, mac => NicQueues.In(guest.Arguments).ElementAtOrDefault(guest.Macs.IndexOf(mac)) is > 1 and var n ? n : 1, token);
         ImmutableArray<NicInfo?> present = nics.Of(vm);
         VmStart start = guest.StartOn(
@@ -53,7 +53,7 @@ internal sealed class GuestReceiver(
 
         try
         {
-            _store.MakeFolders(vm.Name);
+            _store.MakeFolders(vm);
             await runner.PrepareAsync(vm, files, start, token);
             await runner.StartAsync(vm, files, start, token);
             QmpMonitor monitor = await StartedAsync(vm, files, token);
@@ -79,7 +79,7 @@ internal sealed class GuestReceiver(
     /// <exception cref="RefusedException">The transfer has failed.</exception>
     public async Task CompleteAsync(VmRecord vm, byte[] log, CancellationToken token)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         try
         {
             QmpMonitor monitor = await ConnectAsync(vm, token);
@@ -136,7 +136,7 @@ internal sealed class GuestReceiver(
         }
         catch (IOException e)
         {
-            if ((await runner.LookAsync(vm, directories.Of(vm.Name), token)).Process is not null)
+            if ((await runner.LookAsync(vm, directories.Of(vm), token)).Process is not null)
             {
                 throw Refused(vm, e.Message);
             }
@@ -147,7 +147,7 @@ internal sealed class GuestReceiver(
     public async Task EndAsync(VmRecord vm, CancellationToken token)
     {
         await locals.Of(vm).CloseMonitorAsync();
-        await runner.KillAsync(vm, directories.Of(vm.Name), token);
+        await runner.KillAsync(vm, directories.Of(vm), token);
     }
 
     /// <exception cref="IOException">The hypervisor has ended or does not answer.</exception>
@@ -176,7 +176,7 @@ internal sealed class GuestReceiver(
         }
     }
 
-    private Task<QmpMonitor> ConnectAsync(VmRecord vm, CancellationToken token) => locals.Of(vm).ConnectQemuAsync(directories.Of(vm.Name), token);
+    private Task<QmpMonitor> ConnectAsync(VmRecord vm, CancellationToken token) => locals.Of(vm).ConnectQemuAsync(directories.Of(vm), token);
 
     private RefusedException Refused(VmRecord vm, string cause) => Errors.Precondition(
         $"VM '{vm.Name}' cannot continue on node {self.Name}: {cause}",

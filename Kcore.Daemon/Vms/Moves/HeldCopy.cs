@@ -13,27 +13,27 @@ internal sealed class HeldCopy(VmDirectories directories, DiskDisposal disposal,
 {
     private readonly DiskStore _store = new(directories);
 
-    public bool Exists(VmRecord vm) => Host.Files.Exists(directories.Of(Aside(vm).Name).Disk);
+    public bool Exists(VmRecord vm) => Host.Files.Exists(directories.Of(Aside(vm)).Disk);
 
     /// <param name="copy">The record of the copy.</param>
     public void Hold(VmRecord copy)
     {
         Restore(copy);
         snapshots.Leave(copy);
-        Move(copy.Name, Aside(copy).Name);
+        Move(copy, copy.Name, Aside(copy).Name);
     }
 
     /// <summary>Gives the copy its names back. The files of the move must be gone.</summary>
     public void Restore(VmRecord copy)
     {
-        if (Exists(copy) && Host.Files.Exists(directories.Of(copy.Name).Disk))
+        if (Exists(copy) && Host.Files.Exists(directories.Of(copy).Disk))
         {
             // The record of its move is lost.
             Unshare(copy);
             disposal.SetAside(Aside(copy));
         }
 
-        Move(Aside(copy).Name, copy.Name);
+        Move(copy, Aside(copy).Name, copy.Name);
         foreach (string folder in _store.FoldersOf(Aside(copy).Name))
         {
             OwnFiles.DeleteEmpty(folder);
@@ -44,7 +44,7 @@ internal sealed class HeldCopy(VmDirectories directories, DiskDisposal disposal,
     /// <param name="history">That of the disks that have arrived.</param>
     public void Discard(VmRecord vm, DiskHistory history)
     {
-        if (Host.Files.DirectoryExists(directories.Of(Aside(vm).Name).Directory))
+        if (Host.Files.DirectoryExists(directories.Of(Aside(vm)).Directory))
         {
             Unshare(vm);
             disposal.Discard(Aside(vm), new DiskWarrant.Newer(history), "the disk that has moved to this node does not provably descend from it");
@@ -74,7 +74,7 @@ internal sealed class HeldCopy(VmDirectories directories, DiskDisposal disposal,
     /// <summary>Returns the record under whose name the copy waits. Names of VMs have no dots.</summary>
     public static VmRecord Aside(VmRecord vm) => vm with { Name = vm.Name + ".copy" };
 
-    private void Move(string from, string to)
+    private void Move(VmRecord copy, string from, string to)
     {
         foreach (string? storage in _store.OwnStorages(from))
         {
@@ -93,7 +93,7 @@ internal sealed class HeldCopy(VmDirectories directories, DiskDisposal disposal,
 
         bool IsOfCopy(string path)
         {
-            VmFiles own = directories.Of(from);
+            VmFiles own = directories.In(copy.Storage, from);
             path = path.EndsWith(SparedFile.Extension, StringComparison.Ordinal) ? path[..^SparedFile.Extension.Length] : path;
             return DiskStore.IsDiskOrLabel(path) || new[] { own.Disk, own.Label, own.FirmwareVariables, own.Tpm, own.Seed, own.Start }.Contains(path);
         }

@@ -14,7 +14,7 @@ internal sealed class IsoTransfer(VmDirectories directories)
     /// <summary>Leaves out a missing file. Its drive is empty on the other node, as after a start on this one.</summary>
     public IEnumerable<(MovingIso Iso, string Path)> Of(VmRecord vm) =>
         from sha256 in vm.Isos.Select(iso => iso.Sha256).OfType<string>().Distinct(StringComparer.Ordinal)
-        let path = directories.Of(vm.Name).Iso(sha256)
+        let path = directories.Of(vm).Iso(sha256)
         where Host.Files.Exists(path)
         select (new MovingIso(sha256, Host.Files.LengthOf(path)), path);
 

@@ -28,7 +28,7 @@ internal sealed class LeftDisks(VmDirectories directories, VmDisks disks)
                 return false;
             }
 
-            VmFiles files = directories.Of(vm.Name);
+            VmFiles files = directories.Of(vm);
             _snapshots.DeleteAll(files);
             Array.ForEach([.. SnapshotFiles.Of(files).Select(s => s.Disk)], OwnFiles.DeleteOfSnapshot);
             _snapshots.DeleteUnfinished(files);

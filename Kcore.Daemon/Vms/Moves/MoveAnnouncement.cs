@@ -21,7 +21,7 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
     /// <exception cref="RefusedException">The node cannot be reached or cannot take the VM.</exception>
     public async Task<ImmutableArray<string>> SendAsync(VmRecord vm, VmMove move, CancellationToken token)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         MovingSnapshot[] snapshots = [.. SnapshotFiles.Of(files).Select(_snapshots.Describe)];
         if (snapshots.Length > 0)
         {

@@ -59,7 +59,7 @@ internal sealed class SnapshotTransfer(VmDirectories directories)
         DiskSet copies;
         using (var fresh = new NewDisks())
         {
-            copies = _copies.Create(snapshot, [VmDisk.ForBoot(moving.Bytes), .. disks], fresh);
+            copies = _copies.Create(snapshot, [VmDisk.ForBoot(moving.Bytes, vm.Storage), .. disks], fresh);
             using var variables = new SparseFile(Host.Files.Open(received.Variables, OpenMode.New));
             using var tpm = new SparseFile(Host.Files.Open(received.Tpm, OpenMode.New));
             await DiskStream.ReceiveAsync(from, fresh.Files, variables, [tpm], token);

@@ -52,7 +52,7 @@ internal sealed class VmArrivals(
     public async Task<HypervisorKind> CheckAsync(VmRecord vm, bool hasTpm, Architecture architecture, CancellationToken token)
     {
         Witnesses.Exclude(self, "VMs");
-        FailedDrives.Exclude(self.Id, VmDisk.StoragesOf(vm.Disks), catalog.Current.Current);
+        FailedDrives.Exclude(self.Id, VmDisk.StoragesOf(vm.AllDisks), catalog.Current.Current);
         if (identity.Duty != Duty.Serving || identity.Departure != Departure.None)
         {
             throw Errors.Precondition(
@@ -80,7 +80,7 @@ internal sealed class VmArrivals(
         disks.CheckMounted(table.Current.Current);
         if (table.Current.Current.Find(vm.Name) is null)
         {
-            await runner.CheckUnusedAsync(vm, directories.Of(vm.Name), token);
+            await runner.CheckUnusedAsync(vm, directories.In(storage: null, vm.Name), token);
         }
 
         Host.Files.CreateDirectory(directories.Data);
@@ -105,6 +105,12 @@ internal sealed class VmArrivals(
     public async Task<ImmutableArray<string>> AnnounceAsync(NodeId from, VmRecord vm, ImmutableArray<long> dataBytes, Architecture architecture, CancellationToken token)
     {
         await directories.Sharing.ProbeAsync(from, token);
+        if (vm.Move?.Storage is { } named)
+        {
+            vm = vm.InStorage(directories.StorageNamed(named));
+            _store.CheckStorage(vm.Storage, table.Current.Current);
+        }
+
         HypervisorKind kind = await CheckAsync(vm, vm.Move is { HasTpm: true }, architecture, token);
         if (Host.Current.AvailableMemory is var memory && memory < vm.Spec.MemoryBytes)
         {
@@ -114,13 +120,10 @@ internal sealed class VmArrivals(
                 Remedy.ShowNodeUsage, "--to can name another node", "kctl set vm --memory makes the VM smaller");
         }
 
-        ImmutableArray<VmDisk> placed = _store.Place(vm, table.Current.Current.Find(vm.Name));
-        Files.CheckSpace(vm, placed, dataBytes);
+        VmRecord placed = _store.Place(vm, table.Current.Current.Find(vm.Name));
+        Files.CheckSpace(placed, dataBytes);
         _heardAt[vm.Id] = time.GetTimestamp();
-
-        // A record without this directory means that its file system is not mounted.
-        Host.Files.CreateDirectory(directories.OfVms);
-        Host.Files.FlushDirectory(directories.Data);
+        _store.CreateSignOfVms(placed.Storage);
         VmRecord? arriving = table.Change(now =>
         {
             if (now.Find(vm.Name) is not { } present)
@@ -142,10 +145,17 @@ internal sealed class VmArrivals(
                 held.Hold(present);
             }
 
-            return vm with { Phase = VmPhase.Arriving, Hypervisor = kind, Disks = placed, DrainedFrom = vm.Move?.DrainedFrom, Move = (vm.Move ?? new VmMove(0, from, MoveStage.Copying)) with { Peer = from, Stage = MoveStage.Copying } };
+            VmMove move = (vm.Move ?? new VmMove(0, from, MoveStage.Copying)) with { Peer = from, Stage = MoveStage.Copying };
+            return _store.Place(vm, now.Find(vm.Name)) with
+            {
+                Phase = VmPhase.Arriving,
+                Hypervisor = kind,
+                DrainedFrom = move.DrainedFrom,
+                Move = move,
+            };
         });
         await (arriving is null ? Task.CompletedTask : copies.CloseAsync(vm.Id));
-        return [.. placed.Where(d => d.MissingStorage is not null).Select(d => $"disk '{d.Name}' is in {directories.Data}, because node {self.Name} has no storage '{d.MissingStorage}'")];
+        return Files.WarningsOf(vm, placed);
     }
 
     /// <summary>Serves <see cref="IVmDestination.OfferCopyAsync"/>.</summary>
@@ -160,14 +170,14 @@ internal sealed class VmArrivals(
     /// <summary>Stores a snapshot of a VM whose disk was received.</summary>
     /// <inheritdoc cref="ReceiveAsync(UInt128, Stream, CancellationToken, CopyBases?)"/>
     public Task ReceiveSnapshotAsync(UInt128 id, MovingSnapshot snapshot, Stream body, CancellationToken token) =>
-        ReceiveAsync(id, (vm, ended) => new SnapshotTransfer(directories).ReceiveAsync(directories.Of(vm.Name), snapshot, table.Current.Current, body, ended), token);
+        ReceiveAsync(id, (vm, ended) => new SnapshotTransfer(directories).ReceiveAsync(directories.Of(vm), snapshot, table.Current.Current, body, ended), token);
 
     /// <summary>Serves <see cref="IVmDestination.SendIsoAsync"/>.</summary>
     public async Task<bool> ReceiveIsoAsync(UInt128 id, MovingIso iso, Stream? body, CancellationToken token)
     {
         var transfer = new IsoTransfer(directories);
         bool isThere = false;
-        await ReceiveAsync(id, async (vm, t) => isThere = await transfer.ReceiveAsync(directories.Of(vm.Name), iso, body, t), token);
+        await ReceiveAsync(id, async (vm, t) => isThere = await transfer.ReceiveAsync(directories.Of(vm), iso, body, t), token);
         return isThere;
     }
 
@@ -186,7 +196,7 @@ internal sealed class VmArrivals(
         }
         catch (IOException e) when (DiskSpace.IsFull(e))
         {
-            throw DiskSpace.Refusal(directories.Data, $"the disk of VM '{vm.Name}' on node {self.Name}", null);
+            throw DiskSpace.Refusal(_store.RootOf(vm.Storage), $"the disk of VM '{vm.Name}' on node {self.Name}", null);
         }
         catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
         {
@@ -239,7 +249,7 @@ internal sealed class VmArrivals(
         try
         {
             return connection is PeerConnection.Disk or PeerConnection.Memory
-                ? await Host.Current.ConnectAsync(directories.Of(vm.Name).SocketOf(connection), token)
+                ? await Host.Current.ConnectAsync(directories.Of(vm).SocketOf(connection), token)
                 : throw Missing(id);
         }
         catch (IOException e)
@@ -335,7 +345,7 @@ internal sealed class VmArrivals(
             ImmutableArray<MoveId> prepared = PreparedFor(vm);
 
             // The record is all that tells of the files that a later mount shows.
-            if (!_store.SeemsUnmountedForReplicas(table.Current.Current))
+            if (!_store.SeemsUnmountedForReplicas(vm.Storage, table.Current.Current))
             {
                 Remove(vm);
             }
@@ -373,7 +383,7 @@ internal sealed class VmArrivals(
 
         // The disk from which the VM boots arrives last. Another one may only be on a file system that is not mounted yet, so do not delete what can be the last copy.
         ArrivalFate fate = vm.Move?.IsLive != true
-            ? ArrivalRules.Judge(vm, now.View, self.Id, IsHeard, Host.Files.Exists(directories.Of(vm.Name).Disk), silence)
+            ? ArrivalRules.Judge(vm, now.View, self.Id, IsHeard, Host.Files.Exists(directories.Of(vm).Disk), silence)
             : ArrivalRules.JudgeLive(vm, now.View, self.Id, NicOf(vm), await guests.LookAsync(vm, token), IsHeard, silence);
         switch (fate)
         {

@@ -92,7 +92,7 @@ internal sealed class VmDeparture(
     {
         try
         {
-            QmpMonitor guest = await local.ConnectQemuAsync(directories.Of(vm.Name), token);
+            QmpMonitor guest = await local.ConnectQemuAsync(directories.Of(vm), token);
             return (await guest.Blocks.NodesAsync(token)).Any(node => DiskGraph.IsOfQuorum(node.Name));
         }
         catch (IOException)
@@ -197,7 +197,7 @@ internal sealed class VmDeparture(
 
     private async Task SendDiskAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         await BeginAsync(vm, local, move, token);
         table.Change(vm, v => v.Move is { } m ? v with { Move = m with { IsShutDown = true } } : v);
         if (Host.Files.Exists(files.Start))
@@ -245,7 +245,7 @@ internal sealed class VmDeparture(
             }
         }
 
-        foreach (SnapshotFiles snapshot in SnapshotFiles.Of(directories.Of(vm.Name)))
+        foreach (SnapshotFiles snapshot in SnapshotFiles.Of(directories.Of(vm)))
         {
             await destination.SendSnapshotAsync(
                 move.Peer, vm.Id, _snapshots.Describe(snapshot),
@@ -259,7 +259,7 @@ internal sealed class VmDeparture(
     /// <summary>Transfers the disks and the memory of a running guest. The log decides which node continues it.</summary>
     private async Task SendGuestAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         QmpMonitor guest = await local.ConnectQemuAsync(files, token);
 
         // An earlier attempt may have been interrupted by a restart of the daemon.
@@ -317,10 +317,10 @@ internal sealed class VmDeparture(
     /// <summary>Makes the VM usable on this node again, and continues its guest.</summary>
     private async Task TakeBackAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
-        RunningProcess? process = (await runner.LookAsync(vm, directories.Of(vm.Name), token)).Process;
+        RunningProcess? process = (await runner.LookAsync(vm, directories.Of(vm), token)).Process;
         if (move.IsLive && process is not null)
         {
-            await GuestTransfer.UndoAsync(await local.ConnectQemuAsync(directories.Of(vm.Name), token), _store.Of(vm), token);
+            await GuestTransfer.UndoAsync(await local.ConnectQemuAsync(directories.Of(vm), token), _store.Of(vm), token);
         }
 
         try
@@ -450,7 +450,7 @@ internal sealed class VmDeparture(
         await local.CloseMonitorAsync();
 
         // The hypervisor of a guest that moved while it ran has nothing left to write.
-        await runner.KillAsync(vm, directories.Of(vm.Name), token);
+        await runner.KillAsync(vm, directories.Of(vm), token);
         await runner.RemoveAsync(vm, table.Current.Current.Records.Values, token);
         bool staysAsCopy = catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row
             && (row.Owner, row.Copy) == (move.Peer, self.Id) && _left.TryMakeCopy(vm, move, time.GetUtcNow());

@@ -64,7 +64,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         Func<CancellationToken, Task> beforeWrite, Func<string, CancellationToken, Task> afterFailedRead, TimeProvider time)
     {
         UInt128 copy = vm.Protection!.Copy;
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         DiskSet set = new DiskStore(directories).Of(vm.Replicated());
         return new DiskMirror(guest, copy, [.. set.Select(Mirrored)], time) { DataDisks = vm.Replicated().Disks };
 

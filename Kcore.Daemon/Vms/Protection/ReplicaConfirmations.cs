@@ -105,7 +105,7 @@ internal sealed class ReplicaConfirmations(
 
         // After a refusal, the user may install what is missing.
         _probe = null;
-        arrivals.CheckHardware(vm, directories.Of(vm.Name).Firmware.HasTpm, probe.Host.For(vm.Hardware));
+        arrivals.CheckHardware(vm, directories.Of(vm).Firmware.HasTpm, probe.Host.For(vm.Hardware));
         _probe = probe;
     }
 

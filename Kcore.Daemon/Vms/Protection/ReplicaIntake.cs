@@ -44,8 +44,7 @@ internal sealed class ReplicaIntake(
                 Remedy.ShowVm(vm.Name), "the command can be repeated");
         }
 
-        ImmutableArray<VmDisk> placed = _store.Place(vm, table.Current.Current.Find(vm.Name));
-        VmRecord copy = vm.AsReplica(new VmProtection(from, vm.Protection.Copy)) with { Disks = placed };
+        VmRecord copy = _store.Place(vm, table.Current.Current.Find(vm.Name)).AsReplica(new VmProtection(from, vm.Protection.Copy));
         if (announcement.History is not { } history)
         {
             table.Change(now => Reconfigure(now.Find(vm.Name), copy, announcement.UefiVariables));
@@ -54,7 +53,7 @@ internal sealed class ReplicaIntake(
 
         await directories.Sharing.ProbeAsync(from, token);
         HypervisorKind kind = await arrivals.CheckAsync(vm, announcement.HasTpm, announcement.Architecture, token);
-        Array.ForEach([.. copy.Disks.Select(d => d.Storage).Where(s => s is not null).Distinct()], s => _store.CheckStorage(s, table.Current.Current));
+        Array.ForEach([.. _store.StoragesOf(copy).OfType<string>()], s => _store.CheckStorage(s, table.Current.Current));
         await (store.IsOpen(vm.Id) ? store.DisconnectAsync(vm.Id) : Task.CompletedTask);
         SortedDictionary<string, string> bases = [];
         table.Change(now =>
@@ -74,7 +73,7 @@ internal sealed class ReplicaIntake(
             throw Errors.NotFound($"node {self.Name} does not have this replica of VM '{copy.Name}'", Remedy.ShowVm(copy.Name));
         }
 
-        FirmwareContent.Unpack(uefiVariables, directories.Of(copy.Name).FirmwareVariables);
+        FirmwareContent.Unpack(uefiVariables, directories.Of(copy).FirmwareVariables);
         return copy with { Hypervisor = present.Hypervisor, Protection = present.Protection };
     }
 
@@ -94,14 +93,15 @@ internal sealed class ReplicaIntake(
         CheckConnections(now, present, copy);
         var warrant = new DiskWarrant.Newer(history);
         VmDisk[] kept = [.. copy.Disks.Where(d => present is not null && IsKept(present, d))];
-        if (present is null || !disks.Permit(present, warrant))
+        if (present is null || present.Storage != copy.Storage || !disks.Permit(present, warrant))
         {
             disposal.SetAside(copy);
             (present, kept) = (null, []);
         }
 
-        VmFiles files = directories.Of(copy.Name);
+        VmFiles files = directories.Of(copy);
         CheckSpace(copy, announcement.DataBytes);
+        _store.CreateSignOfVms(copy.Storage);
         bool hasBoot = Host.Files.Exists(files.Disk) && Host.Files.LengthOf(files.Disk) <= copy.DiskBytes;
         DiskLabel? known = hasBoot && present is not null && _labels.Common(present) is { Role: DiskRole.Copy or DiskRole.OutdatedCopy } own
             ? CopyLabels.Checked(own, _store.Of(present).Where(d => d.IsBoot || kept.Any(k => IsSame(k, d.Spec))))
@@ -204,20 +204,21 @@ internal sealed class ReplicaIntake(
             return Host.Files.LengthOf(_store.PathOf(present.Name, disk)) <= disk.Bytes;
         }
 
-        if (disk.Storage is null || _store.IsClaimed(present, disk) || Host.Files.Exists(_store.PathOf(present.Name, disk)))
+        if (disk.Storage == present.Storage || _store.IsClaimed(present, disk) || Host.Files.Exists(_store.PathOf(present.Name, disk)))
         {
             return false;
         }
 
         throw Errors.Precondition(
-            $"the replica of disk '{disk.Name}' is missing on node {self.Name}, so the file system of its storage '{disk.Storage}' is probably not mounted",
+            $"the replica of disk '{disk.Name}' is missing on node {self.Name}, "
+                + $"so the file system of its storage '{disk.Storage ?? StorageUsage.Default}' is probably not mounted",
             Remedy.Unprotect(present.Name),
             "if the replica is lost, the VM gets a new one when you turn its high availability off and on again");
     }
 
     private static bool HasSameDisks(VmRecord present, VmRecord copy) =>
         (present.Protection?.Peer, present.Protection?.Copy, present.DiskBytes) == (copy.Protection!.Peer, copy.Protection.Copy, copy.DiskBytes)
-        && present.Disks.SequenceEqual(copy.Disks);
+        && present.Storage == copy.Storage && present.Disks.SequenceEqual(copy.Disks);
 
     /// <summary>Whether two records mean the same disk, which was not detached meanwhile.</summary>
     private static bool IsSame(VmDisk one, VmDisk other) => (one.Name, one.AttachedAt, one.Storage) == (other.Name, other.AttachedAt, other.Storage);

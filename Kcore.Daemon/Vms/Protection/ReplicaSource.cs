@@ -114,7 +114,7 @@ internal sealed class ReplicaSource(
 
     /// <summary>Whether no hypervisor has the disks, and they are as they were.</summary>
     public async Task<bool> IsUnchangedAsync(VmRecord vm, SortedDictionary<string, string> stamps, CancellationToken token) =>
-        await runner.LookAsync(vm, directories.Of(vm.Name), token) is { Process: null, IsStarting: false } && StampsOf(vm).SequenceEqual(stamps);
+        await runner.LookAsync(vm, directories.Of(vm), token) is { Process: null, IsStarting: false } && StampsOf(vm).SequenceEqual(stamps);
 
     /// <summary>Begins a new epoch of the disks. Call this before the guest can write without its replica.</summary>
     public void Diverge(VmRecord vm)
@@ -243,7 +243,7 @@ internal sealed class ReplicaSource(
         return IsOlder(peer) || (known.DiskFault is not null && disks.FaultOf(vm) is not null)
             ? Task.CompletedTask
             : known.Firmware.UpdateAsync(
-                directories.Of(vm.Name).Firmware, (update, t) => replicas.SendFirmwareAsync(peer, vm, update, t), time, token);
+                directories.Of(vm).Firmware, (update, t) => replicas.SendFirmwareAsync(peer, vm, update, t), time, token);
     }
 
     public static ReplicaReport ReportOf(VmRecord vm, ReplicaNews news, DiskHistory? history, SortedDictionary<string, string>? stamps) =>
@@ -257,7 +257,7 @@ internal sealed class ReplicaSource(
     private void BeginEpoch(VmRecord vm)
     {
         // A disk that is lost or about to be deleted gets no more writes, and its file system may not work any more.
-        if (vm.Phase != VmPhase.Deleting && Host.Files.Exists(directories.Of(vm.Name).Disk) && _labels.Of(vm)?.Role == DiskRole.Disk)
+        if (vm.Phase != VmPhase.Deleting && Host.Files.Exists(directories.Of(vm).Disk) && _labels.Of(vm)?.Role == DiskRole.Disk)
         {
             _labels.Own(vm, h => h.NextEpoch());
         }
@@ -299,7 +299,7 @@ internal sealed class ReplicaSource(
     {
         vms.Of(vm).DistrustMirror();
         await (vms.Of(vm).Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         Task answered = AnsweredAsync();
         await Task.WhenAll(_store.Of(vm.Replicated()).Select(async disk =>
         {
@@ -406,7 +406,7 @@ internal sealed class ReplicaSource(
     {
         ProtectedVm known = vms.Of(vm);
         long[] dataBytes = history is null ? [] : [.. _store.Of(vm.Replicated()).Reachable.Select(d => d.DataBytes())];
-        FirmwareFiles firmware = directories.Of(vm.Name).Firmware;
+        FirmwareFiles firmware = directories.Of(vm).Firmware;
         byte[] variables = IsOlder(peer) ? (await FirmwareContent.CaptureAsync(firmware.Variables, time, token)).Pack() : [];
         try
         {

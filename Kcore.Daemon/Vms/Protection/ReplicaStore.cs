@@ -229,7 +229,7 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
         _firmware[id] = (from, update.Boot, update.ReadAt);
         try
         {
-            FirmwareFiles files = directories.Of(vm.Name).Firmware;
+            FirmwareFiles files = directories.Of(vm).Firmware;
             FirmwareContent.Unpack(update.Variables, files.Variables);
             FirmwareContent.Unpack(update.Tpm, files.Tpm);
             return null;
@@ -425,7 +425,8 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
 
     private RefusedException Unwritable(VmRecord vm, Exception cause) =>
         Errors.Precondition(
-            $"node {self.Name} cannot write the replica of VM '{vm.Name}': {cause.Message}", Remedy.Run($"df {directories.Data}"));
+            $"node {self.Name} cannot write the replica of VM '{vm.Name}': {cause.Message}",
+            Remedy.Run($"df {directories.Of(vm).Root}"));
 
     private RefusedException Missing(UInt128 id) =>
         Errors.NotFound($"node {self.Name} does not have this replica of the VM with the id {id:x32}", Remedy.ListVms);

@@ -112,7 +112,7 @@ internal sealed class StartGate(
     private async Task UntilHeldAsync(CancellationToken token)
     {
         while (runner.Restarts && table.Current.Current.Records.Values
-            .Any(vm => WhyGivenUp(vm) is not null && VmRunner.IsStartable(directories.Of(vm.Name))))
+            .Any(vm => WhyGivenUp(vm) is not null && VmRunner.IsStartable(directories.Of(vm))))
         {
             await Task.Delay(Look, Time, token);
         }

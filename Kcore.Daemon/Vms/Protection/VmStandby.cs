@@ -51,7 +51,7 @@ internal sealed class VmStandby(
         {
             await BeginAsync(vm, local, token);
         }
-        else if (!SnapshotFiles.Of(directories.Of(vm.Name)).IsEmpty)
+        else if (!SnapshotFiles.Of(directories.Of(vm)).IsEmpty)
         {
             // A file system was mounted after the failover.
             WhileStandby(vm, () => LeaveSnapshots(vm));
@@ -184,7 +184,7 @@ internal sealed class VmStandby(
     /// </summary>
     private async Task BeginAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         await runner.KillAsync(vm, files, token);
         consoles.Forget(vm.Name);
         await local.CloseMonitorAsync();
@@ -211,7 +211,7 @@ internal sealed class VmStandby(
     /// <exception cref="RefusedException">FailedPrecondition: a file system with files of the VM is probably not mounted.</exception>
     private void CheckMounted(VmRecord vm)
     {
-        disks.CheckReplicasMounted(table.Current.Current);
+        disks.CheckReplicasMounted(vm.Storage, table.Current.Current);
         if (disks.UnmountedOfFormer(vm, table.Current.Current) is { } refusal)
         {
             throw refusal;
@@ -265,9 +265,9 @@ internal sealed class VmStandby(
             return await RemoveAsync(vm, null, "the Raft log names this node as the owner, and its replica is incomplete");
         }
 
-        if (!Host.Files.Exists(directories.Of(vm.Name).Disk) || !disks.Owns(vm))
+        if (!Host.Files.Exists(directories.Of(vm).Disk) || !disks.Owns(vm))
         {
-            throw new IOException($"the Raft log names node {self.Name} as its owner, and its disk {directories.Of(vm.Name).Disk} is missing");
+            throw new IOException($"the Raft log names node {self.Name} as its owner, and its disk {directories.Of(vm).Disk} is missing");
         }
 
         // From now on, the old node cannot complete a write, even if it wakes up later. So a sound replica has all writes of its epoch.

@@ -74,8 +74,8 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
 
     public VmDiskRequest ToRequest() => new() { Name = Name, SizeBytes = Bytes, StorageName = Storage, Backup = IsOmitted ? false : null };
 
-    /// <summary>Returns a boot disk. It is always in the usual directory, and has no port.</summary>
-    public static VmDisk ForBoot(long bytes) => new(Boot, bytes, Port: -1);
+    /// <summary>Returns a boot disk. It is in the storage of its VM, and has no port.</summary>
+    public static VmDisk ForBoot(long bytes, string? storage = null) => new(Boot, bytes, Port: -1) { Storage = storage };
 
     /// <summary>
     /// Returns the size that a request means. A new or larger disk gets whole sectors of any drive. An existing disk may keep its size,

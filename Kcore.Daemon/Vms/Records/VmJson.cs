@@ -70,12 +70,14 @@ internal static class VmJson
                 n.Number, n.IsLinkDown))],
             r.IsWanted, (int)r.Phase, r.KeepDisk, r.CreatedAt, r.Starts,
             r.Move is { } m ? new MoveRow(m.Attempt.ToString("x32", CultureInfo.InvariantCulture), m.Peer.ToString(), (int)m.Stage, m.IsLive,
-                m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History, m.Limits) : null,
+                m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History, m.Limits,
+                m.Storage) : null,
             r.IsRestarting, r.InstanceId, r.StopSeconds, r.Machine, (int?)r.Firmware, r.DrainedFrom?.ToString(), r.Continued, r.RollbackSnapshot,
             r.Protection is { } p ? new ProtectionRow(p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot) : null,
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
             (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
-            r.Identity, r.NewName, r.Hardware, r.Devices.IsEmpty ? null : [.. r.Devices], r.IsTunedForWindows);
+            r.Identity, r.NewName, r.Hardware, r.Devices.IsEmpty ? null : [.. r.Devices], r.IsTunedForWindows,
+            r.Storage, r.MissingStorage, r.Relocation);
 
     /// <summary>Returns null if the data is damaged or has a format that this version does not know.</summary>
     public static VmRecord? Read(ReadOnlySpan<byte> json)
@@ -94,6 +96,9 @@ internal static class VmJson
                 NewName = row.NewName,
                 Spec = JsonSerializer.Deserialize(json, VmRowContext.Default.VmSpec)!,
                 DiskBytes = row.DiskBytes,
+                Storage = row.Storage,
+                MissingStorage = row.MissingStorage,
+                Relocation = row.Relocation,
                 Hypervisor = (HypervisorKind)row.Hypervisor,
                 Image = ImageOf(row.Image),
                 Nics =
@@ -154,6 +159,7 @@ internal static class VmJson
                         HasTpm = move.HasTpm,
                         History = move.History,
                         Limits = move.Limits,
+                        Storage = move.Storage,
                     }
                     : null,
             };
@@ -217,7 +223,7 @@ internal static class VmJson
         string? RollbackSnapshot = null, ProtectionRow? Protection = null, VmDisk[]? Disks = null, bool HasPorts = false,
         int? Os = null, ImageRow[]? Isos = null, bool BootsFromIso = false, bool IsFirmwareRequested = false, string? Predecessor = null,
         MachineIdentity? Identity = null, string? NewName = null, VmHardware? Hardware = null, VmDevice[]? Devices = null,
-        bool IsTunedForWindows = false);
+        bool IsTunedForWindows = false, string? Storage = null, string? MissingStorage = null, Relocation? Relocation = null);
 
     internal sealed record ImageRow(
         string Asked, string? Format, uint? UserId, uint? GroupId, string? Sha256, string? Source,
@@ -227,7 +233,8 @@ internal static class VmJson
         string Attempt, string Peer, int Stage, bool IsLive = false, string? Decision = null, string? DrainedFrom = null, LiveGuest? Guest = null, bool IsReceived = false, bool IsShutDown = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool HasTpm = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] DiskHistory? History = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] MoveLimits? Limits = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] MoveLimits? Limits = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Storage = null);
 
     internal sealed record ProtectionRow(string? Peer, string Copy, bool IsChosen, bool IsAlone, string? FlushedSinceBoot);
 

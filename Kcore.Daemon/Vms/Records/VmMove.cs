@@ -59,6 +59,9 @@ internal sealed record VmMove(UInt128 Attempt, NodeId Peer, MoveStage Stage)
     /// <summary>Null if the user has set none. Used on the source node only.</summary>
     public MoveLimits? Limits { get; init; }
 
+    /// <summary>The storage on the target node, as a user has named it. Null keeps the storages of all disks.</summary>
+    public string? Storage { get; init; }
+
     /// <summary>The running guest, on the target node only. Null if the VM is stopped.</summary>
     public LiveGuest? Guest { get; init; }
 

@@ -34,6 +34,9 @@ internal enum VmPhase
 
     /// <summary>The NICs and the directories are getting the name <see cref="VmRecord.NewName"/>.</summary>
     Renaming = 8,
+
+    /// <summary>The directory of the VM is moving to another storage of this node (<see cref="VmRecord.Relocation"/>).</summary>
+    Relocating = 9,
 }
 
 /// <summary>Whether to restart a VM whose hypervisor has ended. The numbers are stored, so they must not change.</summary>
@@ -63,6 +66,15 @@ internal sealed record VmRecord
     /// <summary>Size of the disk. If null, it is the larger one of the default and the image, whose size is known only after the download.</summary>
     public long? DiskBytes { get; init; }
 
+    /// <summary>The storage of the VM's own directory, with the boot disk, the snapshots and the TPM. Null for the usual one.</summary>
+    public string? Storage { get; init; }
+
+    /// <inheritdoc cref="VmDisk.MissingStorage"/>
+    public string? MissingStorage { get; init; }
+
+    /// <summary>Null unless the phase is <see cref="VmPhase.Relocating"/>.</summary>
+    public Relocation? Relocation { get; init; }
+
     public required HypervisorKind Hypervisor { get; init; }
 
     public required VmImage Image { get; init; }
@@ -76,7 +88,9 @@ internal sealed record VmRecord
     public ImmutableArray<VmDevice> Devices { get; init; } = [];
 
     /// <summary>All disks. The boot disk is the first one.</summary>
-    public ImmutableArray<VmDisk> AllDisks => [VmDisk.ForBoot(DiskBytes ?? 0), .. Disks];
+    public ImmutableArray<VmDisk> AllDisks => [BootDisk, .. Disks];
+
+    public VmDisk BootDisk => VmDisk.ForBoot(DiskBytes ?? 0, Storage) with { MissingStorage = MissingStorage };
 
     /// <summary>
     /// Whether the VM is started with <see cref="Drivers.HotPlug"/>. VMs of older versions get the ports only with their first further device, so that their hardware stays the same
@@ -193,6 +207,14 @@ internal sealed record VmRecord
     public VmRecord Resized(string disk, long bytes) =>
         disk == VmDisk.Boot ? this with { DiskBytes = bytes } : WithDisk(disk, d => d with { Bytes = bytes });
 
+    /// <summary>Returns the record with another storage. The data disks in the storage of the VM follow it.</summary>
+    public VmRecord InStorage(string? storage) => this with
+    {
+        Storage = storage,
+        MissingStorage = null,
+        Disks = [.. Disks.Select(d => d.ChosenStorage == BootDisk.ChosenStorage ? d with { Storage = storage, MissingStorage = null } : d)],
+    };
+
     public VmRecord WithDisk(string name, Func<VmDisk, VmDisk> change) =>
         this with { Disks = [.. Disks.Select(d => d.Name == name ? change(d) : d)] };
 
@@ -203,6 +225,9 @@ internal sealed record VmRecord
 
     public override int GetHashCode() => Id.GetHashCode();
 }
+
+/// <summary>Two storages of a node. <see cref="VmRecord.Storage"/> is one of them, and decides which has the VM.</summary>
+internal sealed record Relocation(string? From, string? To);
 
 /// <summary>A hypervisor that continues a guest of another node, so the guest has booted earlier than this process.</summary>
 /// <param name="Pid">Together with <paramref name="StartTime"/>, identifies the process (<see cref="Programs.RunningProcess"/>).</param>

@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using static Kcore.Daemon.Catalog.Errors;
 
@@ -33,6 +34,11 @@ internal sealed record VmRequest
     public string? CpuType { get; init; }
 
     public required long? DiskBytes { get; init; }
+
+    /// <summary>As the user wrote it, until <see cref="WithStoragesOf"/>.</summary>
+    public string? Storage { get; init; }
+
+    public ImmutableArray<VmDisk> AllDisks => [VmDisk.ForBoot(DiskBytes ?? 0, Storage), .. Disks];
 
     public required ImmutableArray<VmNic> Nics { get; init; }
 
@@ -114,6 +120,7 @@ internal sealed record VmRequest
             TakesKeysOfNode = !hasKeys && spec.UserData is null && request.Hardware is null,
             CpuType = request.CpuType,
             DiskBytes = CheckDisk(request.StorageSizeBytes, KctlCommand.Of(request with { StorageSizeBytes = null })),
+            Storage = request.StorageName,
             Nics = CheckNics(request.Nics, isImported: request.Hardware is not null),
             Hardware = request.Hardware is null ? null : HardwareRequest.Check(request.Hardware),
             Image = isEmpty ? VmImage.None : CheckImage(request.Disks, caller),
@@ -137,6 +144,13 @@ internal sealed record VmRequest
         };
     }
 
+    /// <summary>Returns the request for a new VM with the storages of this node. A data disk without one gets that of the VM.</summary>
+    public VmRequest WithStoragesOf(VmDirectories directories)
+    {
+        string? own = directories.StorageNamed(Storage);
+        return this with { Storage = own, Disks = [.. Disks.Select(d => d with { Storage = directories.StorageNamed(d.Storage, own) })] };
+    }
+
     /// <summary>Returns the record of a new VM, without what depends on the host and on the cluster.</summary>
     public VmRecord ToRecord(UInt128 id, HypervisorKind hypervisor, DateTimeOffset now) => new()
     {
@@ -144,6 +158,7 @@ internal sealed record VmRequest
         Name = Name,
         Spec = Spec,
         DiskBytes = DiskBytes,
+        Storage = Storage,
         Hypervisor = hypervisor,
         Hardware = Hardware?.Fixed,
         Image = Image,
@@ -165,12 +180,13 @@ internal sealed record VmRequest
     public static CreateVmRequest Of(VmRecord vm, string node, string? copyOn = null) => VmSetting.RequestFor(vm.Name, vm.Spec) with
     {
         StorageSizeBytes = vm.DiskBytes,
+        StorageName = vm.Storage,
         Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Leaving).Select(RequestFor)],
 
         Disks = vm.Image.IsNone && vm.Disks.IsEmpty ? null :
         [
             .. vm.Image.IsNone ? (VmDiskRequest[])[] : [RequestFor(vm.Image)],
-            .. vm.Disks.Where(d => d is { IsLeaving: false, BackupFile: null }).Select(d => d.ToRequest()),
+            .. vm.Disks.Where(d => d is { IsLeaving: false, BackupFile: null }).Select(d => RequestFor(d, vm)),
         ],
         Isos = vm.Isos.IsEmpty ? null : [.. vm.Isos.Select(RequestFor)],
         Devices = vm.Devices.All(d => d.IsLeaving) ? null : [.. vm.Devices.Where(d => !d.IsLeaving).Select(d => d.ToRequest())],
@@ -218,6 +234,9 @@ internal sealed record VmRequest
 
         return [.. NicChoice.WithKey(vm, network).Select(n => n with { AllowSpoofing = isAllowed })];
     }
+
+    private static VmDiskRequest RequestFor(VmDisk disk, VmRecord vm) =>
+        disk.ToRequest() with { StorageName = disk.Storage ?? (vm.Storage is null ? null : StorageUsage.Default) };
 
     // Only a URL needs a digest. An alias stands for the newest image, which has another digest.
     private static VmDiskRequest RequestFor(VmImage image) => new()
@@ -331,7 +350,7 @@ internal sealed record VmRequest
         {
             throw Invalid(
                 "the first disk, from which the VM boots, has no name, sizeBytes and storageName",
-                Remedy.Declare($"disks: [{{image: {disks[0].Image}}}]"), "storageSizeBytes is its size");
+                Remedy.Declare($"disks: [{{image: {disks[0].Image}}}]"), "it has the storageSizeBytes and the storageName of the VM");
         }
 
         return disks[0].Backup == false

@@ -75,7 +75,8 @@ internal sealed class DiskErrorLoop(
         switch (step.Work)
         {
             case DiskErrorWork.Store:
-                await Host.Current.Drives.RunAsync(directories.Data, () => Store(step.Vm, local.DiskMark)).WaitAsync(token);
+                string root = directories.Of(step.Vm).Root;
+                await Host.Current.Drives.RunAsync(root, () => Store(step.Vm, local.DiskMark)).WaitAsync(token);
                 break;
             case DiskErrorWork.Scrub:
                 await local.WhileAsync(step.Vm.Equals, t => ScrubAsync(step.Vm, local, t), token);

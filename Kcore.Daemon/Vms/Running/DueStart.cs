@@ -1,5 +1,6 @@
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
 
@@ -17,8 +18,8 @@ internal static class DueStart
     }
 
     /// <summary>The note is removed only after the start. If the guest has powered itself off since, the start has happened.</summary>
-    public static bool IsNoted(VmDirectories directories, string vm) =>
-        Host.Files.Exists(directories.StartDue(vm)) && !Host.Files.Exists(directories.Of(vm).PoweredOff);
+    public static bool IsNoted(VmDirectories directories, VmRecord vm) =>
+        Host.Files.Exists(directories.StartDue(vm.Name)) && !Host.Files.Exists(directories.Of(vm).PoweredOff);
 
     /// <summary>Idempotent.</summary>
     public static void Clear(VmDirectories directories, string vm)

@@ -13,7 +13,7 @@ namespace Kcore.Daemon.Vms.Running;
 /// its present address, so the VM can always start. Each turn compares the record with the NICs, also after a crash or on another node.
 /// </summary>
 internal sealed class GuestAddresses(
-    LocalVm local, VmTable table, VmFiles files, NicAddresses addresses, VmJobs jobs, VmRunner runner, TimeProvider time)
+    LocalVm local, VmTable table, VmDirectories directories, NicAddresses addresses, VmJobs jobs, VmRunner runner, TimeProvider time)
 {
     /// <summary>Each attempt adds an entry to the log. A change of the record, such as a start, ends the pause.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(30);
@@ -91,6 +91,7 @@ internal sealed class GuestAddresses(
 
         // The seed has the former address, so a booting host must not start the VM until it is written again.
         local.Report(s => s with { Prepared = null });
+        VmFiles files = directories.Of(vm);
         if (VmRunner.IsStartable(files))
         {
             await runner.HoldAsync(vm, files, "its address is being changed", token);

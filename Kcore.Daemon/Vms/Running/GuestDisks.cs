@@ -168,7 +168,7 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, VmDirectories dir
 
     private PluggedDisk PluggedOf(VmRecord vm, VmDisk disk) => Of(_store.Of(vm.Name, disk), vm.Hardware) with
     {
-        Server = disk.BackupFile is null ? null : directories.Of(vm.Name).BackupOf(disk),
+        Server = disk.BackupFile is null ? null : directories.Of(vm).BackupOf(disk),
     };
 
     private void Release(VmRecord vm, VmDisk disk)

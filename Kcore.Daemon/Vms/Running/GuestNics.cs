@@ -25,7 +25,7 @@ internal sealed record NicReadings(ImmutableArray<VmNic> Wanted, ImmutableDictio
 /// Gives a VM the NICs that its record names, and takes the others away. An address is released only after the guest has released the device. Every step compares the record
 /// with the host and the hypervisor, so it can be repeated after a crash of the daemon.
 /// </summary>
-internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmNics nics, VmRunner runner, TimeProvider time)
+internal sealed class GuestNics(LocalVm local, VmTable table, VmDirectories directories, VmNics nics, VmRunner runner, TimeProvider time)
 {
     /// <summary>How long to wait for an address. Without a quorum, later turns continue, and meanwhile the VM can be stopped.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3);
@@ -174,7 +174,7 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
         {
             // An earlier attempt may have been interrupted.
             await GuestDevices.CloseTapAsync(guest, nic.Id, token);
-            GuestTaps.Give(files, nic.Device);
+            GuestTaps.Give(directories.Of(local.Record), nic.Device);
             await GuestDevices.PlugAsync(guest, nic, hasVhost, token);
             return null;
         }

@@ -21,7 +21,8 @@ internal sealed class IsoDrives(VmDirectories directories, ImageStore images)
     /// <summary>Pulls ISO files into the image cache, and adds them to the directory of the VM.</summary>
     /// <returns>The same files with their digests.</returns>
     /// <exception cref="RefusedException">A file cannot be pulled, or is no ISO file.</exception>
-    public async Task<ImmutableArray<VmImage>> FetchAsync(string vm, ImmutableArray<VmImage> isos, Action<TransferProgress>? progress, CancellationToken token)
+    public async Task<ImmutableArray<VmImage>> FetchAsync(
+        VmRecord vm, ImmutableArray<VmImage> isos, Action<TransferProgress>? progress, CancellationToken token)
     {
         var fetched = ImmutableArray.CreateBuilder<VmImage>();
         foreach (VmImage iso in isos)
@@ -29,7 +30,7 @@ internal sealed class IsoDrives(VmDirectories directories, ImageStore images)
             CachedImage image = await images.EnsureAsync(ImageRequest.Of(iso), progress, token);
             if (!image.IsIso())
             {
-                throw NoIso(iso, vm);
+                throw NoIso(iso, vm.Name);
             }
 
             await AddAsync(directories.Of(vm), image, token);
@@ -54,14 +55,14 @@ internal sealed class IsoDrives(VmDirectories directories, ImageStore images)
     /// Finds a requested file among those that a VM has already. They need not be read again: the original may be deleted, or this user may be unable to read it.
     /// </summary>
     public VmImage? Find(VmRecord vm, VmImage asked) => vm.Isos.FirstOrDefault(iso =>
-        asked.Names(iso) && iso.Sha256 is { } sha256 && Host.Files.Exists(directories.Of(vm.Name).Iso(sha256)));
+        asked.Names(iso) && iso.Sha256 is { } sha256 && Host.Files.Exists(directories.Of(vm).Iso(sha256)));
 
     /// <summary>Returns the paths for the next start. Null if a file is missing, so that the VM starts with an empty drive.</summary>
     public static ImmutableArray<string?> PathsIn(VmFiles files, VmRecord vm) =>
         [.. vm.Isos.Select(iso => iso.Sha256 is { } sha256 && files.Iso(sha256) is var path && Host.Files.Exists(path) ? path : null)];
 
     /// <inheritdoc cref="PathsIn"/>
-    public ImmutableArray<string?> PathsOf(VmRecord vm) => PathsIn(directories.Of(vm.Name), vm);
+    public ImmutableArray<string?> PathsOf(VmRecord vm) => PathsIn(directories.Of(vm), vm);
 
     /// <summary>Returns how the VM can boot from its CD drives.</summary>
     public BootWays BootWaysOf(VmRecord vm) => PathsOf(vm).OfType<string>().Aggregate(BootWays.Unknown, (ways, path) => ways | (IsoFile.Read(path) ?? BootWays.Unknown));
@@ -86,7 +87,7 @@ internal sealed class IsoDrives(VmDirectories directories, ImageStore images)
     {
         foreach (string sha256 in before.Select(iso => iso.Sha256).OfType<string>().Except(vm.Isos.Select(iso => iso.Sha256).OfType<string>(), StringComparer.Ordinal))
         {
-            OwnFiles.Delete(directories.Of(vm.Name).Iso(sha256));
+            OwnFiles.Delete(directories.Of(vm).Iso(sha256));
         }
     }
 

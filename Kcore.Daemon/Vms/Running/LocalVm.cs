@@ -188,7 +188,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
         IVmMonitor monitor = await VmMonitors.ConnectAsync(kind, files.Control, time, token);
         if (monitor is QmpMonitor qemu)
         {
-            qemu.RequestFailed = request => DiskMark.Note(Find(table.Current.Current) ?? first, request);
+            qemu.RequestFailed = request => DiskMark.Note(Record, request);
         }
 
         try
@@ -216,6 +216,9 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
             await monitor.DisposeAsync();
         }
     }
+
+    /// <summary>The present record, or the first one if the VM is gone.</summary>
+    public VmRecord Record => Find(table.Current.Current) ?? first;
 
     /// <summary>Publishes a change of the status.</summary>
     public void Report(Func<VmStatus, VmStatus> change)
@@ -261,7 +264,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
         VmPhase.Ready => VmState.Starting,
         VmPhase.Leaving or VmPhase.Arriving or VmPhase.Standby => VmState.Moving,
         VmPhase.RollingBack => VmState.Stopping,
-        VmPhase.Renaming => VmState.Stopped,
+        VmPhase.Renaming or VmPhase.Relocating => VmState.Stopped,
         _ => VmState.Creating,
     };
 

@@ -95,6 +95,8 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
             Remedy.ShowVm(vm.Name), "the command can be repeated after the move", $"kctl move vm {vm.Name} --to {self.Name} cancels it")
         : vm.Phase == VmPhase.Renaming ? throw Errors.Precondition(
             $"VM '{vm.Name}' is being renamed to {vm.NewName}", Remedy.ShowVm(vm.Name))
+        : vm.Phase == VmPhase.Relocating ? throw Errors.Precondition(
+            $"VM '{vm.Name}' is being moved to another storage", Remedy.ShowVm(vm.Name))
         : vm;
 
     private static RefusedException Gone(string name) => Errors.NotFound($"VM '{name}' does not exist", Remedy.ListVms);

@@ -40,7 +40,7 @@ internal sealed class VmBuilder(
         try
         {
             // The last step of the creation replaces the label.
-            DiskOrigin? origin = DiskLabel.Read(directories.Of(vm.Name).Label)?.Origin;
+            DiskOrigin? origin = DiskLabel.Read(directories.Of(vm).Label)?.Origin;
 
             // A deletion does not wait for a download.
             if (await local.WhileAsync(r => r.Phase == VmPhase.Creating, t => MakeAsync(vm, local, t), token))
@@ -59,7 +59,7 @@ internal sealed class VmBuilder(
             local.Report(s => s with { State = VmState.Deleting, Refusal = e.Problem, Progress = null });
 
             // A guest has used the disk if the record is from an older copy of the database.
-            bool wasUsed = disks.Owns(vm) && Host.Files.Exists(directories.Of(vm.Name).Start);
+            bool wasUsed = disks.Owns(vm) && Host.Files.Exists(directories.Of(vm).Start);
             table.Change(vm, r => r with { Phase = VmPhase.Deleting, KeepDisk = r.KeepDisk || wasUsed });
         }
 
@@ -70,7 +70,7 @@ internal sealed class VmBuilder(
     /// <param name="isStarting">The VM starts now. Otherwise it runs, and the result is for its next start.</param>
     public async Task<VmStart?> PrepareAsync(VmRecord vm, LocalVm local, bool isStarting, CancellationToken token)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         if (isStarting)
         {
             nics.NoteStart(vm);
@@ -98,6 +98,7 @@ internal sealed class VmBuilder(
         if (!Host.Files.Exists(files.Disk))
         {
             disks.CheckMounted(table.Current.Current);
+            _store.CheckStorage(vm.Storage, table.Current.Current);
             throw new VmStartException($"its disk {files.Disk} is missing");
         }
 
@@ -174,7 +175,7 @@ internal sealed class VmBuilder(
         }
 
         SystemUser? user = HypervisorUser.Find();
-        _store.MakeFolders(vm.Name);
+        _store.MakeFolders(vm);
         foreach (string file in (string[])[files.Disk, files.FirmwareVariables, .. files.Others, .. data.Select(d => d.Path)])
         {
             if (Host.Files.Exists(file))
@@ -198,7 +199,7 @@ internal sealed class VmBuilder(
     {
         HardwareChoice.CheckKnown(vm, host, Remedy.SetMachine(vm.Name, HardwareChoice.Newest));
         ProcessorChoice.CheckUsable(vm, self.Name, host);
-        if (host.Tpm is null && (directories.Of(vm.Name).Firmware.HasTpm || GuestHardware.HasTpm(vm, host)))
+        if (host.Tpm is null && (directories.Of(vm).Firmware.HasTpm || GuestHardware.HasTpm(vm, host)))
         {
             throw Errors.Precondition($"VM '{vm.Name}' has a TPM, but swtpm is not installed", Remedy.Run("apt-get install swtpm"));
         }
@@ -327,12 +328,12 @@ internal sealed class VmBuilder(
     /// <exception cref="RefusedException">The VM cannot be created.</exception>
     private async Task MakeAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         void Report(VmState state, TransferProgress? progress) => local.Report(s => s with { State = state, Progress = progress });
         if (!vm.Isos.IsEmpty)
         {
             Report(VmState.Pulling, null);
-            ImmutableArray<VmImage> isos = await drives.FetchAsync(vm.Name, vm.Isos, p => Report(VmState.Pulling, p), token);
+            ImmutableArray<VmImage> isos = await drives.FetchAsync(vm, vm.Isos, p => Report(VmState.Pulling, p), token);
             vm = table.Change(vm, v => v with { Isos = isos }) ?? vm;
         }
 
@@ -372,7 +373,7 @@ internal sealed class VmBuilder(
         {
             long bytes = VmDisk.SizeFor(vm.DiskBytes) ?? (vm.Os == GuestSystem.Windows ? WindowsRequirements.DiskBytes : DefaultDisk);
             disks.Claim(table.Change(vm, v => v with { DiskBytes = bytes }) ?? vm);
-            _store.Create(vm.Name, VmDisk.ForBoot(bytes));
+            _store.Create(vm.Name, VmDisk.ForBoot(bytes, vm.Storage));
             return;
         }
 
@@ -388,15 +389,15 @@ internal sealed class VmBuilder(
         disks.Claim(known ?? vm);
 
         // Only in this directory, Kcore itself has put the file beside the disk.
-        if (vm.Firmware != VmFirmware.Bios && Path.GetDirectoryName(image.Source) == directories.Kept)
+        if (vm.Firmware != VmFirmware.Bios && directories.IsKept(image.Source))
         {
             bool isSecure = vm.Firmware == VmFirmware.SecureUefi || vm is { Firmware: null, Os: GuestSystem.Windows };
-            UefiVariables.CopyFromKept(image.Source, directories.Of(vm.Name).FirmwareVariables, needsKeys: isSecure);
+            UefiVariables.CopyFromKept(image.Source, directories.Of(vm).FirmwareVariables, needsKeys: isSecure);
         }
 
-        if (Path.GetDirectoryName(image.Source) == directories.Kept && GuestHardware.HasTpm(vm, await hypervisors.CapabilitiesAsync(token)))
+        if (directories.IsKept(image.Source) && GuestHardware.HasTpm(vm, await hypervisors.CapabilitiesAsync(token)))
         {
-            FirmwareFiles.Copy(FirmwareFiles.Beside(image.Source).Tpm, directories.Of(vm.Name).Tpm);
+            FirmwareFiles.Copy(FirmwareFiles.Beside(image.Source).Tpm, directories.Of(vm).Tpm);
         }
 
         OwnFiles.Delete(boot.Pending);

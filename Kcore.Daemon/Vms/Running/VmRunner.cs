@@ -183,7 +183,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
         // Without systemd, the supervisor would take the end of this hypervisor for that of the next VM with the same name.
         await supervisor.RemoveAsync(
             Restarts ? [units.Vm(vm), units.Tap(vm), .. unused.Select(units.Bridge)] : [ProgramOf(vm, null)], TimeSpan.FromSeconds(10), token);
-        VmEnds.Clear(units.Directories.Of(vm.Name));
+        VmEnds.Clear(units.Directories.Of(vm));
         DueStart.Clear(units.Directories, vm.Name);
     }
 

@@ -22,9 +22,9 @@ internal sealed partial class VmSupervision
         {
             if (local.Monitor is not { } monitor)
             {
-                monitor = await local.ConnectAsync(vm.Hypervisor, _files, token, opened => ClearAsync(vm, opened, token));
+                monitor = await local.ConnectAsync(vm.Hypervisor, Files, token, opened => ClearAsync(vm, opened, token));
                 _lastEnd = GuestEnd.Unknown;
-                consoles.Watch(vm.Name, _files.Console, _files.ConsoleLog, vm.Hypervisor == HypervisorKind.CloudHypervisor);
+                consoles.Watch(vm.Name, Files.Console, Files.ConsoleLog, vm.Hypervisor == HypervisorKind.CloudHypervisor);
             }
 
             if (monitor is QmpMonitor { Ended.IsCompleted: false } watched)
@@ -78,7 +78,7 @@ internal sealed partial class VmSupervision
                     break;
             }
 
-            string? trouble = obstacle ?? (monitor is QmpMonitor guest ? await local.Agent.TurnAsync(guest, _files.Agent, token) : null);
+            string? trouble = obstacle ?? (monitor is QmpMonitor guest ? await local.Agent.TurnAsync(guest, Files.Agent, token) : null);
             return before with { State = obstacle is null ? VmState.Running : VmState.Paused, Reason = trouble, HypervisorVersion = report.Version };
         }
         catch (IOException e)
@@ -108,10 +108,10 @@ internal sealed partial class VmSupervision
         {
             // A restart of the daemon may have interrupted a backup. The agent must be asked to thaw, and the temporary file would grow.
             await local.Agent.ForgetAsync();
-            await new DiskPoint(qemu, _files, local.Agent, _store.Of(vm).Reachable).EndAsync(token);
+            await new DiskPoint(qemu, Files, local.Agent, _store.Of(vm).Reachable).EndAsync(token);
 
             // An interrupted copy of a protected VM leaves an export too, which would prevent enlarging the disk.
-            await new DiskExports(qemu, _files).RemoveAllAsync(token);
+            await new DiskExports(qemu, Files).RemoveAllAsync(token);
             _isCleared = true;
         }
     }
@@ -121,7 +121,7 @@ internal sealed partial class VmSupervision
     private string? MissingSpace(string? storage)
     {
         string directory = _store.RootOf(storage);
-        var disk = Host.Files.SpaceOf(storage is null ? _files.Directory : directory);
+        var disk = Host.Files.SpaceOf(storage == Files.Storage ? Files.Directory : directory);
         long needed = Math.Min(ComfortableSpace, disk.Total / 10);
         return disk.Free >= needed
             ? null
@@ -132,7 +132,7 @@ internal sealed partial class VmSupervision
     private async Task ForgetAsync()
     {
         consoles.Forget(local.First.Name);
-        DiskPoint.DeleteOverwritten(_files);
+        DiskPoint.DeleteOverwritten(Files);
         await local.Agent.ForgetAsync();
         await CloseAsync();
         _silentSince = null;

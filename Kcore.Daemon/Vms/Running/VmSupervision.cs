@@ -35,8 +35,6 @@ internal sealed partial class VmSupervision(
     /// <summary>How long a new hypervisor may take to open its control socket. On a loaded host this takes seconds.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    private readonly VmFiles _files = directories.Of(local.First.Name);
-
     private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
 
@@ -46,15 +44,15 @@ internal sealed partial class VmSupervision(
     private readonly CrashWatch _crashes = new(local);
     private readonly ShortDiskWatch _shortDisks = new(local, directories);
     private readonly GuestDisks _disks = new(local, table, directories, time);
-    private readonly GuestNics _nics = new(local, table, directories.Of(local.First.Name), nics, runner, time);
-    private readonly GuestAddresses _addresses = new(local, table, directories.Of(local.First.Name), addresses, jobs, runner, time);
+    private readonly GuestNics _nics = new(local, table, directories, nics, runner, time);
+    private readonly GuestAddresses _addresses = new(local, table, directories, addresses, jobs, runner, time);
     private readonly GuestHostDevices _devices = new(local, table, hostDevices, directories, time);
 
     /// <summary>
     /// Null if an earlier daemon has left a start undone, and for a new VM, which must start even if it continues with the files of a guest that has
     /// powered itself off.
     /// </summary>
-    private int? _startsSeen = local.First.Phase == VmPhase.Creating || DueStart.IsNoted(directories, local.First.Name) ? null : local.First.Starts;
+    private int? _startsSeen = local.First.Phase == VmPhase.Creating || DueStart.IsNoted(directories, local.First) ? null : local.First.Starts;
     private int _startsTold = local.First.Starts;
     private VmRun? _run;
     private TimeSpan _lookAt;
@@ -69,6 +67,8 @@ internal sealed partial class VmSupervision(
 
     /// <summary>Whether the status knows if there is a hypervisor.</summary>
     public bool HasLooked => _run is not null;
+
+    private VmFiles Files => directories.Of(local.Record);
 
     private TimeSpan Now => time.GetElapsedTime(_begun);
 
@@ -154,7 +154,7 @@ internal sealed partial class VmSupervision(
                 return TimeSpan.Zero;
             case VmStep.AcceptRestart:
                 // Clear the old end first. Otherwise, it would cancel the requested start if the daemon restarts in between.
-                VmEnds.Clear(_files);
+                VmEnds.Clear(Files);
                 DueStart.Note(directories, vm.Name);
                 local.Report(s => s with { State = VmState.Starting, Reason = null });
                 table.Change(vm, r => r with { IsRestarting = false, Starts = r.Starts + 1 });
@@ -172,7 +172,7 @@ internal sealed partial class VmSupervision(
                 }
 
                 bool isAsking = local.Monitor is QmpMonitor guest && run is { Process.IsStopped: false, Since: { } since }
-                    && await InstallerKeys.PressAsync(vm, _files.Disk, time.GetUtcNow() - since, guest, token);
+                    && await InstallerKeys.PressAsync(vm, Files.Disk, time.GetUtcNow() - since, guest, token);
                 return run.IsStarting || run.End == VmEnd.Pending || isAsking ? Soon : !hasJob && IsIdle(vm, run) ? FullLook : GuestLook;
         }
 
@@ -195,7 +195,7 @@ internal sealed partial class VmSupervision(
         local.Report(s => s with { State = VmState.Deleting, Progress = null });
 
         // The user has confirmed the deletion of a running VM.
-        await runner.KillAsync(vm, _files, token);
+        await runner.KillAsync(vm, Files, token);
         await ForgetAsync();
         await runner.RemoveAsync(vm, table.Current.Current.Records.Values, token);
         _devices.ReturnAll(vm);
@@ -240,13 +240,13 @@ internal sealed partial class VmSupervision(
         }
 
         VmRun? before = _run;
-        VmRun run = await runner.LookAsync(vm, _files, token, _lastEnd);
+        VmRun run = await runner.LookAsync(vm, Files, token, _lastEnd);
         if (run.Process is null && before?.Process is { IsAlive: false } && local.Monitor is { } monitor)
         {
             // The last message of the hypervisor says why it has ended, and may not have been read yet.
             await TimeLimit.TryAsync(monitor.Ended.WaitAsync, VmMonitors.Timeout, time, token);
             await CloseAsync();
-            run = await runner.LookAsync(vm, _files, token, _lastEnd);
+            run = await runner.LookAsync(vm, Files, token, _lastEnd);
         }
 
         if (run is { Process: null, End: VmEnd.Unknown or VmEnd.Failed } && !runner.Restarts && _budget.IsSpent(Now))
@@ -295,7 +295,7 @@ internal sealed partial class VmSupervision(
             local.Report(s => s with { State = VmState.Starting, Reason = null });
         }
 
-        if (vm.Starts != _startsSeen || !Host.Files.Exists(_files.Start))
+        if (vm.Starts != _startsSeen || !Host.Files.Exists(Files.Start))
         {
             // This can replace the TAP devices. In all other cases, a booting host may be starting the VM with them at this moment.
             await nics.SetQueuesAsync(vm, _ => NicQueues.For(vm), token);
@@ -319,7 +319,7 @@ internal sealed partial class VmSupervision(
         }
 
         _budget.Note(Now);
-        await runner.StartAsync(vm, _files, start, token);
+        await runner.StartAsync(vm, Files, start, token);
         _lastEnd = GuestEnd.Unknown;
         local.Report(s => s with { State = VmState.Starting, Reason = null, Progress = null });
     }
@@ -327,16 +327,16 @@ internal sealed partial class VmSupervision(
     /// <summary>Ends a VM that was given up. Its record may stay for long, so its files must prevent the next start.</summary>
     private async Task<TimeSpan> KeepOffAsync(VmRecord vm, string reason, CancellationToken token)
     {
-        if (VmRunner.IsStartable(_files))
+        if (VmRunner.IsStartable(Files))
         {
-            await runner.HoldAsync(vm, _files, reason, token);
+            await runner.HoldAsync(vm, Files, reason, token);
         }
 
-        await runner.KillAsync(vm, _files, token);
+        await runner.KillAsync(vm, Files, token);
         await ForgetAsync();
 
         // After a reset of the node, the socket of a killed hypervisor would be taken for a running one.
-        OwnFiles.DeleteSockets(_files);
+        OwnFiles.DeleteSockets(Files);
         local.Report(s => s with { State = VmState.Stopped, Reason = reason, Process = null, Prepared = null });
         return GuestLook;
     }
@@ -349,7 +349,7 @@ internal sealed partial class VmSupervision(
         switch (_stopping.Next(Now, timeout))
         {
             case StopStep.PressPowerButton:
-                await runner.StopAsync(vm, _files, asksAgent: timeout > TimeSpan.Zero, token);
+                await runner.StopAsync(vm, Files, asksAgent: timeout > TimeSpan.Zero, token);
                 break;
             case StopStep.Kill:
                 string cause = process.IsStopped ? "the guest was paused, and could not shut down within" : "the guest ignored the power button for";
@@ -367,7 +367,7 @@ internal sealed partial class VmSupervision(
         VmStart? start = await builder.PrepareAsync(vm, local, isStarting, token);
         if (start is not null)
         {
-            await runner.PrepareAsync(vm, _files, start, token);
+            await runner.PrepareAsync(vm, Files, start, token);
             local.Report(s => s with { Prepared = vm, NextStartProblem = null });
         }
 

@@ -42,17 +42,22 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
 
     private static string TapOf(string vm) => UnitText.Name("kcore-tap", vm);
 
-    private ImmutableArray<string> Places => (Directories.Data, Directories.Runtime) == (VmDirectories.Usual.Data, VmDirectories.Usual.Runtime) ? [] : ["--vm-data-dir", Directories.Data, "--vm-runtime-dir", Directories.Runtime];
+    /// <param name="root">The directory of the storage that has the files of the VM.</param>
+    private ImmutableArray<string> Places(string root) => (root, Directories.Runtime) == (VmDirectories.Usual.Data, VmDirectories.Usual.Runtime)
+        ? []
+        : ["--vm-data-dir", root, "--vm-runtime-dir", Directories.Runtime];
 
     /// <summary>A unit that succeeds when the daemon has created the bridge of the network.</summary>
-    public ProgramDescription Bridge(string network) => Ensure(BridgeOf(network), $"Kcore network {network}", "network", network) with
+    public ProgramDescription Bridge(string network) => Ensure(
+        BridgeOf(network), $"Kcore network {network}", [.. Places(Directories.Data), "network", network]) with
     {
         Lifetime = UnitLifetime.StartsAtBoot,
         UnitLines = ["Wants=kcored.service", "After=kcored.service"],
     };
 
     /// <summary>A unit that succeeds when the daemon has created the VM's network devices.</summary>
-    public ProgramDescription Tap(VmRecord vm) => Ensure(TapOf(vm.Name), $"Network devices of Kcore VM {vm.Name}", "nics", vm.Name) with
+    public ProgramDescription Tap(VmRecord vm) => Ensure(
+        TapOf(vm.Name), $"Network devices of Kcore VM {vm.Name}", [.. Places(Directories.Of(vm).Root), "nics", vm.Name]) with
     {
         Lifetime = UnitLifetime.Installed,
         UnitLines =
@@ -63,7 +68,8 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
     };
 
     /// <summary>The unit of the VM. kcored reads the command line of the hypervisor at each start, and then replaces itself with the hypervisor.</summary>
-    public ProgramDescription Vm(VmRecord vm) => new(NameOf(vm.Name), $"Kcore VM {vm.Name}", Daemon, ["vm-exec", .. Places, vm.Name])
+    public ProgramDescription Vm(VmRecord vm) => new(
+        NameOf(vm.Name), $"Kcore VM {vm.Name}", Daemon, ["vm-exec", .. Places(Directories.Of(vm).Root), vm.Name])
     {
         // Only the daemon can wait for another VM.
         Lifetime = vm is { IsWanted: true, Phase: VmPhase.Ready, Spec.After: null }
@@ -85,7 +91,7 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             // If the guest powers itself off while the daemon is down, the unit is still enabled at the next boot.
             .. vm.Spec.Restart == VmRestart.Always
                 ? (string[])[]
-                : [$"ConditionPathExists=!{UnitText.Words(Directories.Of(vm.Name).PoweredOff)}"],
+                : [$"ConditionPathExists=!{UnitText.Words(Directories.Of(vm).PoweredOff)}"],
         ],
         ServiceLines =
         [
@@ -95,9 +101,9 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             "UMask=0007",
             $"RuntimeDirectory={UnitText.Quote($"kcore-vm/{vm.Name}")}",
             "RuntimeDirectoryMode=0750",
-            $"ExecStartPre=+{Command("vm-check", vm.Name, CheckOptions(vm))}",
-            .. vm.Devices.All(d => d.IsUsb) ? (string[])[] : [$"ExecStopPost=+{Command(UnitCommandLine.Release, vm.Name)}"],
-            $"ExecStop=+{Command("vm-shutdown", vm.Name)}",
+            $"ExecStartPre=+{Command("vm-check", vm, CheckOptions(vm))}",
+            .. vm.Devices.All(d => d.IsUsb) ? (string[])[] : [$"ExecStopPost=+{Command(UnitCommandLine.Release, vm)}"],
+            $"ExecStop=+{Command("vm-shutdown", vm)}",
 
             // The daemon kills the guest at that time. This limit counts if the daemon does not run.
             string.Create(CultureInfo.InvariantCulture, $"TimeoutStopSec={Math.Max(DeviceUnitLines.ShortestStop(vm), vm.StopLimit.TotalSeconds)}"),
@@ -110,7 +116,7 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             "LimitNOFILE=65536",
             "NoNewPrivileges=yes",
             "ProtectSystem=strict",
-            $"ReadWritePaths={UnitText.Quote(Directories.Of(vm.Name).Directory)}",
+            $"ReadWritePaths={UnitText.Quote(Directories.Of(vm).Directory)}",
 
             // The daemon feeds the watchdog of a protected VM. If the daemon does not work, the VM must end before another node starts it.
             .. vm.Protection is null ? (string[])[] : ["NotifyAccess=main", "WatchdogSignal=SIGKILL"],
@@ -123,8 +129,9 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             // Hide the images, the kept disks, and the names of other VMs. systemd mounts the RuntimeDirectory= again by itself.
             $"TemporaryFileSystem={UnitText.Mount(Directories.Data, "ro")} {UnitText.Mount(VmDirectories.Usual.Runtime, "ro")}",
             "ProtectProc=invisible",
-            $"BindPaths={UnitText.Quote(Directories.Of(vm.Name).Directory)}",
-            .. Directories.Storages.Values.Select(s => UnitText.Quote(VmDirectories.InStorage(s, vm.Name))).SelectMany(s => (string[])[$"ReadWritePaths=-{s}", $"BindPaths=-{s}"]),
+            $"BindPaths={UnitText.Quote(Directories.Of(vm).Directory)}",
+            .. OtherRoots(vm).Select(root => UnitText.Quote(VmDirectories.InStorage(root, vm.Name)))
+                .SelectMany(folder => (string[])[$"ReadWritePaths=-{folder}", $"BindPaths=-{folder}"]),
             .. Programs.Select(p => $"BindReadOnlyPaths=-{UnitText.Quote(p)}"),
             "DevicePolicy=closed",
             "DeviceAllow=/dev/kvm rw",
@@ -143,6 +150,10 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
         ],
     };
 
+    /// <summary>Returns the storages in which the VM can have only data disks.</summary>
+    private IEnumerable<string> OtherRoots(VmRecord vm) =>
+        Directories.AllStorages.Where(storage => storage != vm.Storage).Select(new DiskStore(Directories).RootOf);
+
     private IEnumerable<string> RootsOf(VmRecord vm)
     {
         DiskStore disks = new(Directories);
@@ -153,7 +164,7 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
     /// <param name="start">Null if the description is only used to find a running hypervisor.</param>
     public ProgramDescription Child(VmRecord vm, VmStart? start)
     {
-        VmFiles files = Directories.Of(vm.Name);
+        VmFiles files = Directories.Of(vm);
         return new ProgramDescription(NameOf(vm.Name), $"Kcore VM {vm.Name}", start?.Program ?? "", start?.Arguments ?? [])
         {
             User = HypervisorUser.Name,
@@ -170,7 +181,7 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
         return Path.GetFileName(directory) is "bin" or "sbin" ? Path.GetDirectoryName(directory)! : directory;
     }
 
-    private ProgramDescription Ensure(string unit, string description, string kind, string name) => new(unit, description, Daemon, ["ensure", .. Places, kind, name])
+    private ProgramDescription Ensure(string unit, string description, string[] words) => new(unit, description, Daemon, ["ensure", .. words])
     {
         Type = "oneshot",
         ServiceLines = ["RemainAfterExit=yes", "TimeoutStartSec=90"],
@@ -178,9 +189,10 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
 
     private IEnumerable<string> CheckOptions(VmRecord vm) =>
     [
-        .. Directories.Storages.Values.SelectMany(s => (string[])["--vm-storage", s]),
+        .. OtherRoots(vm).SelectMany(root => (string[])["--vm-storage", root]),
         .. DeviceUnitLines.Taken(vm).SelectMany(d => (string[])["--vm-device", d.Write()]),
     ];
 
-    private string Command(string verb, string vm, params IEnumerable<string> options) => UnitText.Command(Daemon, [verb, .. Places, .. options, vm]);
+    private string Command(string verb, VmRecord vm, params IEnumerable<string> options) =>
+        UnitText.Command(Daemon, [verb, .. Places(Directories.Of(vm).Root), .. options, vm.Name]);
 }

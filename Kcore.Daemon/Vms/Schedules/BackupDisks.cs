@@ -48,7 +48,7 @@ internal sealed class BackupDisks(
     private IEnumerable<BackupDisk> DisksOf(VmRecord vm) =>
         from disk in vm.Disks
         where disk.BackupFile is not null && vm.Phase is VmPhase.Ready or VmPhase.RollingBack
-        select new BackupDisk(locals.Of(vm), disk.BackupFile!, directories.Of(vm.Name).BackupOf(disk));
+        select new BackupDisk(locals.Of(vm), disk.BackupFile!, directories.Of(vm).BackupOf(disk));
 
     private ServingWorker Start(string file, CancellationToken token) =>
         new(workers, socket => new WorkerOrder { Serving = new ServeDiskJob(file, socket) }, Time, token);

@@ -26,8 +26,10 @@ internal sealed class BackupRestore(CatalogHub catalog, TaskBoard tasks, Transfe
         string? node = Text(request.TargetNode), network = Text(request.Network), attachTo = Name(request.AttachTo, "VM");
         long? limit = Text(request.Limit) is not { } text ? null : TransferRate.Read(text) is >= ByteSize.MiB and var rate ? rate
             : throw Errors.Invalid($"the limit '{text}' is not a rate of at least 1 MiB/s", TransferRate.Examples);
+        string? storage = Text(request.StorageName);
         bool?[] flags = [request.Stopped, request.Replace, request.Force, request.OtherMachine, request.OwnerIsOff];
-        if (disk is null ? attachTo is not null || request.ReadOnly == true : (clone ?? node ?? network) is not null || flags.Contains(true))
+        bool isForVm = (clone ?? node ?? network ?? storage) is not null || flags.Contains(true);
+        if (disk is null ? attachTo is not null || request.ReadOnly == true : isForVm)
         {
             throw Errors.Invalid(
                 disk is null ? "attachTo and readOnly need a disk" : "the restore of a disk has only backup, attachTo, readOnly and limit");
@@ -58,6 +60,7 @@ internal sealed class BackupRestore(CatalogHub catalog, TaskBoard tasks, Transfe
                     Replaces = request.Replace == true,
                     Forces = request.Force == true,
                     AcceptsOtherMachine = request.OtherMachine == true,
+                    Storage = storage,
                     OwnerIsOff = request.OwnerIsOff == true,
                 },
             };

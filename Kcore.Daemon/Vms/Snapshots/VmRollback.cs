@@ -22,7 +22,7 @@ internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRun
     /// <param name="vm">A VM in the phase <see cref="VmPhase.RollingBack"/>.</param>
     public async Task<TimeSpan> TurnAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
-        VmFiles files = directories.Of(vm.Name);
+        VmFiles files = directories.Of(vm);
         local.Report(s => s with { State = VmState.Stopping, Reason = null });
         if (Host.Files.Exists(files.Start))
         {

@@ -61,6 +61,7 @@ internal static class VmRequests
                 .. (present.Disks ?? []).Where(disk => disk.Image is not null),
                 .. (changes.Disks ?? []).Where((disk, index) => index > 0 || disk.Image is null).Select(disk => ChangeOf(disk, present)),
             ],
+            StorageName = null,
             Os = changes.Os ?? present.Os,
             Labels = CreationMark.Of(present) is { } mark ? changes.Labels?.SetItem(CreationMark.Label, mark) : changes.Labels,
             Description = Removes("description") ? "" : changes.Description,
@@ -83,6 +84,13 @@ internal static class VmRequests
         let storage = pair.Element["storage_name"].AsText
         where !pair.Partner["name"].IsNull && !string.IsNullOrEmpty(storage) && Disk["storage_name"].Changes(pair.Partner, pair.Element)
         select (pair.Element["name"].AsText!, storage);
+
+    /// <summary>Returns the move that gives the VM itself another storage. Null if the plan keeps it.</summary>
+    /// <param name="update">The result of <see cref="ForUpdate"/>.</param>
+    public static MoveVmRequest? MoveOf(Value prior, Value planned, CreateVmRequest update) =>
+        Vm["storage_name"].Changes(prior, planned) && planned["storage_name"].AsText is { Length: > 0 } storage
+            ? new MoveVmRequest { To = update.TargetNode, StorageName = storage }
+            : null;
 
     /// <summary>Returns the entry of an update for a disk that the VM may have already.</summary>
     private static VmDiskRequest ChangeOf(VmDiskRequest wanted, CreateVmRequest present)

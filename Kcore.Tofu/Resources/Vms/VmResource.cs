@@ -113,6 +113,11 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
         ObservedVm vm = Existing(prior);
         Report(DryRun(UpdateOf(prior, planned, vm), update: true), warn);
         WarnOfLosses(prior, planned, warn);
+        if (VmRequests.MoveOf(prior, planned, UpdateOf(prior, planned, vm)) is { } relocation)
+        {
+            _ = cluster.Forwarded(client => client.MoveVm(vm.Summary.Name, relocation, dryRun: true));
+        }
+
         foreach ((string disk, string storage) in VmRequests.MovedDisks(prior, planned))
         {
             CheckStorage(vm.Summary, disk, storage);
@@ -141,6 +146,11 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
         {
             DiskInfo detached = cluster.Forwarded(client => client.DetachDisk(name, disk));
             warn($"disk '{disk}' of VM '{name}' is {detached.State.ToLowerInvariant()}; kctl get disks lists it");
+        }
+
+        if (VmRequests.MoveOf(prior, planned, request) is { } relocation)
+        {
+            Report(cluster.Forwarded(client => client.MoveVm(name, relocation)), warn);
         }
 
         foreach ((string disk, string storage) in VmRequests.MovedDisks(prior, planned))

@@ -65,6 +65,8 @@ internal static class VmSchema
         Spec.Attribute("cpu_type", "`common`, `host` or a CPU model, from the next start.").Or("common").IgnoringCase(),
         Spec.Attribute("memory_bytes", "The memory, from the next start.").Chosen(),
         Spec.Attribute("storage_size_bytes", "The size of the boot disk. It never shrinks.").Chosen(),
+        Spec.Attribute("storage_name", "The storage of the VM itself, and of new data disks. A new value moves a stopped VM.")
+            .Kept().NotRefreshed(),
         Spec.Attribute("disks", "The boot disk, followed by the data disks. A data disk that is removed here is detached, not deleted.", Disk)
             .Checked(DisksFault).Replacing(ChangesImage),
         Spec.Attribute("nics", "The NICs. Without this attribute, a new VM has one on the network `default`.", Nic).Chosen().NotEmpty(),

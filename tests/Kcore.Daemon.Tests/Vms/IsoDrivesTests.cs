@@ -28,7 +28,8 @@ public sealed class IsoDrivesTests : IAsyncLifetime
         VmDirectories directories = new(_lab.At("vm"), _lab.At("run"));
         var drives = new IsoDrives(directories, _lab.Store);
         VmRecord vm = VmSample.Record with { Os = GuestSystem.Linux };
-        VmRecord with = vm with { Isos = await drives.FetchAsync(vm.Name, [await IsoAsync("install.iso", 0xEF), await IsoAsync("drivers.iso", 1)], null, default) };
+        VmRecord with = vm with { Isos = await drives.FetchAsync(
+            vm, [await IsoAsync("install.iso", 0xEF), await IsoAsync("drivers.iso", 1)], null, default) };
         string[] paths = [.. drives.PathsOf(with).OfType<string>()];
         Assert.Equal(BootWays.Uefi, drives.BootWaysOf(with));
         _lab.Store.Delete("install.iso");
@@ -59,7 +60,8 @@ public sealed class IsoDrivesTests : IAsyncLifetime
         string path = _lab.At("disk.raw");
         await File.WriteAllBytesAsync(path, ImageLab.Disk(1 << 20));
         var drives = new IsoDrives(new VmDirectories(_lab.At("vm"), _lab.At("run")), _lab.Store);
-        RefusedException refusal = await Assert.ThrowsAsync<RefusedException>(() => drives.FetchAsync("web-01", [new VmImage(path, null, ImageLab.Self)], null, default));
+        RefusedException refusal = await Assert.ThrowsAsync<RefusedException>(
+            () => drives.FetchAsync(VmSample.Record, [new VmImage(path, null, ImageLab.Self)], null, default));
         Assert.Equal((ErrorCode.InvalidArgument, true), (refusal.Problem.Code, refusal.Message.Contains("no ISO file", StringComparison.Ordinal)));
     }
 
@@ -68,7 +70,7 @@ public sealed class IsoDrivesTests : IAsyncLifetime
     {
         var drives = new IsoDrives(new VmDirectories(_lab.At("vm"), _lab.At("run")), _lab.Store);
         VmImage asked = await IsoAsync("install.iso", 0xEF);
-        VmRecord vm = VmSample.Record with { Isos = await drives.FetchAsync(VmSample.Record.Name, [asked], null, default) };
+        VmRecord vm = VmSample.Record with { Isos = await drives.FetchAsync(VmSample.Record, [asked], null, default) };
         File.Delete(asked.Asked);
 
         Assert.Equal(vm.Isos[0], drives.Find(vm, asked));

@@ -46,7 +46,7 @@ public sealed class VmSimulationTests : IDisposable
     public async Task The_move_of_a_disk_survives_a_crash_and_a_power_cut_at_each_step()
     {
         int[] steps = [.. (await RunAsync("disk-moves")).Select(series => int.Parse(series.Split(' ')[0], CultureInfo.InvariantCulture))];
-        Assert.Equal(10, steps.Length);
+        Assert.Equal(12, steps.Length);
         Assert.All(steps, count => Assert.InRange(count, 10, 200));
     }
 

@@ -240,7 +240,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
 
     private static bool MayStartTwice(SimulatedNode node, VmRecord vm) =>
         vm is { Phase: VmPhase.Leaving, Move.Stage: MoveStage.Sending or MoveStage.Asking or MoveStage.HandedOver }
-        && Machine.Directories.Of(vm.Name).Start is var path && node.Daemon!.Process.Run(() => Host.Files.Exists(path) && VmStart.Read(path).Held is null);
+        && Machine.Directories.Of(vm).Start is var path && node.Daemon!.Process.Run(() => Host.Files.Exists(path) && VmStart.Read(path).Held is null);
 
     /// <summary>The node of a copy does not know the status on the owner. It starts the VM if the log and its own labels say that the copy is good.</summary>
     private string? FaultAfterTakeover(SimulatedNode node, VmRecord vm) =>
@@ -270,7 +270,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
         TimeSpan unconfirmed = (owner.Daemon!.Process.Uptime - owner.Daemon.Get<ProtectedVms>().Of(vm).Confirmation.At) / owner.Machine.ClockRate;
         bool mayBeStale = peer.Machine.Volumes.Any(volume => volume.IsFailing)
             || (_harmedAt.TryGetValue(peer, out TimeSpan harmed) && Scheduler.Now - harmed < unconfirmed + TimeSpan.FromMilliseconds(1));
-        VmRecord replica = vm with { Disks = Store.Place(vm, peer.Find(vm.Name)) };
+        VmRecord replica = Store.Place(vm, peer.Find(vm.Name));
         return mayBeStale || peer.Daemon?.Table.Current.Current.Find(vm.Name) is { IsHere: true } ? null : FaultOfFiles(peer, replica);
     }
 
@@ -299,7 +299,8 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
     {
         foreach (((Machine machine, VmFiles vm), var expected) in _rollBacks)
         {
-            if (machine.Data.Names.Any(file => file.Value == expected.Before && file.Key.Contains("before-rollback", StringComparison.Ordinal)))
+            if (machine.Volumes.SelectMany(volume => volume.Names)
+                .Any(file => file.Value == expected.Before && file.Key.Contains("before-rollback", StringComparison.Ordinal)))
             {
                 Array.ForEach(expected.Disks, disk => writes.Rebase(vm.Name, disk.Node, disk.Content));
                 _rollBacks.Remove((machine, vm));

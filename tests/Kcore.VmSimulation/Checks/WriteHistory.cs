@@ -94,7 +94,7 @@ internal sealed class WriteHistory(Scheduler scheduler) : IGuestObserver
     /// <summary>Returns null unless the boot disk of a VM on a machine has a flushed write that is later than its UEFI variables.</summary>
     public string? FaultOfVariables(Machine machine, string vm)
     {
-        if (!HasVariables || _outdated.Contains(Wish.FirstNameOf(vm)) || machine.Find(Machine.Directories.Of(vm).Disk) is not { } disk)
+        if (!HasVariables || _outdated.Contains(Wish.FirstNameOf(vm)) || machine.Find(machine.FilesOf(vm).Disk) is not { } disk)
         {
             return null;
         }

@@ -94,6 +94,9 @@ internal sealed class Machine
     /// <summary>An unused mount point belongs to the root file system.</summary>
     public ulong FileSystemOf(string path) => (ulong)Mounts.IndexOf(VolumeOf(path) == _mountPoint ? Mounts[^1] : VolumeOf(path));
 
+    /// <summary>Returns the own files of a VM, in the storage that has their label.</summary>
+    public VmFiles FilesOf(string vm) => Directories.In(Find(Directories.In(Storage, vm).Label) is null ? null : Storage, vm);
+
     public Inode? Find(string path) => VolumeOf(path).Names.TryGetValue(path, out Inode? file) ? file : null;
 
     public void Boot(bool mountsData = true)

@@ -141,7 +141,7 @@ internal sealed class SimulatedSystemd(Machine machine) : IProgramSupervisor
         try
         {
             _init.Files.CreateDirectory(unit.Files.Sockets);
-            new UnitPrograms(Machine.Directories, _init, TextWriter.Null).Check(unit.Files.Name);
+            new UnitPrograms(unit.Directories, _init, TextWriter.Null).Check(unit.Files.Name);
             unit.Hypervisor = SimulatedQemu.Start(machine, VmStart.Read(unit.Files.Start).Arguments);
             unit.Hypervisor.Process.Exited += status => _init.After(machine.Scheduler.Latency(), () => _init.Run(() => Ended(unit, status)));
             unit.State = new ProgramState(ProgramActivity.Running, "", "", unit.State.Restarts, unit.Hypervisor.Process.Handle.Pid, _init.GetUtcNow(), null);
@@ -189,7 +189,11 @@ internal sealed class SimulatedSystemd(Machine machine) : IProgramSupervisor
     {
         public ProgramDescription Program { get; set; } = program;
 
-        public VmFiles Files => Machine.Directories.Of(Program.Arguments[^1]);
+        /// <summary>Those that the command line of the unit names.</summary>
+        public VmDirectories Directories =>
+            Machine.Directories with { Data = Program.Arguments.SkipWhile(word => word != "--vm-data-dir").ElementAt(1) };
+
+        public VmFiles Files => Directories.In(storage: null, Program.Arguments[^1]);
 
         public ProgramState State { get; set; } = ProgramState.Unknown;
 

@@ -67,7 +67,7 @@ internal sealed class SimulatedQemu
         get => VariablesOf(Process.Machine, Vm);
         set
         {
-            using HostFile file = Process.Files.TryOpen(Machine.Directories.Of(Vm).FirmwareVariables, OpenMode.Write)!;
+            using HostFile file = Process.Files.TryOpen(Process.Machine.FilesOf(Vm).FirmwareVariables, OpenMode.Write)!;
             file.WriteAt(BitConverter.GetBytes(value), 0);
             file.Sync();
             if (_hasThreshold)
@@ -80,7 +80,7 @@ internal sealed class SimulatedQemu
 
     /// <inheritdoc cref="Variables"/>
     public static long VariablesOf(Machine machine, string vm) =>
-        machine.Find(Machine.Directories.Of(vm).FirmwareVariables)?.Content.Pages.Values.FirstOrDefault() is { } page ? BitConverter.ToInt64(page) : 0;
+        machine.Find(machine.FilesOf(vm).FirmwareVariables)?.Content.Pages.Values.FirstOrDefault() is { } page ? BitConverter.ToInt64(page) : 0;
 
     /// <exception cref="IOException">A file is missing or in use.</exception>
     public static SimulatedQemu Start(Machine machine, ImmutableArray<string> arguments)
@@ -95,7 +95,7 @@ internal sealed class SimulatedQemu
             throw new IOException("Failed to get the write lock");
         }
 
-        VmFiles files = Machine.Directories.Of(qemu.Vm);
+        VmFiles files = machine.FilesOf(qemu.Vm);
         if (machine.Observer is { HasVariables: true } && machine.Find(files.FirmwareVariables) is null)
         {
             // With UEFI, the daemon would have created this file.

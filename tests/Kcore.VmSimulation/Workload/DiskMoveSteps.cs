@@ -37,6 +37,9 @@ internal sealed class DiskMoveSteps : IDisposable
         Running,
         Protected,
         Stopped,
+
+        /// <summary>A stopped VM moves with all its disks, and with a snapshot.</summary>
+        WholeVm,
     }
 
     private SimulatedNode Owner => _promises.HoldersOf(_promises.Wishes[0].Vm).Single().Node;
@@ -50,7 +53,7 @@ internal sealed class DiskMoveSteps : IDisposable
         IEnumerable<Plan> series =
             from kind in Enum.GetValues<Kind>()
             from isPowerCut in (bool[])[false, true]
-            from isAtCommand in kind == Kind.Stopped ? [false] : (bool[])[false, true]
+            from isAtCommand in kind is Kind.Stopped or Kind.WholeVm ? [false] : (bool[])[false, true]
             select new Plan(kind, isPowerCut, isAtCommand, Step: 0);
         foreach (Plan first in series)
         {
@@ -112,13 +115,14 @@ internal sealed class DiskMoveSteps : IDisposable
         await PrepareAsync();
         (Wish wish, SimulatedNode owner) = (_promises.Wishes[0], Owner);
         VmDisk disk = owner.Find(wish.Vm)!.Disks[^1];
+        Command command = _plan.Kind == Kind.WholeVm ? Command.Relocate : Command.MoveDisk;
         _awaitedCommands = _plan.IsAtCommand ? Commands + _plan.Step : null;
         owner.Daemon!.Process.Fuse = _plan.IsAtCommand ? null : (_plan.Step, () => Interrupt(owner));
-        Task moving = _users.GiveAsync(Command.MoveDisk, wish, owner);
+        Task moving = _users.GiveAsync(command, wish, owner);
         await _scheduler.UntilAsync(() => _wasInterrupted || moving.IsCompleted, 60);
         _awaitedCommands = null;
         owner.Daemon?.Process.Fuse = null;
-        if (!_wasInterrupted && !_users.Done.Contains(Command.MoveDisk))
+        if (!_wasInterrupted && !_users.Done.Contains(command))
         {
             _scheduler.Fail("a move without a fault is refused");
         }
@@ -129,10 +133,14 @@ internal sealed class DiskMoveSteps : IDisposable
         await _users.GiveAsync(Command.Start, wish, Owner);
         await SettleAsync();
         IEnumerable<string> all = owner.Machine.Volumes.SelectMany(volume => volume.Names.Keys);
-        string[] files = [.. all.Where(path => path.Contains($"-{disk.Name}.raw", StringComparison.Ordinal))];
-        if (files.Length != 1)
+        string[] ofVm = _plan.Kind == Kind.WholeVm ? ["/disk0.raw", "Z.raw"] : [];
+        foreach (string name in ofVm.Append($"-{disk.Name}.raw"))
         {
-            _scheduler.Fail($"the disk has these files: {string.Join(", ", files)}");
+            string[] files = [.. all.Where(path => path.Contains(name, StringComparison.Ordinal))];
+            if (files.Length != 1)
+            {
+                _scheduler.Fail($"the disk {name} has these files: {string.Join(", ", files)}");
+            }
         }
     }
 
@@ -145,7 +153,13 @@ internal sealed class DiskMoveSteps : IDisposable
         await SettleAsync();
         Owner.Machine.Hypervisors.Single().Guest.IsBusy = true;
         await WaitAsync(5);
-        if (_plan.Kind == Kind.Stopped)
+        if (_plan.Kind == Kind.WholeVm)
+        {
+            await _users.GiveAsync(Command.Snapshot, _promises.Wishes[0], Owner);
+            await WaitAsync(2);
+        }
+
+        if (_plan.Kind is Kind.Stopped or Kind.WholeVm)
         {
             await _users.GiveAsync(Command.Stop, _promises.Wishes[0], Owner);
             await SettleAsync();

@@ -278,15 +278,16 @@ internal sealed partial class Faults(
     /// <summary>Deletes the boot disk of every second VM, and cuts that of the others short.</summary>
     private static void LoseDisk(Machine machine, VmRecord vm)
     {
-        string disk = Machine.Directories.Of(vm.Name).Disk;
+        string disk = machine.FilesOf(vm.Name).Disk;
         if (UInt128.IsEvenInteger(vm.Id))
         {
             machine.Find(disk)?.Damage(content => content.Resized(0));
             return;
         }
 
-        machine.Data.Names = machine.Data.Names.Remove(disk);
-        machine.Data.FlushNames();
+        Volume volume = vm.Storage is null ? machine.Data : machine.VolumeOf(disk);
+        volume.Names = volume.Names.Remove(disk);
+        volume.FlushNames();
     }
 
     /// <summary>Cuts a replica short while its daemon is down, as an interrupted copy to a new drive does.</summary>

@@ -55,7 +55,7 @@ internal sealed class SecondMishaps(SimulatedCluster cluster, Promises promises)
 
     private async Task LoseReplicaAsync(SimulatedNode peer, VmRecord vm)
     {
-        peer.Machine.Find(Machine.Directories.Of(vm.Name).Disk)!.Damage(content => content.Resized(0));
+        peer.Machine.Find(peer.Machine.FilesOf(vm.Name).Disk)!.Damage(content => content.Resized(0));
         promises.NoteDamage(peer, vm);
         await Scheduler.DelayAsync(TimeSpan.FromSeconds(20));
         Demand(peer.Daemon!.Findings.Any(f => f.Key.Kind == "replica-unusable"), "no finding says that a short replica is unusable");

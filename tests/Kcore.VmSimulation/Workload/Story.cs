@@ -28,7 +28,7 @@ internal sealed class Story : IDisposable
         ([Command.Stop, Command.Start], [Fault.Crash, Fault.Hang, Fault.PowerCut]),
         ([Command.Drain], [Fault.Reboot, Fault.RestartDaemon]),
         ([Command.Snapshot, Command.RollBack, Command.AttachDisk, Command.DetachDisk, Command.DeleteSnapshot, Command.Move], [Fault.PowerCut, Fault.FullDisk]),
-        ([Command.AttachDisk, Command.MoveDisk, Command.MoveDisk, Command.RollBack, Command.Move], [Fault.PowerCut, Fault.Crash]),
+        ([Command.AttachDisk, Command.MoveDisk, Command.Relocate, Command.RollBack, Command.Move], [Fault.PowerCut, Fault.Crash]),
         ([Command.Rename, Command.Rename, Command.AttachDisk, Command.Move], [Fault.PowerCut, Fault.Crash, Fault.Split]),
         ([Command.Start, Command.Backup, Command.Stop], [Fault.SitePowerCut, Fault.SitePowerCut, Fault.SiteLosesHost, Fault.Election]),
         ([Command.Start, Command.Protect], [Fault.DaemonsStop, Fault.DaemonsStop, Fault.HostsShutDown, Fault.Election]),
@@ -63,7 +63,7 @@ internal sealed class Story : IDisposable
         _powerCut = new PowerCutCheck(_cluster, _promises);
         _cluster.Nodes.ForEach(node => node.Machine.GuardKills = () => _availability.NoteKillByGuard(node));
         _cluster.Nodes.ForEach(node => node.Machine.ReadFails = guest => _availability.NoteReadError(node, guest));
-        Users = new Users(_cluster, _promises, Writes);
+        Users = new Users(_cluster, _promises, Writes) { NamesStorages = _scene is null && seed % 3 == 1 };
         _mix = seed % 2 == 1 ? Mixes[seed / 2 % Mixes.Length] : (Some<Command>(12), Some<Fault>(5));
         Writes.IsSequential = _mix.Faults.Contains(Fault.LateMount) || _mix.Faults is [Fault.SlowLink];
     }
@@ -199,7 +199,7 @@ internal sealed class Story : IDisposable
     {
         const long At = 1000 << 10;
         if (_promises.Wishes.SelectMany(wish => _promises.HoldersOf(wish.Vm)).FirstOrDefault(h => Promises.IsProtected(h.Node, h.Vm)) is (not null, var vm)
-            && _cluster[vm.Protection!.Peer!.Value] is { IsFull: false } peer && peer.Machine.Find(Machine.Directories.Of(vm.Name).Disk) is { } file)
+            && _cluster[vm.Protection!.Peer!.Value] is { IsFull: false } peer && peer.Machine.Find(peer.Machine.FilesOf(vm.Name).Disk) is { } file)
         {
             peer.Machine.Note($"has a spoiled replica of {vm.Name}");
             file.Damage(content => content.Written([1], At));
@@ -208,7 +208,7 @@ internal sealed class Story : IDisposable
                 Scheduler.Fail($"no comparison repairs the replica ({vm.Name} on {peer.Name})");
             }
 
-            if (peer.Machine.Find($"{Machine.Directories.Kept}/{vm.Name}-disk0-blocks.raw")?.Flushed.Pages.Values
+            if (peer.Machine.Find($"{peer.Machine.FilesOf(vm.Name).Kept}/{vm.Name}-disk0-blocks.raw")?.Flushed.Pages.Values
                     .Any(page => page is [1, ..]) != true)
             {
                 Scheduler.Fail($"a comparison does not keep what it overwrites ({vm.Name} on {peer.Name})");

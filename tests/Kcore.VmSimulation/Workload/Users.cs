@@ -40,6 +40,7 @@ internal enum Command
     GrowDisk,
     Rename,
     MoveDisk,
+    Relocate,
 }
 
 /// <summary>Gives commands to the services of the daemons, as their endpoints do. Any command may be refused.</summary>
@@ -52,6 +53,9 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
 
     /// <summary>The commands that have succeeded.</summary>
     public List<Command> Done { get; } = [];
+
+    /// <summary>Whether new VMs and moves often name a storage for the VM itself.</summary>
+    public bool NamesStorages { get; init; }
 
     private Scheduler Scheduler => cluster.Scheduler;
 
@@ -77,10 +81,10 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             return Task.CompletedTask;
         }
 
-        bool hasSnapshot = !node.Daemon!.Process.Run(() => SnapshotFiles.Of(Machine.Directories.Of(vm.Name))).IsEmpty;
+        bool hasSnapshot = !node.Daemon!.Process.Run(() => SnapshotFiles.Of(Machine.Directories.Of(vm))).IsEmpty;
         command = command is Command.RollBack or Command.DeleteSnapshot && !hasSnapshot ? Command.Snapshot : command;
         wish.MayBeDeleted |= command == Command.Delete;
-        wish.MayBeOff |= command is Command.Stop or Command.Delete or Command.Rename;
+        wish.MayBeOff |= command is Command.Stop or Command.Delete or Command.Rename or Command.Relocate;
         return SendAsync(node, command, vm.Name, (daemon, token) => PerformAsync(command, node, daemon, vm, other?.Name, isPatient ? default : token));
     }
 
@@ -92,6 +96,14 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
 
     private static Task MoveAsync(SimulatedDaemon daemon, string vm, MoveVmRequest request, CancellationToken token) =>
         daemon.Get<VmMoves>().MoveAsync(daemon.Get<LocalVms>().Find(vm), request, Ignore, token);
+
+    private static async Task RelocateAsync(SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
+    {
+        await daemon.Get<VmPower>().StopAsync(vm.Name, new StopVmRequest(), token);
+        await daemon.Get<VmRelocation>().MoveAsync(vm.Name, vm.Storage is null ? Machine.Storage : StorageUsage.Default, _ => { }, token);
+    }
+
+    private string? AnyStorage() => NamesStorages ? Scheduler.Pick<string?>([Machine.Storage, Machine.Storage, StorageUsage.Default, null]) : null;
 
     private Wish NewWish()
     {
@@ -133,10 +145,10 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         (VmChanges vms, VmPower power, DiskService disks, string name) = (daemon.Get<VmChanges>(), daemon.Get<VmPower>(), daemon.Get<DiskService>(), vm.Name);
         string other = chosen ?? Scheduler.Pick([.. cluster.Nodes.Where(n => n != node)]).Name;
         VmDisk disk = Scheduler.Pick(vm.AllDisks);
-        SnapshotFiles? snapshot = SnapshotFiles.Of(Machine.Directories.Of(name)) is [_, ..] snapshots ? Scheduler.Pick(snapshots) : null;
+        SnapshotFiles? snapshot = SnapshotFiles.Of(Machine.Directories.Of(vm)) is [_, ..] snapshots ? Scheduler.Pick(snapshots) : null;
         var move = new MoveVmRequest { To = other, BytesPerSecond = Scheduler.OneIn(5) ? DiskBytes : null, TimeoutSeconds = Scheduler.OneIn(10) ? 1 : null };
         string? storage = Scheduler.OneIn(2) || chosen is not null ? Machine.Storage : null;
-        move = chosen is null ? move : new MoveVmRequest { To = chosen };
+        move = chosen is null ? move with { StorageName = AnyStorage() } : new MoveVmRequest { To = chosen };
         return command switch
         {
             Command.Create => CreateAsync(daemon, NewWish(), Scheduler.OneIn(2), DiskBytes, token),
@@ -144,6 +156,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             Command.Stop => power.StopAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) && chosen is null }, token),
             Command.Restart => power.RestartAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) && chosen is null }, token),
             Command.Rename => RenameAsync(daemon, vm, token),
+            Command.Relocate => RelocateAsync(daemon, vm, token),
             Command.Delete => daemon.Get<VmService>().DeleteAsync(name, force: true, keepDisk: Scheduler.OneIn(3), token),
             Command.Protect => vms.SetAsync(name, new SetVmRequest { Protect = true, CopyOn = Scheduler.OneIn(3) ? other : chosen }, null, token),
             Command.Unprotect => vms.SetAsync(name, new SetVmRequest { Protect = false }, null, token),
@@ -173,6 +186,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             Name = wish.Vm,
             Os = "linux",
             StorageSizeBytes = bytes,
+            StorageName = AnyStorage(),
             Nics = [new VmNicRequest { Network = SimulatedNics.Claim.Name }],
             Disks = Scheduler.OneIn(3) ? [new VmDiskRequest { Name = $"d{++_names}", SizeBytes = DiskBytes }] : null,
             Protect = isProtected,

@@ -12,6 +12,7 @@ import { Checkbox, More, Radios, Row, Select, TextField, useForm } from "../../k
 import { ago, command, moment, size } from "../../kit/format";
 import { notify } from "../../kit/notices";
 import { href } from "../../kit/route";
+import { StorageSelect } from "../storage/StorageSelect";
 import { CLONE_RISKS } from "../vms/CloneVm";
 import { failOver } from "../vms/HighAvailability";
 import { useNodeChoices } from "../vms/nodeChoices";
@@ -44,7 +45,7 @@ function commandOf(schedule: string, request: Request) {
     ...option("--disk", request.disk), ...option("--attach-to", request.attachTo), ...option("--target-node", request.targetNode),
     ...option("--network", request.network), ...option("--limit", request.limit), request.stopped && "--stopped", request.replace && "--replace",
     request.force && "--force", request.otherMachine && "--other-machine", request.ownerIsOff && "--owner-is-off",
-    request.readOnly && "--read-only");
+    request.readOnly && "--read-only", ...option("--storage", request.storageName));
 }
 
 function Restore({ schedule: first, name, backup: preselected }: { schedule: string; name: string; backup: string }) {
@@ -55,7 +56,7 @@ function Restore({ schedule: first, name, backup: preselected }: { schedule: str
   const [vm] = useState(() => vms.value.find(one => one.name === name)), { value: backups, error } = useBackups(schedule, name), close = useClose();
   const initial = {
     backup: preselected, how: vm?.state === "Unknown" ? "lost" : "new", as: vm ? `${name}-restored` : name.replace(".", "-"),
-    targetNode: "", network: "", limit: "",
+    targetNode: "", storage: "", network: "", limit: "",
 
     // A VM that is off would boot with two file systems of the same UUID.
     disk: "", attachTo: vm?.state === "Running" ? name : "", ownerIsOff: false, otherMachine: false, stopped: false,
@@ -67,7 +68,10 @@ function Restore({ schedule: first, name, backup: preselected }: { schedule: str
   const since = backup ? `${moment(backup.time)}, ${ago(backup.time)}` : "its latest backup";
 
   const common = { vm: name, backup: backup?.name, limit: values.limit || undefined }, stopped = values.stopped || undefined;
-  const placed = { ...common, stopped, targetNode: values.targetNode || undefined, network: values.network || undefined };
+  const placed = {
+    ...common, stopped, targetNode: values.targetNode || undefined, network: values.network || undefined,
+    storageName: values.storage || undefined,
+  };
   const request: Request = how === "disk" ? { ...common, disk, attachTo: values.attachTo, readOnly: values.readOnly || undefined }
     : how === "replace" ? { ...common, stopped, replace: true, force: true, otherMachine: values.otherMachine || undefined }
       : how === "lost" ? { ...placed, ownerIsOff: values.ownerIsOff } : { ...placed, as: values.as === name ? undefined : values.as };
@@ -114,6 +118,7 @@ function Restore({ schedule: first, name, backup: preselected }: { schedule: str
         <Select label="Node" options={[{ value: "", label: "A node that has the backups" }, ...nodes]} {...field("targetNode")} />
       )}
       {how !== "disk" && <Checkbox label="Leave the VM stopped" hint="Otherwise it starts if it was running at its backup." {...field("stopped")} />}
+      {creates && <StorageSelect node={values.targetNode} otherwise="As in the backup" {...field("storage")} />}
       <More summary={creates ? "Network, limit" : how === "replace" ? "Another machine, limit" : "Limit"}>
         {creates && (
           <Select label="Network" {...field("network")}

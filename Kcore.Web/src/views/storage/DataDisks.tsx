@@ -41,7 +41,7 @@ function AttachDisk({ vm }: { vm: Vm }) {
       {!values.from && (
         <Row>
           <SizeField label="Size" required autofocus {...field("size")} />
-          <TextField label="Storage" placeholder="The usual one" {...field("storage")} />
+          <TextField label="Storage" placeholder="That of the VM" {...field("storage")} />
         </Row>
       )}
     </Dialog>

@@ -13,6 +13,7 @@ import { Table } from "../../kit/Table";
 import { networkChoices } from "../networks/choices";
 import { useNodeChoices } from "../vms/nodeChoices";
 import { FileTile } from "./FileTile";
+import { StorageSelect } from "./StorageSelect";
 import type { Upload } from "./uploads";
 
 type Summary = Schema<"ImportSummary">;
@@ -100,7 +101,7 @@ function Import({ upload }: { upload: Upload }) {
   const addresses = nics.filter(nic => nic.to !== NONE).map(nic => nic.ip);
   const request = {
     upload: upload.id, name: values.name || undefined, targetNode: values.node || undefined,
-    networks: Object.fromEntries(nics.map(nic => [nic.key, nic.to])), addresses,
+    networks: Object.fromEntries(nics.map(nic => [nic.key, nic.to])), addresses, storageName: values.storage || undefined,
   };
   const checked = useDryRun(request, useCallback((last: Summary) => setPlans(before => ({ first: before?.first ?? last, last })), []));
 
@@ -113,6 +114,7 @@ function Import({ upload }: { upload: Upload }) {
   const options = [...networkChoices(), { value: NONE, label: "Leave the NIC out" }], hasGap = addresses.some((ip, i) => ip && addresses[i - 1] === "");
   const equivalent = command("kctl", "import", "vm", upload.name,
     ...values.name ? ["--as", values.name] : [], ...values.node ? ["--target-node", values.node] : [],
+    ...values.storage ? ["--storage", values.storage] : [],
     ...nics.flatMap(nic => ["--network", nic.key ? `${nic.key}=${nic.to}` : nic.to]), ...addresses.flatMap(ip => ip ? ["--ip", ip] : []));
   return (
     <Dialog title="Import VM" submit="Import" isWide disabled={!plans} onSubmit={run} command={hasGap ? undefined : equivalent}
@@ -123,6 +125,7 @@ function Import({ upload }: { upload: Upload }) {
         <TextField label="Name" placeholder={plans?.first.name} {...field("name")} />
         <Select label="Node" options={nodes} {...field("node")} />
       </Row>
+      <StorageSelect node={values.node ?? ""} otherwise="The usual directory" {...field("storage")} value={values.storage ?? ""} />
       {nics.map((nic, i) => (
         <Row key={nic.key}>
           <Select label={nic.key ? `Network for ${nic.key}, which was on ${nic.network}` : "Network"} options={options}

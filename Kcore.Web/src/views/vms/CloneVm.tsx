@@ -8,6 +8,7 @@ import { Dialog } from "../../kit/Dialog";
 import { Checkbox, Select, TextField, useForm } from "../../kit/Form";
 import { notify } from "../../kit/notices";
 import { href } from "../../kit/route";
+import { StorageSelect } from "../storage/StorageSelect";
 import { useNodeChoices } from "./nodeChoices";
 
 export const CLONE_RISKS = "A static address in the guest is copied too. Where Kcore expects one in a LAN, "
@@ -15,11 +16,14 @@ export const CLONE_RISKS = "A static address in the guest is copied too. Where K
 
 export function CloneVm({ vm }: { vm: Vm }) {
   const snapshots = useQuery("getVm", { name: addressOf(vm) }).value?.snapshots ?? [], nodes = useNodeChoices();
-  const { values, field } = useForm({ name: `${vm.name}-clone`, snapshot: "", targetNode: "", start: true });
+  const { values, field } = useForm({ name: `${vm.name}-clone`, snapshot: "", targetNode: "", storage: "", start: true });
 
   async function clone(report: Report) {
-    const { name, snapshot, targetNode, start } = values;
-    const request = { name, snapshot: snapshot || undefined, targetNode: targetNode || undefined, stopped: !start || undefined };
+    const { name, snapshot, targetNode, storage, start } = values;
+    const request = {
+      name, snapshot: snapshot || undefined, targetNode: targetNode || undefined, stopped: !start || undefined,
+      settings: storage ? { name, storageName: storage } : undefined,
+    };
     notify(`${name} was created`, (await follow(report, "copyVm", { name: addressOf(vm) }, request)).warnings);
     return href("vms", name);
   }
@@ -37,6 +41,7 @@ export function CloneVm({ vm }: { vm: Vm }) {
         { value: "", label: vm.apart ? `Apart from ${vm.name}, if possible` : `That of ${vm.name}` },
         ...nodes.filter(node => Boolean(vm.apart) || node.value !== vm.node),
       ]} />
+      <StorageSelect node={values.targetNode || vm.node} otherwise={`That of ${vm.name}`} {...field("storage")} />
       <Checkbox label="Start the clone" {...field("start")} />
     </Dialog>
   );

@@ -13,6 +13,7 @@ import { count, parseSize, words } from "../../kit/format";
 import { notify } from "../../kit/notices";
 import { href } from "../../kit/route";
 import { networkChoices } from "../networks/choices";
+import { StorageSelect } from "../storage/StorageSelect";
 import { UploadTile } from "../storage/UploadTile";
 import { obstacleTo } from "./HighAvailability";
 import { ImageField, useImages } from "./ImageField";
@@ -73,6 +74,7 @@ function Further({ form: { values, field }, isIso }: { form: Form; isIso: boolea
         <Select label="Node" options={[ANY_NODE, ...nodes]} {...field("node")} />
         <TextField label="Address" placeholder="The next free one, or by DHCP" {...field("ip")} />
       </Row>
+      <StorageSelect node={values.node} otherwise="The usual directory" {...field("storage")} />
       <TextField {...APART} {...field("apart")} />
       <Row><TextField label="Description" {...field("description")} /><TextField label="Labels" placeholder="env=prod team=web" {...field("labels")} /></Row>
       <Row>

@@ -11,7 +11,7 @@ export const OWN = "own";
 export const BLANK = {
   system: "", image: "", checksum: "", os: "", drivers: "", driversSum: "", name: "", network: "", cpu: "2", memory: "2", disk: "", protect: false,
   node: "", ip: "", keys: "", password: "", userData: "", description: "", labels: "", dataDisks: "", firmware: "", start: true,
-  apart: "",
+  apart: "", storage: "",
 };
 
 export const APART = {
@@ -35,7 +35,7 @@ export function requestOf(form: NewVm, isIso: boolean): Schema<"CreateVmRequest"
     targetNode: form.node || undefined, anyNode: !form.node || undefined, desiredState: form.start ? undefined : "stopped",
     sshKeys: keys.length > 0 ? keys : undefined, password: hasLogin && form.password || undefined, userData: form.userData ? `${form.userData}\n` : undefined,
     description: form.description || undefined, labels: form.labels ? parseLabels(words(form.labels)) : undefined,
-    apart: form.apart || undefined,
+    apart: form.apart || undefined, storageName: form.storage || undefined,
   };
 }
 
@@ -51,7 +51,7 @@ export function commandOf(request: Schema<"CreateVmRequest">) {
     ...flag("--disk", sized(request.storageSizeBytes)), ...flag("--firmware", request.firmware), ...flag("--ssh-key", request.sshKeys && "keys.pub"),
     ...flag("--password", request.password && "-"), ...flag("--user-data", request.userData && "user-data.yaml"),
     ...flag("--description", request.description), ...Object.entries(request.labels ?? {}).flatMap(([key, value]) => ["--label", `${key}=${value}`]),
-    ...flag("--apart", request.apart),
+    ...flag("--apart", request.apart), ...flag("--storage", request.storageName),
     ...flag("--target-node", request.targetNode), request.anyNode && "--any-node", request.protect && "--protect", request.desiredState && "--stopped");
   const attach = request.disks?.filter(disk => disk !== image).map(disk => command("kctl", "attach", "disk", name, "--size", sized(disk.sizeBytes))) ?? [];
   return [create, ...attach].join(" && ");

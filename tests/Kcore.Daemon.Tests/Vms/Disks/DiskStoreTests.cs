@@ -227,7 +227,7 @@ public sealed class DiskStoreTests : IDisposable
         _files.CheckStorage("fast", known);
         Directory.Delete(_directories.Storages["fast"], recursive: true);
         Assert.Contains("not mounted", Assert.Throws<RefusedException>(() => _files.CheckStorage("fast", known)).Message, StringComparison.Ordinal);
-        _files.MakeFolders("db");
+        _files.MakeFolders(_db);
         Assert.False(Directory.Exists(_directories.Storages["fast"]));
     }
 

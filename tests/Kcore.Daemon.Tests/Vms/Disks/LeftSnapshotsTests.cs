@@ -165,7 +165,7 @@ public sealed class LeftSnapshotsTests : IAsyncLifetime
     [InlineData("db.1.snapshots")]
     [InlineData("db.0123456789abcdef0123456789abcdeg.snapshots")]
     [InlineData("db.0123456789abcdef0123456789abcdef.snapshots.old")]
-    public void Other_directories_are_no_left_snapshots(string name) => Assert.Null(LeftFolder.Parse(_node.Directories.Of(name)));
+    public void Other_directories_are_no_left_snapshots(string name) => Assert.Null(LeftFolder.Parse(name, _node.Directories));
 
     [Fact]
     public void The_name_of_a_folder_gives_its_VM_back()
@@ -174,8 +174,8 @@ public sealed class LeftSnapshotsTests : IAsyncLifetime
         for (int i = 0; i < 1000; i++)
         {
             UInt128 id = new UInt128((ulong)random.NextInt64(), (ulong)random.NextInt64()) << random.Next(128) >> random.Next(128);
-            var folder = LeftFolder.Of(_vm with { Id = id }, _node.Directories);
-            Assert.Equal(folder, LeftFolder.Parse(folder.Files));
+            var folder = LeftFolder.Of(_vm with { Id = id, Storage = i % 2 == 0 ? null : "fast" }, _node.Directories);
+            Assert.Equal(folder, LeftFolder.Parse(folder.Files.Name, _node.Directories));
         }
     }
 

@@ -1,0 +1,99 @@
+using Kcore.Contracts;
+
+namespace Kcore.Daemon.Tests.Vms.Commands;
+
+/// <summary><c>--storage</c> for the VM itself.</summary>
+public sealed class VmStorageTests
+{
+    [SkippableFact]
+    public async Task A_VM_lives_in_its_storage_from_its_creation_to_its_kept_disk()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        await bench.CreateAsync("db", "--stopped --storage Fast");
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        await bench.WriteAsync("db", "first");
+        await bench.RunAsync("start vm db");
+        await bench.RunAsync("snapshot vm db --name one");
+        await bench.RunAsync("attach disk db --size 8M --name logs --storage default");
+        await bench.RestartAsync();
+        await bench.IsAsync("db", "Running");
+        await bench.RunAsync("stop vm db --force");
+        await bench.WriteAsync("db", "second");
+        await bench.RunAsync("rollback vm db/one");
+        await bench.RunAsync("rename vm db shop");
+
+        Assert.Equal(["data fast", "disk0 fast", "logs default"], await PlacesAsync(bench, "shop"));
+        Assert.Equal(["data first", "disk0 first", "logs second"], await bench.TextsAsync("shop"));
+        Assert.Matches("Storage: +fast", (await bench.RunAsync("describe vm shop")).Stdout);
+        await bench.RunAsync("delete vm shop --keep-disk");
+        DiskInfo[] kept = [.. await bench.DisksAsync(null)];
+        Assert.Contains(kept, disk => disk.StorageName == "fast" && DiskText.In(disk.Path) == "disk0 first");
+        Assert.All([bench.Directories.Data, bench.PathOf("fast")], root => Assert.Empty(Directory.GetDirectories($"{root}/vms")));
+    }
+
+    [SkippableFact]
+    public async Task Clones_and_restores_keep_the_storage_or_get_the_named_one()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        await bench.WriteAsync("db", "first");
+        await bench.RunAsync("clone vm db twin --stopped --storage fast");
+        await bench.RunAsync($"backup vm twin --to {share} --new");
+        await bench.RunAsync("clone vm twin third --stopped");
+        await bench.RunAsync($"restore vm twin --from {share} --as same --stopped");
+        await bench.RunAsync($"restore vm twin --from {share} --as usual --stopped --storage default");
+
+        foreach ((string vm, string storage) in ((string, string)[])
+            [("twin", "fast"), ("third", "fast"), ("same", "fast"), ("usual", "default")])
+        {
+            Assert.Equal([$"data {storage}", $"disk0 {storage}"], await PlacesAsync(bench, vm));
+            Assert.Equal(["data first", "disk0 first"], await bench.TextsAsync(vm));
+        }
+
+        foreach (string words in (string[])["clone vm db lost", $"restore vm twin --from {share} --as lost"])
+        {
+            Assert.Contains("no storage 'slow'", (await bench.TryAsync($"{words} --storage slow")).Stderr, StringComparison.Ordinal);
+        }
+    }
+
+    [SkippableFact]
+    public async Task A_stopped_VM_moves_there_and_back_with_its_snapshots_and_its_chain_of_backups()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.CreateAsync("db");
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        Assert.Contains("must be stopped", (await bench.TryAsync("move vm db --storage fast")).Stderr, StringComparison.Ordinal);
+        await bench.RunAsync("stop vm db --force");
+        await bench.WriteAsync("db", "first");
+        await bench.RunAsync("snapshot vm db --name one");
+        await bench.WriteAsync("db", "second");
+        await bench.RunAsync($"backup vm db --to {share} --new");
+        string snapshots = (await bench.RunAsync("get snapshots -o json")).Stdout;
+
+        foreach (string storage in (string[])["fast", "default", "fast"])
+        {
+            await bench.RunAsync($"move vm db --storage {storage}");
+            Assert.Equal([$"data {storage}", $"disk0 {storage}"], await PlacesAsync(bench, "db"));
+            Assert.Equal(["data second", "disk0 second"], await bench.TextsAsync("db"));
+        }
+
+        IEnumerable<string?> left = Directory.GetFiles($"{bench.Directories.Data}/vms/db", "*.raw*").Select(Path.GetFileName);
+        Assert.Equal(["snapshot-one.data.raw"], left);
+        Assert.Equal(snapshots, (await bench.RunAsync("get snapshots -o json")).Stdout);
+        Assert.Contains("based on", (await bench.RunAsync($"backup vm db --to {share}")).Stdout, StringComparison.Ordinal);
+        await bench.RunAsync("rollback vm db/one");
+        Assert.Equal(["data first", "disk0 first"], await bench.TextsAsync("db"));
+        await bench.RunAsync("start vm db");
+        await bench.IsAsync("db", "Running");
+    }
+
+    private static async Task<IEnumerable<string>> PlacesAsync(VmBench bench, string vm)
+    {
+        DiskInfo[] disks = [.. await bench.DisksAsync(vm)];
+        Assert.All(disks, d => Assert.StartsWith(d.StorageName is null ? bench.Directories.Data : bench.PathOf("fast"), d.Path));
+        return disks.Select(disk => $"{disk.Name} {disk.StorageName ?? "default"}");
+    }
+}
