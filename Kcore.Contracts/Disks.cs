@@ -41,7 +41,8 @@ public sealed record MoveDiskRequest(string StorageName);
 /// <param name="Disks">All data disks of the source, with their storages and their least sizes.</param>
 /// <param name="BootBytes">The least size of the boot disk.</param>
 /// <param name="StorageName">As <see cref="CreateVmRequest.StorageName"/>.</param>
-public sealed record CloneDisksRequest(string Source, ImmutableArray<VmDiskRequest> Disks, long? BootBytes = null, string? StorageName = null);
+public sealed record CloneDisksRequest(
+    string Source, ImmutableArray<VmDiskRequest> Disks, long? BootBytes = null, string? StorageName = null);
 
 /// <summary>Request of <c>kctl set disk</c>.</summary>
 public sealed record SetDiskRequest

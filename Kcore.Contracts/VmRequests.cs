@@ -314,8 +314,8 @@ public sealed record MoveVmRequest
     public string? To { get; init; }
 
     /// <summary>
-    /// The storage of the VM on the target node, and of the data disks that are in its present one. Without <see cref="To"/>, the VM stays on
-    /// its node, and must be stopped.
+    /// The storage of the VM on the target node, and of the data disks that are in its present one. Without <see cref="To"/>, the VM
+    /// stays on its node, and must be stopped.
     /// </summary>
     public string? StorageName { get; init; }
 

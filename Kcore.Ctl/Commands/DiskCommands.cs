@@ -70,7 +70,8 @@ internal static class DiskCommands
             bool? isBackedUp = parsed.GetValue(backup);
             string? sizeText = isBackedUp is null ? parsed.Required(size) : parsed.GetValue(size);
             var request = new SetDiskRequest { SizeBytes = Sizes.Parse("--size", sizeText, ByteSize.GiB), Backup = isBackedUp };
-            Print(session, session.Client.SetDisk(Required(parsed, vm, "VM"), Required(parsed, disk, "disk"), request), DiskText.WriteChanged);
+            Reply<DiskInfo> changed = session.Client.SetDisk(Required(parsed, vm, "VM"), Required(parsed, disk, "disk"), request);
+            Print(session, changed, DiskText.WriteChanged);
         });
     }
 

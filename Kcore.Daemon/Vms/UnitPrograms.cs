@@ -62,7 +62,9 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
                     break;
                 case UnitCommandLine.Shutdown:
                     VmEnds.Note(
-                        directories.In(storage: null, request.Name), Environment.GetEnvironmentVariable("EXIT_CODE"), Environment.GetEnvironmentVariable("EXIT_STATUS"));
+                        programs.FilesOf(request.Name),
+                        Environment.GetEnvironmentVariable("EXIT_CODE"),
+                        Environment.GetEnvironmentVariable("EXIT_STATUS"));
                     string? main = Environment.GetEnvironmentVariable("MAINPID");
                     await programs.ShutdownAsync(request.Name, int.TryParse(main, NumberStyles.None, CultureInfo.InvariantCulture, out int pid) && pid > 0 ? pid : null, token);
                     break;
@@ -93,7 +95,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
     /// <summary>Waits until the daemon has created the devices of a VM's NICs and attached them to their bridges, and then for its gate.</summary>
     public async Task EnsureNicsAsync(string vm, CancellationToken token)
     {
-        IReadOnlyCollection<string> devices = VmStart.Read(directories.In(storage: null, vm).Start).Devices;
+        IReadOnlyCollection<string> devices = VmStart.Read(FilesOf(vm).Start).Devices;
         await UntilThereAsync(() => devices.FirstOrDefault(d => !DeviceFiles.OfHost.IsReady(d)), $"VM '{vm}'", Remedy.ListNics, token);
         await PassGateAsync(token);
     }
@@ -112,13 +114,13 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
     /// <param name="storages">The directories of the storages.</param>
     public void Check(string vm, params IEnumerable<string> storages)
     {
-        VmStart start = VmStart.Read(directories.In(storage: null, vm).Start);
+        VmStart start = VmStart.Read(FilesOf(vm).Start);
         if (start.Obstacle(HomeNamespace.OfProcess) is { } obstacle)
         {
             throw new VmStartException($"VM '{vm}' is not started: {obstacle}");
         }
 
-        VmFiles files = directories.In(storage: null, vm);
+        VmFiles files = FilesOf(vm);
         if (HypervisorUser.Find() is { } common)
         {
             // systemd has created the directory of the sockets for the user that it has chosen.
@@ -132,7 +134,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
     /// <summary>Replaces this process with the hypervisor. Returns only if this fails.</summary>
     public void Execute(string vm)
     {
-        VmStart start = VmStart.Read(directories.In(storage: null, vm).Start);
+        VmStart start = VmStart.Read(FilesOf(vm).Start);
 
         // Do not free the strings: a successful call replaces the whole process. The list must end with a null pointer.
         nint[] arguments = [.. start.Arguments.Prepend(start.Program).Select(Marshal.StringToCoTaskMemUTF8), 0];
@@ -146,7 +148,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
     /// <param name="mainProcess">Process id of the hypervisor (MAINPID, systemd.exec(5)). Null if it has already ended.</param>
     public async Task ShutdownAsync(string vm, int? mainProcess, CancellationToken token)
     {
-        VmFiles files = directories.In(storage: null, vm);
+        VmFiles files = FilesOf(vm);
         if (mainProcess is not { } pid)
         {
             return;
@@ -167,11 +169,14 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
         }
     }
 
+    /// <summary>The unit names the storage of its VM as the directory of data.</summary>
+    private VmFiles FilesOf(string vm) => directories.In(storage: null, vm);
+
     private DeviceClaim ClaimOf(string vm) => new(new KernelFiles(""), directories.TakenDevices(vm));
 
     private void TakeDevices(string vm, ImmutableArray<VmDevice> devices)
     {
-        if (!devices.IsEmpty && ClaimOf(vm).Take(vm, devices, SystemUser.OwnerOf(directories.In(storage: null, vm).Sockets)) is { } obstacle)
+        if (!devices.IsEmpty && ClaimOf(vm).Take(vm, devices, SystemUser.OwnerOf(FilesOf(vm).Sockets)) is { } obstacle)
         {
             throw new VmStartException($"VM '{vm}' is not started: {obstacle}");
         }

@@ -28,7 +28,7 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
     /// <summary>The user has named the addresses. Otherwise they are stored ones, and the VM gets others if they are taken.</summary>
     public bool NeedsAddresses { get; init; }
 
-    /// <summary>The user has named the storage of the VM. Otherwise the VM gets the usual directory if the node lacks its storage.</summary>
+    /// <summary>The user has named the storage of the VM. Otherwise the usual directory replaces a missing one.</summary>
     public bool NeedsStorage { get; init; }
 
     /// <summary>Asks the node whether it would create the VM.</summary>

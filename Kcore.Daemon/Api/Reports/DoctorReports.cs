@@ -32,7 +32,9 @@ internal sealed class DoctorReports(
         return new DoctorReport(
             self.Name,
             checks.All(c => c.Result != "failed"),
-            [.. checks.Select(c => c with { Note = c.Name switch { "host" => iommu, "paths" => link, "disk" => XfsAdvice(), _ => null } })]);
+            [.. checks.Select(c => c with { Note = NoteOf(c.Name) })]);
+
+        string? NoteOf(string check) => check switch { "host" => iommu, "paths" => link, "disk" => XfsAdvice(), _ => null };
     }
 
     /// <summary>A change of the file system is easy only before the first VM.</summary>

@@ -29,18 +29,20 @@ internal sealed class DiskWriter(
     /// <param name="accept">Returns the connection to the client.</param>
     /// <param name="storage">As <see cref="CreateVmRequest.StorageName"/>.</param>
     /// <exception cref="RefusedException">The name is taken, or the disk has no place.</exception>
-    public async Task ServeAsync(string vm, string id, long bytes, Func<Task<Stream>> accept, CancellationToken token, string? storage = null)
+    public async Task ServeAsync(
+        string vm, string id, long bytes, Func<Task<Stream>> accept, CancellationToken token, string? storage = null)
     {
         VmFiles files = CheckNew(vm, id, bytes, storage);
         using RunningJob job = jobs.Begin(vm, Job.Restore, token);
         await reader.ReceiveFileAsync(files, CreateBootDisk(files, id, bytes).Pending, accept, token);
     }
 
-    /// <summary>Serves an empty data disk by NBD until the client disconnects. <see cref="ServeAsync"/> must have begun with the boot disk.</summary>
+    /// <summary>As <see cref="ServeAsync"/>, for a data disk. That method must have begun with the boot disk.</summary>
     /// <param name="disk">As <see cref="VmDisk.Name"/>.</param>
     /// <param name="storage">As <see cref="VmDiskRequest.StorageName"/>.</param>
     /// <inheritdoc cref="ServeAsync"/>
-    public async Task ServeDataDiskAsync(string vm, string id, string disk, string? storage, long bytes, Func<Task<Stream>> accept, CancellationToken token)
+    public async Task ServeDataDiskAsync(
+        string vm, string id, string disk, string? storage, long bytes, Func<Task<Stream>> accept, CancellationToken token)
     {
         Disk added = CreateDataDisk(vm, id, disk, storage, bytes);
         await reader.ReceiveDataDiskAsync(directories.Of(vm), added.Spec.Port, added.Pending, accept, token);

@@ -235,7 +235,8 @@ internal sealed partial class DiskStore(VmDirectories directories)
         ];
         return vm with { Storage = placed[0].Storage, MissingStorage = placed[0].MissingStorage, Disks = [.. placed.Skip(1)] };
 
-        static string? MissingOf(VmDisk disk, VmDisk replica) => replica.ChosenStorage == disk.ChosenStorage ? replica.MissingStorage : null;
+        static string? MissingOf(VmDisk disk, VmDisk replica) =>
+            replica.ChosenStorage == disk.ChosenStorage ? replica.MissingStorage : null;
     }
 
     /// <summary>Returns the directories that a VM can have, beginning with the usual one.</summary>
@@ -244,7 +245,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
     /// <summary>Whether a file is a data disk, or the label in a storage.</summary>
     public static bool IsDiskOrLabel(string path) => Path.GetFileName(path) is var name && (name == Label || DiskName().IsMatch(name));
 
-    /// <summary>Returns the paths of the labels in the other storages in which a VM has disks. Skips storages that this node does not have.</summary>
+    /// <summary>Returns the paths of the labels in the other storages in which a VM has disks, as far as this node has them.</summary>
     public IEnumerable<string> LabelsOf(VmRecord vm) => StoragesOf(vm).Where(s => s != vm.Storage).Select(s => LabelOf(vm, s));
 
     /// <summary>
@@ -264,7 +265,8 @@ internal sealed partial class DiskStore(VmDirectories directories)
     public void DeleteCopies(VmRecord vm, DiskWarrant warrant)
     {
         // A storage whose file system has failed must not prevent that other VMs leave this node.
-        foreach (string? storage in Storages.Where(s => vm.Disks.Any(d => d.Storage == s) && DiskLabel.Read(LabelOf(vm, s))?.IsOf(vm.Id) == true))
+        IEnumerable<string?> used = Storages.Where(s => vm.Disks.Any(d => d.Storage == s));
+        foreach (string? storage in used.Where(s => DiskLabel.Read(LabelOf(vm, s))?.IsOf(vm.Id) == true))
         {
             if (directories.Sharing.IsForeign(vm.Name, storage))
             {
@@ -301,7 +303,8 @@ internal sealed partial class DiskStore(VmDirectories directories)
     /// Returns the record of a VM with all disks in its directories. The daemon may have ended before it stored that a disk was attached, or an older copy of its database
     /// was restored. A complete copy on another node has no such disk, and none was attached since.
     /// </summary>
-    public VmRecord WithUnknown(VmRecord vm) => !VmDisk.IsPossible(vm) || vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm), vm.Id) ? vm : Of(vm.Name)
+    public VmRecord WithUnknown(VmRecord vm) => !VmDisk.IsPossible(vm)
+        || vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm), vm.Id) ? vm : Of(vm.Name)
         .Where(f => vm.Disks.All(d => d.Name != f.Name))
         .DistinctBy(f => f.Name)
         .Aggregate(vm, (v, f) => v.FreePorts.IsEmpty ? v : v with

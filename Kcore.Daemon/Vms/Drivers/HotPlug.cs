@@ -12,7 +12,8 @@ namespace Kcore.Daemon.Vms.Drivers;
 /// <param name="Serial">With it, the guest recognises the disk.</param>
 /// <param name="HasDirectIo">As <see cref="VmLaunch.HasDirectIo"/>.</param>
 /// <param name="Hardware">That of an imported VM. It may have another place for the disk.</param>
-internal sealed record PluggedDisk(string Id, int Port, string Path, string Serial, bool HasDirectIo, bool IsReadOnly = false, VmHardware? Hardware = null)
+internal sealed record PluggedDisk(
+    string Id, int Port, string Path, string Serial, bool HasDirectIo, bool IsReadOnly = false, VmHardware? Hardware = null)
 {
     /// <summary>The socket of an NBD server, which the guest reads instead of <see cref="Path"/>.</summary>
     public string? Server { get; init; }

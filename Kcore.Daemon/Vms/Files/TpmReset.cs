@@ -16,7 +16,8 @@ internal static class TpmReset
         }
 
         // Names of detached disks have no dots, so none of them takes this file for its own.
-        string kept = Enumerable.Range(1, int.MaxValue).Select(i => Path.Combine(files.Kept, $"{files.Name}.{i}.tpm")).First(p => !Host.Files.Exists(p));
+        string kept = Enumerable.Range(1, int.MaxValue)
+            .Select(i => Path.Combine(files.Kept, $"{files.Name}.{i}.tpm")).First(p => !Host.Files.Exists(p));
         Host.Files.CreateDirectory(files.Kept, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         FirmwareFiles.Copy(state, kept);
 

@@ -14,7 +14,8 @@ internal sealed record VmDirectories(string Data, string Runtime)
     public static VmDirectories Usual { get; } = new("/var/lib/kcore-vm", "/run/kcore-vm");
 
     /// <summary>
-    /// Returns the configured directories. By default they are beside those of the daemon, because hypervisors have no access to the daemon's directories.
+    /// Returns the configured directories. By default they are beside those of the daemon, because hypervisors have no access to
+    /// the daemon's directories.
     /// </summary>
     public static VmDirectories For(DaemonOptions options) => new(
         options.VmData,
@@ -45,8 +46,8 @@ internal sealed record VmDirectories(string Data, string Runtime)
     public string StartDue(string vm) => Path.Combine(Runtime, vm + ".start-due");
 
     /// <summary>
-    /// Lists the devices that a VM has taken from the host. A hypervisor can change the directories of its VM, and its unit hides the rest of
-    /// <see cref="Runtime"/> also from the commands that run as root.
+    /// Lists the devices that a VM has taken from the host. A hypervisor can change the directories of its VM, and its unit hides the
+    /// rest of <see cref="Runtime"/> also from the commands that run as root.
     /// </summary>
     public string TakenDevices(string vm) => Path.Combine(Runtime + "-devices", vm + ".devices");
 
@@ -55,7 +56,7 @@ internal sealed record VmDirectories(string Data, string Runtime)
 
     public VmFiles Of(VmRecord vm) => In(vm.Storage, vm.Name);
 
-    /// <summary>Searches the storages for the files of a VM that has no record. Returns those in the usual directory if none has them.</summary>
+    /// <summary>Searches the storages for the files of a VM that has no record. The default is the usual directory.</summary>
     public VmFiles Of(string vm) => Found(vm).FirstOrDefault() ?? In(storage: null, vm);
 
     /// <summary>Returns the directories of this name that have a boot disk, a snapshot or their label. Skips shared storages.</summary>

@@ -176,7 +176,8 @@ internal sealed class GuestReceiver(
         }
     }
 
-    private Task<QmpMonitor> ConnectAsync(VmRecord vm, CancellationToken token) => locals.Of(vm).ConnectQemuAsync(directories.Of(vm), token);
+    private Task<QmpMonitor> ConnectAsync(VmRecord vm, CancellationToken token) =>
+        locals.Of(vm).ConnectQemuAsync(directories.Of(vm), token);
 
     private RefusedException Refused(VmRecord vm, string cause) => Errors.Precondition(
         $"VM '{vm.Name}' cannot continue on node {self.Name}: {cause}",

@@ -170,7 +170,10 @@ internal sealed class VmArrivals(
     /// <summary>Stores a snapshot of a VM whose disk was received.</summary>
     /// <inheritdoc cref="ReceiveAsync(UInt128, Stream, CancellationToken, CopyBases?)"/>
     public Task ReceiveSnapshotAsync(UInt128 id, MovingSnapshot snapshot, Stream body, CancellationToken token) =>
-        ReceiveAsync(id, (vm, ended) => new SnapshotTransfer(directories).ReceiveAsync(directories.Of(vm), snapshot, table.Current.Current, body, ended), token);
+        ReceiveAsync(
+            id,
+            (vm, ended) => new SnapshotTransfer(directories).ReceiveAsync(directories.Of(vm), snapshot, table.Current.Current, body, ended),
+            token);
 
     /// <summary>Serves <see cref="IVmDestination.SendIsoAsync"/>.</summary>
     public async Task<bool> ReceiveIsoAsync(UInt128 id, MovingIso iso, Stream? body, CancellationToken token)

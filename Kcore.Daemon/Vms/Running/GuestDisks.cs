@@ -107,7 +107,8 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, VmDirectories dir
         try
         {
             BlockNode[] nodes = await guest.Blocks.NodesAsync(token);
-            foreach (Disk disk in _store.Of(vm).Where(d => d.Exists && nodes.Any(n => n.Name == d.Node && n.Bytes < Host.Files.LengthOf(d.Path))))
+            bool HasGrown(Disk disk) => disk.Exists && nodes.Any(n => n.Name == disk.Node && n.Bytes < Host.Files.LengthOf(disk.Path));
+            foreach (Disk disk in _store.Of(vm).Where(HasGrown))
             {
                 await guest.ResizeDiskAsync(disk.Node, Host.Files.LengthOf(disk.Path), token);
             }

@@ -52,7 +52,8 @@ internal sealed partial class VmSupervision(
     /// Null if an earlier daemon has left a start undone, and for a new VM, which must start even if it continues with the files of a guest that has
     /// powered itself off.
     /// </summary>
-    private int? _startsSeen = local.First.Phase == VmPhase.Creating || DueStart.IsNoted(directories, local.First) ? null : local.First.Starts;
+    private int? _startsSeen =
+        local.First.Phase == VmPhase.Creating || DueStart.IsNoted(directories, local.First) ? null : local.First.Starts;
     private int _startsTold = local.First.Starts;
     private VmRun? _run;
     private TimeSpan _lookAt;

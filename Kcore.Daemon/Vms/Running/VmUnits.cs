@@ -43,9 +43,10 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
     private static string TapOf(string vm) => UnitText.Name("kcore-tap", vm);
 
     /// <param name="root">The directory of the storage that has the files of the VM.</param>
-    private ImmutableArray<string> Places(string root) => (root, Directories.Runtime) == (VmDirectories.Usual.Data, VmDirectories.Usual.Runtime)
-        ? []
-        : ["--vm-data-dir", root, "--vm-runtime-dir", Directories.Runtime];
+    private ImmutableArray<string> Places(string root) =>
+        (root, Directories.Runtime) == (VmDirectories.Usual.Data, VmDirectories.Usual.Runtime)
+            ? []
+            : ["--vm-data-dir", root, "--vm-runtime-dir", Directories.Runtime];
 
     /// <summary>A unit that succeeds when the daemon has created the bridge of the network.</summary>
     public ProgramDescription Bridge(string network) => Ensure(
@@ -181,7 +182,8 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
         return Path.GetFileName(directory) is "bin" or "sbin" ? Path.GetDirectoryName(directory)! : directory;
     }
 
-    private ProgramDescription Ensure(string unit, string description, string[] words) => new(unit, description, Daemon, ["ensure", .. words])
+    private ProgramDescription Ensure(string unit, string description, string[] words) => new(
+        unit, description, Daemon, ["ensure", .. words])
     {
         Type = "oneshot",
         ServiceLines = ["RemainAfterExit=yes", "TimeoutStartSec=90"],

@@ -240,7 +240,8 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
 
     private static bool MayStartTwice(SimulatedNode node, VmRecord vm) =>
         vm is { Phase: VmPhase.Leaving, Move.Stage: MoveStage.Sending or MoveStage.Asking or MoveStage.HandedOver }
-        && Machine.Directories.Of(vm).Start is var path && node.Daemon!.Process.Run(() => Host.Files.Exists(path) && VmStart.Read(path).Held is null);
+        && Machine.Directories.Of(vm).Start is var path
+        && node.Daemon!.Process.Run(() => Host.Files.Exists(path) && VmStart.Read(path).Held is null);
 
     /// <summary>The node of a copy does not know the status on the owner. It starts the VM if the log and its own labels say that the copy is good.</summary>
     private string? FaultAfterTakeover(SimulatedNode node, VmRecord vm) =>

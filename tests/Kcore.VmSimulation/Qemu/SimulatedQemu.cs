@@ -80,7 +80,8 @@ internal sealed class SimulatedQemu
 
     /// <inheritdoc cref="Variables"/>
     public static long VariablesOf(Machine machine, string vm) =>
-        machine.Find(machine.FilesOf(vm).FirmwareVariables)?.Content.Pages.Values.FirstOrDefault() is { } page ? BitConverter.ToInt64(page) : 0;
+        machine.Find(machine.FilesOf(vm).FirmwareVariables)?.Content.Pages.Values.FirstOrDefault() is { } page
+            ? BitConverter.ToInt64(page) : 0;
 
     /// <exception cref="IOException">A file is missing or in use.</exception>
     public static SimulatedQemu Start(Machine machine, ImmutableArray<string> arguments)

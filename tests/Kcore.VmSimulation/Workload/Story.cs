@@ -199,7 +199,8 @@ internal sealed class Story : IDisposable
     {
         const long At = 1000 << 10;
         if (_promises.Wishes.SelectMany(wish => _promises.HoldersOf(wish.Vm)).FirstOrDefault(h => Promises.IsProtected(h.Node, h.Vm)) is (not null, var vm)
-            && _cluster[vm.Protection!.Peer!.Value] is { IsFull: false } peer && peer.Machine.Find(peer.Machine.FilesOf(vm.Name).Disk) is { } file)
+            && _cluster[vm.Protection!.Peer!.Value] is { IsFull: false } peer
+            && peer.Machine.Find(peer.Machine.FilesOf(vm.Name).Disk) is { } file)
         {
             peer.Machine.Note($"has a spoiled replica of {vm.Name}");
             file.Damage(content => content.Written([1], At));

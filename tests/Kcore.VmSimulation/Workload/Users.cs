@@ -103,7 +103,8 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         await daemon.Get<VmRelocation>().MoveAsync(vm.Name, vm.Storage is null ? Machine.Storage : StorageUsage.Default, _ => { }, token);
     }
 
-    private string? AnyStorage() => NamesStorages ? Scheduler.Pick<string?>([Machine.Storage, Machine.Storage, StorageUsage.Default, null]) : null;
+    private string? AnyStorage() =>
+        NamesStorages ? Scheduler.Pick<string?>([Machine.Storage, Machine.Storage, StorageUsage.Default, null]) : null;
 
     private Wish NewWish()
     {
