@@ -26,6 +26,18 @@ public sealed class ImportPlanTests
         Assert.Equal(($"{bus}12.0", "A,B", 192L << 20), (vm.Nics!.Value[0].PciAddress, vm.Hardware!.Smbios!.Serial, vm.MemoryBytes!.Value));
     }
 
+    [Theory]
+    [InlineData("", null)]
+    [InlineData(",backup=1", null)]
+    [InlineData(",backup=0", false)]
+    [InlineData(",backup=no", false)]
+    public void A_disk_that_Proxmox_leaves_out_of_backups_stays_out(string option, bool? backup)
+    {
+        ImportPlan plan = Plans.Of(Descriptions.Proxmox.Swap("vm-100-disk-1", $"vm-100-disk-1{option}"));
+
+        Assert.Equal(backup, Assert.Single(plan.Request.Disks!.Value).Backup);
+    }
+
     [Fact]
     public void Devices_of_libvirt_keep_their_places_behind_bridges()
     {
