@@ -10,7 +10,7 @@ public sealed class DiskPageTests : PageTest
     {
         const string Disks = "/v1/vms/web-01/disks";
         await OpenAsync("vms/web-01/hardware");
-        await Page.SeesAsync("virtio-data 1 of 100 GiB used Attached", "#disks");
+        await Page.SeesAsync("virtio-data 1 of 100 GiB used On Attached", "#disks");
         await Page.PressAsync("Attach a disk");
         await Page.FillAsync(("name", "more"), ("size", "1.5"), ("storage", "fast"));
         await Page.FinishAsync("Attach");
@@ -32,6 +32,32 @@ public sealed class DiskPageTests : PageTest
         await Page.FinishAsync("Detach");
         await Cluster.ChangedAsync($"DELETE {Disks}/data");
         Assert.Equal(4, Cluster.Changes.Count);
+    }
+
+    [SkippableFact]
+    public async Task A_data_disk_is_left_out_of_backups_and_moves_to_another_storage()
+    {
+        const string Data = "/v1/vms/web-01/disks/data";
+        await OpenAsync("vms/web-01/hardware");
+        await Page.FindsAsync("[name=backup-data][aria-checked=true]");
+        Cluster.Edit(Routes.Disks + "?vm=web-01", report => report["disks"]![1]!["backup"] = false);
+        await Page.FillAsync(("backup-data", "off"));
+        await Cluster.ChangedAsync($"PATCH {Data}", """{"backup":false}""");
+        await Page.SeesAsync("GiB used Off Attached", "#disks");
+        Appearance.DarkPhone.Show(Page, "disk-backup");
+        Page.Run("document.querySelector('#disks').scrollIntoView({ block: 'center' })");
+        Assert.Empty(await Appearance.DarkPhone.FaultsAsync(Page, "disk-backup"));
+        Assert.Empty(await Appearance.Desktop.FaultsAsync(Page, "disk-backup"));
+
+        // The dialog does not offer the storage that the disk is on.
+        await Page.PressAsync("Move data");
+        await Page.SeesAsync("kctl move disk web-01 data --storage nas", "dialog");
+        Assert.Equal("nas · not readable", Page.Text("dialog option"));
+        Assert.Empty(await Appearance.Desktop.FaultsAsync(Page, "disk-move"));
+        await Page.FinishAsync("Move");
+        await Cluster.ChangedAsync($"POST {Data}/move", """{"storageName":"nas"}""");
+        await Page.SeesAsync("data was moved to the storage nas", ".notices");
+        Assert.Equal(2, Cluster.Changes.Count);
     }
 
     [SkippableFact]
