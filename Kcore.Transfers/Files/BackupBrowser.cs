@@ -8,11 +8,14 @@ namespace Kcore.Transfers.Files;
 /// <summary>Reads the files of a guest in one backup, without a copy and without a mount on the host. Use it from one thread.</summary>
 public sealed class BackupBrowser : IDisposable
 {
+    /// <summary>With KVM, libguestfs starts in seconds. Both limits together are shorter than the timeout of the clients.</summary>
+    private static readonly TimeSpan StartLimit = TimeSpan.FromMinutes(1), EmulatedStartLimit = TimeSpan.FromMinutes(6);
+
     private readonly OpenBackup _backup;
     private readonly List<StoredDiskServer> _servers = [];
     private readonly DirectoryInfo _directory;
-    private readonly GuestFish? _shell;
     private readonly GuestFileSystems _fileSystems;
+    private GuestFish? _shell;
 
     /// <param name="vm">Its <see cref="VmIdentity.Instance"/> finds the backups of a renamed VM.</param>
     /// <param name="backup">As <see cref="SingleBackup.Name"/>. Null means the latest one.</param>
@@ -34,8 +37,7 @@ public sealed class BackupBrowser : IDisposable
                 _servers.Add(_backup.Serve(context, disk, socket));
             }
 
-            _shell = new GuestFish(context, _directory.FullName);
-            _fileSystems = Start(_shell, sockets);
+            _fileSystems = TryStart(context, sockets) ?? StartEmulated(context, sockets);
         }
         catch
         {
@@ -95,11 +97,30 @@ public sealed class BackupBrowser : IDisposable
         _backup.Dispose();
     }
 
-    private GuestFileSystems Start(GuestFish shell, string[] sockets)
+    /// <summary>Inside some VMs, /dev/kvm exists but cannot run a guest. libguestfs then fails, or waits without a limit.</summary>
+    private GuestFileSystems? TryStart(TransferContext context, string[] sockets)
     {
+        _shell = new GuestFish(context, _directory.FullName, isEmulated: false);
         try
         {
-            return GuestFileSystems.Start(shell, sockets);
+            return GuestFileSystems.Start(_shell, sockets, StartLimit);
+        }
+        catch (GuestFishException)
+        {
+            _shell.Dispose();
+            _shell = null;
+            return null;
+        }
+    }
+
+    private GuestFileSystems StartEmulated(TransferContext context, string[] sockets)
+    {
+        context.Token.ThrowIfCancellationRequested();
+        context.Report.Activity("starting libguestfs again, without KVM");
+        _shell = new GuestFish(context, _directory.FullName, isEmulated: true);
+        try
+        {
+            return GuestFileSystems.Start(_shell, sockets, EmulatedStartLimit);
         }
         catch (GuestFishException e)
         {

@@ -47,7 +47,7 @@ public static class Frames
 /// <param name="Socket">Appears as soon as the backup is open.</param>
 public sealed record BrowseJob(BackupOrigin Origin, VmIdentity Vm, string Backup, string Socket)
 {
-    /// <summary>The job ends after this time without a question, because a prune waits for it.</summary>
+    /// <summary>The job ends after this time without a question, because no backup of the VM can be pruned meanwhile.</summary>
     private static readonly TimeSpan IdleMax = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(500);
 

@@ -22,14 +22,14 @@ internal sealed class GuestFileSystems(GuestFish shell, ImmutableArray<GuestFile
 
     /// <summary>Starts the VM of libguestfs with the disks. This takes seconds, and the first time a minute.</summary>
     /// <param name="sockets">NBD servers.</param>
-    public static GuestFileSystems Start(GuestFish shell, IEnumerable<string> sockets)
+    public static GuestFileSystems Start(GuestFish shell, IEnumerable<string> sockets, TimeSpan limit)
     {
         foreach (string socket in sockets)
         {
             shell.Run($"add-drive disk readonly:true format:raw protocol:nbd {GuestPath.Quoted($"server:unix:{socket}")}");
         }
 
-        shell.Run("run");
+        shell.Launch(limit);
         IEnumerable<GuestFileSystem> found = Pairs(shell.Run("list-filesystems")).Select(p => new GuestFileSystem(p.Key, p.Value));
         return new GuestFileSystems(shell, [.. found.Where(f => f.Type is not ("swap" or "unknown"))]);
     }

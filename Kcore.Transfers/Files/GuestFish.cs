@@ -12,7 +12,7 @@ internal sealed class GuestFishException(string message) : Exception(message);
 
 /// <summary>
 /// The shell of libguestfs, which reads file systems inside a small VM of its own. It never runs as root, because a guest may have prepared
-/// its disk for an attack. It ends with its input.
+/// its disk for an attack. It ends with its input, and with the thread that has started it.
 /// </summary>
 internal sealed class GuestFish : IDisposable
 {
@@ -25,9 +25,11 @@ internal sealed class GuestFish : IDisposable
     private readonly CancellationToken _token;
     private readonly CancellationTokenRegistration _cancellation;
     private readonly Process _process;
+    private readonly TimeProvider _time;
 
     /// <param name="directory">Has the sockets of the disks. It is given to the user of the program, for its temporary files.</param>
-    public GuestFish(TransferContext context, string directory)
+    /// <param name="isEmulated">True keeps libguestfs from using KVM.</param>
+    public GuestFish(TransferContext context, string directory, bool isEmulated)
     {
         List<string> identity = [];
         if (Environment.IsPrivilegedProcess)
@@ -37,7 +39,9 @@ internal sealed class GuestFish : IDisposable
             identity = [$"--reuid={User}", $"--regid={Group}", hasKvmGroup ? "--groups=kvm" : "--clear-groups"];
         }
 
-        var start = new ProcessStartInfo("setpriv", [.. identity, "--no-new-privs", "setsid", "sh", "-c", $"exec {Program} 2>&1"])
+        // While its VM hangs, the program does not read its input. The signal ends it even then, if this process is killed.
+        string[] arguments = [.. identity, "--no-new-privs", "--pdeathsig", "KILL", "setsid", "sh", "-c", $"exec {Program} 2>&1"];
+        var start = new ProcessStartInfo("setpriv", arguments)
         {
             UseShellExecute = false,
             RedirectStandardInput = true,
@@ -46,13 +50,18 @@ internal sealed class GuestFish : IDisposable
         };
         start.Environment["LIBGUESTFS_BACKEND"] = "direct";
         start.Environment["LIBGUESTFS_CACHEDIR"] = "/var/tmp";
+        if (isEmulated)
+        {
+            start.Environment["LIBGUESTFS_BACKEND_SETTINGS"] = "force_tcg";
+        }
+
         foreach (string variable in (string[])["HOME", "TMPDIR", "XDG_RUNTIME_DIR"])
         {
             start.Environment[variable] = directory;
         }
 
-        (_process, _token) = (ProgramPath.Start(start), context.Token);
-        _cancellation = _token.Register(() => _process.Kill(entireProcessTree: true));
+        (_process, _token, _time) = (ProgramPath.Start(start), context.Token, context.Time);
+        _cancellation = _token.Register(Kill);
     }
 
     /// <exception cref="ProblemException">libguestfs is not installed.</exception>
@@ -62,14 +71,30 @@ internal sealed class GuestFish : IDisposable
         ["kctl restore disk --read-only needs no package: it lets a VM read the disk"],
         Remedy.Run("apt-get install guestfish libguestfs-xfs")));
 
+    /// <summary>Starts the VM of libguestfs.</summary>
+    /// <exception cref="GuestFishException">The start has failed. After the time limit, the program has ended.</exception>
+    public void Launch(TimeSpan limit)
+    {
+        using var timeout = new CancellationTokenSource(limit, _time);
+        using CancellationTokenRegistration ending = timeout.Token.Register(Kill);
+        try
+        {
+            Run("run");
+        }
+        catch (GuestFishException) when (timeout.IsCancellationRequested)
+        {
+            throw new GuestFishException($"its VM has not booted within {limit.TotalSeconds:0} s");
+        }
+    }
+
     /// <summary>Runs a command, and returns its lines.</summary>
     /// <param name="command">Its arguments come from <see cref="GuestPath.Quoted(string)"/>.</param>
     /// <exception cref="GuestFishException">The command has failed.</exception>
     public string[] Run(string command)
     {
         string[] lines = [.. Lines(command)];
-        string? error = Array.Find(lines, line => line.StartsWith(ErrorMark, StringComparison.Ordinal));
-        return error is null ? lines : throw new GuestFishException(error[ErrorMark.Length..]);
+        string? error = lines.Select(ErrorIn).FirstOrDefault(message => message is not null);
+        return error is null ? lines : throw new GuestFishException(error);
     }
 
     /// <summary>Runs a command whose last argument is a file that it writes, and passes the content of that file on.</summary>
@@ -100,20 +125,24 @@ internal sealed class GuestFish : IDisposable
         _process.StandardInput.BaseStream.Dispose();
         if (!_process.WaitForExit(EndLimit))
         {
-            _process.Kill(entireProcessTree: true);
+            Kill();
         }
 
         _process.Dispose();
     }
 
-    private static byte[] Decoded(string line)
+    /// <summary>A message follows the number of its command (<c>*stdin*:5: </c>), and can begin in the middle of a line of data.</summary>
+    private static string? ErrorIn(string line)
     {
-        // A message can begin in the middle of a line of data.
-        int message = line.IndexOf(ErrorMark, StringComparison.Ordinal);
-        return !line.Contains(':', StringComparison.Ordinal) && Base64.IsValid(line)
-            ? Convert.FromBase64String(line)
-            : throw new GuestFishException(message < 0 ? line[Math.Max(0, line.Length - 200)..] : line[(message + ErrorMark.Length)..]);
+        int mark = line.IndexOf(ErrorMark, StringComparison.Ordinal);
+        return mark < 0 ? null : line[(mark + ErrorMark.Length)..];
     }
+
+    private static byte[] Decoded(string line) => Base64.IsValid(line)
+        ? Convert.FromBase64String(line)
+        : throw new GuestFishException(ErrorIn(line) ?? line[Math.Max(0, line.Length - 200)..]);
+
+    private void Kill() => _process.Kill(entireProcessTree: true);
 
     private IEnumerable<string> Lines(string command)
     {

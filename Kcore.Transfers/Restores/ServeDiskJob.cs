@@ -4,7 +4,7 @@ using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;
 
-/// <summary>Serves one disk of a backup by NBD until the job is cancelled. A prune of the VM's backups waits meanwhile.</summary>
+/// <summary>Serves one disk of a backup by NBD until the job is cancelled. No backup of the VM can be pruned meanwhile.</summary>
 /// <param name="File">As <see cref="AttachDiskRequest.BackupFile"/>.</param>
 /// <param name="Socket">Appears as soon as the disk can be read.</param>
 public sealed record ServeDiskJob(string File, string Socket)

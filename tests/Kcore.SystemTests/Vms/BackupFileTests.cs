@@ -17,7 +17,7 @@ public sealed class BackupFileTests(ITestOutputHelper output)
 
     [Trait("Category", "slow")]
     [SkippableFact]
-    public Task Files_return_by_kctl_and_in_a_browser_and_a_prune_waits_for_them() => ProtectedCluster.RunAsync(output, async cluster =>
+    public Task Files_return_by_kctl_and_in_a_browser_and_no_prune_disturbs_them() => ProtectedCluster.RunAsync(output, async cluster =>
     {
         Skip.IfNot(File.Exists("/usr/bin/guestfish"), "needs libguestfs (./dev setup slow installs it)");
         Chromium.Require();
@@ -32,12 +32,14 @@ public sealed class BackupFileTests(ITestOutputHelper output)
         string[] scheduled = ["--schedule", "nightly"];
         KctlResult listed = await RunAsync(other, ["backup", "files", "db", "/etc", "-o", "json", .. scheduled]);
         GuestFileList etc = listed.Read(ApiJson.Default.GuestFileList);
-        Assert.Equal([Odd, "app.conf"], etc.Files.Select(file => file.Name));
+        Assert.Equal([Odd, "app.conf", "fstab"], etc.Files.Select(file => file.Name));
         Assert.Equal(["ext4", "ntfs", "xfs"], etc.FileSystems.Select(f => f.Type).Order(StringComparer.Ordinal));
         await RunAsync(other, ["restore", "file", "db", "/etc", "--to", fetched, .. scheduled]);
         await RunAsync(other, ["restore", "file", "db", @"C:\notes.txt", "--filesystem", "/dev/sdc1", "--to", fetched, .. scheduled]);
         string[] names = ["etc/app.conf", $"etc/{Odd}", "notes.txt"];
         Assert.Equal(["on ext4", "odd", "on NTFS"], names.Select(name => File.ReadAllText($"{fetched}/{name}")));
+        KctlResult mounted = await RunAsync(other, ["backup", "files", "db", "/srv", "-o", "name", .. scheduled]);
+        Assert.Equal("large", mounted.Stdout.Trim());
         KctlResult missing = await other.KctlAsync(["backup", "files", "db", "/nowhere", .. scheduled]);
         Assert.Contains("has no /nowhere", missing.Stderr, StringComparison.Ordinal);
 
@@ -63,12 +65,14 @@ public sealed class BackupFileTests(ITestOutputHelper output)
             node, "restore", "file", "db", "/large", "--from", share, "--backup", first, "--filesystem", "/dev/data/files",
             "--to", fetched);
         await Until.SeenAsync("the download has begun", () => Task.FromResult(Locks(share).Length > 0 ? null : "no lock"));
-        KctlResult prune = await RunAsync(node, "backup", "delete", "db", "--backup", first, "--from", share);
-
-        Assert.Equal(large, await File.ReadAllBytesAsync($"{fetched}/large"));
-        Assert.Contains("waiting", prune.Stderr, StringComparison.Ordinal);
-        Assert.Empty(Directory.GetFiles($"{share}/db", $"{first}.*"));
+        string[] prune = ["backup", "delete", "db", "--backup", first, "--from", share];
+        KctlResult refused = await node.KctlAsync(prune);
         await download;
+
+        Assert.Contains("cannot be deleted now", refused.Stderr, StringComparison.Ordinal);
+        Assert.Equal(large, await File.ReadAllBytesAsync($"{fetched}/large"));
+        await RunAsync(node, prune);
+        Assert.Empty(Directory.GetFiles($"{share}/db", $"{first}.*"));
     });
 
     private static string[] Locks(string share) => Directory.GetFiles($"{share}/db", "*.kcore-lock");
@@ -85,13 +89,19 @@ public sealed class BackupFileTests(ITestOutputHelper output)
         string source = Path.Combine(cluster.Lan.Directory, "large"), script = Path.Combine(cluster.Lan.Directory, "script");
         await File.WriteAllBytesAsync(source, large);
         IEnumerable<string> drives = (await cluster.A.VmAsync("db")).Disks.Select(disk => $"add-drive {disk.Path} format:raw");
+
+        // Inside some VMs, /dev/kvm exists but cannot run a guest.
         await File.WriteAllTextAsync(script, $"""
+            set-backend-setting force_tcg 1
             {string.Join('\n', drives)}
             run
             part-disk /dev/sda mbr
             mkfs ext4 /dev/sda1
             mount /dev/sda1 /
+            mkdir /bin
+            mkdir /srv
             mkdir /etc
+            write /etc/fstab "/dev/sda1 / ext4 defaults\n/dev/data/files /srv xfs defaults\nLABEL=omitted /mnt ext4 defaults\n"
             write /etc/app.conf "on ext4"
             write "/etc/{Odd.Replace("\"", "\\\"", StringComparison.Ordinal).Replace("\n", "\\n", StringComparison.Ordinal)}" odd
             umount /
