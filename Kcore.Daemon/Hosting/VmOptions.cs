@@ -45,7 +45,8 @@ internal sealed class VmOptions
     public string? CloudHypervisorFirmware { get; set; }
 
     [Setting(
-        "Bandwidth of each backup, migration and new replica of a VM of this node, such as `100M` or `1Gbit`; at least `1M`",
+        "Bandwidth of each backup, clone, migration, live move of a disk and new replica of a VM of this node, "
+            + "such as `100M` or `1Gbit`; at least `1M`",
         Otherwise = "no limit")]
     [Rate(ErrorMessage = "vms.copyLimit: a rate of at least 1M, such as 100M or 1Gbit")]
     public string? CopyLimit { get; set; }

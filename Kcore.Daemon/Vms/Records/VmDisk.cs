@@ -50,6 +50,7 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     /// As <see cref="AttachDiskRequest.BackupFile"/>. The file of such a disk on this node stays empty. The guest gets the disk after each
     /// start, because only the daemon can serve it.
     /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? BackupFile { get; init; }
 
     /// <summary>The storage that a user chose, whether the present node has it or not.</summary>

@@ -40,7 +40,7 @@ public sealed class FloorTests
         // Commands call LocalVms, which checks the phase.
         {
             "VmTable.Change VmTable.ChangeEvenIfFull VmTable.Remove",
-            "Records Running VmRollback Moves OwnerSteps ReplicaSource ReplicaStore ReplicaIntake VmOwnership VmStandby"
+            "Records Running VmRollback VmRelocation Moves OwnerSteps ReplicaSource ReplicaStore ReplicaIntake VmOwnership VmStandby"
         },
     };
 

@@ -51,8 +51,9 @@ public sealed class VmJsonTests
     [Fact]
     public void Every_member_of_a_record_is_stored()
     {
-        // Version 0.2.0 did not have the added member.
-        VmRecord most = VmJson.Read(VmJson.Write(Read(Most) with { IsTunedForWindows = true }))!;
+        // Version 0.2.0 did not have the added members.
+        VmRecord added = Read(Most) with { IsTunedForWindows = true, Storage = "a", MissingStorage = "b", Relocation = new("a", "c") };
+        VmRecord most = VmJson.Read(VmJson.Write(added))!;
 
         Assert.Empty(
             from member in typeof(VmRecord).GetProperties()

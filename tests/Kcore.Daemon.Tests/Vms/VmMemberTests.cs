@@ -19,7 +19,7 @@ public sealed class VmMemberTests
     [
         "'name': 'db'", "'description': 'Shop'", "'labels': {'env': 'prod'}", "'cpu': 3", "'cpuType': 'host'", "'memoryBytes': 268435456",
         "'storageBackend': 'filesystem'", "'storageSizeBytes': 1073741824", "'nics': [{'network': 'lan'}]",
-        "'disks': [{'image': 'other'}]",
+        "'disks': [{'image': 'other'}]", "'storageName': 'fast'",
         "'isos': [{'image': 'setup'}]", "'os': 'other'", "'boot': 'iso', 'os': 'linux'", "'firmware': 'bios'",
         "'hardware': {'machine': 'q35', 'disks': [{'name': 'disk0', 'controller': 'virtio-blk', 'pciAddress': '05.0'}]}",
         "'devices': [{'id': 'usb-1'}]", Key, $"'sshKeysRevision': 2, {Key}", "'password': 'secret'",
