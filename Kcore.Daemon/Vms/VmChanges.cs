@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
@@ -282,6 +283,12 @@ internal sealed class VmChanges(
     {
         GuestHardware.CheckDevices(
             locals.CheckReady(vm).Name, vm.Hypervisor, await hypervisors.CapabilitiesAsync(token), next: Remedy.ShowVm(vm.Name));
+        if (!isos.IsEmpty && !Host.Files.Exists(directories.Of(vm).Disk))
+        {
+            // A later mount would hide the files.
+            new DiskStore(directories).CheckStorage(vm.Storage, table.Current.Current);
+        }
+
         var fetched = ImmutableArray.CreateBuilder<VmImage>(isos.Length);
         foreach (VmImage iso in isos)
         {

@@ -127,9 +127,11 @@ internal sealed class VmService(
 
         int snapshots = SnapshotFiles.Of(directories.Of(vm)).Length;
         ImmutableArray<string> dataDisks = disks.Owns(vm) ? [.. _store.Of(name).Select(f => _store.Kept.NameFor(name, f.Name))] : [];
+        bool hasStorage = _store.HasStorageOf(vm.BootDisk);
         VmReceipt receipt = reports.Receipt("deleted", vm, []) with
         {
-            KeptDisk = keepDisk ? disks.KeptPathOf(vm) : null,
+            Warnings = hasStorage ? [] : [$"its files stay in storage '{vm.Storage}', which node {self.Name} no longer has"],
+            KeptDisk = keepDisk && hasStorage ? disks.KeptPathOf(vm) : null,
             Snapshots = snapshots == 0 ? null : snapshots,
             KeptDisks = dataDisks.IsEmpty ? null : dataDisks,
         };

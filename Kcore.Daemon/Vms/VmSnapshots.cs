@@ -183,6 +183,7 @@ internal sealed class VmSnapshots(
     public async Task<T> AloneAsync<T>(VmRecord vm, Func<LocalVm, CancellationToken, Task<T>> work, CancellationToken token)
     {
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Snapshot, token);
+        new DiskStore(directories).CheckConfigured(vm);
         if (_disks.UnmountedOf(vm, table.Current.Current) is { } refusal)
         {
             throw refusal;

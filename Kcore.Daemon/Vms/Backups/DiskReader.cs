@@ -65,6 +65,7 @@ internal sealed class DiskReader(
     /// <exception cref="RefusedException">The client knows other disks.</exception>
     public DiskSource SourceOf(VmRecord vm, SnapshotFiles? snapshot, IReadOnlyCollection<string> dataDisks)
     {
+        _store.CheckConfigured(vm);
         DiskSet all = snapshot is null ? _store.Of(vm).Attached.Reachable : _snapshots.SetOf(snapshot);
         DiskSet wanted = new(all.Where(d => !d.Spec.IsOmitted || dataDisks.Contains(d.Name)));
         if (wanted.Data.Select(d => d.Name).ToHashSet(StringComparer.Ordinal).SetEquals(dataDisks))

@@ -45,6 +45,10 @@ internal sealed partial class DiskStore(VmDirectories directories)
 
     public bool HasStorageOf(VmDisk disk) => disk.Storage is null || directories.Storages.ContainsKey(disk.Storage);
 
+    /// <summary>Refuses a VM whose storage the configuration has lost. Its <see cref="VmFiles"/> are placeholders.</summary>
+    /// <exception cref="RefusedException">NotFound.</exception>
+    public void CheckConfigured(VmRecord vm) => _ = RootOf(vm.Storage);
+
     /// <summary>Returns the data disks that are in the directories of a VM, except those of another node.</summary>
     public ImmutableArray<DiskFile> Of(string vm) =>
     [

@@ -41,8 +41,8 @@ internal sealed class VmBench : IAsyncDisposable
 
     private readonly KernelLab _lab = new();
     private readonly DaemonLog _log = new("error");
-    private readonly DaemonOptions _options;
     private readonly string _namespace;
+    private DaemonOptions _options;
     private NodeData? _data;
     private WebApplication? _daemon;
 
@@ -146,6 +146,9 @@ internal sealed class VmBench : IAsyncDisposable
         _options.Cluster.GossipPort = TestPorts.Reserve();
         await StartDaemonAsync(prepare);
     }
+
+    /// <summary>Restarts the daemon with a configuration that names no storage.</summary>
+    public Task RestartWithoutStoragesAsync() => RestartAsync(() => _options = _options with { Storages = _options.Storages.Clear() });
 
     public async ValueTask DisposeAsync()
     {

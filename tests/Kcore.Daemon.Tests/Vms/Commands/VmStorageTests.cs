@@ -90,6 +90,28 @@ public sealed class VmStorageTests
         await bench.IsAsync("db", "Running");
     }
 
+    [SkippableFact]
+    public async Task Nothing_is_written_in_place_of_a_storage_that_is_not_mounted_or_not_configured()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        (string share, string fast) = (Directory.CreateDirectory(bench.PathOf("share")).FullName, bench.PathOf("fast"));
+        await bench.CreateAsync("db", "--stopped --storage fast");
+        await bench.RunAsync($"backup vm db --to {share} --new");
+        Directory.Move(fast, fast + "-drive");
+        Directory.CreateDirectory(fast);
+        Assert.Contains("not mounted", (await bench.TryAsync($"set vm db --iso {bench.Image}")).Stderr, StringComparison.Ordinal);
+
+        await bench.RestartWithoutStoragesAsync();
+        foreach (string command in (string[])
+            [$"set vm db --iso {bench.Image}", $"backup vm db --to {share}", $"restore vm db --from {share} --replace --force"])
+        {
+            Assert.Contains("no storage 'fast'", (await bench.TryAsync(command)).Stderr, StringComparison.Ordinal);
+        }
+
+        Assert.False(Directory.Exists(bench.Directories.In("fast", "db").Directory));
+        Assert.Contains("stay in storage 'fast'", (await bench.RunAsync("delete vm db --keep-disk")).ToString(), StringComparison.Ordinal);
+    }
+
     private static async Task<IEnumerable<string>> PlacesAsync(VmBench bench, string vm)
     {
         DiskInfo[] disks = [.. await bench.DisksAsync(vm)];
