@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
@@ -13,31 +14,32 @@ namespace Kcore.Daemon.Vms;
 /// </summary>
 internal sealed class LostVms(VmTable table, VmDirectories directories) : IFindingSource
 {
-    public IEnumerable<Finding> Findings
-    {
-        get
-        {
-            VmSet known = table.Current.Current;
-            try
-            {
-                return
-                [
-                    .. from directory in Host.Files.DirectoriesIn(directories.OfVms)
-                       let files = directories.In(storage: null, Path.GetFileName(directory))
+    private readonly DiskStore _store = new(directories);
 
-                       // A disk that is alone in its directory was kept by a user of an older version.
-                       where known.Find(files.Name.Split('.')[0]) is null && Host.Files.Exists(files.Disk)
-                           && (Host.Files.Exists(files.Label) || Host.Files.Exists(files.Start))
-                           && !directories.Sharing.IsForeign(files.Name, storage: null)
-                       orderby files.Name
-                       select Describe(files.Name, files),
-                ];
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                // The VMs that need this directory report the problem.
-                return [];
-            }
+    public IEnumerable<Finding> Findings => [.. directories.AllStorages.SelectMany(FindingsIn).DistinctBy(finding => finding.Text)];
+
+    private Finding[] FindingsIn(string? storage)
+    {
+        VmSet known = table.Current.Current;
+        try
+        {
+            return
+            [
+                .. from directory in Host.Files.DirectoriesIn(_store.FolderOf("", storage))
+                   let files = directories.In(storage, Path.GetFileName(directory))
+
+                   // A disk that is alone in its directory was kept by a user of an older version.
+                   where known.Find(files.Name.Split('.')[0]) is null && Host.Files.Exists(files.Disk)
+                       && (Host.Files.Exists(files.Label) || Host.Files.Exists(files.Start))
+                       && !directories.Sharing.IsForeign(files.Name, storage)
+                   orderby files.Name
+                   select Describe(files.Name, files),
+            ];
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The VMs that need this directory report the problem.
+            return [];
         }
     }
 

@@ -1,4 +1,6 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Vms.Files;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
@@ -110,6 +112,21 @@ public sealed class VmStorageTests
 
         Assert.False(Directory.Exists(bench.Directories.In("fast", "db").Directory));
         Assert.Contains("stay in storage 'fast'", (await bench.RunAsync("delete vm db --keep-disk")).ToString(), StringComparison.Ordinal);
+    }
+
+    [SkippableFact]
+    public async Task The_status_names_a_VM_in_a_storage_whose_record_is_lost()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        VmFiles lost = bench.Directories.In("fast", "lost");
+        Directory.CreateDirectory(lost.Directory);
+        File.Copy(bench.Image, lost.Disk);
+        new DiskLabel(new string('1', 32), DateTimeOffset.UnixEpoch).Write(lost.Label);
+
+        await Until.SeenAsync("the status names the directory", async () =>
+            (await bench.TryAsync("status -o wide")).Stdout is var text && text.Contains(lost.Directory, StringComparison.Ordinal)
+                ? null
+                : text);
     }
 
     private static async Task<IEnumerable<string>> PlacesAsync(VmBench bench, string vm)
