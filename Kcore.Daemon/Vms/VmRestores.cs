@@ -52,7 +52,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         async Task<string?> ReceiveAsync(LocalVm local, CancellationToken ended)
         {
             SnapshotFiles snapshot = SnapshotFiles.New(directories.Of(vm), "restored-", time.GetUtcNow());
-            ImmutableArray<Disk> files = keepAs is null ? CreateSnapshot(vm, snapshot, disks) : [CreateLoose(name, disks[0])];
+            ImmutableArray<Disk> files = keepAs is null ? CreateSnapshot(vm, snapshot, disks) : [CreateLoose(vm, disks[0])];
             DiskSpace.Check(files.Zip(disks, (file, disk) => (file.Folder, disk.DataBytes)), "the restored data", isForGuests: true);
             var transfer = new Transfer(disks.Zip(files).ToImmutableDictionary(p => p.First.Name, p => p.Second.Pending), result.Task, ended);
             if (await AwaitCompletionAsync((vm.Id, id), transfer, accept) is not { } uefiVariables)
@@ -69,7 +69,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
 
             if (keepAs is not null)
             {
-                return _store.Kept.Keep(new DiskFile(keepAs, null, files[0].Pending), name, _store.Kept.NameFor(name, keepAs));
+                return _store.Kept.Keep(new DiskFile(keepAs, vm.Storage, files[0].Pending), name, _store.Kept.NameFor(name, keepAs));
             }
 
             Unpack(uefiVariables, snapshot.Firmware.Variables);
@@ -200,9 +200,9 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
     }
 
     /// <summary>The name is longer than that of any data disk, so no other command uses the file.</summary>
-    private Disk CreateLoose(string vm, IncomingDisk disk)
+    private Disk CreateLoose(VmRecord vm, IncomingDisk disk)
     {
-        Disk file = _store.Of(vm, new VmDisk("being-restored-from-a-backup", disk.Bytes, Port: -1));
+        Disk file = _store.Of(vm.Name, new VmDisk("being-restored-from-a-backup", disk.Bytes, Port: -1) { Storage = vm.Storage });
         NewDisks.CreateEmpty(file);
         return file;
     }

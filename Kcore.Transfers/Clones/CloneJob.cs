@@ -19,10 +19,18 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
     {
         string original = source.Split('/')[0];
         CreateVmRequest known = SpecOf(client, original);
-        return RequestFor(
-            source == original ? known
-                : known with { Disks = [.. (known.Disks ?? []).Where(d => d.Name is null), .. RemoteDisk.FurtherOf(client, source)] },
-            given);
+        if (source == original)
+        {
+            return RequestFor(known, given);
+        }
+
+        ImmutableArray<VmDiskRequest> present = known.Disks ?? [];
+        IEnumerable<VmDiskRequest> ofSnapshot = RemoteDisk.FurtherOf(client, source).Select(InPresentStorage);
+        return RequestFor(known with { Disks = [.. present.Where(d => d.Name is null), .. ofSnapshot] }, given);
+
+        // A snapshot names no storage for the usual directory. In a request, that would mean the storage of the VM.
+        VmDiskRequest InPresentStorage(VmDiskRequest disk) =>
+            disk with { StorageName = disk.StorageName ?? present.FirstOrDefault(d => d.Name == disk.Name)?.StorageName };
     }
 
     internal static CreateVmRequest RequestFor(CreateVmRequest known, CreateVmRequest given) =>

@@ -129,6 +129,23 @@ public sealed class VmStorageTests
                 : text);
     }
 
+    [SkippableFact]
+    public async Task A_restored_disk_gets_the_storage_of_its_VM_and_the_clone_of_a_snapshot_keeps_the_usual_directory()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.CreateAsync("db", "--stopped --storage fast");
+        await bench.RunAsync("attach disk db --size 8M --name logs --storage default");
+        await bench.RunAsync("snapshot vm db --name one");
+        await bench.RunAsync($"backup vm db --to {share} --new");
+
+        await bench.RunAsync("clone vm db/one twin --stopped");
+        await bench.RunAsync($"restore disk db --from {share}");
+
+        Assert.Equal(["disk0 fast", "logs default"], await PlacesAsync(bench, "twin"));
+        Assert.Equal(["fast", "fast"], (await bench.DisksAsync("db")).Where(d => d.Name != "logs").Select(d => d.StorageName));
+    }
+
     private static async Task<IEnumerable<string>> PlacesAsync(VmBench bench, string vm)
     {
         DiskInfo[] disks = [.. await bench.DisksAsync(vm)];
