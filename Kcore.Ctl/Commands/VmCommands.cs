@@ -210,11 +210,17 @@ internal static class VmCommands
 
             session.Print(
                 session.Client.MoveVm(vm, request, dryRun: true),
-                (output, plan) => output.WriteLine(Printable.Of(
-                    $"VM '{plan.Vm.Name}' would {(plan.Verb == "unchanged" ? "stay on" : "move to")} node {plan.Vm.Node} (dry run)")),
+                (output, plan) => output.WriteLine(Printable.Of($"VM '{plan.Vm.Name}' would {Outcome(plan, request)} (dry run)")),
                 plan => plan.Vm.Name);
         });
     }
+
+    private static string Outcome(VmReceipt plan, MoveVmRequest request) => (plan.Verb, request.StorageName) switch
+    {
+        ("unchanged", _) => $"stay on node {plan.Vm.Node}",
+        (_, null) => $"move to node {plan.Vm.Node}",
+        _ => $"move to storage {request.StorageName} of node {plan.Vm.Node}",
+    };
 
     public static Command BuildFailover(Func<ParseResult, Session> open)
     {

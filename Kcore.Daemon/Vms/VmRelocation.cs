@@ -32,7 +32,7 @@ internal sealed class VmRelocation(
             Check(vm, storage);
         }
 
-        return reports.Receipt(storage == vm.Storage ? "unchanged" : "moved", vm, []);
+        return storage == vm.Storage ? Unchanged(vm) : reports.Receipt("moved", vm, ["storageName"]);
     }
 
     /// <summary>Moves the VM, and then the data disks that were in its storage.</summary>
@@ -43,7 +43,7 @@ internal sealed class VmRelocation(
         string? storage = directories.StorageNamed(storageName);
         if (storage == before.Storage)
         {
-            return reports.Receipt("unchanged", before, []);
+            return Unchanged(before);
         }
 
         LocalVm local = locals.Of(before);
@@ -57,12 +57,17 @@ internal sealed class VmRelocation(
                 t => table.Current.WhenAsync(now => now.Find(before.Id)?.Phase != VmPhase.Relocating, t), Limit, CancellationToken.None);
         }
 
-        foreach (VmDisk disk in locals.Find(name).Disks.Where(d => d.Storage == before.Storage && !d.IsReadOnly && !d.IsLeaving))
+        foreach (VmDisk disk in DataDisksIn(locals.Find(name), before.Storage))
         {
             await dataDisks.MoveAsync(name, disk.Name, new MoveDiskRequest(storageName), report, token);
         }
 
-        return reports.Receipt("moved", locals.Find(name), ["storageName"]);
+        VmRecord after = locals.Find(name);
+        IEnumerable<string> warnings =
+            from snapshot in SnapshotFiles.Of(directories.Of(after))
+            where SnapshotDisks.Of(snapshot).Any(disk => disk.Storage == before.Storage)
+            select $"snapshot '{name}/{snapshot.Name}' keeps its data disks in storage '{NameOf(before.Storage)}'";
+        return reports.Receipt("moved", after, ["storageName"]) with { Warnings = [.. warnings] };
     }
 
     /// <param name="vm">A VM in the phase <see cref="VmPhase.Relocating"/>.</param>
@@ -93,6 +98,21 @@ internal sealed class VmRelocation(
     }
 
     private static string NameOf(string? storage) => storage ?? StorageUsage.Default;
+
+    private static IEnumerable<VmDisk> DataDisksIn(VmRecord vm, string? storage) =>
+        vm.Disks.Where(d => d.Storage == storage && !d.IsReadOnly && !d.IsLeaving);
+
+    /// <summary>Names the data disks in other storages, because an interrupted move may have left them there.</summary>
+    private VmReceipt Unchanged(VmRecord vm) => reports.Receipt("unchanged", vm, []) with
+    {
+        Warnings =
+        [
+            .. from disk in vm.Disks
+               where disk.Storage != vm.Storage && !disk.IsReadOnly && !disk.IsLeaving
+               select $"disk '{disk.Name}' is in storage '{NameOf(disk.Storage)}'; "
+                   + $"to move it: kctl move disk {vm.Name} {disk.Name} --storage {NameOf(vm.Storage)}",
+        ],
+    };
 
     private static void TryDiscard(VmCopy copy)
     {
@@ -163,7 +183,7 @@ internal sealed class VmRelocation(
                 Remedy.Run($"ls -l {ShellWord.Of(target.Directory)}"));
         }
 
-        new VmCopy(directories, vm, new Relocation(vm.Storage, storage)).CheckSpace();
+        new VmCopy(directories, vm, new Relocation(vm.Storage, storage)).CheckSpace(DataDisksIn(vm, vm.Storage));
 
         // These checks are last, so that no user stops a VM for a move that is then refused for another reason.
         if (vm.Protection is not null)

@@ -18,9 +18,13 @@ internal sealed class VmCopy(VmDirectories directories, VmRecord vm, Relocation 
     /// <summary>Names of VMs have no dots.</summary>
     private readonly VmFiles _waiting = directories.In(way.To, vm.Name + ".moving");
 
+    /// <param name="following">The data disks that move afterwards.</param>
     /// <exception cref="Catalog.RefusedException">The target lacks the space.</exception>
-    public void CheckSpace() =>
-        DiskSpace.Check([(_target.Root, Originals().Sum(Host.Files.UsedBytes))], $"VM '{vm.Name}' with its snapshots", isForGuests: true);
+    public void CheckSpace(IEnumerable<VmDisk> following)
+    {
+        long bytes = Originals().Concat(following.Select(disk => _store.PathOf(vm.Name, disk))).Sum(Host.Files.UsedBytes);
+        DiskSpace.Check([(_target.Root, bytes)], $"VM '{vm.Name}' with its snapshots", isForGuests: true);
+    }
 
     /// <summary>Writes and flushes the copy.</summary>
     /// <exception cref="IOException">A file cannot be copied.</exception>

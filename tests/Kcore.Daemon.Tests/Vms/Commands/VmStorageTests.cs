@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Vms.Files;
 using Kcore.TestKit;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
@@ -146,10 +147,44 @@ public sealed class VmStorageTests
         Assert.Equal(["fast", "fast"], (await bench.DisksAsync("db")).Where(d => d.Name != "logs").Select(d => d.StorageName));
     }
 
+    [SkippableFact]
+    public async Task A_move_checks_the_space_for_the_data_disks_first_and_names_those_that_stay()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        await using SmallDrive drive = await SmallDrive.MountAsync(bench.PathOf("fast"));
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync("attach disk db --size 32M --name data");
+        await bench.RunAsync("snapshot vm db --name one");
+        string data = (await bench.DisksAsync("db"))[0].Path;
+        Assert.Contains("to storage fast", (await bench.RunAsync("move vm db --storage fast --dry-run")).Stdout, StringComparison.Ordinal);
+        await File.WriteAllBytesAsync(data, [.. Enumerable.Repeat((byte)1, 32 << 20)]);
+
+        Assert.Contains("not enough disk space", (await bench.TryAsync("move vm db --storage fast")).Stderr, StringComparison.Ordinal);
+        Assert.Equal(["data default", "disk0 default"], await PlacesAsync(bench, "db"));
+
+        await bench.RunAsync("rollback vm db/one");
+        Assert.Contains("'db/one' keeps its data", (await bench.RunAsync("move vm db --storage fast")).Stderr, StringComparison.Ordinal);
+        await bench.RunAsync("move disk db data --storage default");
+        string repeated = (await bench.RunAsync("move vm db --storage fast")).Stderr;
+        Assert.Contains("kctl move disk db data --storage fast", repeated, StringComparison.Ordinal);
+    }
+
     private static async Task<IEnumerable<string>> PlacesAsync(VmBench bench, string vm)
     {
         DiskInfo[] disks = [.. await bench.DisksAsync(vm)];
         Assert.All(disks, d => Assert.StartsWith(d.StorageName is null ? bench.Directories.Data : bench.PathOf("fast"), d.Path));
         return disks.Select(disk => $"{disk.Name} {disk.StorageName ?? "default"}");
+    }
+
+    /// <summary>A file system of its own, with 16 MiB.</summary>
+    private sealed class SmallDrive(string directory) : IAsyncDisposable
+    {
+        public static async Task<SmallDrive> MountAsync(string directory)
+        {
+            await Command.OutputAsync("mount", "-t", "tmpfs", "-o", "size=16m", "kcore-test", directory);
+            return new SmallDrive(directory);
+        }
+
+        public async ValueTask DisposeAsync() => await Command.OutputAsync("umount", "--lazy", directory);
     }
 }
