@@ -50,15 +50,18 @@ internal sealed class VmSnapshots(
     /// <exception cref="RefusedException">Another command changes the snapshots.</exception>
     public async Task ReturnLeftAsync(VmRecord vm, CancellationToken token)
     {
-        LeftFolder? folder = leftSnapshots.FolderOf(vm.Id);
-        if (folder is null)
+        foreach (LeftFolder folder in leftSnapshots.FoldersOf(vm.Id))
         {
-            return;
+            using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Adopt, token);
+            locals.WhileReady(vm, () => leftSnapshots.Return(folder, vm));
         }
-
-        using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Adopt, token);
-        locals.WhileReady(vm, () => leftSnapshots.Return(folder, vm));
     }
+
+    /// <summary>Returns the storage in which a left snapshot waits for its VM. Null if the VM is in that storage.</summary>
+    public string? OtherStorageOf(VmRecord vm, string snapshot) => (
+        from folder in leftSnapshots.FoldersOf(vm.Id)
+        where folder.Files.Storage != vm.Storage && SnapshotFiles.Of(folder.Files).Any(s => s.Name == snapshot)
+        select folder.Files.Storage ?? StorageUsage.Default).FirstOrDefault();
 
     /// <exception cref="RefusedException">NotFound.</exception>
     public SnapshotFiles Find(VmRecord vm, string name) =>

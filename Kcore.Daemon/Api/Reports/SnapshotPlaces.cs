@@ -66,6 +66,14 @@ internal sealed class SnapshotPlaces(
             return;
         }
 
+        string? storage = snapshots.OtherStorageOf(locals.Find(vm), snapshot);
+        if (storage is not null)
+        {
+            throw Errors.Precondition(
+                $"a failover has left snapshot '{vm}/{snapshot}' in storage '{storage}', and VM '{vm}' is in another one",
+                Remedy.Run($"kctl move vm {vm} --storage {storage}"), "the command can be repeated after the move");
+        }
+
         throw node == self.Name
             ? Errors.Precondition(
                 $"snapshot '{vm}/{snapshot}' has not returned to its VM after a failover",

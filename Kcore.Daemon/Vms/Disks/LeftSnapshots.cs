@@ -61,7 +61,8 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
             .Where(folder => !disks.IsForeign(folder.Files)),
     ];
 
-    public LeftFolder? FolderOf(UInt128 vm) => Folders().FirstOrDefault(folder => folder.Vm == vm);
+    /// <summary>A VM has one folder for each storage in which it has failed over.</summary>
+    public IEnumerable<LeftFolder> FoldersOf(UInt128 vm) => Folders().Where(folder => folder.Vm == vm);
 
     /// <summary>
     /// Takes the snapshots out of the directories of a VM that another node has now, because these directories become its replica.
@@ -78,7 +79,7 @@ internal sealed class LeftSnapshots(LocalNode self, VmDirectories directories, V
 
         lock (_turn)
         {
-            LeftFolder folder = FolderOf(vm.Id) ?? LeftFolder.Of(vm, directories);
+            LeftFolder folder = FoldersOf(vm.Id).FirstOrDefault(f => f.Files.Storage == vm.Storage) ?? LeftFolder.Of(vm, directories);
             if (folder.Files.Storage is not null)
             {
                 VmDisks.MakeDirectory(_store.FolderOf(folder.Files.Name, storage: null));

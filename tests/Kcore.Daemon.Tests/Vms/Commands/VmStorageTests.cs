@@ -1,7 +1,10 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
@@ -167,6 +170,24 @@ public sealed class VmStorageTests
         await bench.RunAsync("move disk db data --storage default");
         string repeated = (await bench.RunAsync("move vm db --storage fast")).Stderr;
         Assert.Contains("kctl move disk db data --storage fast", repeated, StringComparison.Ordinal);
+    }
+
+    [SkippableFact]
+    public async Task A_rollback_names_the_storage_in_which_a_failover_has_left_its_snapshot()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        await using SmallDrive drive = await SmallDrive.MountAsync(bench.PathOf("fast"));
+        await bench.CreateAsync("db", "--stopped");
+        VmRecord vm = bench.Services.GetRequiredService<VmTable>().Current.Current.Find("db")!;
+        VmFiles left = LeftFolder.Of(vm with { Storage = "fast" }, bench.Directories).Files;
+        Directory.CreateDirectory(left.Directory);
+        File.Copy(bench.Image, new SnapshotFiles(left, "old").Disk);
+        Directory.CreateDirectory(bench.Directories.In(storage: null, left.Name).Directory);
+
+        string refusal = (await bench.TryAsync("rollback vm db/old")).Stderr;
+        Assert.Contains("Next: kctl move vm db --storage fast", refusal, StringComparison.Ordinal);
+        await bench.RunAsync("move vm db --storage fast");
+        await bench.RunAsync("rollback vm db/old");
     }
 
     private static async Task<IEnumerable<string>> PlacesAsync(VmBench bench, string vm)

@@ -159,6 +159,18 @@ public sealed class LeftSnapshotsTests : IAsyncLifetime
         AssertHas(new SnapshotFiles(Folder.Files, "one"), "old");
     }
 
+    [Fact]
+    public void Snapshots_are_left_in_the_storage_of_their_VM_although_another_storage_has_earlier_ones()
+    {
+        VmFiles earlier = LeftFolder.Of(_vm with { Storage = "fast" }, _node.Directories).Files;
+        VmDisks.MakeDirectory(_node.Directories.In(storage: null, earlier.Name));
+        Take(_vm, "one", "old");
+
+        _node.Snapshots.Leave(_vm);
+
+        AssertHas(new SnapshotFiles(LeftFolder.Of(_vm, _node.Directories).Files, "one"), "old");
+    }
+
     [Theory]
     [InlineData("db")]
     [InlineData("db.copy")]
