@@ -13,7 +13,20 @@ namespace Kcore.Daemon.Vms.Moves;
 /// <summary>What a node must know about a snapshot before it receives its files.</summary>
 /// <param name="Bytes">The size of the disk from which the VM boots.</param>
 /// <param name="Disks">The data disks, with their storages on the source node.</param>
-internal sealed record MovingSnapshot(string Name, long Bytes, DateTimeOffset CreatedAt, ImmutableArray<VmDisk> Disks);
+internal sealed record MovingSnapshot(string Name, long Bytes, DateTimeOffset CreatedAt, ImmutableArray<VmDisk> Disks)
+{
+    /// <summary>If the move names a storage, each data disk gets the storage of the VM's disk of that name, or of the VM.</summary>
+    /// <param name="vm">With its storages on the target node.</param>
+    public MovingSnapshot Following(VmRecord vm) => vm.Move?.Storage is null ? this : this with
+    {
+        Disks =
+        [
+            .. from disk in Disks
+               let present = vm.Disks.FirstOrDefault(d => d.Name == disk.Name) ?? vm.BootDisk
+               select disk with { Storage = present.Storage, MissingStorage = present.MissingStorage },
+        ],
+    };
+}
 
 /// <summary>Sends and receives a snapshot with all its disks, in the format of <see cref="DiskStream"/>.</summary>
 internal sealed class SnapshotTransfer(VmDirectories directories)

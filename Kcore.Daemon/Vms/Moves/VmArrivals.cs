@@ -108,6 +108,11 @@ internal sealed class VmArrivals(
         if (vm.Move?.Storage is { } named)
         {
             vm = vm.InStorage(directories.StorageNamed(named));
+            if (!_store.HasStorageOf(vm.BootDisk))
+            {
+                throw Errors.NotFound($"node {self.Name} has no storage '{vm.Storage}'", Remedy.ListStorages);
+            }
+
             _store.CheckStorage(vm.Storage, table.Current.Current);
         }
 
@@ -170,7 +175,11 @@ internal sealed class VmArrivals(
     /// <summary>Stores a snapshot of a VM whose disk was received.</summary>
     /// <inheritdoc cref="ReceiveAsync(UInt128, Stream, CancellationToken, CopyBases?)"/>
     public Task ReceiveSnapshotAsync(UInt128 id, MovingSnapshot snapshot, Stream body, CancellationToken token) =>
-        ReceiveAsync(id, (vm, ended) => new SnapshotTransfer(directories).ReceiveAsync(directories.Of(vm), snapshot, table.Current.Current, body, ended), token);
+        ReceiveAsync(
+            id,
+            (vm, ended) => new SnapshotTransfer(directories)
+                .ReceiveAsync(directories.Of(vm), snapshot.Following(vm), table.Current.Current, body, ended),
+            token);
 
     /// <summary>Serves <see cref="IVmDestination.SendIsoAsync"/>.</summary>
     public async Task<bool> ReceiveIsoAsync(UInt128 id, MovingIso iso, Stream? body, CancellationToken token)
