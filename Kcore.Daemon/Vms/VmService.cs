@@ -126,7 +126,10 @@ internal sealed class VmService(
         }
 
         int snapshots = SnapshotFiles.Of(directories.Of(vm)).Length;
-        ImmutableArray<string> dataDisks = disks.Owns(vm) ? [.. _store.Of(name).Select(f => _store.Kept.NameFor(name, f.Name))] : [];
+
+        // The file of a disk that is read in a backup is empty, and is deleted.
+        IEnumerable<DiskFile> files = _store.Of(name).Where(f => !vm.Disks.Any(d => d.Name == f.Name && d.BackupFile is not null));
+        ImmutableArray<string> dataDisks = disks.Owns(vm) ? [.. files.Select(f => _store.Kept.NameFor(name, f.Name))] : [];
         bool hasStorage = _store.HasStorageOf(vm.BootDisk);
         VmReceipt receipt = reports.Receipt("deleted", vm, []) with
         {

@@ -190,6 +190,19 @@ public sealed class VmStorageTests
         await bench.RunAsync("rollback vm db/old");
     }
 
+    [SkippableFact]
+    public async Task A_deletion_names_no_detached_disk_for_one_that_was_read_in_a_backup()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.CreateAsync("db", "--stopped --storage fast");
+        await bench.RunAsync($"backup vm db --to {share} --new");
+        await bench.RunAsync($"restore disk db --from {share} --read-only");
+
+        Assert.DoesNotContain("Detached disk", (await bench.RunAsync("delete vm db")).Stdout, StringComparison.Ordinal);
+        Assert.Empty(await bench.DisksAsync(null));
+    }
+
     private static async Task<IEnumerable<string>> PlacesAsync(VmBench bench, string vm)
     {
         DiskInfo[] disks = [.. await bench.DisksAsync(vm)];
