@@ -108,6 +108,11 @@ internal sealed class VmArrivals(
         if (vm.Move?.Storage is { } named)
         {
             vm = vm.InStorage(directories.StorageNamed(named));
+            if (!_store.HasStorageOf(vm.BootDisk))
+            {
+                throw Errors.NotFound($"node {self.Name} has no storage '{vm.Storage}'", Remedy.ListStorages);
+            }
+
             _store.CheckStorage(vm.Storage, table.Current.Current);
         }
 
@@ -172,7 +177,8 @@ internal sealed class VmArrivals(
     public Task ReceiveSnapshotAsync(UInt128 id, MovingSnapshot snapshot, Stream body, CancellationToken token) =>
         ReceiveAsync(
             id,
-            (vm, ended) => new SnapshotTransfer(directories).ReceiveAsync(directories.Of(vm), snapshot, table.Current.Current, body, ended),
+            (vm, ended) => new SnapshotTransfer(directories)
+                .ReceiveAsync(directories.Of(vm), snapshot.Following(vm), table.Current.Current, body, ended),
             token);
 
     /// <summary>Serves <see cref="IVmDestination.SendIsoAsync"/>.</summary>
