@@ -35,7 +35,7 @@ internal sealed class VmMoves(
             return;
         }
 
-        CheckTarget(vm, begun, to, now);
+        CheckTarget(vm, begun, to, request, now);
         UInt128 attempt = begun?.Attempt ?? Begin(vm, Planned(vm, to, request, local.Status.Current, now));
         VmStatus status = await local.FollowAsync(s => s.MoveEnd?.Attempt == attempt, p => report(p with { State = nameof(VmState.Moving) }), token);
         VmMoveEnd end = status.MoveEnd!;
@@ -61,7 +61,7 @@ internal sealed class VmMoves(
         VmMove? begun = vm.Phase == VmPhase.Leaving ? vm.Move : null;
         if (to != self.Id)
         {
-            CheckTarget(vm, begun, to, now);
+            CheckTarget(vm, begun, to, request, now);
         }
 
         if (to != self.Id && begun is null)
@@ -97,9 +97,9 @@ internal sealed class VmMoves(
         return new VmReceipt("moved", reports.Summarise(vm), [], []);
     }
 
-    private void CheckTarget(VmRecord vm, VmMove? begun, NodeId to, CatalogSnapshot now)
+    private void CheckTarget(VmRecord vm, VmMove? begun, NodeId to, MoveVmRequest request, CatalogSnapshot now)
     {
-        if (begun is not null && begun.Peer != to)
+        if (begun is not null && (begun.Peer != to || (request.StorageName ?? begun.Storage) != begun.Storage))
         {
             throw Errors.Precondition(
                 $"VM '{vm.Name}' is being moved to node {now.NameOf(begun.Peer)}",
