@@ -180,9 +180,8 @@ internal static class VmCommands
             "vm",
             "Move a VM to another node. A running VM moves by live migration, and keeps its addresses and connections. kctl migrate vm does the same.",
             "kctl move vm web-01",
-            "kctl move vm web-01 --to node-b",
-            "kctl move vm web-01 --storage fast",
-            "kctl move vm web-01 --offline")
+            "kctl move vm web-01 --to node-b --offline",
+            "kctl move vm web-01 --storage fast")
         {
             name, to, storage, offline, dryRun, limits.Bandwidth, limits.Timeout,
         };

@@ -59,7 +59,7 @@ internal sealed class SpaceAccount(VmDirectories directories)
         group Host.Files.UsedBytes(file) by (vm, name) into files
         select new Dispensable(
             $"snapshot '{files.Key.name}' of VM {files.Key.vm}", files.Sum(),
-            Remedy.Run($"kctl delete snapshot {ShellWord.Of($"{files.Key.vm}/{files.Key.name}")}"));
+            Remedy.Run($"kctl delete snapshot {ShellWord.Of(files.Key.vm)}/{ShellWord.Of(files.Key.name)}"));
 
     private long CachedBytes() => Cached().Sum(Host.Files.UsedBytes);
 

@@ -28,7 +28,7 @@ public sealed partial class NextCommandTests
     [
         "7z", "apt-get", "bunzip2", "cat", "df", "docker", "findmnt", "firewall-cmd", "ip", "ip6tables", "iptables", "journalctl", "kcored", "ls", "lscpu",
         "ifup", "mkdir", "mount", "mv", "nft", "nmcli", "ps", "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar",
-        "timedatectl", "tofu", "ufw", "unzip",
+        "modprobe", "timedatectl", "tofu", "ufw", "unzip",
     ];
 
     /// <summary>Values for interpolations whose place in the command does not accept every word.</summary>
@@ -141,6 +141,7 @@ public sealed partial class NextCommandTests
         string[] words = text.Split(' ') is ["kctl", "restore", var kind, var name, [Hole, ..]]
             ? ["kctl", "restore", kind, .. kind == "disk" ? (string[])[$"{name}/data", "--attach-to", name] : [name], "--from", Sample]
             : text.Split(' ');
+        words = words is ["kctl", "backup", "files", _, [Hole]] ? [.. words[..^1], "--from", Sample] : words;
         for (int i = 0; i < words.Length; i++)
         {
             string sample = i > 0 && Samples.TryGetValue(words[i - 1], out string? special) ? special : Sample;
