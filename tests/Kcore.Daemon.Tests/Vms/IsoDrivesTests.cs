@@ -28,8 +28,8 @@ public sealed class IsoDrivesTests : IAsyncLifetime
         VmDirectories directories = new(_lab.At("vm"), _lab.At("run"));
         var drives = new IsoDrives(directories, _lab.Store);
         VmRecord vm = VmSample.Record with { Os = GuestSystem.Linux };
-        VmRecord with = vm with { Isos = await drives.FetchAsync(
-            vm, [await IsoAsync("install.iso", 0xEF), await IsoAsync("drivers.iso", 1)], null, default) };
+        VmImage[] isos = [await IsoAsync("install.iso", 0xEF), await IsoAsync("drivers.iso", 1)];
+        VmRecord with = vm with { Isos = await drives.FetchAsync(vm, [.. isos], null, default) };
         string[] paths = [.. drives.PathsOf(with).OfType<string>()];
         Assert.Equal(BootWays.Uefi, drives.BootWaysOf(with));
         _lab.Store.Delete("install.iso");

@@ -26,8 +26,8 @@ internal static class VmTargets
 
     private static FuzzTarget Folder() => Text(
         "left-snapshot-folder",
-        ["db.0123456789abcdef0123456789abcdef.snapshots", "db.copy"],
-        name => LeftFolder.Parse(new VmFiles("/vms/" + name, ""))?.FormerName ?? "");
+        ["db.0123456789abcdef0123456789abcdef.snapshots", "db.0123456789abcdef0123456789abcdef.fast.snapshots", "db.copy"],
+        name => LeftFolder.Parse(name, VmDirectories.Usual)?.FormerName ?? "");
 
     private static FuzzTarget Snapshot() => new(
         "snapshot-list",

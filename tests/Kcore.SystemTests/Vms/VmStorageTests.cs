@@ -1,4 +1,3 @@
-using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
 using Xunit.Abstractions;

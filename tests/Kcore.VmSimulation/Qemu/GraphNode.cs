@@ -1,4 +1,3 @@
-using Kcore.Daemon.Vms.Copies;
 using Kcore.Transfers.Formats;
 using Kcore.VmSimulation.Machines;
 

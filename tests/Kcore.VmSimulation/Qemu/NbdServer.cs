@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
-using Kcore.Daemon.Vms.Copies;
 using Kcore.Transfers.Formats;
 using Kcore.VmSimulation.Machines;
 

@@ -1,5 +1,4 @@
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Copies;
 using Kcore.Transfers.Formats;
 using Kcore.VmSimulation.Machines;
 

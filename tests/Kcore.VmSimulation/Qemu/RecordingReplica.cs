@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Collections.Concurrent;
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Vms.Copies;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.VmSimulation.Qemu;

@@ -3,7 +3,6 @@ using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.VmSimulation.Checks;
-using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Qemu;
 using Kcore.VmSimulation.Runtime;

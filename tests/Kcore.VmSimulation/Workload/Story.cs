@@ -1,6 +1,5 @@
 using Kcore.Daemon.Vms.Running;
 using Kcore.VmSimulation.Checks;
-using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Runtime;
 
