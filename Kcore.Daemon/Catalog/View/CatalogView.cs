@@ -270,7 +270,19 @@ internal sealed record CatalogView
     }
 
     /// <summary>Returns what a node reports about a network. Null until it does.</summary>
-    public ParticipationFact? PartOf(NetworkUid network, NodeId node) => ParticipantsOf(network).FirstOrDefault(p => p.Node == node).Fact;
+    public ParticipationFact? PartOf(NetworkUid network, NodeId node)
+    {
+        // Each protected VM asks this several times a second, so it allocates nothing.
+        foreach ((NodeId participant, ParticipationFact fact) in ParticipantsOf(network))
+        {
+            if (participant == node)
+            {
+                return fact;
+            }
+        }
+
+        return null;
+    }
 
     /// <summary>True if an earlier view has the same NICs and leases on the same networks. This does not go through the NICs.</summary>
     public bool HasSameGuests(CatalogView? other) =>

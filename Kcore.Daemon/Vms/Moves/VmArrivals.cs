@@ -52,7 +52,7 @@ internal sealed class VmArrivals(
     public async Task<HypervisorKind> CheckAsync(VmRecord vm, bool hasTpm, Architecture architecture, CancellationToken token)
     {
         Witnesses.Exclude(self, "VMs");
-        FailedDrives.Exclude(self.Id, VmDisk.StoragesOf(vm.AllDisks), catalog.Current.Current);
+        FailedDrives.Exclude(self.Id, vm.ChosenStorages(), catalog.Current.Current);
         if (identity.Duty != Duty.Serving || identity.Departure != Departure.None)
         {
             throw Errors.Precondition(

@@ -79,7 +79,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         Witnesses.Exclude(to, now, "VMs", "--to");
         AdvertisedNetwork.Exclude(to, now);
         MoveCheck.CheckPresence(to, now);
-        FailedDrives.Exclude(to, VmDisk.StoragesOf(vm.AllDisks), now);
+        FailedDrives.Exclude(to, vm.ChosenStorages(), now);
         foreach (Feature feature in FeaturesOf(vm).OfType<Feature>())
         {
             now.Require(feature, $"VM '{vm.Name}' cannot move", to);

@@ -51,7 +51,7 @@ internal sealed class DriveFailover(
         NodeId? owner = now.View.Protections.GetValueOrDefault(replica.Id)?.Owner;
         VmFact? fact = now.View.Vms.FirstOrDefault(v => v.Node == owner && v.Fact.Id == replica.Id)?.Fact;
         return fact is { SeeksFailover: true, State: VmState.Paused }
-            && FailedDrives.FaultOf(owner!.Value, VmDisk.StoragesOf(replica.AllDisks), now) is null;
+            && FailedDrives.FaultOf(owner!.Value, replica.ChosenStorages(), now) is null;
     }
 
     /// <summary>On the owner: returns why the VM should fail over. Null also if the last dry run has failed.</summary>
@@ -110,7 +110,7 @@ internal sealed class DriveFailover(
         return IsDue() && await drives.WorkAsync(replica, token) && IsDue();
 
         bool IsDue() => CauseOf(replica, catalog.Current.Current) is not null
-            && drives.Fact?.Affects(VmDisk.StoragesOf(replica.AllDisks)) != true
+            && drives.Fact?.Affects(replica.ChosenStorages()) != true
             && (!IsPausing(replica) || IsHeldByMark(replica, catalog.Current.Current));
     }
 
@@ -140,7 +140,7 @@ internal sealed class DriveFailover(
         Confirmation last = known.Confirmation;
         TimeSpan valid = ProtectionVerdict.Recent + (last.PeerEpoch is null ? BootWait : TimeSpan.Zero);
         return last.Obstacle is null && Host.Uptime - last.At < valid
-            && FailedDrives.FaultOf(peer.Value, VmDisk.StoragesOf(vm.Replicated().AllDisks), now) is null;
+            && FailedDrives.FaultOf(peer.Value, vm.Replicated().ChosenStorages(), now) is null;
     }
 
     /// <summary>

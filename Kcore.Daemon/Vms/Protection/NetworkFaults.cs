@@ -17,12 +17,16 @@ internal static class NetworkFaults
     /// <summary>Names the first network of these NICs that has failed on a node. A NIC whose link is down needs no network.</summary>
     public static string? FailureOf(IEnumerable<VmNic> nics, NodeId node, CatalogSnapshot now)
     {
-        IEnumerable<string> failures =
-            from nic in nics
-            let part = PartOf(nic, node, now.View)
-            where nic.IsLinkDown != true && part is { State: ObjectState.Failed }
-            select $"network {nic.Network} has failed on node {now.NameOf(node)}: {part.Reason}";
-        return failures.FirstOrDefault();
+        foreach (VmNic nic in nics)
+        {
+            ParticipationFact? part = PartOf(nic, node, now.View);
+            if (nic.IsLinkDown != true && part is { State: ObjectState.Failed })
+            {
+                return $"network {nic.Network} has failed on node {now.NameOf(node)}: {part.Reason}";
+            }
+        }
+
+        return null;
     }
 
     /// <returns>Null if the node does not have the network of the NIC.</returns>

@@ -121,7 +121,7 @@ internal sealed class ReplicaMoves(
     /// <returns>Null if the drives work that the replica needs on the node.</returns>
     public static string? DriveFaultOf(VmRecord vm, NodeId peer, CatalogSnapshot now)
     {
-        string? fault = FailedDrives.FaultOf(peer, VmDisk.StoragesOf(vm.Replicated().AllDisks), now);
+        string? fault = FailedDrives.FaultOf(peer, vm.Replicated().ChosenStorages(), now);
         return fault is null ? null : $"node {now.NameOf(peer)} reports that {fault}";
     }
 

@@ -156,7 +156,7 @@ internal static class ReplicaPlacement
 
         bool works = now.MemberOf(former) is { Status: MemberStatus.Alive } && !isCut(former)
             && now.View.Nodes.GetValueOrDefault(former) is { Drained: false }
-            && FailedDrives.FaultOf(former, VmDisk.StoragesOf(vm.Replicated().AllDisks), now) is null;
+            && FailedDrives.FaultOf(former, vm.Replicated().ChosenStorages(), now) is null;
         return works && NetworkFaults.Of(vm, former, now) is not null
             && Able(vm, self, now).All(node => refused.Contains(node) || isCut(node));
     }

@@ -207,6 +207,15 @@ internal sealed record VmRecord
     public VmRecord Resized(string disk, long bytes) =>
         disk == VmDisk.Boot ? this with { DiskBytes = bytes } : WithDisk(disk, d => d with { Bytes = bytes });
 
+    /// <summary>As <see cref="VmDisk.StoragesOf"/>, for all disks. Lazy, because callers rarely need the result.</summary>
+    public IEnumerable<string> ChosenStorages()
+    {
+        foreach (string storage in VmDisk.StoragesOf(AllDisks))
+        {
+            yield return storage;
+        }
+    }
+
     /// <summary>Returns the record with another storage. The data disks in the storage of the VM follow it.</summary>
     public VmRecord InStorage(string? storage) => this with
     {
