@@ -60,7 +60,12 @@ internal static class KernelTargets
             [
                 new Probes(1).Build(ProbeKind.Tcp, IPAddress.Loopback, IPAddress.Loopback, 80, 0),
                 new Probes(1).Build(ProbeKind.Ping, IPAddress.IPv6Loopback, IPAddress.IPv6Loopback, 0, 0),
-                [0x45, .. new byte[8], 1, .. new byte[10], 3, 3, .. new byte[6], 0x45, .. new byte[8], 17, .. new byte[18]],
+
+                // The error "port unreachable" of ICMP, with the probe that has caused it.
+                [
+                    0x45, 0, 0, 56, .. new byte[5], 1, .. new byte[10], 3, 3, .. new byte[6],
+                    .. new Probes(1).Build(ProbeKind.Udp, IPAddress.Loopback, IPAddress.Loopback, 53, 0),
+                ],
             ],
             bytes => new Probes(1).Read(bytes)),
         HostConfiguration,

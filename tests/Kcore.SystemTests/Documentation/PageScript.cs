@@ -173,7 +173,12 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Skipped = [("kctl create alert chat", "needs a web server: AlertTests")],
             After = "rm /usr/local/sbin/sendmail",
         },
-        new("docs/guide/troubleshooting.md"),
+        new(
+            "docs/guide/troubleshooting.md",
+            "kctl create network private --type vxlan --gateway-ip 10.92.0.1 --wait",
+            "kctl create group data --member db --allow 10.92.0.9:22",
+            Vm("web", "--ip 10.92.0.2 --wait"),
+            Vm("db", "--ip 10.92.0.3 --target-node node-b --wait")) { NeedsLinux = true },
     ];
 
     private static PageScript[] Reference() =>
