@@ -54,6 +54,7 @@ public sealed class AttributeTests(ITestOutputHelper output)
             new("disks.0.size_bytes", "'1G'", "size_bytes"), new("disks.0.format", "'qcow2'", "format"),
             new("disks.0.name", "'root'", "name"), new("disks.0.sha256", $"'{new string('0', 64)}'", "another digest"),
             new("disks.1.image", "'debian-13'", "only the first"), new("disks.1.storage_name", "'fast'", "storage"),
+            new("storage_name", "'fast'", "storage"),
             new("disks.0.backup", "false", "backup"), new("disks.1.backup", "false"), new("disks.1.backup", "true"),
             new("disks.1.size_bytes", "'2M'"), new("disks.1.name", "'e'"), new("disks.0.image", "'<dir>/next.raw'"),
             new("nics.0.ip", "'10.92.0.99'"), new("nics.0.mac_address", "'02:00:00:00:00:09'", "cannot change"),
