@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms;
@@ -25,6 +26,8 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
     public async Task<NodeId> ChooseAsync(
         VmRecord vm, MoveVmRequest request, Reservation reservation, ApiCaller? caller, CancellationToken token)
     {
+        // A script may move a VM that it has just created. The catalog gets the leases of its NICs a moment after the creation.
+        await catalog.Current.WhenAsync(snapshot => HasLeases(vm, snapshot.View), NewsPatience, time, token);
         if (!string.IsNullOrWhiteSpace(request.To))
         {
             NodeId named = MoveCheck.FindNode(request.To, catalog.Current.Current);
@@ -116,4 +119,16 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
     /// <summary>Refuses if the present node of a VM has an older version, which moves only stopped VMs, and only to a node that the request names.</summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public void CheckVersion(NodeId present) => catalog.Current.Current.Require(Feature.LiveMigration, on: present);
+
+    private bool HasLeases(VmRecord vm, CatalogView view)
+    {
+        IEnumerable<HostedNic> own =
+            from nic in vm.Nics
+            let network = view.Networks.GetValueOrDefault(nic.Network)
+            where network is { IsOverlay: true }
+            from hosted in view.NicsOf(network.Uid)
+            where hosted.Node == self.Id && hosted.Fact.Name == nic.NameIn(vm.Name)
+            select hosted;
+        return own.All(hosted => view.Leases.ContainsKey(hosted.Fact.AttachmentId));
+    }
 }
