@@ -130,7 +130,10 @@ internal sealed class DiskMoves(
         }
         finally
         {
-            await (hasEnded ? Task.CompletedTask : move.Local.BetweenStepsAsync(() => EndAsync(move, mirror), CancellationToken.None));
+            if (!hasEnded)
+            {
+                await move.Local.BetweenStepsAsync(() => EndAsync(move, mirror), CancellationToken.None);
+            }
         }
 
         async Task PauseAndCommitAsync()

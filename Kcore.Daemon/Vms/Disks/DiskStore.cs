@@ -147,7 +147,13 @@ internal sealed partial class DiskStore(VmDirectories directories)
         bool IsExpected(VmRecord vm)
         {
             bool isReady = vm.Phase is VmPhase.Ready or VmPhase.Leaving;
-            return storage == vm.Storage ? isReady : (storage is null ? isReady : vm.IsHere) || HasFormerDisks(vm);
+            if (storage == vm.Storage)
+            {
+                return isReady;
+            }
+
+            bool hasDisks = storage is null ? isReady : vm.IsHere;
+            return hasDisks || HasFormerDisks(vm);
         }
     }
 
