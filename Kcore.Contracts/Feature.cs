@@ -115,6 +115,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature DiskMoves = new(Unreleased, "cannot move a disk to another storage");
     public static readonly Feature BackupsInPlace = new(Unreleased, "cannot read a backup in place");
     public static readonly Feature Timeline = new(Unreleased, "does not keep the timeline");
+    public static readonly Feature NetworkReports = new(Unreleased, "needs a fact for each network of each node");
     public static readonly Feature FailoverCauses = new(Unreleased, "accepts no automatic failover from an unreadable or missing disk");
 
     /// <summary>The lowest feature level of a node that has the feature.</summary>

@@ -49,7 +49,7 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
         ? Gossip.Members.Members
             .Where(m => m.IsActive && network.Spec.Nodes.Contains(m.Id) && View.Nodes.GetValueOrDefault(m.Id) is { VxlanDisabled: false })
             .Select(m => m.Id)
-            .Except(View.ParticipantsOf(network.Uid).Select(p => p.Node))
+            .Where(node => View.PartOf(network.Uid, node) is null)
         : [];
 
     /// <summary>Finds a node by name or id. Returns null if there is none.</summary>
@@ -94,12 +94,13 @@ internal sealed partial class CatalogHub(ClusterLoop cluster, TimeProvider time,
             (GossipView gossip, long revision) = cluster.View.Read();
             CatalogSnapshot last = Current.Current;
 
-            // Members change much more often than facts. While the facts stay the same, gossip returns the same list, so the last view is still valid.
+            // Members change much more often than facts. While the facts stay the same, gossip returns the same object, so the last view is still valid.
             long begun = time.GetTimestamp();
-            CatalogView view = gossip.Origins == last.Gossip.Origins ? last.View : _builder.Next(gossip.Origins);
-            TimeSpan rest = _respite.After(time.GetElapsedTime(begun), gossip.Origins.Sum(o => o.Entries.Length));
+            CatalogView view = gossip.Facts == last.Gossip.Facts ? last.View : _builder.Next(gossip.Facts);
+            TimeSpan rest = _respite.After(time.GetElapsedTime(begun), gossip.Facts.Count);
             var next = new CatalogSnapshot(gossip, view);
-            ImmutableArray<Member> missing = _missing.In(next, time.GetElapsedTime(started));
+            bool isComplete = last.Missing.IsEmpty && !Subscription.Nodes.Concerns(last, next);
+            ImmutableArray<Member> missing = isComplete ? [] : _missing.In(next, time.GetElapsedTime(started));
             Current.Replace(next with { Missing = missing });
             if (gossip.Digest != last.Gossip.Digest)
             {

@@ -32,7 +32,7 @@ internal static class CatalogSpace
 
     public static IEnumerable<Finding> FindingsOfLog(CatalogSnapshot now)
     {
-        int facts = now.Gossip.Origins.Where(origin => origin.Origin == NodeId.Raft).Sum(origin => origin.Entries.Length);
+        int facts = now.Gossip.Facts.From(NodeId.Raft).Count;
         if (facts >= CommittedMax)
         {
             string text = $"the Raft log has {facts} facts, and refuses new ones from {CommittedMax}: {CommittedAdvice}";

@@ -50,7 +50,7 @@ internal sealed class DeletedNames(NodeId self)
         _round = [];
 
         // A user may create the name again before the write arrives.
-        IEnumerable<CatalogEntry> entries = now.View.Origins[self].Entries.Where(entry => keys.Contains(entry.Key));
+        IEnumerable<CatalogEntry> entries = now.View.Origins[self].Entries.Values.Where(entry => keys.Contains(entry.Key));
         return [.. entries.Select(entry => LocalWrite.Remove(entry.Key, entry.Kind) with { Expected = entry.Value })];
     }
 

@@ -23,7 +23,7 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
             CatalogSnapshot now = catalog.Current.Current;
             lock (_turn)
             {
-                if (!ReferenceEquals(now.View, _view) && (_findings.Length > 0 || !now.View.HasSameGuests(_view)))
+                if (!ReferenceEquals(now.View, _view) && (_findings.Length > 0 || MayHaveNew(_view ?? CatalogView.Empty, now.View)))
                 {
                     _findings = [.. Finding.ClusterWide(Find(now.View))];
                 }
@@ -33,6 +33,13 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
             }
         }
     }
+
+    /// <summary>Looks only at the changed NICs, because a search of all takes long in a large cluster.</summary>
+    private static bool MayHaveNew(CatalogView before, CatalogView view) =>
+        before.NetworksByUid != view.NetworksByUid
+        || view.NicTables.ByName.ChangesSince(before.NicTables.ByName).Any(nic =>
+            view.Named(nic.Key.Network, nic.Key.Name).Skip(1).Any()
+            || view.NetworksByUid.GetValueOrDefault(nic.Key.Network)?.Spec.Type == NetworkType.Bridge);
 
     internal static IEnumerable<Finding> Find(CatalogView view)
     {

@@ -73,8 +73,10 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
         Dictionary<IPAddress, PhysicalAddress?> neighbours = [];
         Dictionary<PhysicalAddress, IPAddress?> macs = [];
         Dictionary<(int, IPAddress?), bool> floods = [];
-        Note(change.Remote.Gone.Concat(PartialChange.Neighbours(change.OldParts)), isUsed: false);
-        Note(change.Remote.New.Select(n => n.Value).Concat(PartialChange.Neighbours(change.Parts)), isUsed: true);
+        IEnumerable<KernelEntry> gone = change.Remote.OfType<DataplaneStep.RemoveEntry>().Select(step => step.Entry);
+        IEnumerable<KernelEntry> set = change.Remote.OfType<DataplaneStep.SetEntry>().Select(step => step.Entry);
+        Note(gone.Concat(PartialChange.Neighbours(change.OldParts)), isUsed: false);
+        Note(set.Concat(PartialChange.Neighbours(change.Parts)), isUsed: true);
         ImmutableArray<InterfaceAddress> gateways = change.NewOverlays.IsEmpty ? [] : seen.Owned.Addresses;
         return this with
         {

@@ -1,5 +1,6 @@
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Plan;
 
@@ -15,6 +16,18 @@ internal sealed partial class DataplaneLoop
         { FirstNotification: null, Intent: null, Devices.Count: > 0 } => pass.RepairOf(inputs.Devices.Keys),
         _ => null,
     };
+
+    /// <summary>Logs an entry for another node that a complete pass had to change, although neither an intent nor the kernel gave a cause.</summary>
+    private void ReportMissed(IEnumerable<DataplaneStep> steps)
+    {
+        DataplaneStep? missed = steps.FirstOrDefault(step => step
+            is DataplaneStep.SetEntry { Entry: TunnelEntry or Neighbour or RemoteRoute }
+            or DataplaneStep.RemoveEntry { Entry: TunnelEntry or Neighbour or RemoteRoute });
+        if (missed is not null)
+        {
+            Log.Missed(logger, Key(missed));
+        }
+    }
 
     /// <returns>What was read afterwards. Null if a complete pass is needed.</returns>
     private async Task<ObservedState?> ChangeAsync(

@@ -316,6 +316,7 @@ internal sealed partial class DataplaneLoop(
             }
 
             _completePasses++;
+            bool isReached = pass.HasReached(desired);
             PassResult result = await pass.RunAsync(
                 desired,
                 readNft: full || inputs.NftChanged,
@@ -335,6 +336,11 @@ internal sealed partial class DataplaneLoop(
                     notified = _inputs.LooksNow() is { } told ? notified ?? told : notified;
                 });
             Report(made, drift, notified, inputs.Changer);
+            if (isReached && notified is null && !inputs.CallsForPass)
+            {
+                ReportMissed(made.Select(m => m.Step.Step));
+            }
+
             QueueAnnouncements(socket, [.. made.Where(m => m.Step.Error is null).Select(m => m.Step.Step)], intent, now);
             _fights.Forget(now);
             int[] newPorts = [.. result.Filter.Silent.Except(_filter.Silent)];
@@ -462,6 +468,9 @@ internal sealed partial class DataplaneLoop(
 
         [LoggerMessage(5002, LogLevel.Error, "The kernel could not be read or changed; trying again: {Cause}")]
         public static partial void PassFailed(ILogger logger, string cause);
+
+        [LoggerMessage(5019, LogLevel.Error, "The handlers have missed {Step}, or the kernel has not reported its change. It is repaired now")]
+        public static partial void Missed(ILogger logger, string step);
 
         [LoggerMessage(5003, LogLevel.Warning, "{Step} ({Reason}) failed: {Error}")]
         public static partial void StepFailed(ILogger logger, string step, string reason, string error);

@@ -17,13 +17,16 @@ internal sealed partial class DataplanePass
         return _hasVpn && change is { NewOverlays.IsEmpty: false } ? null : change;
     }
 
+    /// <summary>True if the kernel had this state after the last pass.</summary>
+    public bool HasReached(DesiredState desired) => _reached == desired;
+
     /// <summary>Returns the repair of some devices. Null if a complete pass is needed.</summary>
     public PartialChange? RepairOf(IEnumerable<string> devices) => _reached is { } reached ? PartialChange.Repair(reached, devices) : null;
 
     /// <summary>Returns true if a change needs no work at all, and notes that the kernel matches the new state too.</summary>
     public bool TrySkip(PartialChange change, DesiredState desired)
     {
-        bool isDone = change.IsEmpty && _foreign.BaseChains.IsEmpty;
+        bool isDone = change.IsEmpty && (!change.NeedsOtherPackets || _foreign.BaseChains.IsEmpty);
         _reached = isDone ? desired : _reached;
         return isDone;
     }
@@ -53,7 +56,7 @@ internal sealed partial class DataplanePass
             return null;
         }
 
-        plan = plan with { Steps = [.. change.Remote.Steps, .. plan.Steps] };
+        plan = plan with { Steps = [.. change.Remote, .. plan.Steps] };
         List<StepResult> results = await executor.ApplyAsync(plan, before, cancellationToken);
         results.ForEach(made);
         if (results.Exists(r => r.Error is not null))
@@ -62,7 +65,7 @@ internal sealed partial class DataplanePass
         }
 
         changed();
-        ObservedState? after = Read(parts, change, change.Parts, listed: []);
+        ObservedState? after = change.Devices.IsEmpty ? before : Read(parts, change, change.Parts, listed: []);
         _reached = Matches(parts, after) ? desired : null;
         return _reached is null ? null : after;
     }
@@ -111,7 +114,7 @@ internal sealed partial class DataplanePass
         try
         {
             return reader.ReadDevices(
-                parts, change.Devices, listed, [.. PartialChange.Neighbours(present)], change.Remote.Entries.Select(e => e.Device));
+                parts, change.Devices, listed, [.. PartialChange.Neighbours(present)], change.Remote.Select(step => step.Device));
         }
         catch (Exception e) when (e is NetlinkException or DataplaneException or IOException)
         {

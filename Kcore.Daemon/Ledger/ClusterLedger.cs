@@ -80,8 +80,7 @@ internal sealed partial class ClusterLedger(
             ulong own = status?.CommitIndex ?? 0;
             return status is { Fault: LedgerFault.None, IsMember: true }
                 ? own
-                : (_cluster?.View.Current.Origins ?? []).Where(o => o.Origin == NodeId.Raft)
-                    .SelectMany(o => o.Entries).Select(e => e.Version).Append(own).Max();
+                : (_cluster?.View.Current.Facts.From(NodeId.Raft).Values ?? []).Select(e => e.Version).Append(own).Max();
         }
     }
 

@@ -27,7 +27,7 @@ internal sealed partial class AdoptionLoop(
 
     protected override IEnumerable<AdoptionStep> Due(Watch read)
     {
-        ReconcileStatus state = read.Read(kernel.Status);
+        ReconcileStatus state = read.Read(kernel.Status, s => s.Content());
         read.Read(faults.Refusals);
         read.Read(identity.Duties);
         AttachmentSet set = read.Read(table.Current);

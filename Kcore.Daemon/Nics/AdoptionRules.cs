@@ -113,5 +113,5 @@ internal static class AdoptionRules
 
     /// <summary>True if another node has a device of the same guest. The catalog contains only one NIC for each MAC, so read what each node publishes.</summary>
     private static bool IsClaimed(AttachmentRecord nic, CatalogView view, NodeId self) =>
-        view.Origins.Where(o => o.Key != self).SelectMany(o => o.Value.Nics).Any(n => n.Fact.Network == nic.Network && n.Fact.Mac.Equals(nic.Mac));
+        view.NicTables.ByAttachment.Values.Any(n => n.Node != self && n.Fact.Network == nic.Network && n.Fact.Mac.Equals(nic.Mac));
 }

@@ -18,25 +18,23 @@ internal sealed class Watch(TimeProvider time)
     }
 
     /// <summary>Returns the current snapshot. The next wait ends when a certain part of it differs, so other changes do not wake the loop.</summary>
-    /// <param name="part">Selects what the loop depends on. Parts are compared with their equality.</param>
+    /// <param name="part">Selects what the loop depends on. Parts are compared with their equality, on the thread of the writer.</param>
     public T Read<T, TPart>(Published<T> source, Func<T, TPart> part)
         where T : class
     {
         (T value, long revision) = source.Read();
         TPart seen = part(value);
-        _changes.Add(UntilDifferentAsync);
+        _changes.Add(over => source.ChangedSince(revision, now => !EqualityComparer<TPart>.Default.Equals(part(now), seen), over));
         return value;
+    }
 
-        // Most waits are cancelled, and an exception costs more than most turns of a loop.
-        async Task UntilDifferentAsync(CancellationToken over)
-        {
-            T now = value;
-            while (!over.IsCancellationRequested && EqualityComparer<TPart>.Default.Equals(part(now), seen))
-            {
-                await source.ChangedSince(revision, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                (now, revision) = source.Read();
-            }
-        }
+    /// <summary>Returns the current snapshot. The next wait ends with a change that the loop has subscribed to.</summary>
+    public T Read<T>(Published<T> source, ISubscription<T> subscription)
+        where T : class
+    {
+        (T Value, long Revision) seen = source.Read();
+        _changes.Add(over => source.ChangedSince(seen, subscription, over));
+        return seen.Value;
     }
 
     /// <summary>The next wait also ends when this task ends.</summary>

@@ -28,7 +28,7 @@ internal sealed class VmFacts(
     public static ImmutableArray<LocalWrite> Difference(NodeId self, CatalogView view, IEnumerable<VmFact> wanted)
     {
         LocalWrite[] current = [.. wanted.Select(vm => FactCodec.Publish(vm with { Reason = FactText.Shortened(vm.Reason) }))];
-        var published = (view.Origins.GetValueOrDefault(self)?.Entries ?? []).Where(e => (FactKind)e.Kind == FactKind.Vm).ToDictionary(e => e.Key, StringComparer.Ordinal);
+        var published = (view.Origins.Find(self)?.Entries.Values ?? []).Where(e => (FactKind)e.Kind == FactKind.Vm).ToDictionary(e => e.Key, StringComparer.Ordinal);
         return
         [
             .. published.Values.ExceptBy(current.Select(w => w.Key), e => e.Key, StringComparer.Ordinal).Select(e => LocalWrite.Remove(e.Key, e.Kind)),
@@ -50,7 +50,8 @@ internal sealed class VmFacts(
         read.Read(drives.Failed);
         IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere)
             .Select(v => FactOf(v, read.Read(locals.Of(v).Status), HaStatusOf(v, read), FailoverCauseOf(v, read)));
-        ImmutableArray<LocalWrite> writes = Difference(self.Id, read.Read(catalog.Current, s => s.View.Vms).View, wanted);
+        CatalogView view = read.Read(catalog.Current, s => (s.View.Origins.Find(self.Id)?.Vms, s.View.Protections)).View;
+        ImmutableArray<LocalWrite> writes = Difference(self.Id, view, wanted);
         return writes.IsEmpty ? [] : [writes];
     }
 

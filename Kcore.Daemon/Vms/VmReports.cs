@@ -293,7 +293,7 @@ internal sealed class VmReports(
         from network in now.View.AllNetworks
         where (network.Home ?? self.Id) == self.Id && vm.Nics.Any(n => n.Network == network.Name)
         from rule in PortChecks.Named(network.Spec, now).Ports.Rules
-        let nic = rule.Nic ?? (now.View.NicsOf(network.Uid) is [var only] ? only.Fact.Name : null)
+        let nic = rule.Nic ?? (now.View.NicsOf(network.Uid).Take(2).ToArray() is [var only] ? only.Fact.Name : null)
         where GuestPattern.IsNicOf(nic, vm.Name)
         select new VmPortInfo(network.Name, (rule with { Nic = nic }).ToString()) { Urls = PortUrls.Of(rule, network, now) };
 

@@ -23,7 +23,7 @@ internal static class RemoteFindings
     private static IEnumerable<FindingInfo> Of(CatalogSnapshot now, IEnumerable<Member> members) =>
         from member in members
         where now.View.Nodes.ContainsKey(member.Id)
-        from fact in FactsOf(now.View.Origins[member.Id])
+        from fact in FactsOf(now.View.Nodes[member.Id], now.View.Origins[member.Id])
         orderby member.Name, fact.Slot
         select FindingInfos.Of(FindingOf(fact, member), member.Name) with { OwnText = ShownUrl.Of(fact.Text) };
 
@@ -34,7 +34,7 @@ internal static class RemoteFindings
     };
 
     /// <summary>An older version publishes no findings, so only the states of its VMs are known.</summary>
-    private static IEnumerable<FindingFact> FactsOf(OriginFacts origin) => origin.Node?.Has(Feature.PublishedFindings) == true
+    private static IEnumerable<FindingFact> FactsOf(NodeFact node, OriginFacts origin) => node.Has(Feature.PublishedFindings)
         ? origin.Findings
         : origin.Vms.Select(v => v.Fact)
             .Where(vm => vm is { State: VmState.Failed or VmState.Paused, Reason: not null })

@@ -63,9 +63,10 @@ internal sealed class NodeReports(
             LastHandshake = mesh.LastHandshake(member.Id, fact),
             Networks =
             [
-                .. now.View.AllNetworks.SelectMany(n => now.View.ParticipantsOf(n.Uid)
-                    .Where(p => p.Node == member.Id)
-                    .Select(p => new NodeNetwork(n.Name, p.Fact.State.ToString(), p.Fact.Reason))),
+                .. from network in now.View.AllNetworks
+                   let part = now.View.PartOf(network.Uid, member.Id)
+                   where part is not null
+                   select new NodeNetwork(network.Name, part.State.ToString(), part.Reason),
             ],
             Warnings = isSelf
                 ? [.. findings.Current.Select(f => f.Text)]
@@ -128,7 +129,7 @@ internal sealed class NodeReports(
             member.Status.ToString().ToLowerInvariant(),
             now.View.Voters.Contains(member.Id) ? "voter" : "observer",
             fact?.VxlanDisabled ?? false,
-            now.View.AllNetworks.Count(n => now.View.ParticipantsOf(n.Uid).Any(p => p.Node == member.Id)),
+            now.View.AllNetworks.Count(n => now.View.PartOf(n.Uid, member.Id) is not null),
             fact?.Version ?? "",
             fact?.Drained ?? false,
             fact?.Level ?? 0)

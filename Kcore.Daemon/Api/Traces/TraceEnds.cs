@@ -68,7 +68,7 @@ internal sealed class TraceEnds(CatalogSnapshot now, bool isIpv6)
             && PortAddresses.Of(rule, network.Spec, node.Node.Value, View).Contains(node.Address);
 
     private IEnumerable<TraceEnd> TargetsOf(PublishRule rule, Network network) => View.NicsOf(network.Uid)
-        .Where(nic => rule.Nic is null ? View.NicsOf(network.Uid).Length == 1 : nic.Fact.Name == rule.Nic).SelectMany(Guest);
+        .Where(nic => rule.Nic is null ? View.NicsOf(network.Uid).Take(2).Count() == 1 : nic.Fact.Name == rule.Nic).SelectMany(Guest);
 
     private IEnumerable<TraceEnd> Named(string text)
     {

@@ -20,6 +20,7 @@ internal static partial class FactCodec
     [
         new FactType<NodeFact>(FactKind.Node, _ => FactKeys.Node, Node),
         new FactType<ParticipationFact>(FactKind.Participation, f => FactKeys.Participation(f.Network), Participation),
+        new FactType<ReportFact>(FactKind.Report, _ => FactKeys.Report, Report),
         new FactType<NicFact>(FactKind.Nic, f => FactKeys.Nic(f.AttachmentId), Nic),
         new FactType<ClaimFact>(FactKind.Claim, f => FactKeys.Claim(f.Name, f.Home), Claim),
         new FactType<SettingFact>(FactKind.Setting, f => FactKeys.Setting(f.Name), Setting),
@@ -166,6 +167,14 @@ internal static partial class FactCodec
     {
         Connection = f.Map(4, v?.Connection, Connection),
     };
+
+    private static ReportFact Report(ref MapFields f, ReportFact? v)
+    {
+        uint[]? tags = f.List<uint>(
+            1, v?.Tags, ReportFact.NetworksMax,
+            static (ref writer, tag) => writer.WriteUInt64(tag), static (ref reader) => reader.ReadUInt32());
+        return new ReportFact([.. (tags ?? []).Order()]);
+    }
 
     private static NicFact Nic(ref MapFields f, NicFact? v) => new(
         new AttachmentId(f.Id(1, v?.AttachmentId.Value)),

@@ -17,6 +17,7 @@ internal static class FactKeys
     public const string MeshEnds = "he";
     public const string MeshTest = "ht";
     public const string Reboot = "hr";
+    public const string Report = "hn";
 
     public static string Participation(NetworkUid network) => "p" + Hex(network.Value);
 

@@ -8,13 +8,13 @@ internal static class FactUrgency
 {
     /// <inheritdoc cref="GossipOptions.IsReport"/>
     public static bool IsReport(CatalogEntry entry) =>
-        (FactKind)entry.Kind is FactKind.Participation or FactKind.Finding or FactKind.MeshTest;
+        (FactKind)entry.Kind is FactKind.Participation or FactKind.Report or FactKind.Finding or FactKind.MeshTest;
 
     /// <inheritdoc cref="UrgencyOf"/>
     public static Urgency Of(CatalogEntry entry, bool isOfNewcomer) => (FactKind)entry.Kind switch
     {
         FactKind.Participation or FactKind.Finding or FactKind.Processor or FactKind.Keys or FactKind.Admission or FactKind.Mesh
-            or FactKind.Links or FactKind.MeshTest => Urgency.Later,
+            or FactKind.Report or FactKind.Links or FactKind.MeshTest => Urgency.Later,
 
         // Later changes of these kinds come from commands: a drain, a new network. A new link changes the fact of every node.
         FactKind.Node or FactKind.Claim when isOfNewcomer => Urgency.Later,

@@ -40,6 +40,7 @@ internal enum FactKind : ushort
     MeshEnds = 55,
     MeshTest = 56,
     Reboot = 57,
+    Report = 58,
 
     /// <summary>The cluster keys that a node holds: <see cref="Cluster.Trust.KeyHolding"/>. The catalog ignores this kind.</summary>
     Keys = Cluster.Trust.KeyHolding.Kind,

@@ -12,7 +12,11 @@ namespace Kcore.Daemon.Catalog.Networks;
 
 internal sealed partial class NetworkService
 {
+    private static readonly Subscription _defaultInputs = Subscription.Nodes.And(FactKind.Claim);
+
     private bool _toldNoSubnet;
+
+    private bool WantsDefault => options.DefaultNetwork && !self.IsWitness;
 
     /// <summary>
     /// The network <see cref="DefaultName"/> of this node is created whenever it is missing, not only at the first start. If the operator does not want the
@@ -20,7 +24,12 @@ internal sealed partial class NetworkService
     /// </summary>
     protected override IEnumerable<string> Due(Watch read)
     {
-        CatalogSnapshot now = read.Read(catalog.Current);
+        // Only a network that is no longer wanted waits for its guests.
+        CatalogSnapshot now = read.Read(catalog.Current, _defaultInputs);
+        if (!WantsDefault && OwnDefault(now) is not null)
+        {
+            now = read.Read(catalog.Current);
+        }
 
         // Before the first update of the catalog the snapshot is empty and does not contain this node.
         bool isMember = read.Read(cluster.State).Phase == ClusterPhase.Member && now.Gossip.Members.Find(self.Id) is not null;
@@ -59,7 +68,7 @@ internal sealed partial class NetworkService
     private Network? OwnDefault(CatalogSnapshot now) => now.View.LocalNetworks.FirstOrDefault(n => n.Home == self.Id && n.Name == DefaultName);
 
     private bool IsDefaultDue(Network? present, CatalogSnapshot now) =>
-        options.DefaultNetwork && !self.IsWitness ? present is null : present is not null && UsersOf(present, place: null, now).IsEmpty;
+        WantsDefault ? present is null : present is not null && UsersOf(present, place: null, now).IsEmpty;
 
     private async Task<StepFailure?> MakeDefaultAsync(CatalogSnapshot now, CancellationToken token)
     {

@@ -7,6 +7,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.View;
@@ -54,16 +55,20 @@ internal sealed record HostedVm(NodeId Node, VmFact Fact);
 /// </summary>
 internal sealed record CatalogView
 {
-    public static CatalogView Empty { get; } = CatalogViewBuilder.Build([]);
+    public static CatalogView Empty { get; } = new();
+
+    /// <summary>All facts by kind. <see cref="FactTables.ChangesSince"/> lists the changes since an earlier view.</summary>
+    public FactTables Facts { get; init; } = FactTables.None;
 
     /// <summary>The facts of each origin: of every node, and of the log.</summary>
-    public required IReadOnlyDictionary<NodeId, OriginFacts> Origins { get; init; }
+    public KeyedTable<NodeId, OriginFacts> Origins { get; init; } = KeyedTable<NodeId, OriginFacts>.Empty;
 
     /// <summary>The networks of the whole cluster by name, in ordinal order, including those with a conflict.</summary>
-    public required ImmutableSortedDictionary<string, Network> Networks { get; init; }
+    public ImmutableSortedDictionary<string, Network> Networks { get; init; } =
+        ImmutableSortedDictionary.Create<string, Network>(StringComparer.Ordinal);
 
     /// <summary>Networks that exist on a single node (nat and bridge), ordered by name and node, including those with a conflict.</summary>
-    public required ImmutableArray<Network> LocalNetworks { get; init; }
+    public ImmutableArray<Network> LocalNetworks { get; init; } = [];
 
     /// <summary>Returns the address that is reserved for a NIC, or null.</summary>
     public LeaseFact? ReservationOf(NetworkUid network, string nic) =>
@@ -79,20 +84,13 @@ internal sealed record CatalogView
     }
 
     /// <summary>The latest claim on every name that was ever used, including deletions.</summary>
-    public required ImmutableArray<ClaimFact> Verdicts { get; init; }
+    public ImmutableArray<ClaimFact> Verdicts { get; init; } = [];
 
-    public required FrozenDictionary<NetworkUid, Network> NetworksByUid { get; init; }
+    public FrozenDictionary<NetworkUid, Network> NetworksByUid { get; init; } = FrozenDictionary<NetworkUid, Network>.Empty;
 
-    public required IReadOnlyDictionary<NodeId, NodeFact> Nodes { get; init; }
+    public KeyedTable<NodeId, NodeFact> Nodes { get; init; } = KeyedTable<NodeId, NodeFact>.Empty;
 
-    /// <summary>The nodes that take part in a network, by network uid.</summary>
-    public required FrozenDictionary<NetworkUid, ImmutableArray<(NodeId Node, ParticipationFact Fact)>> Participants { get; init; }
-
-    /// <summary>
-    /// The NICs of each network that has some, ordered by name without regard to case, and by attachment. If several nodes publish the same MAC, only the winner is included. The array of a
-    /// network stays the same object while none of them changes.
-    /// </summary>
-    public required ImmutableSortedDictionary<NetworkUid, ImmutableArray<HostedNic>> NicsByNetwork { get; init; }
+    public NicTables NicTables { get; init; } = NicTables.None;
 
     /// <summary>The floating addresses of all networks. The array stays the same object while none of them changes.</summary>
     public ImmutableArray<FloatingAddress> Floating { get; init; } = [];
@@ -101,27 +99,26 @@ internal sealed record CatalogView
     public IEnumerable<FloatingAddress> FloatingOf(NetworkUid network) =>
         Floating.IsEmpty ? [] : Floating.Where(f => f.Claim.Network == network && f.AssignedTo is null);
 
-    /// <summary>The number of published NICs for each MAC.</summary>
-    public required ImmutableDictionary<(NetworkUid, PhysicalAddress), int> Macs { get; init; }
-
     /// <summary>The NICs of all networks, ordered by network.</summary>
-    public IEnumerable<HostedNic> Nics => NicsByNetwork.Values.SelectMany(n => n);
+    public IEnumerable<HostedNic> Nics => NicTables.ByName.Values;
 
     /// <summary>
     /// The VMs of all nodes, ordered by name and node. Two nodes can have VMs of the same name if they were created while the nodes could not communicate.
     /// </summary>
-    public required ImmutableArray<HostedVm> Vms { get; init; }
+    public ImmutableArray<HostedVm> Vms => VmList.Current;
 
-    public required FrozenDictionary<NetworkUid, PoolFact> Pools { get; init; }
+    public VmList VmList { get; init; } = VmList.None;
+
+    public KeyedTable<NetworkUid, PoolFact> Pools { get; init; } = KeyedTable<NetworkUid, PoolFact>.Empty;
 
     /// <summary>By attachment id. There may be very many, so views share the unchanged ones.</summary>
-    public required IReadOnlyDictionary<AttachmentId, LeaseFact> Leases { get; init; }
+    public KeyedTable<AttachmentId, LeaseFact> Leases { get; init; } = KeyedTable<AttachmentId, LeaseFact>.Empty;
 
     /// <summary>Moves of NICs between nodes, ordered by their beginning.</summary>
-    public required ImmutableArray<MoveFact> Moves { get; init; }
+    public ImmutableArray<MoveFact> Moves { get; init; } = [];
 
     /// <summary>The protected VMs, by VM id.</summary>
-    public required FrozenDictionary<UInt128, ProtectionFact> Protections { get; init; }
+    public FrozenDictionary<UInt128, ProtectionFact> Protections { get; init; } = FrozenDictionary<UInt128, ProtectionFact>.Empty;
 
     /// <summary>
     /// Whether a node takes the NICs of a VM even while it is drained. If a VM cannot leave a drained node, its NICs must return there. If its own node fails,
@@ -131,39 +128,40 @@ internal sealed record CatalogView
         Vms.Any(v => v.Node == node && v.Fact.Name == vm) || Protections.Values.Any(p => p.Copy == node && p.Name == vm && p.Ending == CopyEnding.None);
 
     /// <summary>NICs that the target node of a move publishes already, although the source node still owns them. Each attachment occurs once.</summary>
-    public required FrozenDictionary<AttachmentId, HostedNic> Arriving { get; init; }
+    public FrozenDictionary<AttachmentId, HostedNic> Arriving => NicTables.Arriving;
 
     /// <summary>Returns null also if the target node still publishes the NIC for an earlier move, which was aborted.</summary>
     public HostedNic? ArrivingBy(MoveId move, AttachmentId attachment) =>
         Arriving.GetValueOrDefault(attachment) is { } nic && (nic.Fact.PreparedFor ?? move) == move ? nic : null;
 
     /// <summary>Addresses in the emergency reserves of the nodes, ordered by network.</summary>
-    public required ImmutableArray<ParkedFact> Parked { get; init; }
+    public ImmutableArray<ParkedFact> Parked { get; init; } = [];
 
     /// <summary>Tunnel addresses of the nodes inside the encrypted mesh.</summary>
-    public required FrozenDictionary<NodeId, IPAddress> Mesh { get; init; }
+    public FrozenDictionary<NodeId, IPAddress> Mesh { get; init; } = FrozenDictionary<NodeId, IPAddress>.Empty;
 
-    public required ImmutableArray<AdmissionFact> Admissions { get; init; }
+    public ImmutableArray<AdmissionFact> Admissions { get; init; } = [];
 
     /// <summary>Nodes that the cluster has removed. Their facts are ignored, except their decisions about overlays and settings.</summary>
-    public required FrozenDictionary<NodeId, RemovalFact> Removals { get; init; }
+    public FrozenDictionary<NodeId, RemovalFact> Removals { get; init; } = FrozenDictionary<NodeId, RemovalFact>.Empty;
 
     /// <summary>What each node has done for the backups of each VM.</summary>
-    public required ImmutableArray<BackupFact> Backups { get; init; }
+    public ImmutableArray<BackupFact> Backups { get; init; } = [];
 
     /// <summary>Nodes that hold the log, according to their own facts.</summary>
-    public required ImmutableArray<NodeId> Voters { get; init; }
+    public ImmutableArray<NodeId> Voters { get; init; } = [];
 
     /// <summary>The <see cref="Cluster.FeatureLevel"/> that a node needs to receive the log, as far as this node knows.</summary>
-    public required int LogLevel { get; init; }
+    public int LogLevel { get; init; }
 
-    public required DissolvedFact? Dissolved { get; init; }
+    public DissolvedFact? Dissolved { get; init; }
 
     /// <summary>The latest value of every cluster setting, by name. Includes settings that only newer versions know.</summary>
-    public required ImmutableSortedDictionary<string, SettingFact> Settings { get; init; }
+    public ImmutableSortedDictionary<string, SettingFact> Settings { get; init; } =
+        ImmutableSortedDictionary.Create<string, SettingFact>(StringComparer.Ordinal);
 
     /// <summary>The groups of guests, ordered by name.</summary>
-    public required ImmutableArray<Group> Groups { get; init; }
+    public ImmutableArray<Group> Groups { get; init; } = [];
 
     /// <summary>Name of the encryption for new overlays whose request does not specify one. This version may not know it.</summary>
     public string DefaultEncryption =>
@@ -173,18 +171,18 @@ internal sealed record CatalogView
     public string? ChosenEncryption => Settings.GetValueOrDefault(SettingFact.Encryption)?.Value;
 
     /// <summary>
-    /// The range of the nodes' addresses for routing between hosts (<see cref="Facts.TransitRange"/>). Null if a newer version has set a value that this one
+    /// The range of the nodes' addresses for routing between hosts (<see cref="Catalog.Facts.TransitRange"/>). Null if a newer version has set a value that this one
     /// cannot read.
     /// </summary>
     public IPNetwork? TransitRange =>
-        !Settings.TryGetValue(SettingFact.TransitRange, out SettingFact? set) ? Facts.TransitRange.Default
-        : Facts.TransitRange.TryParse(set.Value, out IPNetwork? range) ? range
+        !Settings.TryGetValue(SettingFact.TransitRange, out SettingFact? set) ? Catalog.Facts.TransitRange.Default
+        : Catalog.Facts.TransitRange.TryParse(set.Value, out IPNetwork? range) ? range
         : null;
 
     /// <summary>
     /// The highest counter of all claims and settings. A new claim uses the next number, so that it overrides everything that its writer has seen.
     /// </summary>
-    public required ulong ClaimCounter { get; init; }
+    public ulong ClaimCounter { get; init; }
 
     /// <summary>The bridge networks on all nodes, ordered by name. They have no <see cref="Network.Home"/>.</summary>
     public IEnumerable<Network> LanNetworks => Networks.Values.Where(n => n.Spec.AllNodes);
@@ -251,44 +249,23 @@ internal sealed record CatalogView
 
     private string NameOf(NodeId node) => Nodes.TryGetValue(node, out NodeFact? fact) ? fact.Name : node.Short;
 
-    public ImmutableArray<HostedNic> NicsOf(NetworkUid network) => NicsByNetwork.GetValueOrDefault(network, []);
+    /// <summary>Returns the NICs of a network, ordered by name without regard to case, and by attachment.</summary>
+    public IEnumerable<HostedNic> NicsOf(NetworkUid network) => NicTables.Of(network);
 
     /// <summary>Returns the NICs of a network whose names are the same in the DNS, which ignores case.</summary>
-    public IEnumerable<HostedNic> Named(NetworkUid network, string name)
-    {
-        ImmutableArray<HostedNic> nics = NicsOf(network);
-        int from = 0;
-        for (int to = nics.Length; from < to;)
-        {
-            int middle = (from + to) / 2;
-            (from, to) = Compare(nics[middle]) < 0 ? (middle + 1, to) : (from, middle);
-        }
-
-        return nics.Skip(from).TakeWhile(n => Compare(n) == 0);
-
-        int Compare(HostedNic nic) => string.Compare(nic.Fact.Name, name, StringComparison.OrdinalIgnoreCase);
-    }
+    public IEnumerable<HostedNic> Named(NetworkUid network, string name) => NicTables.ByName.Range(key => key.CompareTo(network, name));
 
     /// <summary>Returns what a node reports about a network. Null until it does.</summary>
-    public ParticipationFact? PartOf(NetworkUid network, NodeId node)
-    {
-        // Each protected VM asks this several times a second, so it allocates nothing.
-        foreach ((NodeId participant, ParticipationFact fact) in ParticipantsOf(network))
-        {
-            if (participant == node)
-            {
-                return fact;
-            }
-        }
-
-        return null;
-    }
+    public ParticipationFact? PartOf(NetworkUid network, NodeId node) => Removals.ContainsKey(node) ? null : Origins.Find(node)?.PartIn(network);
 
     /// <summary>True if an earlier view has the same NICs and leases on the same networks. This does not go through the NICs.</summary>
     public bool HasSameGuests(CatalogView? other) =>
-        ReferenceEquals(NicsByNetwork, other?.NicsByNetwork) && ReferenceEquals(Leases, other.Leases)
-        && NicsByNetwork.Keys.All(n => NetworksByUid.GetValueOrDefault(n) == other.NetworksByUid.GetValueOrDefault(n));
+        NicTables.ByName == other?.NicTables.ByName && Leases == other.Leases && NetworksByUid == other.NetworksByUid;
 
-    public ImmutableArray<(NodeId Node, ParticipationFact Fact)> ParticipantsOf(NetworkUid network) =>
-        Participants.TryGetValue(network, out ImmutableArray<(NodeId, ParticipationFact)> nodes) ? nodes : [];
+    /// <summary>Returns the nodes that take part in a network, ordered by id.</summary>
+    public IEnumerable<(NodeId Node, ParticipationFact Fact)> ParticipantsOf(NetworkUid network) =>
+        from origin in Origins.Values
+        let part = origin.PartIn(network)
+        where part is not null && !Removals.ContainsKey(origin.Origin)
+        select (origin.Origin, part);
 }

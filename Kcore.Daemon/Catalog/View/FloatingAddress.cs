@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.View;
@@ -19,21 +20,21 @@ internal sealed record FloatingAddress(NodeId Origin, FloatingFact Claim, string
     /// Selects one claim for each address. A claim is valid while its NIC exists and may use other addresses.
     /// The highest counter wins, then the higher node id.
     /// </summary>
-    /// <param name="origins">The nodes that were not removed.</param>
+    /// <param name="facts">The claims of the nodes that were not removed.</param>
     /// <param name="view">The view without floating addresses.</param>
     /// <returns>The addresses ordered by network and address.</returns>
-    public static ImmutableArray<FloatingAddress> Resolve(IEnumerable<OriginFacts> origins, CatalogView view)
+    public static ImmutableArray<FloatingAddress> Resolve(KeyedTable<FactKey, object> facts, CatalogView view)
     {
         ImmutableArray<FloatingAddress>.Builder found = ImmutableArray.CreateBuilder<FloatingAddress>();
         foreach (IGrouping<NetworkUid, (NodeId Origin, FloatingFact Fact)> claims in
-            origins.SelectMany(o => o.Floating, (o, fact) => (o.Origin, Fact: fact)).GroupBy(c => c.Fact.Network).OrderBy(c => c.Key))
+            facts.Select(f => (f.Key.Origin, Fact: (FloatingFact)f.Value)).GroupBy(c => c.Fact.Network).OrderBy(c => c.Key))
         {
             if (!view.NetworksByUid.TryGetValue(claims.Key, out Network? network))
             {
                 continue;
             }
 
-            Dictionary<AttachmentId, HostedNic> nics = OtherFacts.ByKey(view.NicsOf(claims.Key).Where(n => n.Fact.AllowSpoofing), n => n.Fact.AttachmentId);
+            var nics = KeyedTable<AttachmentId, HostedNic>.Of(view.NicsOf(claims.Key).Where(n => n.Fact.AllowSpoofing), n => n.Fact.AttachmentId);
             Dictionary<IPAddress, string> assigned = Assigned(claims.Key, [.. claims.Select(c => c.Fact.Address)], view);
             found.AddRange(
                 from claim in claims
@@ -52,7 +53,7 @@ internal sealed record FloatingAddress(NodeId Origin, FloatingFact Claim, string
     public static Dictionary<IPAddress, string> Assigned(NetworkUid network, HashSet<IPAddress> addresses, CatalogView view)
     {
         Dictionary<IPAddress, string> names = [];
-        foreach (LeaseFact lease in view.Origins.GetValueOrDefault(NodeId.Raft)?.Leases ?? [])
+        foreach (LeaseFact lease in view.Leases.Values)
         {
             if (lease.Network == network && !lease.IsReserved && addresses.Contains(lease.Address))
             {

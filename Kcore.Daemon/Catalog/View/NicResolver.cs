@@ -7,168 +7,91 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.View;
 
-/// <param name="Here">See <see cref="CatalogView.NicsByNetwork"/>.</param>
-/// <param name="Macs">See <see cref="CatalogView.Macs"/>.</param>
-/// <param name="Arriving">See <see cref="CatalogView.Arriving"/>.</param>
-internal sealed record NetworkNics(
-    ImmutableSortedDictionary<NetworkUid, ImmutableArray<HostedNic>> Here, ImmutableDictionary<(NetworkUid, PhysicalAddress), int> Macs, FrozenDictionary<AttachmentId, HostedNic> Arriving);
-
 /// <summary>
 /// Selects one NIC if several nodes publish the same MAC on a network. The node that holds the lease wins, so that a move takes effect in one step when the lease
-/// changes its owner. Otherwise the later lease or move wins, then the smaller node id. Networks without a change are not resolved again.
+/// changes its owner. Otherwise the later lease or move wins, then the smaller node id. Only changed and contested NICs are examined.
 /// Not thread-safe.
 /// </summary>
 internal sealed class NicResolver
 {
-    private static readonly Comparer<HostedNic> ByName = Comparer<HostedNic>.Create((a, b) =>
-        string.Compare(a.Fact.Name, b.Fact.Name, StringComparison.OrdinalIgnoreCase) is not 0 and int similar ? similar
-        : string.CompareOrdinal(a.Fact.Name, b.Fact.Name) is not 0 and int name ? name
-        : a.Fact.AttachmentId.CompareTo(b.Fact.AttachmentId) is not 0 and int attachment ? attachment
-        : a.Node.CompareTo(b.Node));
-
-    // All published NICs, by node and by network, and their number for each MAC.
-    private Dictionary<NodeId, ImmutableArray<HostedNic>> _nodes = [];
-    private readonly Dictionary<NetworkUid, ImmutableArray<HostedNic>> _networks = [];
-    private ImmutableDictionary<(NetworkUid, PhysicalAddress), int> _macs = ImmutableDictionary<(NetworkUid, PhysicalAddress), int>.Empty;
+    private readonly FactIndex<NicKey, HostedNic> _byName = new((_, nic) => NicKey.Of(nic));
+    private readonly FactIndex<(AttachmentId, NodeId), HostedNic> _byAttachment = new((node, nic) => (nic.Fact.AttachmentId, node));
 
     // The MACs that several NICs of a network have.
     private readonly HashSet<(NetworkUid Network, PhysicalAddress)> _shared = [];
+    private NicTables _last = NicTables.None;
 
-    // The networks whose result contains only some of their NICs. It depends on the leases and moves as well.
-    private HashSet<NetworkUid> _contested = [];
-    private ImmutableSortedDictionary<NetworkUid, ImmutableArray<HostedNic>> _here = ImmutableSortedDictionary<NetworkUid, ImmutableArray<HostedNic>>.Empty;
-
-    /// <param name="present">The NICs that each node publishes.</param>
-    public NetworkNics Resolve(
-        Dictionary<NodeId, ImmutableArray<HostedNic>> present, IReadOnlyDictionary<AttachmentId, LeaseFact> leases, ImmutableArray<MoveFact> moves)
+    /// <param name="facts">The NICs that the nodes publish.</param>
+    public NicTables Resolve(
+        KeyedTable<FactKey, object> facts, IReadOnlyDictionary<AttachmentId, LeaseFact> leases, ImmutableArray<MoveFact> moves)
     {
+        KeyedTable<NicKey, HostedNic> published = _byName.Of(facts);
+        KeyedTable<(AttachmentId, NodeId), HostedNic> attachments = _byAttachment.Of(facts);
+        ImmutableDictionary<(NetworkUid, PhysicalAddress), int> macs = _last.Macs;
+        foreach (RowChange<(AttachmentId, NodeId), HostedNic> change in attachments.ChangesSince(_last.ByAttachment))
+        {
+            macs = Counted(macs, change.Old, -1);
+            macs = Counted(macs, change.New, 1);
+        }
+
         // Lease and move change with the same log entry, but their facts can arrive one after the other. The lease decides.
-        HashSet<(NetworkUid, AttachmentId, NodeId)> expected =
+        HostedNic[] arriving =
         [
-            .. moves.Where(m => m.IsPending && leases.GetValueOrDefault(m.Nic.Attachment)?.Node != m.Nic.To).Select(m => (m.Nic.Network, m.Nic.Attachment, m.Nic.To)),
+            .. from move in moves
+               where move.IsPending && leases.GetValueOrDefault(move.Nic.Attachment)?.Node != move.Nic.To
+               let nic = attachments.Find((move.Nic.Attachment, move.Nic.To))
+               where nic?.Fact.Network == move.Nic.Network
+               orderby nic.Node
+               select nic,
         ];
-        HashSet<NetworkUid> changed = [.. _contested, .. expected.Select(e => e.Item1)];
-        Update(present, changed);
-
-        List<HostedNic> arriving = [];
-        ImmutableSortedDictionary<NetworkUid, ImmutableArray<HostedNic>>.Builder here = _here.ToBuilder();
-        _contested = [];
-        foreach (NetworkUid network in changed)
-        {
-            if (!_networks.TryGetValue(network, out ImmutableArray<HostedNic> told))
-            {
-                here.Remove(network);
-                continue;
-            }
-
-            ILookup<bool, HostedNic>? parts = expected.Count == 0 ? null : told.ToLookup(n => expected.Contains((network, n.Fact.AttachmentId, n.Node)));
-            arriving.AddRange(parts?[true] ?? []);
-            ImmutableArray<HostedNic> nics = parts is null ? told : [.. parts[false]];
-            nics = _shared.Any(s => s.Network == network) ? Winners(nics, leases, moves) : nics;
-            if (nics.Length < told.Length)
-            {
-                _contested.Add(network);
-            }
-
-            if (nics.IsEmpty)
-            {
-                here.Remove(network);
-            }
-            else if (!here.TryGetValue(network, out ImmutableArray<HostedNic> last) || !last.AsSpan().SequenceEqual(nics.AsSpan(), ReferenceEqualityComparer.Instance))
-            {
-                here[network] = nics;
-            }
-        }
-
-        _here = here.ToImmutable();
-        return new NetworkNics(_here, _macs, arriving.OrderBy(n => n.Node).DistinctBy(n => n.Fact.AttachmentId).ToFrozenDictionary(n => n.Fact.AttachmentId));
+        IEnumerable<HostedNic> losers =
+            from network in _shared.Select(mac => mac.Network).Distinct()
+            from nic in published.Range(key => key.Network.CompareTo(network))
+            where _shared.Contains((network, nic.Fact.Mac)) && !arriving.Contains(nic)
+            group nic by (network, nic.Fact.Mac) into rivals
+            from loser in rivals.OrderByDescending(nic => ClaimOf(nic, leases, moves)).Skip(1)
+            select loser;
+        KeyedTable<NicKey, HostedNic> winners = arriving.Concat(losers).Aggregate(published, (all, nic) => all.Without(NicKey.Of(nic)));
+        _last = new NicTables(
+            winners.OrSame(_last.ByName),
+            attachments,
+            macs,
+            arriving.DistinctBy(nic => nic.Fact.AttachmentId).ToFrozenDictionary(nic => nic.Fact.AttachmentId));
+        return _last;
     }
 
-    /// <summary>Takes over what the nodes publish now, and adds the networks of changed NICs to <paramref name="changed"/>.</summary>
-    private void Update(Dictionary<NodeId, ImmutableArray<HostedNic>> nodes, HashSet<NetworkUid> changed)
+    private ImmutableDictionary<(NetworkUid, PhysicalAddress), int> Counted(
+        ImmutableDictionary<(NetworkUid, PhysicalAddress), int> macs, HostedNic? nic, int step)
     {
-        List<(HostedNic Nic, bool IsNew)> changes = [];
-        foreach (NodeId node in _nodes.Keys.Union(nodes.Keys))
+        if (nic is null)
         {
-            var change = new ListChange<HostedNic>(_nodes.GetValueOrDefault(node, []), nodes.GetValueOrDefault(node, []));
-            changes.AddRange([.. change.Old.ToArray().Select(n => (n, false)), .. change.New.ToArray().Select(n => (n, true))]);
+            return macs;
         }
 
-        ImmutableDictionary<(NetworkUid, PhysicalAddress), int>.Builder macs = _macs.ToBuilder();
-        foreach (IGrouping<NetworkUid, (HostedNic Nic, bool IsNew)> network in changes.GroupBy(c => c.Nic.Fact.Network))
+        (NetworkUid, PhysicalAddress) mac = (nic.Fact.Network, nic.Fact.Mac);
+        int count = macs.GetValueOrDefault(mac) + step;
+        if (count > 1)
         {
-            changed.Add(network.Key);
-            ImmutableArray<HostedNic> nics = Changed(_networks.GetValueOrDefault(network.Key, []), network);
-            _networks[network.Key] = nics;
-            if (nics.IsEmpty)
-            {
-                _networks.Remove(network.Key);
-            }
-
-            foreach ((HostedNic nic, bool isNew) in network)
-            {
-                (NetworkUid, PhysicalAddress) mac = (network.Key, nic.Fact.Mac);
-                int count = macs.GetValueOrDefault(mac) + (isNew ? 1 : -1);
-                if (count == 0)
-                {
-                    macs.Remove(mac);
-                }
-                else
-                {
-                    macs[mac] = count;
-                }
-
-                _ = count > 1 ? _shared.Add(mac) : _shared.Remove(mac);
-            }
+            _shared.Add(mac);
+        }
+        else
+        {
+            _shared.Remove(mac);
         }
 
-        (_nodes, _macs) = (nodes, macs.ToImmutable());
+        return count == 0 ? macs.Remove(mac) : macs.SetItem(mac, count);
     }
 
-    /// <summary>Applies changes to an ordered list. Only the NICs next to a change are compared, because a network can have thousands.</summary>
-    private static ImmutableArray<HostedNic> Changed(ImmutableArray<HostedNic> nics, IEnumerable<(HostedNic Nic, bool IsNew)> changes)
+    /// <summary>The NIC with the highest result wins.</summary>
+    private static (bool, ulong, UInt128, UInt128) ClaimOf(
+        HostedNic nic, IReadOnlyDictionary<AttachmentId, LeaseFact> leases, ImmutableArray<MoveFact> moves)
     {
-        ImmutableArray<HostedNic>.Builder now = ImmutableArray.CreateBuilder<HostedNic>(nics.Length + 1);
-        int copied = 0;
-
-        // If a NIC is replaced, the old one comes first.
-        foreach ((HostedNic nic, bool isNew) in changes.OrderBy(c => c.Nic, ByName).ThenBy(c => c.IsNew))
-        {
-            int found = nics.AsSpan()[copied..].BinarySearch(nic, ByName), end = copied + (found < 0 ? ~found : found);
-            now.AddRange(nics.AsSpan()[copied..end]);
-            copied = isNew ? end : end + 1;
-            if (isNew)
-            {
-                now.Add(nic);
-            }
-        }
-
-        now.AddRange(nics.AsSpan()[copied..]);
-        return now.DrainToImmutable();
-    }
-
-    /// <param name="nics">Ordered by name.</param>
-    private static ImmutableArray<HostedNic> Winners(
-        ImmutableArray<HostedNic> nics, IReadOnlyDictionary<AttachmentId, LeaseFact> leases, ImmutableArray<MoveFact> moves)
-    {
-        Dictionary<PhysicalAddress, HostedNic> winners = new(nics.Length);
-        foreach (HostedNic nic in nics)
-        {
-            if (!winners.TryAdd(nic.Fact.Mac, nic) && Claim(nic).CompareTo(Claim(winners[nic.Fact.Mac])) > 0)
-            {
-                winners[nic.Fact.Mac] = nic;
-            }
-        }
-
-        return winners.Count == nics.Length ? nics : [.. nics.Where(n => ReferenceEquals(winners[n.Fact.Mac], n))];
-
-        (bool, ulong, UInt128, UInt128) Claim(HostedNic nic) => (
-            leases.TryGetValue(nic.Fact.AttachmentId, out LeaseFact? lease) && lease.Node == nic.Node,
-            Since(nic), UInt128.MaxValue - nic.Node.Value, UInt128.MaxValue - nic.Fact.AttachmentId.Value);
+        LeaseFact? lease = leases.GetValueOrDefault(nic.Fact.AttachmentId);
 
         // On a bridge network, the hand-over counts before the target has published it.
-        ulong Since(HostedNic nic) => moves
-            .Where(m => !m.IsPending && m.Nic.Attachment == nic.Fact.AttachmentId && m.Nic.To == nic.Node && !leases.ContainsKey(m.Nic.Attachment))
+        ulong since = moves
+            .Where(m => lease is null && !m.IsPending && m.Nic.Attachment == nic.Fact.AttachmentId && m.Nic.To == nic.Node)
             .Select(m => m.HandedOver).Append(nic.Fact.LeaseIndex).Max();
+        return (lease?.Node == nic.Node, since, UInt128.MaxValue - nic.Node.Value, UInt128.MaxValue - nic.Fact.AttachmentId.Value);
     }
 }

@@ -165,7 +165,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
                 parts.Catalog.RemoveRaftOrigin();
 
                 // Otherwise the next cluster could take the dissolution for its own.
-                View.Replace(View.Current with { Origins = View.Current.Origins.RemoveAll(o => o.Origin == NodeId.Raft) });
+                View.Replace(View.Current with { Facts = View.Current.Facts.With(NodeId.Raft, LiveEntries.TableOf([])) });
             }
         }
     }
@@ -215,7 +215,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
 
     private GossipView NoMembers => NoMembersOf(parts);
 
-    private static GossipView NoMembersOf(ClusterLoopParts parts) => new(new MembershipView(0, parts.Identity.Id, []), [], 0, 0);
+    private static GossipView NoMembersOf(ClusterLoopParts parts) => new(new MembershipView(0, parts.Identity.Id, []), LiveEntries.None, 0, 0);
 
     private TimeSpan Now() => parts.Time.GetElapsedTime(_started);
 

@@ -1,4 +1,4 @@
-using System.Collections.Immutable;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
@@ -57,8 +57,8 @@ internal sealed partial class GossipLoop
     private long _ended;
 
     // Own facts: those in the running write, and those that the view may show.
-    private ImmutableArray<CatalogEntry> _ownBegun = [];
-    private ImmutableArray<CatalogEntry> _ownVisible = [];
+    private KeyedTable<string, CatalogEntry> _ownBegun = KeyedTable<string, CatalogEntry>.Empty;
+    private KeyedTable<string, CatalogEntry> _ownVisible = KeyedTable<string, CatalogEntry>.Empty;
 
     // The digest of the catalog at the same two moments.
     private ulong _digestBegun;
@@ -346,7 +346,7 @@ internal sealed partial class GossipLoop
     /// Returns all live facts, ordered by origin. Own facts are included only when they are stored. Otherwise programs could act on a fact that a
     /// power cut undoes.
     /// </summary>
-    private ImmutableArray<OriginEntries> VisibleEntries()
+    private LiveEntries VisibleEntries()
     {
         if (!IsHolding)
         {

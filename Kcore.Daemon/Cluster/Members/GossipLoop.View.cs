@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
@@ -77,7 +76,7 @@ internal sealed partial class GossipLoop
         {
             now = now with
             {
-                Origins = _entriesChanged ? ChangedEntries() : last.Origins,
+                Facts = _entriesChanged ? ChangedEntries() : last.Facts,
                 Digest = digest,
                 Since = digest != last.Digest ? _stored ?? _time.GetUtcNow() : last.Since,
                 Log = _core.Catalog.Find(NodeId.Raft) is { Complete: true, IsHidden: false } log ? new LogMark(log.Epoch, log.Version) : default,
@@ -92,12 +91,12 @@ internal sealed partial class GossipLoop
         }
     }
 
-    private ImmutableArray<OriginEntries> ChangedEntries()
+    private LiveEntries ChangedEntries()
     {
         TimeSpan begun = Now;
-        ImmutableArray<OriginEntries> origins = VisibleEntries();
+        LiveEntries entries = VisibleEntries();
         _restUntil = Now + _respite.After(Now - begun, _shown.Count);
         _entriesChanged = false;
-        return origins;
+        return entries;
     }
 }

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 
@@ -6,10 +5,10 @@ namespace Kcore.Daemon.Cluster.Members;
 
 /// <summary>Members and live catalog entries at one moment.</summary>
 /// <param name="Members">The members.</param>
-/// <param name="Origins">All origins with at least one entry, ordered by id.</param>
+/// <param name="Facts">The entries of all origins.</param>
 /// <param name="Digest">The digest of the catalog.</param>
 /// <param name="HealthScore">The health score of this node's failure detector.</param>
-internal sealed record GossipView(MembershipView Members, ImmutableArray<OriginEntries> Origins, ulong Digest, int HealthScore)
+internal sealed record GossipView(MembershipView Members, LiveEntries Facts, ulong Digest, int HealthScore)
 {
     /// <summary>The remaining eighth of an origin is left for VMs and NICs.</summary>
     public const int OwnEntriesMax = WireLimits.EntriesPerOrigin / 8 * 7;
@@ -33,5 +32,5 @@ internal sealed record GossipView(MembershipView Members, ImmutableArray<OriginE
     public DateTimeOffset Since { get; init; }
 
     /// <summary>The entries of all origins.</summary>
-    public IEnumerable<CatalogEntry> Entries => Origins.SelectMany(o => o.Entries);
+    public IEnumerable<CatalogEntry> Entries => Facts.All;
 }

@@ -26,7 +26,7 @@ internal sealed partial class KeyLoop(
 
     protected override IEnumerable<(KeyStep Step, RingContent Own)> Due(Watch read)
     {
-        GossipView view = read.Read(cluster.View);
+        GossipView view = read.Read(cluster.View, PeerKeys.Changes);
         RingContent own = read.Read(keys.Status).Content;
         peers.Read(view);
         if (read.Read(cluster.State).Phase != ClusterPhase.Member)

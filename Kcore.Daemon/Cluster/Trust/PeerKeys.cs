@@ -1,5 +1,4 @@
 using System.Collections.Frozen;
-using System.Collections.Immutable;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -10,10 +9,10 @@ namespace Kcore.Daemon.Cluster.Trust;
 internal sealed class PeerKeys
 {
     private FrozenDictionary<NodeId, KeyHolding> _stated = FrozenDictionary<NodeId, KeyHolding>.Empty;
-    private ImmutableArray<OriginEntries> _origins;
+    private LiveEntries _facts = LiveEntries.None;
 
-    // The keys that each origin states, and the facts in which they were found.
-    private Dictionary<NodeId, (ImmutableArray<CatalogEntry> Entries, KeyHolding? Holding)> _found = [];
+    /// <summary>Changes of the members and of their keys.</summary>
+    public static ISubscription<GossipView> Changes { get; } = new KeyChanges();
 
     public FrozenDictionary<NodeId, KeyHolding> Stated => Volatile.Read(ref _stated);
 
@@ -22,45 +21,25 @@ internal sealed class PeerKeys
     /// <summary>Reads what the nodes have published. Only for <see cref="KeyLoop"/>.</summary>
     public void Read(GossipView view)
     {
-        if (view.Origins == _origins)
+        if (HaveOtherKeys(_facts, view.Facts))
         {
-            return;
+            IEnumerable<(NodeId Node, KeyHolding Holding)> holdings =
+                from origin in view.Facts.Origins
+                let entry = origin.Value.Find(KeyHolding.Key)
+                let holding = entry is null ? null : KeyHolding.Read(entry)
+                where holding is not null
+                select (origin.Key, holding);
+            Volatile.Write(ref _stated, holdings.ToFrozenDictionary(h => h.Node, h => h.Holding));
         }
 
-        _origins = view.Origins;
-        Dictionary<NodeId, (ImmutableArray<CatalogEntry> Entries, KeyHolding? Holding)> found = new(_origins.Length);
-        bool isSame = _origins.Length == _found.Count;
-        foreach (OriginEntries origin in _origins)
-        {
-            bool isKnown = _found.TryGetValue(origin.Origin, out (ImmutableArray<CatalogEntry> Entries, KeyHolding? Holding) last);
-            KeyHolding? holding = last.Entries == origin.Entries ? last.Holding : HoldingOf(origin.Entries, isKnown ? last : ([], null));
-            found[origin.Origin] = (origin.Entries, holding);
-            isSame &= isKnown && ReferenceEquals(holding, last.Holding);
-        }
-
-        _found = found;
-        if (!isSame)
-        {
-            Volatile.Write(
-                ref _stated, found.Where(s => s.Value.Holding is not null).ToFrozenDictionary(s => s.Key, s => s.Value.Holding!));
-        }
+        _facts = view.Facts;
     }
 
-    /// <summary>Reads only the facts that have changed. An origin can have tens of thousands.</summary>
-    private static KeyHolding? HoldingOf(ImmutableArray<CatalogEntry> entries, (ImmutableArray<CatalogEntry> Entries, KeyHolding? Holding) last)
+    private static bool HaveOtherKeys(LiveEntries before, LiveEntries now) =>
+        now.Origins.ChangesSince(before.Origins).Any(origin => origin.Old?.Find(KeyHolding.Key) != origin.New?.Find(KeyHolding.Key));
+
+    private sealed class KeyChanges : ISubscription<GossipView>
     {
-        var change = new ListChange<CatalogEntry>(last.Entries, entries);
-        KeyHolding? holding = last.Holding;
-        foreach (CatalogEntry old in change.Old)
-        {
-            holding = old.Kind == KeyHolding.Kind ? null : holding;
-        }
-
-        foreach (CatalogEntry entry in change.New)
-        {
-            holding = KeyHolding.Read(entry) ?? holding;
-        }
-
-        return holding;
+        public bool Concerns(GossipView before, GossipView now) => before.Members != now.Members || HaveOtherKeys(before.Facts, now.Facts);
     }
 }

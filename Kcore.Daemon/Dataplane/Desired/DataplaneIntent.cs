@@ -189,7 +189,7 @@ internal sealed record OverlayIntent
     public ImmutableArray<FloatingIntent> Floating { get; init; } = [];
 
     /// <summary>The NICs on other nodes.</summary>
-    public ImmutableArray<RemoteNicIntent> RemoteNics { get; init; } = [];
+    public RemoteNicTable RemoteNics { get; init; } = [];
 
     /// <summary>The NICs on this node.</summary>
     public ImmutableArray<LocalNicIntent> LocalNics { get; init; } = [];

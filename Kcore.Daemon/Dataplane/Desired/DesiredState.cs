@@ -49,6 +49,19 @@ internal sealed record Refusal(string Overlay, string? Nic, bool Blocks, string 
     public bool IsPending { get; init; }
 }
 
+/// <summary>
+/// The objects of an overlay without its NICs on this node. Those for other nodes and their NICs can be thousands. They are computed
+/// when a complete pass first needs them, because the handlers of <see cref="Plan.RemoteSteps"/> do without them.
+/// </summary>
+/// <param name="own">The objects that depend neither on other nodes nor on their NICs.</param>
+internal sealed class OverlayParts(WantedNetwork own, Func<WantedNetwork> whole)
+{
+    public WantedNetwork Own => own;
+
+    /// <summary>Has all forwarding entries, neighbours, routes and refusals, including those of <see cref="Own"/>.</summary>
+    public WantedNetwork Whole => field ??= whole();
+}
+
 /// <summary>The kernel objects that one network needs, each with its reason.</summary>
 internal sealed record WantedNetwork
 {
@@ -89,18 +102,21 @@ internal sealed record WantedNetwork
 
     public ImmutableArray<Wanted<UplinkPort>> Uplinks { get; init; } = [];
 
-    public ImmutableArray<Wanted<TunnelEntry>> TunnelEntries { get; init; } = [];
+    /// <summary>Null except for an overlay. It supplies the four lists that depend on other nodes and their NICs.</summary>
+    public OverlayParts? Overlay { get; init; }
+
+    public ImmutableArray<Wanted<TunnelEntry>> TunnelEntries { get => field.IsDefault ? Overlay?.Whole.TunnelEntries ?? [] : field; init; }
 
     public ImmutableArray<Wanted<BridgeEntry>> BridgeEntries { get; init; } = [];
 
-    public ImmutableArray<Wanted<Neighbour>> Neighbours { get; init; } = [];
+    public ImmutableArray<Wanted<Neighbour>> Neighbours { get => field.IsDefault ? Overlay?.Whole.Neighbours ?? [] : field; init; }
 
     public ImmutableArray<Wanted<GuestInterface>> Guests { get; init; } = [];
 
     public ImmutableArray<Wanted<Sysctl>> Sysctls { get; init; } = [];
 
     /// <summary>Routes to guests of other nodes.</summary>
-    public ImmutableArray<Wanted<RemoteRoute>> Routes { get; init; } = [];
+    public ImmutableArray<Wanted<RemoteRoute>> Routes { get => field.IsDefault ? Overlay?.Whole.Routes ?? [] : field; init; }
 
     /// <summary>The addresses of guests on this node. No route may divert packets from them.</summary>
     public ImmutableArray<IPAddress> GuestsHere { get; init; } = [];
@@ -111,7 +127,7 @@ internal sealed record WantedNetwork
     public ImmutableArray<PublishedPort> Published { get; init; } = [];
 
     /// <summary>Refusals that follow from the intent alone.</summary>
-    public ImmutableArray<Refusal> Refusals { get; init; } = [];
+    public ImmutableArray<Refusal> Refusals { get => field.IsDefault ? Overlay?.Whole.Refusals ?? [] : field; init; }
 
     /// <summary>Devices of refused networks and NICs. They stay unchanged until the intent is valid again.</summary>
     public ImmutableArray<string> SparedDevices { get; init; } = [];
@@ -176,6 +192,9 @@ internal sealed class DesiredState
 
     /// <summary>The properties of the node for which the networks were built.</summary>
     public (NodeIntent Self, IPAddress? Mesh, TransitIntent? Transit) Node { get; init; }
+
+    /// <summary>The nodes that route, by each of their tunnel addresses.</summary>
+    public IReadOnlyDictionary<IPAddress, TransitPeer> Routers { get; init; } = FrozenDictionary<IPAddress, TransitPeer>.Empty;
 
     /// <summary>Compares with <see cref="Node"/>, apart from the other nodes that route.</summary>
     public bool IsForSameNode((NodeIntent Self, IPAddress? Mesh, TransitIntent? Transit) other) =>

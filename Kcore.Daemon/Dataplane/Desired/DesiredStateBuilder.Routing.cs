@@ -13,7 +13,22 @@ namespace Kcore.Daemon.Dataplane.Desired;
 internal sealed partial class DesiredStateBuilder
 {
     private readonly TransitIntent? _transit;
-    private readonly Dictionary<IPAddress, TransitPeer> _routers = [];
+    private readonly IReadOnlyDictionary<IPAddress, TransitPeer> _routers;
+
+    private static Dictionary<IPAddress, TransitPeer> RoutersOf(TransitIntent? transit)
+    {
+        Dictionary<IPAddress, TransitPeer> routers = [];
+        foreach (TransitPeer peer in transit?.Peers ?? [])
+        {
+            routers.TryAdd(peer.Vtep, peer);
+            if (peer.SecretVtep is { } secret)
+            {
+                routers.TryAdd(secret, peer);
+            }
+        }
+
+        return routers;
+    }
 
     private bool IsRouted(OverlayIntent overlay) => _transit is { Obstacle: null } && !overlay.Isolated;
 
@@ -190,11 +205,7 @@ internal sealed partial class DesiredStateBuilder
     {
         foreach (FloatingIntent floating in overlay.Floating)
         {
-            if (floating.Vtep is null)
-            {
-                _here.Add(floating.Address);
-            }
-            else if (IsRouted(overlay) && _routers.TryGetValue(floating.Vtep, out TransitPeer? router))
+            if (floating.Vtep is not null && IsRouted(overlay) && _routers.TryGetValue(floating.Vtep, out TransitPeer? router))
             {
                 Origin origin = new(overlay.Name, null, $"floating address of {floating.Holder} on {router.NodeName}");
                 AddRouteVia(router, new IPNetwork(floating.Address, 32), overlay.Encrypted, origin);

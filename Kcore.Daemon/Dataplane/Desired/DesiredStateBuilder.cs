@@ -52,31 +52,24 @@ internal sealed partial class DesiredStateBuilder
     // True if the objects of the network that is being built do not depend on other networks.
     private bool _isAlone;
 
-    private DesiredStateBuilder(NodeIntent self, MeshIntent? mesh, TransitIntent? transit)
+    /// <param name="routers">See <see cref="DesiredState.Routers"/>.</param>
+    private DesiredStateBuilder(NodeIntent self, MeshIntent? mesh, TransitIntent? transit, IReadOnlyDictionary<IPAddress, TransitPeer> routers)
     {
         _self = self;
         _mesh = mesh;
         _transit = transit;
-        foreach (TransitPeer peer in transit?.Peers ?? [])
-        {
-            _routers.TryAdd(peer.Vtep, peer);
-            if (peer.SecretVtep is { } secret)
-            {
-                _routers.TryAdd(secret, peer);
-            }
-        }
-
+        _routers = routers;
         _encryptedMtu = self.GuestMtu(isEncrypted: true);
         _mtu = self.GuestMtu(isEncrypted: false);
     }
 
     /// <param name="last">An earlier result. Its objects for unchanged overlays are used again.</param>
     public static DesiredState From(DataplaneIntent intent, DesiredState? last = null) =>
-        (last is null ? null : Amend(intent, last)) ?? Build(intent, last);
+        (last is null ? null : WithChangedOverlays(intent, last)) ?? Build(intent, last);
 
     private static DesiredState Build(DataplaneIntent intent, DesiredState? last)
     {
-        DesiredStateBuilder builder = new(intent.Self, intent.Mesh, intent.Transit);
+        DesiredStateBuilder builder = new(intent.Self, intent.Mesh, intent.Transit, RoutersOf(intent.Transit));
         (NodeIntent, IPAddress?, TransitIntent?) node = (intent.Self with { DeletionsHeldBack = null }, intent.Mesh?.Address, intent.Transit);
         Dictionary<OverlayIntent, WantedNetwork> known = new(ReferenceEqualityComparer.Instance);
         builder._hasSameRouters = last?.Node == node;
@@ -130,6 +123,7 @@ internal sealed partial class DesiredStateBuilder
         {
             Of = intent,
             Node = node,
+            Routers = builder._routers,
             Networks = networks.DrainToImmutable(),
             NftShared =
             [
@@ -181,19 +175,11 @@ internal sealed partial class DesiredStateBuilder
         _vnis.Add(overlay.Vni);
         _devices.Add(overlay.Bridge);
         _devices.Add(overlay.VxlanDevice);
-        WantedNetwork? last = _last.GetValueOrDefault(overlay.Name);
-        HashSet<PhysicalAddress> macs = [];
-        HashSet<IPAddress> addresses = [];
-        ImmutableArray<WantedNetwork> nics = AddNics(overlay, last, macs, addresses);
-        if (last is null || !_hasSameRouters || !HasOnlyOtherNics(overlay, nics, last) || last.Published.Any(p => _published.Contains(p.Key)))
-        {
-            AddOverlay(overlay, macs, addresses);
-            last = Take() with { Overlap = overlay.Overlap };
-        }
-
-        _published.UnionWith(last.Published.Select(p => p.Key));
-
-        return last with { Of = _isAlone ? overlay : null, Nics = nics };
+        ImmutableArray<WantedNetwork> nics = AddNics(overlay, _last.GetValueOrDefault(overlay.Name), [], []);
+        AddOverlay(overlay);
+        WantedNetwork own = Take() with { Overlap = overlay.Overlap };
+        _published.UnionWith(own.Published.Select(p => p.Key));
+        return WithRemote(own, overlay, nics) with { Of = _isAlone ? overlay : null };
     }
 
     /// <summary>Returns the objects that were added since the last call, as one network.</summary>
@@ -233,10 +219,8 @@ internal sealed partial class DesiredStateBuilder
     private static IPAddress Plain(IPAddress address) =>
         address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : new IPAddress(address.GetAddressBytes());
 
-    /// <summary>Adds what the network needs apart from its NICs on this node.</summary>
-    /// <param name="macs">The MACs of these NICs.</param>
-    /// <param name="addresses">The addresses of these NICs.</param>
-    private void AddOverlay(OverlayIntent overlay, HashSet<PhysicalAddress> macs, HashSet<IPAddress> addresses)
+    /// <summary>Adds what the network needs apart from its NICs and its peers.</summary>
+    private void AddOverlay(OverlayIntent overlay)
     {
         Origin origin = new(overlay.Name, null, $"network {overlay.Name} is on this node");
         int mtu = overlay.Encrypted ? _encryptedMtu : _mtu;
@@ -249,15 +233,13 @@ internal sealed partial class DesiredStateBuilder
         _addresses.Add(new(new InterfaceAddress(overlay.Bridge, overlay.Gateway, overlay.PrefixLength), origin));
         AddSysctls(overlay.Name, overlay.Bridge, overlay.OutboundNat, overlay.Prefix6, origin);
         SilenceIPv6(overlay.VxlanDevice, origin);
-        AddPeers(overlay);
         if (IsRouted(overlay))
         {
             AddOwnRoute(overlay, origin);
         }
 
         AddIpv6(overlay, origin);
-        AddRemoteNics(overlay, macs, addresses);
-        AddFloating(overlay);
+        _here.AddRange(overlay.Floating.Where(f => f.Vtep is null).Select(f => f.Address));
         AddNft(overlay, gatewayMac);
     }
 
@@ -327,77 +309,4 @@ internal sealed partial class DesiredStateBuilder
     /// </summary>
     private void SilenceIPv6(string device, Origin origin) =>
         _sysctls.Add(new(new Sysctl($"net/ipv6/conf/{device}/disable_ipv6", "1", device), origin));
-
-    private void AddPeers(OverlayIntent overlay)
-    {
-        foreach (string node in overlay.WithoutKey)
-        {
-            _refusals.Add(new Refusal(overlay.Name, null, Blocks: false, "fdb", overlay.VxlanDevice,
-                $"flood to {node}: it has no WireGuard key or no address in the mesh yet"));
-        }
-
-        HashSet<IPAddress> seen = [];
-        foreach (PeerIntent peer in overlay.Peers.OrderBy(p => p.NodeUid))
-        {
-            if (Unreachable(peer.Vtep, LocalEnd(overlay)) is { } reason)
-            {
-                _refusals.Add(new Refusal(overlay.Name, null, Blocks: false, "fdb", overlay.VxlanDevice,
-                    $"flood to {peer.Vtep} of {peer.NodeName}: {reason}"));
-            }
-            else if (seen.Add(peer.Vtep))
-            {
-                _tunnelEntries.Add(new(new TunnelEntry(overlay.VxlanDevice, TunnelEntry.FloodMac, peer.Vtep), new Origin(overlay.Name, null, $"{peer.NodeName} takes part")));
-            }
-        }
-    }
-
-    private static string? Unreachable(IPAddress vtep, IPAddress own) =>
-        vtep.Equals(own) ? "that is this node's own tunnel address"
-        : vtep.AddressFamily != own.AddressFamily ? "the address family differs from this node's"
-        : vtep.Equals(IPAddress.Any) || vtep.Equals(IPAddress.IPv6Any) || IPAddress.IsLoopback(vtep) ? "not an address of a host"
-        : null;
-
-    /// <summary>
-    /// Adds a neighbour entry for ARP suppression at the tunnel port. The bridge answers requests for remote guests itself, and does not flood requests for
-    /// local guests to other nodes.
-    /// </summary>
-    private void AddNeighbour(OverlayIntent overlay, IPAddress address, IPAddress? address6, PhysicalAddress mac, HashSet<IPAddress> addresses, Origin origin)
-    {
-        if (!address.Equals(overlay.Gateway) && address.AddressFamily == overlay.Gateway.AddressFamily && addresses.Add(address))
-        {
-            _neighbours.Add(new(new Neighbour(overlay.Bridge, address, mac), origin));
-            if (address6 is not null)
-            {
-                _neighbours.Add(new(new Neighbour(overlay.Bridge, address6, mac), origin));
-            }
-        }
-    }
-
-    private void AddRemoteNics(OverlayIntent overlay, HashSet<PhysicalAddress> macs, HashSet<IPAddress> addresses)
-    {
-        PhysicalAddress gatewayMac = KernelFacts.GatewayMac(overlay.Vni);
-        foreach (RemoteNicIntent nic in overlay.RemoteNics
-            .OrderBy(n => n.Name, StringComparer.Ordinal)
-            .ThenBy(n => n.NodeName, StringComparer.Ordinal))
-        {
-            string? reason = Unreachable(nic.Vtep, LocalEnd(overlay))
-                ?? (!KernelFacts.IsGuestMac(nic.Mac) || nic.Mac.Equals(gatewayMac) ? "the MAC cannot be a guest's"
-                    : !macs.Add(nic.Mac) ? "the MAC is used by another NIC of the network"
-                    : null);
-            if (reason is not null)
-            {
-                _refusals.Add(new Refusal(overlay.Name, null, Blocks: false, "fdb", overlay.VxlanDevice,
-                    $"{DerivedNames.MacText(nic.Mac)} of {nic.Name} on {nic.NodeName}: {reason}"));
-                continue;
-            }
-
-            Origin origin = new(overlay.Name, null, $"{nic.Name} on {nic.NodeName}");
-            _tunnelEntries.Add(new(new TunnelEntry(overlay.VxlanDevice, nic.Mac, nic.Vtep, OnBridge: true), origin));
-            AddNeighbour(overlay, nic.Address, nic.Address6, nic.Mac, addresses, origin);
-            if (IsRouted(overlay))
-            {
-                AddRemoteRoute(overlay, nic, origin);
-            }
-        }
-    }
 }

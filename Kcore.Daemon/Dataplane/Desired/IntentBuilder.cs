@@ -26,9 +26,9 @@ namespace Kcore.Daemon.Dataplane.Desired;
 internal sealed class IntentBuilder
 {
     private Dictionary<NetworkUid, Built> _overlays = [];
-    private Dictionary<NodeId, HostWay> _ways = [];
-    private NodeId[] _absent = [];
-    private CatalogView _view = CatalogView.Empty;
+    private Dictionary<string, (Network Network, RoutedIntent Intent)> _routed = [];
+    private (CatalogSnapshot Catalog, Underlay Underlay, HostObservations Hosts, OtherNodes Nodes, MeshIntent? Mesh)? _last;
+    private RemoteNics _remote = RemoteNics.None;
     private GroupIntent _groups = GroupIntent.None;
 
     /// <summary>Returns why this host cannot have a network with an IPv6 prefix, or null.</summary>
@@ -40,23 +40,21 @@ internal sealed class IntentBuilder
     /// <summary>An overlay and what its NICs were built from.</summary>
     /// <param name="Nics">The intent of each record. Null for a NIC that is not here or has no address. While a record does not change, its intent stays the same object.</param>
     /// <param name="HasPrepared">True if NICs are or were prepared for a move. Whether they are here depends on the leases as well.</param>
-    /// <param name="HasRemote">True if other nodes have NICs on the network.</param>
-    /// <param name="Unaware">The absent nodes that have not reported on the network.</param>
     private sealed record Built(
-        Network Network, OverlayIntent Intent, ImmutableArray<AttachmentRecord> Records, LocalNicIntent?[] Nics, bool HasPrepared,
-        bool HasRemote, NodeId[] Unaware);
+        Network Network, OverlayIntent Intent, ImmutableArray<AttachmentRecord> Records, LocalNicIntent?[] Nics, bool HasPrepared);
 
-    /// <summary>How frames reach another node.</summary>
-    /// <param name="Fact">The facts that the node published.</param>
-    /// <param name="Secret">The node's address in the encrypted mesh. Null while it cannot be reached there.</param>
-    private sealed record HostWay(NodeFact Fact, IPAddress? Secret);
+    /// <summary>What all overlays of one intent are built from.</summary>
+    /// <param name="Changed">The NICs whose entries in <paramref name="Remote"/> may have changed.</param>
+    private sealed record Sources(NodeIntent Node, OtherNodes Nodes, RemoteNics Remote, ILookup<NetworkUid, NicKey> Changed, bool HasSameGroups);
 
     public DataplaneIntent Next(
         LocalNode self, Underlay underlay, string? gatewayInterface, CatalogSnapshot catalog, AttachmentSet attachments, string? deletionsHeldBack,
         Func<string, int?> mtuOf, HostObservations hosts, ImmutableDictionary<NetworkUid, UplinkChoice>? uplinks = null)
     {
         CatalogView view = catalog.View;
-        Dictionary<NodeId, HostWay> ways = Ways(self.Id, catalog, hosts);
+        bool hasSameNodes = _last is { } last && last.Underlay == underlay && last.Hosts.States == hosts.States
+            && !Subscription.AllButGuests.Concerns(last.Catalog, catalog);
+        OtherNodes nodes = hasSameNodes ? _last!.Value.Nodes : new OtherNodes(self.Id, catalog, hosts, _last?.Nodes);
         string egress = gatewayInterface ?? underlay.Egress;
         NodeIntent node = new()
         {
@@ -85,37 +83,31 @@ internal sealed class IntentBuilder
         var groups = GroupIntent.Of(view, self.Id, node.HostAddress, attachments.All.Select(a => a.Name));
         bool sameGroups = groups.HasSameFilters(_groups);
         _groups = groups == _groups ? _groups : groups;
-        _absent = [.. ways.Keys.Where(n => catalog.Gossip.Members.Find(n) is not { IsActive: true })];
-        HashSet<NetworkUid> leased = WithOtherLeases(_view, view);
+        var remote = new RemoteNics(view, nodes.Ways);
+        var sources = new Sources(node, nodes, remote, remote.ChangesSince(_remote), sameGroups);
         Built[] built =
         [
             .. view.Networks.Values
                 .Where(n => !self.VxlanDisabled && IsBridged(n, self.Id))
-                .Select(n => Overlay(n, node, catalog, attachments.On(n.Uid), ways, sameGroups, sameLeases: !leased.Contains(n.Uid)))
+                .Select(n => Overlay(n, attachments.On(n.Uid), sources))
                 .Select(b => WithPorts(b, self.Id, underlay, catalog)),
         ];
         ImmutableArray<OverlayIntent> overlays = [.. built.Select(b => b.Intent)];
-        (_ways, _view) = (ways, view);
         _overlays = built.DistinctBy(b => b.Network.Uid).ToDictionary(b => b.Network.Uid);
-        bool encrypted = overlays.Any(o => o.Encrypted);
-        ImmutableArray<RoutedIntent> routed = self.VxlanDisabled
-            ? []
-            : [.. view.Networks.Values.Where(n => n.Spec.IsRouted && IsHere(n, self.Id)).Select(n => Routed(n, node, view))];
+        ImmutableArray<RoutedIntent> routed = self.VxlanDisabled ? [] : RoutedNetworks(node, view);
         bool hasIpv6 = overlays.Any(o => o is { Isolated: false, Prefix6: not null }) || routed.Any(r => r.Prefix6 is not null);
-        DataplaneIntent intent = new(
-            node,
-            overlays,
-            [
-                .. view.Nodes
-                    .Where(n => n.Key != self.Id && HasNotLeft(n.Key, catalog))
-                    .Select(n => n.Value.Vtep)
-                    .Distinct()
-                    .OrderBy(a => a.ToString(), StringComparer.Ordinal),
-            ])
+        MeshIntent? mesh = hasSameNodes ? _last!.Value.Mesh : null;
+        if (mesh is null && overlays.Any(o => o.Encrypted))
         {
-            Mesh = encrypted ? MeshIntents.Of(self, underlay, catalog, n => HasNotLeft(n, catalog)) : null,
+            mesh = MeshIntents.Of(self, underlay, catalog, n => OtherNodes.HasNotLeft(n, catalog));
+        }
+
+        (_remote, _last) = (remote, (catalog, underlay, hosts, nodes, mesh));
+        DataplaneIntent intent = new(node, overlays, nodes.Vteps)
+        {
+            Mesh = mesh,
             Routed = routed,
-            Transit = !routed.IsEmpty || overlays.Any(o => !o.Isolated) ? Transit(self.Id, view, ways, hasIpv6) : null,
+            Transit = !routed.IsEmpty || overlays.Any(o => !o.Isolated) ? Transit(self.Id, view, nodes, hasIpv6) : null,
             Groups = _groups,
             StillAtSource = [.. view.Moves.Where(m => m.Nic.To == self.Id && IsStillAtSource(m, view)).Select(m => m.Nic.Mac)],
             Locals = new LocalIntents(self, underlay, node, view, attachments, _groups, mtuOf, uplinks ?? []).Build(),
@@ -159,29 +151,24 @@ internal sealed class IntentBuilder
 
     public static bool IsMaterialised(Network network) => network.Spec.Type == NetworkType.Vxlan && network.Conflict is null;
 
-    private Built Overlay(
-        Network network, NodeIntent node, CatalogSnapshot catalog, ImmutableArray<AttachmentRecord> records,
-        Dictionary<NodeId, HostWay> ways, bool sameGroups, bool sameLeases)
+    private Built Overlay(Network network, ImmutableArray<AttachmentRecord> records, Sources sources)
     {
-        NodeId self = node.Uid;
+        (NodeIntent node, NodeId self, CatalogView view) = (sources.Node, sources.Node.Uid, sources.Remote.View);
         Built? last = _overlays.TryGetValue(network.Uid, out Built? known) && known.Network == network ? known : null;
         OverlayIntent? before = last?.Intent;
         uint vni = before?.Vni ?? DerivedNames.Vni(network.Name);
         (IPNetwork? prefix, string? obstacle) = Prefix6(network, node, before);
         bool samePrefix = before?.Prefix6 == prefix;
-        NodeId[] unaware = _absent is [] ? [] : [.. _absent.Except(catalog.View.ParticipantsOf(network.Uid).Select(p => p.Node))];
-        bool samePeers = last is not null && ways == _ways && unaware.SequenceEqual(last.Unaware);
-        ImmutableArray<HostedNic> nics = catalog.View.NicsOf(network.Uid);
-        bool hasRemote = last is not null && nics == _view.NicsOf(network.Uid) ? last.HasRemote : nics.Any(n => n.Node != self);
-        bool sameNics = before is not null && samePrefix && ways == _ways && nics == _view.NicsOf(network.Uid)
-            && (sameLeases || !hasRemote);
+        RemoteNicTable remote = before is not null && samePrefix
+            ? sources.Remote.Update(before.RemoteNics, _remote, sources.Changed[network.Uid], network, prefix)
+            : sources.Remote.Of(network, prefix);
 
         // If nothing else has changed, the intent of a NIC depends only on its record.
-        bool sameRules = sameGroups && samePrefix && last is { HasPrepared: false } && catalog.View.Moves == _view.Moves
-            && catalog.View.Floating == _view.Floating;
+        bool sameRules = sources.HasSameGroups && samePrefix && last is { HasPrepared: false } && view.Moves == _remote.View.Moves
+            && view.Floating == _remote.View.Floating;
         bool sameLocals = sameRules && last!.Records == records;
         bool hasPrepared = false;
-        LocalNicIntent?[] here = sameLocals ? last!.Nics : LocalNics(records, network, prefix, last, sameRules, catalog.View, self, out hasPrepared);
+        LocalNicIntent?[] here = sameLocals ? last!.Nics : LocalNics(records, network, prefix, last, sameRules, view, self, out hasPrepared);
         OverlayIntent now = new()
         {
             Name = network.Name,
@@ -199,25 +186,25 @@ internal sealed class IntentBuilder
             Dhcp = network.Spec.Dhcp,
             Prefix6 = prefix,
             Obstacle6 = obstacle,
-            WithoutKey = [.. WithoutKey(network, self, catalog)],
-            Peers = samePeers ? before!.Peers : [.. Peers(network, ways, unaware)],
-            RemoteNics = sameNics ? before!.RemoteNics : hasRemote ? [.. RemoteNics(network, prefix, catalog.View, ways)] : [],
-            Floating = catalog.View.Floating.IsEmpty ? [] : [.. FloatingAddresses(network, self, catalog.View, ways)],
+            WithoutKey = sources.Nodes.WithoutKey(network),
+            Peers = sources.Nodes.PeersOf(network),
+            RemoteNics = remote,
+            Floating = view.Floating.IsEmpty ? [] : [.. FloatingAddresses(network, self, view, sources.Nodes.Ways)],
             LocalNics = sameLocals ? before!.LocalNics : [.. Array.FindAll(here, n => n is not null)!],
             Published = before?.Published ?? [],
         };
 
         // All other properties depend only on the network, which is the same.
         OverlayIntent intent = before is not null && samePrefix && before.Obstacle6 == obstacle && IntentComparison.HaveSameLists(before, now) ? before : now;
-        if (sameLocals && samePeers && ReferenceEquals(intent, before) && hasRemote == last!.HasRemote)
+        if (sameLocals && ReferenceEquals(intent, before))
         {
-            return last;
+            return last!;
         }
 
         // A changed record can lead to an equal intent, which must stay the same object.
         int next = 0;
         here = ReferenceEquals(intent, now) ? here : Array.ConvertAll(here, n => n is null ? null : intent.LocalNics[next++]);
-        return new Built(network, intent, records, here, hasPrepared, hasRemote, unaware);
+        return new Built(network, intent, records, here, hasPrepared);
     }
 
     /// <summary>Adds the ports that this node publishes. A rule whose NIC is not attached is skipped, so packets to its port go to the host itself.</summary>
@@ -236,7 +223,7 @@ internal sealed class IntentBuilder
         [
             .. from rule in isOfOther ? [] : PortChecks.On(spec, self, catalog)
                let local = built.Intent.LocalNics.FirstOrDefault(n => n.Name == rule.Nic)
-               let remote = local?.Address is null ? built.Intent.RemoteNics.FirstOrDefault(n => n.Name == rule.Nic) : null
+               let remote = local?.Address is null ? built.Intent.RemoteNics.Named(rule.Nic ?? "").FirstOrDefault() : null
                let target = local?.Address ?? remote?.Address ?? built.Intent.Floating.FirstOrDefault(f => f.Address.Equals(rule.Floating))?.Address
                where target is not null
                from port in PublishedPort.Of(rule, spec, underlay, target, remote is null ? local?.Used6 : remote.Used6)
@@ -245,11 +232,26 @@ internal sealed class IntentBuilder
         return built.Intent.Published.SequenceEqual(ports) ? built : built with { Intent = built.Intent with { Published = ports } };
     }
 
+    private ImmutableArray<RoutedIntent> RoutedNetworks(NodeIntent node, CatalogView view)
+    {
+        Network[] networks = [.. view.Networks.Values.Where(n => n.Spec.IsRouted && IsHere(n, node.Uid))];
+        HashSet<NetworkUid?> leased = networks.Length == 0 ? [] :
+            [.. view.Leases.ChangesSince(_remote.View.Leases).SelectMany(lease => new[] { lease.Old?.Network, lease.New?.Network })];
+        _routed = networks.ToDictionary(n => n.Name, n => (n, SubnetsOf(n)), StringComparer.Ordinal);
+        return [.. _routed.Values.Select(routed => WithPrefix(routed.Intent, routed.Network, node))];
+
+        RoutedIntent SubnetsOf(Network network)
+        {
+            (Network? known, RoutedIntent intent) = _routed.GetValueOrDefault(network.Name);
+            return known == network && !leased.Contains(network.Uid) ? intent : RoutedIntent.Of(network, view, node.Uid);
+        }
+    }
+
     /// <summary>Other programs give addresses of the prefix to their bridges, so an address of the host is no obstacle.</summary>
-    private static RoutedIntent Routed(Network network, NodeIntent node, CatalogView view)
+    private static RoutedIntent WithPrefix(RoutedIntent routed, Network network, NodeIntent node)
     {
         string? obstacle = network.Prefix6 is null ? null : ObstacleOf(node, isEncrypted: false) ?? (HostSubnets.HasIpv6 ? null : HostSubnets.NoIpv6);
-        return RoutedIntent.Of(network, view, node.Uid) with { Prefix6 = obstacle is null ? network.Prefix6 : null, Obstacle6 = obstacle };
+        return routed with { Prefix6 = obstacle is null ? network.Prefix6 : null, Obstacle6 = obstacle };
     }
 
     /// <summary>Returns why guests cannot have IPv6 because of the MTU of the host, or null.</summary>
@@ -272,54 +274,9 @@ internal sealed class IntentBuilder
         return obstacle is null ? (prefix, null) : (null, obstacle);
     }
 
-    /// <summary>
-    /// Returns the peers ordered by node id. A peer stays while its daemon is suspected or dead. It is removed only if the member has left, or if its host does
-    /// not answer either. An active node is a peer before it has reported on the network, so that one pass completes a new overlay.
-    /// </summary>
-    /// <param name="unaware">Their kernels may still have a deleted network with the same VNI, and its guests.</param>
-    private static IEnumerable<PeerIntent> Peers(Network network, Dictionary<NodeId, HostWay> ways, NodeId[] unaware) =>
-        from way in ways
-        let vtep = Endpoint(network, way.Value)
-        where vtep is not null && network.Spec.Nodes.Contains(way.Key) && !unaware.Contains(way.Key)
-        orderby way.Key
-        select new PeerIntent(vtep, way.Value.Fact.Name, way.Key);
-
-    /// <summary>Returns the networks whose leases differ between two views.</summary>
-    private static HashSet<NetworkUid> WithOtherLeases(CatalogView before, CatalogView now)
-    {
-        var change = new ListChange<LeaseFact>(LeasesOf(before), LeasesOf(now));
-        LeaseFact[] changed = [.. change.Old, .. change.New];
-        return [.. changed.Select(lease => lease.Network)];
-
-        static ImmutableArray<LeaseFact> LeasesOf(CatalogView view) => view.Origins.GetValueOrDefault(NodeId.Raft)?.Leases ?? [];
-    }
-
-    private static IEnumerable<RemoteNicIntent> RemoteNics(Network network, IPNetwork? prefix, CatalogView view, Dictionary<NodeId, HostWay> ways)
-    {
-        foreach (HostedNic nic in view.NicsOf(network.Uid))
-        {
-            if (!ways.TryGetValue(nic.Node, out HostWay? way))
-            {
-                continue;
-            }
-
-            // The lease determines the address of the NIC. Until it has arrived here, use the address that the NIC's node published.
-            IPAddress? address = view.Leases.TryGetValue(nic.Fact.AttachmentId, out LeaseFact? lease) ? lease.Address : nic.Fact.Address;
-            if (address is not null && Endpoint(network, way) is { } vtep)
-            {
-                yield return new RemoteNicIntent(nic.Fact.Name, nic.Fact.Mac, address, vtep, way.Fact.Name)
-                {
-                    Address6 = prefix is { } six && nic.Fact.HasIpv6 ? Ipv6.AddressOf(six, address) : null,
-                    NeverUsedIpv6 = nic.Fact.NeverUsedIpv6,
-                    Aliases = nic.Fact.Aliases,
-                };
-            }
-        }
-    }
-
-    private static IEnumerable<FloatingIntent> FloatingAddresses(Network network, NodeId self, CatalogView view, Dictionary<NodeId, HostWay> ways) =>
+    private static IEnumerable<FloatingIntent> FloatingAddresses(Network network, NodeId self, CatalogView view, KeyedTable<NodeId, HostWay> ways) =>
         from floating in view.FloatingOf(network.Uid)
-        let vtep = ways.TryGetValue(floating.Node, out HostWay? way) ? Endpoint(network, way) : null
+        let vtep = ways.Find(floating.Node)?.EndpointFor(network)
         where vtep is not null || floating.Node == self
         select new FloatingIntent(floating.Address, floating.Holder, vtep);
 
@@ -383,33 +340,23 @@ internal sealed class IntentBuilder
 
     public static bool IsEncrypted(Network network) => network.Spec.Encryption == Encryption.Wireguard;
 
-    /// <summary>Returns the tunnel address for frames to a node. For an encrypted network this is never the node's address on the underlay.</summary>
-    private static IPAddress? Endpoint(Network network, HostWay way) => IsEncrypted(network) ? way.Secret : way.Fact.Vtep;
-
     /// <summary>Returns the names of nodes in an encrypted network that have no key or no address in the mesh yet.</summary>
     public static IEnumerable<string> WithoutKey(Network network, NodeId self, CatalogSnapshot catalog) => !IsEncrypted(network)
         ? []
         : catalog.View.ParticipantsOf(network.Uid)
-            .Where(p => p.Node != self && HasNotLeft(p.Node, catalog) && MeshIntents.AddressOf(p.Node, catalog.View) is null)
+            .Where(p => p.Node != self && OtherNodes.HasNotLeft(p.Node, catalog) && MeshIntents.AddressOf(p.Node, catalog.View) is null)
             .Select(p => catalog.View.Nodes.TryGetValue(p.Node, out NodeFact? fact) && !fact.VxlanDisabled ? fact.Name : null)
             .OfType<string>();
 
     /// <summary>Returns null until the log has assigned an address in the transit network to this node.</summary>
-    private static TransitIntent? Transit(NodeId self, CatalogView view, Dictionary<NodeId, HostWay> ways, bool hasIpv6)
+    private static TransitIntent? Transit(NodeId self, CatalogView view, OtherNodes nodes, bool hasIpv6)
     {
         if (!view.Mesh.TryGetValue(self, out IPAddress? own) || view.TransitRange is not { } range)
         {
             return null;
         }
 
-        return new TransitIntent(
-            TransitRange.AddressOf(range, own),
-            [
-                .. ways
-                    .Where(w => w.Value.Fact.Has(Feature.Routing) && view.Mesh.ContainsKey(w.Key))
-                    .OrderBy(w => w.Key)
-                    .Select(w => new TransitPeer(w.Value.Fact.Name, w.Key, TransitRange.AddressOf(range, view.Mesh[w.Key]), w.Value.Fact.Vtep, w.Value.Secret)),
-            ])
+        return new TransitIntent(TransitRange.AddressOf(range, own), nodes.RoutersIn(range))
         {
             HasIpv6 = hasIpv6,
             Obstacle = view.AllNetworks.FirstOrDefault(n => n.Spec.Type != NetworkType.Bridge && HostSubnets.Overlap(n.Spec.Subnet, range)) is { } network
@@ -417,21 +364,4 @@ internal sealed class IntentBuilder
                 : null,
         };
     }
-
-    /// <summary>Returns the nodes to which frames may be sent. Returns the same object as last time if nothing has changed.</summary>
-    private Dictionary<NodeId, HostWay> Ways(NodeId self, CatalogSnapshot catalog, HostObservations hosts)
-    {
-        Dictionary<NodeId, HostWay> ways = [];
-        foreach ((NodeId node, NodeFact fact) in catalog.View.Nodes)
-        {
-            if (node != self && !fact.VxlanDisabled && HasNotLeft(node, catalog) && !hosts.IsGone(node))
-            {
-                ways[node] = new HostWay(fact, MeshIntents.AddressOf(node, catalog.View));
-            }
-        }
-
-        return ways.Count == _ways.Count && ways.All(w => _ways.TryGetValue(w.Key, out HostWay? before) && before == w.Value) ? _ways : ways;
-    }
-
-    private static bool HasNotLeft(NodeId node, CatalogSnapshot catalog) => catalog.Gossip.Members.Find(node) is not { Status: MemberStatus.Left };
 }

@@ -3,6 +3,7 @@ using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
@@ -17,9 +18,6 @@ using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.Facts;
-
-/// <param name="Intent">Null while the wanted state of the kernel is unknown.</param>
-internal sealed record IntendedState(DataplaneIntent? Intent);
 
 /// <summary>
 /// Connects the data plane and the catalog. The catalog's content becomes the intent of the data plane. The resulting state of the kernel becomes this node's
@@ -49,8 +47,18 @@ internal sealed partial class DataplaneFeed(
 {
     private static readonly TimeSpan _recheck = TimeSpan.FromSeconds(1);
 
+    /// <summary>How often an intent that has changed is compared with one that is built from nothing.</summary>
+    private static readonly TimeSpan _verification = TimeSpan.FromSeconds(30);
+
+    private static readonly Subscription _inputs = Subscription.AllBut(
+        FactKind.Pool, FactKind.Vm, FactKind.Finding, FactKind.Backup, FactKind.Parked, FactKind.Image, FactKind.Step, FactKind.Processor);
+
+    /// <summary>The name of a firewall group leads only to its running members.</summary>
+    private static readonly Subscription _inputsWithGroups = _inputs.And(FactKind.Vm);
+
     private readonly OwnNicFacts _nics = new(time);
-    private readonly IntentBuilder _builder = new() { ObstacleTo = HostSubnets.ObstacleTo, IsRouter = options.Router };
+    private IntentBuilder _builder = NewBuilder(options);
+    private (TimeSpan At, DataplaneIntent? Intent) _verified;
     private readonly Derived<HostObservations, string> _gone = new(seen => seen.Gone);
     private DataplaneIntent? _intended;
     private DataplaneIntent? _last;
@@ -61,7 +69,7 @@ internal sealed partial class DataplaneFeed(
     /// <summary>What the facts of this node are computed from.</summary>
     private sealed record OwnState(
         CatalogSnapshot Facts, Underlay Link, AttachmentSet Nics, ReconcileStatus Kernel, ServiceStatus Services, MeshKeys.Holding Key, MeshStatus Mesh, NodeDuty Duty,
-        ImmutableDictionary<AttachmentId, LeaseRefusal> Refusals, bool Votes, UInt128 Store, LanFailures Lans);
+        ImmutableDictionary<AttachmentId, LeaseRefusal> Refusals, bool Votes, UInt128 Store, LanFailures Lans, ulong DivergedAt);
 
     /// <summary>The wanted state of this node's kernel. Null until the node is in a cluster.</summary>
     public Published<IntendedState> Intended { get; } = new(new IntendedState(null));
@@ -89,7 +97,7 @@ internal sealed partial class DataplaneFeed(
         // The deletion gate opens after some time, and only the host knows the MTU of an uplink.
         read.Within(_recheck);
         Underlay link = read.Read(underlay);
-        CatalogSnapshot facts = read.Read(catalog.Current);
+        CatalogSnapshot facts = read.Read(catalog.Current, catalog.Current.Current.View.Groups.IsEmpty ? _inputs : _inputsWithGroups);
         AttachmentSet wanted = read.Read(attachments.Current);
         HostObservations seen = read.Read(hosts, _gone.Of);
         ledger.StatusNow(read);
@@ -119,6 +127,19 @@ internal sealed partial class DataplaneFeed(
             ? IntentBuilder.Renew(_last!, self, link, facts, wanted, heldBack, UnderlayWatch.MtuOf, uplinks)
             : _builder.Next(self, link, link.Gateway, facts, wanted, heldBack, UnderlayWatch.MtuOf, seen, uplinks);
         _builtFrom = (facts, link, wanted, _gone.Of(seen));
+        if (Now - _verified.At > _verification && _intended != _verified.Intent)
+        {
+            IntentBuilder fresh = NewBuilder(options);
+            DataplaneIntent complete = fresh.Next(self, link, link.Gateway, facts, wanted, heldBack, UnderlayWatch.MtuOf, seen, uplinks);
+            if (!IntentComparison.SameRemote(complete, _last))
+            {
+                Log.Missed(Logger);
+                (_builder, _last) = (fresh, complete);
+            }
+
+            _verified = (Now, _intended);
+        }
+
         Intend(_last);
         if (!self.VxlanDisabled && facts.View.Networks.Values.Any(n => IntentBuilder.IsHere(n, self.Id) && IntentBuilder.IsEncrypted(n)))
         {
@@ -127,12 +148,24 @@ internal sealed partial class DataplaneFeed(
 
         // Skip the comparison if none of its inputs has changed since the catalog was last found up to date.
         var now = new OwnState(
-            facts, link, wanted, read.Read(reports.Status), read.Read(services), read.Read(keys.Current), read.Read(mesh), read.Read(identity.Duties),
-            read.Read(faults.Refusals), ledger.Votes, ledger.Store, read.Read(lans));
-        if (now != _stated)
-        {
-            _stated = await StateAsync(now, token) ? now : null;
-        }
+            facts, link, wanted, read.Read(reports.Status, s => s.Content()), read.Read(services), read.Read(keys.Current), read.Read(mesh),
+            read.Read(identity.Duties), read.Read(faults.Refusals), ledger.Votes, ledger.Store, read.Read(lans), ledger.DivergedAt);
+        bool isStated = (_stated is not null && !Differ(_stated, now)) || await StateAsync(now, token);
+        _stated = isStated ? now : null;
+    }
+
+    private static IntentBuilder NewBuilder(DataplaneOptions options) => new() { ObstacleTo = HostSubnets.ObstacleTo, IsRouter = options.Router };
+
+    /// <summary>The guests of other nodes, and the passes for them, change no fact of this node.</summary>
+    private bool Differ(OwnState before, OwnState now)
+    {
+        (CatalogView old, CatalogView view) = (before.Facts.View, now.Facts.View);
+        return before with { Facts = now.Facts, Kernel = now.Kernel } != now
+            || before.Kernel.Networks != now.Kernel.Networks
+            || Subscription.AllButGuests.Concerns(before.Facts, now.Facts)
+            || old.NetworksByUid != view.NetworksByUid
+            || old.Origins.Find(self.Id) != view.Origins.Find(self.Id)
+            || view.Leases.ChangesSince(old.Leases).Any(lease => now.Nics.Records.ContainsKey(lease.Key));
     }
 
     private void Intend(DataplaneIntent intent)
@@ -156,7 +189,7 @@ internal sealed partial class DataplaneFeed(
 
         ImmutableArray<LocalWrite> writes = OwnFacts.Difference(
             self, now.Link, now.Facts, now.Nics, now.Lans.AppliedTo(now.Kernel), now.Refusals, now.Votes, now.Store,
-            now.Services, now.Duty.Duty, ledger.DivergedAt,
+            now.Services, now.Duty.Duty, now.DivergedAt,
             now.Key.Key?.Public, now.Key.Failure is { } failure ? now.Mesh with { IsUp = false, Failure = failure } : now.Mesh, _nics);
         if (writes.IsEmpty)
         {
@@ -180,5 +213,8 @@ internal sealed partial class DataplaneFeed(
     {
         [LoggerMessage(1401, LogLevel.Debug, "The facts of this node could not be written to the catalog yet: {Cause}")]
         public static partial void NotStated(ILogger logger, string cause);
+
+        [LoggerMessage(1419, LogLevel.Error, "The handlers have missed a change of the catalog, which is applied now. This is a bug of kcored")]
+        public static partial void Missed(ILogger logger);
     }
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -8,6 +9,7 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Mesh;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Dataplane.Facts;
@@ -34,16 +36,17 @@ internal static class OwnFacts
         MeshStatus? mesh = null,
         OwnNicFacts? nics = null)
     {
-        ImmutableArray<CatalogEntry> stated = catalog.View.Origins.GetValueOrDefault(self.Id)?.Entries ?? [];
+        KeyedTable<string, CatalogEntry> stated = catalog.View.Origins.Find(self.Id)?.Entries ?? KeyedTable<string, CatalogEntry>.Empty;
         Dictionary<string, LocalWrite> wanted = Wanted(
             self, underlay, catalog, kernel, votes, store, services ?? ServiceStatus.None, duty, divergedAt, key, mesh ?? MeshStatus.None);
         ImmutableArray<LocalWrite>.Builder writes = ImmutableArray.CreateBuilder<LocalWrite>();
+        List<LocalWrite> removals = [];
         nics ??= new OwnNicFacts();
         foreach (CatalogEntry entry in nics.Note(stated))
         {
             if (!wanted.Remove(entry.Key, out LocalWrite? write))
             {
-                writes.Add(LocalWrite.Remove(entry.Key, entry.Kind));
+                removals.Add(LocalWrite.Remove(entry.Key, entry.Kind));
             }
             else if (!write.Value.Span.SequenceEqual(entry.Value.Span))
             {
@@ -52,6 +55,9 @@ internal static class OwnFacts
         }
 
         writes.AddRange(nics.Difference(attachments, catalog, kernel, refusals).Concat(wanted.Values).OrderBy(w => w.Key, StringComparer.Ordinal));
+
+        // If a report replaces the fact about a network, other nodes must get the report first.
+        writes.AddRange(removals);
         return writes.DrainToImmutable();
     }
 
@@ -84,6 +90,7 @@ internal static class OwnFacts
             Exposure = underlay.Exposure,
             Site = NodeSite.Of(self.Site, underlay.Subnet, underlay.Mesh?.RouterAddress),
         });
+        List<ParticipationFact> parts = [];
         foreach (Network network in catalog.View.AllNetworks.Where(n =>
             n.Spec.AllNodes ? !self.IsWitness :
             n.Home is null ? !self.VxlanDisabled && n.Spec.Type == NetworkType.Vxlan && n.Spec.Nodes.Contains(self.Id) : n.Home == self.Id))
@@ -96,8 +103,14 @@ internal static class OwnFacts
             if (!isImplied)
             {
                 LanConnection? connection = kernel.Networks.GetValueOrDefault(network.Name)?.Connection;
-                Add(new ParticipationFact(network.Uid, state, reason) { Connection = connection });
+                parts.Add(new ParticipationFact(network.Uid, state, reason) { Connection = connection });
             }
+        }
+
+        bool needsEachPart = catalog.AnyLacks(Feature.NetworkReports);
+        foreach (object fact in needsEachPart ? parts : ReportFact.Summarise(parts, catalog.View.NetworksByUid.Keys))
+        {
+            Add(fact);
         }
 
         return wanted;
@@ -164,8 +177,7 @@ internal static class OwnFacts
     public static (ObjectState State, string? Reason) StateOf(Network network, NodeId self, CatalogSnapshot catalog, ReconcileStatus kernel, MeshStatus mesh, ServiceStatus? services = null)
     {
         // The mesh has not been checked since the start, so keep the state that was reported before.
-        if (ReferenceEquals(mesh, MeshStatus.None)
-            && catalog.View.ParticipantsOf(network.Uid).FirstOrDefault(p => p.Node == self).Fact is { } stated)
+        if (ReferenceEquals(mesh, MeshStatus.None) && catalog.View.PartOf(network.Uid, self) is { } stated)
         {
             return (stated.State, stated.Reason);
         }

@@ -28,11 +28,11 @@ internal sealed class OwnNicFacts(TimeProvider? time = null)
 
     // When the NICs that have no address yet were seen first.
     private readonly Dictionary<string, long> _waiting = new(StringComparer.Ordinal);
-    private ImmutableArray<CatalogEntry> _entries = [];
+    private KeyedTable<string, CatalogEntry> _entries = KeyedTable<string, CatalogEntry>.Empty;
 
     // What the wanted facts were computed from.
     private ImmutableArray<AttachmentRecord> _nics = [];
-    private ImmutableArray<LeaseFact> _leases = [];
+    private KeyedTable<AttachmentId, LeaseFact> _leases = KeyedTable<AttachmentId, LeaseFact>.Empty;
     private ImmutableSortedDictionary<string, NetworkHealth> _kernel = ReconcileStatus.None.Networks;
     private readonly Dictionary<string, ImmutableArray<NicHealth>> _states = new(StringComparer.Ordinal);
     private FrozenDictionary<NetworkUid, Network> _networks = FrozenDictionary<NetworkUid, Network>.Empty;
@@ -99,9 +99,8 @@ internal sealed class OwnNicFacts(TimeProvider? time = null)
 
         Add(new ListChange<AttachmentRecord>(_nics, nics), n => n.Id);
         _nics = nics;
-        ImmutableArray<LeaseFact> leases = view.Origins.GetValueOrDefault(NodeId.Raft)?.Leases ?? [];
-        Add(new ListChange<LeaseFact>(_leases, leases), l => l.AttachmentId);
-        _leases = leases;
+        affected.UnionWith(view.Leases.ChangesSince(_leases).Select(lease => lease.Key));
+        _leases = view.Leases;
         foreach (string network in _kernel.Keys.Union(kernel.Keys, StringComparer.Ordinal))
         {
             NetworkHealth? before = _kernel.GetValueOrDefault(network), now = kernel.GetValueOrDefault(network);
@@ -133,35 +132,27 @@ internal sealed class OwnNicFacts(TimeProvider? time = null)
         _ => false,
     };
 
-    /// <summary>Takes over the changed entries. Gossip keeps the entry objects of unchanged facts, in the same order.</summary>
+    /// <summary>Takes over the changed entries.</summary>
     /// <param name="entries">All facts that the catalog has from this node.</param>
     /// <returns>The facts about the node and its part in networks.</returns>
-    public IReadOnlyCollection<CatalogEntry> Note(ImmutableArray<CatalogEntry> entries)
+    public IReadOnlyCollection<CatalogEntry> Note(KeyedTable<string, CatalogEntry> entries)
     {
-        var change = new ListChange<CatalogEntry>(_entries, entries);
-        foreach (CatalogEntry old in change.Old)
+        foreach ((string key, _, CatalogEntry? entry) in entries.ChangesSince(_entries))
         {
-            if ((FactKind)old.Kind == FactKind.Nic)
+            _others.Remove(key);
+            if (_stated.Remove(key))
             {
-                _stated.Remove(old.Key);
-                _open.Add(old.Key);
+                _open.Add(key);
             }
-            else
-            {
-                _others.Remove(old.Key);
-            }
-        }
 
-        foreach (CatalogEntry entry in change.New)
-        {
-            if ((FactKind)entry.Kind == FactKind.Nic)
+            if (entry is { Kind: (ushort)FactKind.Nic })
             {
-                _stated[entry.Key] = entry;
-                _open.Add(entry.Key);
+                _stated[key] = entry;
+                _open.Add(key);
             }
-            else if ((FactKind)entry.Kind is FactKind.Node or FactKind.Participation)
+            else if (entry is not null && (FactKind)entry.Kind is FactKind.Node or FactKind.Participation or FactKind.Report)
             {
-                _others[entry.Key] = entry;
+                _others[key] = entry;
             }
         }
 

@@ -36,7 +36,7 @@ internal sealed class FloatingLoop(
     {
         bool isMember = read.Read(cluster.State, s => s.Phase).Phase == ClusterPhase.Member;
         ReconcileStatus pass = kernel.Current;
-        ImmutableArray<ArpReport> reports = await _listeners.ReadAsync(read.Read(intended).Intent);
+        ImmutableArray<ArpReport> reports = await _listeners.ReadAsync(read.Read(intended, IntendedState.LocalNics).Intent);
         CatalogView view = read.Read(catalog.Current, s => s.View.Floating).View;
         FloatingSteps steps = _claims.Next(isMember ? view : CatalogView.Empty, reports, Now);
         Volatile.Write(ref _findings, [.. steps.Findings]);

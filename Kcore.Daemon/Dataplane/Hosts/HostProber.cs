@@ -64,7 +64,7 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
             }
 
             (CatalogSnapshot facts, long revision) = catalog.Current.Read();
-            if (!ReferenceEquals(facts, observed))
+            if (observed is null || Subscription.Nodes.Concerns(observed, facts))
             {
                 _watch.Observe(Others(facts), Now);
                 observed = facts;
@@ -79,7 +79,8 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
             TimeSpan pause = _watch.NextDeadline is { } due ? due - Now : Timeout.InfiniteTimeSpan;
             pause = pause < Breath && pause != Timeout.InfiniteTimeSpan ? Breath : pause;
 
-            await FirstOf.WaitAsync(over => [answer, catalog.Current.ChangedSince(revision, over)], pause, time, stoppingToken);
+            await FirstOf.WaitAsync(
+                over => [answer, catalog.Current.ChangedSince((facts, revision), Subscription.Nodes, over)], pause, time, stoppingToken);
         }
     }
 

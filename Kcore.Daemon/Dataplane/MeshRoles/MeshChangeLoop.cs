@@ -54,7 +54,7 @@ internal sealed class MeshChangeLoop(
         FindLostNodes(setting, now);
         if (setting.IsChanging)
         {
-            read.Read(catalog.Current);
+            read.Read(catalog.Current, Subscription.AllButGuests);
         }
 
         MeshSetting? next = MeshChange.Next(setting, now, Now - _known.Since);

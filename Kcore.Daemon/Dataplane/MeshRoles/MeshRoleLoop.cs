@@ -48,7 +48,7 @@ internal sealed class MeshRoleLoop(
     protected override Task CheckAsync(Watch read, CancellationToken token)
     {
         ClusterState state = read.Read(cluster.State);
-        CatalogSnapshot now = read.Read(catalog.Current);
+        CatalogSnapshot now = read.Read(catalog.Current, Subscription.AllButGuests);
         MeshNews news = read.Read(paths.News);
         read.Read(identity.Mesh);
         read.Read(keys.Current);

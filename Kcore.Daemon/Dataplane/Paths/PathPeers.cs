@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Net.Sockets;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -11,6 +10,9 @@ namespace Kcore.Daemon.Dataplane.Paths;
 /// <summary>Finds the peers to which this node sends tunnel packets, from the catalog.</summary>
 internal static class PathPeers
 {
+    /// <summary>The facts on which the peers depend.</summary>
+    public static Subscription Inputs { get; } = Subscription.Nodes.And(FactKind.Claim, FactKind.Participation, FactKind.Report);
+
     /// <summary>Returns the nodes that share an overlay with this node that is ready on both, ordered by id.</summary>
     /// <param name="way">Only overlays whose packets travel this way are considered.</param>
     public static IReadOnlyList<PathPeer> Of(NodeId self, CatalogSnapshot catalog, PathWay? way = null)
@@ -37,19 +39,16 @@ internal static class PathPeers
                 break;
             }
 
-            ImmutableArray<(NodeId Node, ParticipationFact Fact)> participants = catalog.View.ParticipantsOf(network.Uid);
-            if (participants.Any(p => p.Node == self && p.Fact.State == ObjectState.Ready))
+            if (IsReady(network, self))
             {
-                foreach ((NodeId node, ParticipationFact fact) in participants)
-                {
-                    if (fact.State == ObjectState.Ready && others.Remove(node, out PathPeer? peer))
-                    {
-                        peers.Add(peer);
-                    }
-                }
+                PathPeer[] found = [.. others.Values.Where(peer => IsReady(network, peer.Node))];
+                peers.AddRange(found);
+                Array.ForEach(found, peer => others.Remove(peer.Node));
             }
         }
 
         return [.. peers.OrderBy(p => p.Node)];
+
+        bool IsReady(Network network, NodeId node) => catalog.View.PartOf(network.Uid, node)?.State == ObjectState.Ready;
     }
 }

@@ -63,7 +63,7 @@ internal sealed partial class PathProber(
             (CatalogSnapshot facts, long revision) = catalog.Current.Read();
             if (way.EndOf(self.Id, underlay.Current, facts.View) is not { } local)
             {
-                await catalog.Current.ChangedSince(revision, stoppingToken);
+                await catalog.Current.ChangedSince((facts, revision), PathPeers.Inputs, stoppingToken);
                 stoppingToken.ThrowIfCancellationRequested();
                 continue;
             }
@@ -116,7 +116,7 @@ internal sealed partial class PathProber(
                 return;
             }
 
-            if (!ReferenceEquals(facts, _observed))
+            if (_observed is null || PathPeers.Inputs.Concerns(_observed, facts))
             {
                 IReadOnlyList<PathPeer> peers = PathPeers.Of(self.Id, facts, way);
                 _watch.Observe(peers, Math.Min(local.Mtu, PathPacket.BytesMax), Now);
@@ -142,7 +142,13 @@ internal sealed partial class PathProber(
             pause = pause < Breath && pause != Timeout.InfiniteTimeSpan ? Breath : pause;
 
             await FirstOf.WaitAsync(
-                over => [packet, catalog.Current.ChangedSince(revision, over), underlay.ChangedSince(linkRevision, over)], pause, time, stoppingToken);
+                over =>
+                [
+                    packet, catalog.Current.ChangedSince((facts, revision), PathPeers.Inputs, over), underlay.ChangedSince(linkRevision, over),
+                ],
+                pause,
+                time,
+                stoppingToken);
         }
     }
 

@@ -31,13 +31,14 @@ internal sealed record PartialChange
 
     public ElementChange Elements { get; private init; } = ElementChange.None;
 
-    public RemoteChange Remote { get; private init; } = RemoteChange.None;
+    /// <summary>The steps for other nodes and their NICs (<see cref="RemoteSteps"/>).</summary>
+    public ImmutableArray<DataplaneStep> Remote { get; private init; } = [];
 
     /// <summary>True if the firewall of another program may now drop other packets that Kcore needs.</summary>
     public bool NeedsOtherPackets { get; private init; }
 
     /// <summary>True if the kernel needs no change: other nodes have come or gone, and this one has no tunnels.</summary>
-    public bool IsEmpty => Added.IsEmpty && Devices.IsEmpty && Elements.IsEmpty && !Remote.Entries.Any();
+    public bool IsEmpty => Added.IsEmpty && Devices.IsEmpty && Elements.IsEmpty && Remote.IsEmpty;
 
     private bool IsRepair { get; init; }
 
@@ -56,25 +57,25 @@ internal sealed record PartialChange
             return null;
         }
 
-        RemoteChange? remote = RemoteChange.None;
+        var handlers = new RemoteSteps(before, now);
         List<WantedNetwork> added = [], removed = [];
         foreach ((WantedNetwork old, WantedNetwork wanted) in before.Networks.Zip(kept).Where(n => !AreSame(n.First, n.Second)))
         {
-            // Whether guests get out is read only for networks that have some, so the first and the last one need a complete read.
-            bool isOverlay = (old.Of is not null && wanted.Of is not null) || wanted.Nft?.Overlay == TransitIntent.Name;
-            remote = isOverlay && old.Nics.IsEmpty == wanted.Nics.IsEmpty ? remote.With(old, wanted) : null;
-            if (remote is null)
+            var nics = new ListChange<WantedNetwork>(old.Nics, wanted.Nics);
+            WantedNetwork[] from = [.. nics.Old], to = [.. nics.New];
+            WantedNetwork[] gone = [.. from.Except<WantedNetwork>(to, ReferenceEqualityComparer.Instance)];
+            WantedNetwork[] come = [.. to.Except<WantedNetwork>(from, ReferenceEqualityComparer.Instance)];
+            if (!TryHandle(handlers, old, wanted, gone.Concat(come)))
             {
                 return null;
             }
 
-            var nics = new ListChange<WantedNetwork>(old.Nics, wanted.Nics);
-            WantedNetwork[] from = [.. nics.Old], to = [.. nics.New];
-            removed.AddRange(from.Except<WantedNetwork>(to, ReferenceEqualityComparer.Instance));
-            added.AddRange(to.Except<WantedNetwork>(from, ReferenceEqualityComparer.Instance));
+            removed.AddRange(gone);
+            added.AddRange(come);
         }
 
-        if (!added.Concat(removed).All(n => n.IsSeparable) || !remote.IsApartFrom(added.Concat(removed).Select(n => n.Nic!)))
+        ImmutableArray<DataplaneStep>? remote = handlers.ToSteps();
+        if (remote is null || !added.Concat(removed).All(n => n.IsSeparable))
         {
             return null;
         }
@@ -82,14 +83,30 @@ internal sealed record PartialChange
         PartialChange change = Of([.. added], [.. removed], overlays) with
         {
             Elements = ElementChange.Between(before, now, removed, added, overlays),
-            Remote = remote,
+            Remote = remote.Value,
             NeedsOtherPackets = !overlays.IsEmpty || !before.NftShared.SequenceEqual(now.NftShared),
         };
 
         // The port of a guest with rules must be deleted before its elements. The device of another program stays after its NIC, and only
         // a complete read lists it as a port again.
         bool needsAll = change.OldParts.Any(n => n.Nic!.Filter is not null) || AdoptedOf(removed).Except(AdoptedOf(added)).Any();
-        return needsAll || change is { IsEmpty: true, NeedsOtherPackets: false } ? null : change;
+        bool isSameRequest = before.Of == now.Of;
+        return needsAll || isSameRequest ? null : change;
+    }
+
+    /// <param name="nics">The changed NICs of this node.</param>
+    private static bool TryHandle(RemoteSteps handlers, WantedNetwork old, WantedNetwork wanted, IEnumerable<WantedNetwork> nics)
+    {
+        if (old.Of is null || wanted.Of is null)
+        {
+            return wanted.Nft?.Overlay == TransitIntent.Name && old.Overlay is null && handlers.TryAddTransit(old, wanted);
+        }
+
+        // Whether guests get out is read only for networks that have some, so the first and the last one need a complete read.
+        (WantedNetwork before, WantedNetwork now) = (old.Overlay!.Own, wanted.Overlay!.Own);
+        return old.Nics.IsEmpty == wanted.Nics.IsEmpty
+            && (ReferenceEquals(before, now) || before.HasSameObjects(now))
+            && handlers.TryAddOverlay(old.Of, wanted.Of, nics.Select(nic => nic.Nic!));
     }
 
     /// <summary>Returns the comparison of some devices of overlays and of their NICs with a state that has not changed.</summary>
@@ -193,7 +210,7 @@ internal sealed record PartialChange
 
     /// <summary>Only overlays keep their objects. The other networks have few.</summary>
     private static bool AreSame(WantedNetwork old, WantedNetwork wanted) =>
-        ReferenceEquals(old, wanted) || ((old, wanted) is ({ Of: null, Nics: [] }, { Of: null, Nics: [] }) && old.HasSameObjects(wanted));
+        ReferenceEquals(old, wanted) || ((old, wanted) is ({ Overlay: null, Nics: [] }, { Overlay: null, Nics: [] }) && old.HasSameObjects(wanted));
 
     private static string DeviceOf(WantedNetwork part) => part.Links[0].Value.Name;
 

@@ -24,6 +24,11 @@ internal sealed class PoolLoop(ClusterLedger ledger, CatalogHub catalog, Proposa
 
     protected override IEnumerable<LedgerCommand> Due(Watch read)
     {
+        if (!ledger.LeadsNow(read))
+        {
+            return [];
+        }
+
         CatalogSnapshot now = read.Read(catalog.Current);
         if (now.View.Pools.Count != _pools)
         {
@@ -32,7 +37,7 @@ internal sealed class PoolLoop(ClusterLedger ledger, CatalogHub catalog, Proposa
             RetryFailed();
         }
 
-        return ledger.LeadsNow(read) ? Due(now.View) : [];
+        return Due(now.View);
     }
 
     protected override Task<StepFailure?> DoAsync(LedgerCommand step, CancellationToken token) => proposals.TryAsync(step, token);

@@ -26,12 +26,14 @@ internal sealed class RemovalLoop(LocalNode self, ClusterLoop cluster, CatalogHu
     /// <summary>How long a removed node that is still active stays among the members, so that it can learn about its removal from this node.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(2);
 
+    private static readonly Subscription _inputs = Subscription.Nodes.And(FactKind.Claim);
+
     private readonly HoldingSince<NodeId> _known = new();
     private ImmutableHashSet<NodeId> _buried = [];
 
     protected override IEnumerable<RemovalStep> Due(Watch read)
     {
-        CatalogSnapshot facts = read.Read(catalog.Current);
+        CatalogSnapshot facts = read.Read(catalog.Current, _inputs);
         bool leads = ledger.LeadsNow(read);
         _known.Update(facts.View.Removals.Keys, Now);
         foreach (NodeId node in facts.View.Removals.Keys.Where(n => n != self.Id).Order())

@@ -28,7 +28,7 @@ internal sealed partial class StoreLoop(
     protected override IEnumerable<StoreStep> Due(Watch read)
     {
         LedgerStatus? status = ledger.StatusNow(read);
-        CatalogView view = read.Read(catalog.Current).View;
+        CatalogView view = read.Read(catalog.Current, s => s.View.Admissions).View;
         if (read.Read(cluster.State).Phase != ClusterPhase.Member)
         {
             yield break;

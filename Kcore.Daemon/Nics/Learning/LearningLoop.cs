@@ -33,9 +33,12 @@ internal sealed class LearningLoop(
 
     public void Dispose() => _listeners.Dispose();
 
+    /// <summary>Returns null if the cluster has no LAN, so that no NIC wakes the loop.</summary>
+    private static KeyedTable<NicKey, HostedNic>? LanNics(CatalogView view) => LanGuests.Networks(view).Any() ? view.NicTables.ByName : null;
+
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
-        CatalogView view = read.Read(catalog.Current, s => (s.View.NetworksByUid, s.View.NicsByNetwork)).View;
+        CatalogView view = read.Read(catalog.Current, s => (s.View.NetworksByUid, LanNics(s.View))).View;
         AttachmentSet nics = read.Read(table.Current);
         ReconcileStatus pass = kernel.Current;
         _ports = LanGuests.Networks(view).SelectMany(n => nics.On(n.Uid)).Where(n => n.Address is null).ToDictionary(n => n.Id, PortOf);

@@ -30,7 +30,7 @@ internal sealed partial class ReserveLoop(
     protected override IEnumerable<ReserveStep> Due(Watch read)
     {
         read.Within(Look);
-        CatalogView view = read.Read(catalog.Current).View;
+        CatalogView view = read.Read(catalog.Current, s => (s.View.Networks, s.View.Pools.Count, s.View.Admissions)).View;
 
         // Read the record before the attachments. An attachment that the record names is then either in the newer set or already gone.
         ReserveRecord book = read.Read(store.Current);

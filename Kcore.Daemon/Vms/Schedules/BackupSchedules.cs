@@ -224,7 +224,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
     private IEnumerable<string> OwnKeys(CatalogSnapshot now) => Own(now).Select(f => FactKeys.Backup(f.Schedule, f.Vm));
 
     private bool Has(CatalogSnapshot now, LocalWrite write) =>
-        now.View.Origins.GetValueOrDefault(self.Id)?.Entries.Any(e => e.Key == write.Key && e.Value.Span.SequenceEqual(write.Value.Span)) == true;
+        now.View.Origins.Find(self.Id)?.Entries.Find(write.Key)?.Value.Span.SequenceEqual(write.Value.Span) == true;
 
     /// <summary>The secret comes first, so that no node sees a repository without it.</summary>
     /// <param name="stored">The present secret.</param>

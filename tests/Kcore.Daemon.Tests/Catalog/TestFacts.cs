@@ -130,7 +130,7 @@ internal static class TestFacts
     /// <summary>The catalog as node A sees it.</summary>
     public static CatalogSnapshot Snapshot(IEnumerable<CatalogEntry> entries, params Member[] members)
     {
-        ImmutableArray<OriginEntries> all = OriginEntries.Of(entries);
+        var all = LiveEntries.Of(entries);
         var gossip = new GossipView(new MembershipView(1, A, [.. members.OrderBy(m => m.Id)]), all, 1, 0);
         return new CatalogSnapshot(gossip, new CatalogViewBuilder().Next(all));
     }
@@ -143,10 +143,10 @@ internal static class TestFacts
         .. view.NetworksByUid.OrderBy(n => n.Key).Select(n => $"uid {n.Key} is {n.Value.Name}"),
         .. view.Verdicts.Select(v => $"verdict {v}"),
         .. view.Nodes.OrderBy(n => n.Key).Select(n => $"node {n.Key} {n.Value}"),
-        .. view.Participants.OrderBy(p => p.Key).Select(p => $"participants {p.Key} {string.Join(';', p.Value)}"),
+        .. view.NetworksByUid.Keys.Order().Select(n => $"participants {n} {string.Join(';', view.ParticipantsOf(n))}"),
         .. view.Nics.Select(n => $"nic {n}"),
         .. view.Floating.Select(f => $"floating {f}"),
-        .. view.Macs.Select(m => $"mac {m}").Order(StringComparer.Ordinal),
+        .. view.NicTables.Macs.Select(m => $"mac {m}").Order(StringComparer.Ordinal),
         .. view.Vms.Select(v => $"vm {v} nics {string.Join(';', v.Fact.Attachments)}"),
         .. view.Pools.Values.OrderBy(p => p.Network).Select(p => $"pool {p}"),
         .. view.Leases.Values.OrderBy(l => l.AttachmentId).Select(l => $"lease {l}"),

@@ -49,7 +49,7 @@ public sealed class IncrementalNicTests
                 }
 
                 CatalogSnapshot now = Snapshot([.. _networks, .. leases.Values, .. stated.Values]);
-                now = now with { View = views.Next(now.Gossip.Origins) };
+                now = now with { View = views.Next(now.Gossip.Facts) };
                 AttachmentSet whole = new(set.Records);
                 string at = $"seed {seed}, step {i}";
 

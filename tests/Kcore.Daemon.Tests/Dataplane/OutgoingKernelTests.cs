@@ -49,7 +49,7 @@ public sealed class OutgoingKernelTests
 
     private static LocalNicIntent Nic(string name, int host, string ns) => Intents.Netns(name, host, $"/run/netns/{ns}") with { Device = $"kv-{name}" };
 
-    private static DataplaneIntent Intent(LabNode node, int peer, ImmutableArray<LocalNicIntent> nics, ImmutableArray<RemoteNicIntent> remote)
+    private static DataplaneIntent Intent(LabNode node, int peer, ImmutableArray<LocalNicIntent> nics, RemoteNicTable remote)
     {
         GroupIntent groups = !nics.Any(n => n.Name == "web") ? GroupIntent.None : new GroupIntent
         {

@@ -34,8 +34,8 @@ public sealed class PartialChangeTests
                 if (PartialChange.Between(desired, wanted) is { } change)
                 {
                     alone++;
-                    remote += change.Remote.Entries.Any() ? 1 : 0;
-                    change.Remote.Steps.ToList().ForEach(kernel.Apply);
+                    remote += change.Remote.IsEmpty ? 0 : 1;
+                    change.Remote.ToList().ForEach(kernel.Apply);
                     DesiredState nics = change.Wanted(wanted);
                     ApplyElements(kernel, change);
                     Apply(kernel, Planner.Plan(nics, Part(kernel.Observe(nics), change, change.OldParts)));
@@ -67,8 +67,8 @@ public sealed class PartialChangeTests
         Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { LocalNics = [Intents.Tap("web-03", 2)] }, Second] }));
         Assert.NotNull(Between(intent, intent with { Overlays = [Intents.Prod with { LocalNics = [Intents.Tap("web-03", 3)] }, Second] }));
 
-        // A NIC of another node moves to a third one, or to this one.
-        Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [Intents.Remote("web-02", 2, 3)] }, Second] }));
+        // A NIC of another node can move to a third one, but not to this one.
+        Assert.NotNull(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [Intents.Remote("web-02", 2, 3)] }, Second] }));
         Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [], LocalNics = [Intents.Tap("web-02", 2)] }, Second] }));
         Assert.NotNull(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [] }, Second] }));
 
@@ -90,10 +90,10 @@ public sealed class PartialChangeTests
             PartialChange change = Assert.IsType<PartialChange>(PartialChange.Between(from, to));
 
             // A flood entry in each overlay, and the MAC and the neighbour in the transit network.
-            Assert.Equal(4, change.Remote.Steps.Count());
+            Assert.Equal(4, change.Remote.Length);
             Assert.Empty(change.Devices);
             Assert.Equal([("inet vteps4", Intents.Vtep(nodes + 1).ToString())], ApplyElements(kernel, change).Both);
-            change.Remote.Steps.ToList().ForEach(kernel.Apply);
+            change.Remote.ToList().ForEach(kernel.Apply);
             Assert.True(Planner.Plan(to, kernel.Observe(to)).IsEmpty);
         }
 
@@ -215,7 +215,7 @@ public sealed class PartialChangeTests
     ];
 
     /// <summary>Some have the MAC or the address of another NIC, as after a partition.</summary>
-    private static ImmutableArray<RemoteNicIntent> RandomRemoteNics(Random random) =>
+    private static RemoteNicTable RandomRemoteNics(Random random) =>
     [
         .. Enumerable.Range(9, 5).Where(host => random.Next(host == 9 ? 8 : 2) == 0).Select(host => Intents.Remote($"far{host}", host, random.Next(8) == 0 ? 3 : 2))
             .Select(nic => random.Next(8) == 0 ? nic with { Address = Intents.Guest(random.Next(8, 14)) } : nic),

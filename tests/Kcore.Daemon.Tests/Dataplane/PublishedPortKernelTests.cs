@@ -76,7 +76,7 @@ public sealed class PublishedPortKernelTests
         Filter = name == "web" ? new NicFilter([new Admission(0, null, PortRange.Of((int)TransportProtocol.Tcp, LabGuest.Ssh, LabGuest.Ssh))]) : null,
     };
 
-    private static DataplaneIntent Intent(LabNode node, int peer, ImmutableArray<LocalNicIntent> nics, ImmutableArray<RemoteNicIntent> remote, bool isIpv6)
+    private static DataplaneIntent Intent(LabNode node, int peer, ImmutableArray<LocalNicIntent> nics, RemoteNicTable remote, bool isIpv6)
     {
         PublishedPort port = new(Intents.Vtep(node.Number), TransportProtocol.Tcp, Port, Intents.Guest(2), LabGuest.Ssh);
         PublishedPort second = port with { External = Host(node.Number), Target = Ipv6.AddressOf(Ipv6PlanTests.Prefix, port.Target) };

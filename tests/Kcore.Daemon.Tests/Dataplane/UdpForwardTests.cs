@@ -93,7 +93,7 @@ public sealed class UdpForwardTests
             return socket;
         }
 
-        Task PublishAsync(int? guest, LocalNicIntent[] local, ImmutableArray<RemoteNicIntent> remote) => here.ConvergeAsync(Intent(
+        Task PublishAsync(int? guest, LocalNicIntent[] local, RemoteNicTable remote) => here.ConvergeAsync(Intent(
             here, 2, [.. local], remote, guest is { } number ? [new PublishedPort(external.Address, TransportProtocol.Udp, Port, Target(number), Port)] : []));
 
         IPAddress Target(int guest) => isIpv6 ? Ipv6.AddressOf(Ipv6PlanTests.Prefix, Intents.Guest(guest)) : Intents.Guest(guest);
@@ -120,7 +120,7 @@ public sealed class UdpForwardTests
     private static LocalNicIntent Nic(string name, int host, string ns) => Intents.Netns(name, host, $"/run/netns/{ns}") with { Device = $"kv-{name}" };
 
     private static DataplaneIntent Intent(
-        LabNode node, int peer, ImmutableArray<LocalNicIntent> nics, ImmutableArray<RemoteNicIntent> remote, ImmutableArray<PublishedPort> ports)
+        LabNode node, int peer, ImmutableArray<LocalNicIntent> nics, RemoteNicTable remote, ImmutableArray<PublishedPort> ports)
     {
         OverlayIntent overlay = LabNode.Overlay([.. nics]) with { Peers = [LabNode.Peer(peer)], RemoteNics = remote, Published = ports };
         TransitPeer other = new($"node-{peer}", new NodeId((UInt128)peer), Intents.Router(peer), Intents.Vtep(peer), null);

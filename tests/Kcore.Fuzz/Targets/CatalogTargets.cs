@@ -40,6 +40,7 @@ internal static class CatalogTargets
             FactKind.Node,
             new NodeFact("node-a", new IPAddress([192, 0, 2, 10]), true, "0.1.0", 9000, "eth0", true) { Wireguard = new WireguardEndpoint(WireguardKey.TryFrom([.. new byte[31], 1])!, 51820), Level = 1 },
             FactCodec.Encode),
+        () => Fact(FactKind.Report, new ReportFact([0, 7, uint.MaxValue]), FactCodec.Encode),
         () => Fact(FactKind.Participation, new ParticipationFact(new NetworkUid(UInt128.MaxValue), ObjectState.Failed, "no device"), FactCodec.Encode),
         () => Fact(
             FactKind.Nic,

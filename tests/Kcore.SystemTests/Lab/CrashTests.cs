@@ -59,6 +59,16 @@ public sealed class CrashTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void A_change_that_the_handlers_have_missed_fails_the_test()
+    {
+        CrashRecord record = new("h1");
+        record.ReadLog(["ERR The handlers have missed fdb vxlan7 flood -> 192.0.2.1, or the kernel has not reported its change"]);
+
+        string message = Assert.Throws<DaemonCrashedException>(() => CrashRecord.ThrowIfAny(record)).Message;
+        Assert.Contains("fdb vxlan7", message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_planned_exit_excuses_neither_an_exception_nor_an_exit_in_the_next_test()
     {
         const string Killed = "h1 systemd[1]: kcored.service: Main process exited, code=killed, status=9/KILL\n";

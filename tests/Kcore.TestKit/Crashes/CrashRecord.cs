@@ -11,6 +11,8 @@ public sealed partial class CrashRecord(string host)
     /// <summary>A shell command that prints the input of <see cref="ReadJournal"/>.</summary>
     public const string Journal = "journalctl --quiet --all --output=short-unix --unit=kcored --unit=kcore-*";
 
+    private const string MissedChange = "The handlers have missed";
+
     private const int LinesBefore = 4, LinesShown = 24;
 
     private readonly Lock _lock = new();
@@ -52,11 +54,16 @@ public sealed partial class CrashRecord(string host)
     /// <summary>Records an exit that the test has not caused. Idempotent.</summary>
     public void AddExit(int pid, int code, string log) => Add($"{pid}", $"ended unplanned with {code}:\n{log}");
 
-    /// <summary>Records the stack traces in a log. Idempotent.</summary>
+    /// <summary>Records the stack traces in a log, and the changes that the handlers of the data plane have missed. Idempotent.</summary>
     public void ReadLog(IReadOnlyList<string> lines)
     {
         for (int i = 0, last = -LinesBefore; i < lines.Count; i++)
         {
+            if (lines[i].Contains(MissedChange, StringComparison.Ordinal))
+            {
+                Add(lines[i], $"found a change in a complete pass that its handlers had missed:\n{lines[i]}");
+            }
+
             if (!Trace.IsMatch(lines[i]))
             {
                 continue;

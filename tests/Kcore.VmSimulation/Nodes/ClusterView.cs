@@ -28,7 +28,8 @@ internal sealed class ClusterView(SimulatedNode node, SimulatedProcess daemon) :
     private object? _shown;
     private ulong _version;
 
-    public Published<CatalogSnapshot> Current { get; } = new(new(new GossipView(new MembershipView(0, node.Id, []), [], 0, 0), CatalogView.Empty));
+    public Published<CatalogSnapshot> Current { get; } =
+        new(new(new GossipView(new MembershipView(0, node.Id, []), LiveEntries.None, 0, 0), CatalogView.Empty));
 
     public Published<ClusterState> State { get; } = new(new ClusterState(ClusterPhase.Member, new ClusterRef(9, 1), [], null));
 
@@ -107,7 +108,7 @@ internal sealed class ClusterView(SimulatedNode node, SimulatedProcess daemon) :
         if (_shown != node.Known || !members.SequenceEqual(before.Gossip.Members.Members))
         {
             _shown = node.Known;
-            ImmutableArray<OriginEntries> origins = [.. node.Known.Select(known => new OriginEntries(known.Key, known.Value.Entries))];
+            var origins = LiveEntries.Of(node.Known.Values.SelectMany(known => known.Entries));
             LogMark mark = node.Known.GetValueOrDefault(NodeId.Raft)?.Mark ?? default;
             Current.Replace(
                 new CatalogSnapshot(new GossipView(new MembershipView(0, node.Id, members), origins, 0, 0) { Log = mark }, _builder.Next(origins)));

@@ -45,6 +45,7 @@ public sealed class FactCodecTests
         Sample(FactKind.Node, new NodeFact("node-a", IPAddress.Parse("2001:db8::10"), false, "", 0, "", false), FactCodec.Encode),
         Sample(FactKind.Node, new NodeFact("node-a", IPAddress.Parse("192.0.2.10"), false, "0.1.0", 1500, "eth0", false, 77, Drained: true), FactCodec.Encode),
         Sample(FactKind.Participation, new ParticipationFact(new NetworkUid(UInt128.MaxValue), ObjectState.Failed, "no device"), FactCodec.Encode),
+        Sample(FactKind.Report, new ReportFact([0, 7, uint.MaxValue]), FactCodec.Encode),
         Sample(FactKind.Participation, new ParticipationFact(new NetworkUid(0), ObjectState.Pending, null), FactCodec.Encode),
         Sample(FactKind.Nic, TestFacts.NicFact(1, 2, "web-01", 3, "10.88.0.2", 99) with { Netns = "/run/netns/web", Ifname = "eth0", Reason = "it waits" }, FactCodec.Encode),
         Sample(FactKind.Nic, TestFacts.NicFact(1, 2, "web-01", 3), FactCodec.Encode),

@@ -39,7 +39,7 @@ public sealed class CatalogViewTests
             {
                 // Keep half of the previous entries and replace some of them.
                 kept = [.. entries.Concat(kept.Where((_, i) => i % 2 == 0)).DistinctBy(e => (e.Origin, e.Key)).OrderBy(e => e.Origin)];
-                Assert.Equal(Text(CatalogViewBuilder.Build(kept)), Text(builder.Next(OriginEntries.Of(kept))));
+                Assert.Equal(Text(CatalogViewBuilder.Build(kept)), Text(builder.Next(LiveEntries.Of(kept))));
             }
         }).Check(Config.QuickThrowOnFailure.WithMaxTest(100));
     }
@@ -49,9 +49,9 @@ public sealed class CatalogViewTests
     {
         CatalogEntry[] before = [Node(A), Claim(Created(A, "prod", 1, uid: 1)), Participation(A, 1), Participation(B, 1), Participation(B, 2)];
         var builder = new CatalogViewBuilder();
-        CatalogView first = builder.Next(OriginEntries.Of(before));
+        CatalogView first = builder.Next(LiveEntries.Of(before));
 
-        CatalogView second = builder.Next(OriginEntries.Of([.. before[..3], Nic(A, NicFact(1, 1, "web-01", 1)), .. before[3..], Participation(C, 2)]));
+        CatalogView second = builder.Next(LiveEntries.Of([.. before[..3], Nic(A, NicFact(1, 1, "web-01", 1)), .. before[3..], Participation(C, 2)]));
 
         Assert.Same(first.Networks["prod"], second.Networks["prod"]);
         Assert.Equal(first.ParticipantsOf(new NetworkUid(1)), second.ParticipantsOf(new NetworkUid(1)));
@@ -64,9 +64,9 @@ public sealed class CatalogViewTests
     {
         CatalogEntry[] standing = [Node(A), Claim(Created(A, "prod", 1, uid: 1)), Removed(C)];
         var builder = new CatalogViewBuilder();
-        CatalogView first = builder.Next(OriginEntries.Of([.. standing, Pool(1, "prod")]));
+        CatalogView first = builder.Next(LiveEntries.Of([.. standing, Pool(1, "prod")]));
 
-        CatalogView second = builder.Next(OriginEntries.Of([.. standing, Pool(1, "prod"), Pool(2, "other")]));
+        CatalogView second = builder.Next(LiveEntries.Of([.. standing, Pool(1, "prod"), Pool(2, "other")]));
 
         Assert.Same(first.Networks, second.Networks);
         Assert.Equal(2, second.Pools.Count);
@@ -77,7 +77,7 @@ public sealed class CatalogViewTests
     {
         var builder = new CatalogViewBuilder();
         WeakReference gone = Fill(builder);
-        builder.Next(OriginEntries.Of([Node(A)]));
+        builder.Next(LiveEntries.Of([Node(A)]));
         GC.Collect();
         Assert.False(gone.IsAlive);
 
@@ -85,7 +85,7 @@ public sealed class CatalogViewTests
         static WeakReference Fill(CatalogViewBuilder builder)
         {
             CatalogEntry first = Claim(Created(A, "n0", 1, uid: 1));
-            builder.Next(OriginEntries.Of([Node(A), first]));
+            builder.Next(LiveEntries.Of([Node(A), first]));
             return new WeakReference(first);
         }
     }

@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster.Members;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
@@ -14,7 +16,7 @@ public sealed class OriginFactsTests
         {
             Random random = new(seed);
             ImmutableArray<CatalogEntry> entries = [Pool(1, "prod")];
-            OriginFacts? last = null;
+            var builder = new CatalogViewBuilder();
             for (int step = 0; step < 50; step++)
             {
                 for (int count = random.Next(1, 4); count > 0; count--)
@@ -31,12 +33,11 @@ public sealed class OriginFactsTests
                     entries = random.Next(4) == 0 && !entries.IsEmpty ? entries : entries.Insert(random.Next(entries.Length + 1), entry);
                 }
 
-                OriginFacts whole = OriginFacts.Read(entries, null);
-                last = OriginFacts.Read(entries, last);
+                CatalogView view = builder.Next(LiveEntries.Of(entries));
+                LeaseFact[] leases = [.. entries.Select(FactReader.Read).OfType<LeaseFact>().OrderBy(l => l.AttachmentId)];
 
-                Assert.Equal(whole.Leases.ToArray(), last.Leases.ToArray());
-                Assert.Equal(whole.Leases.Where(l => l.IsReserved).ToArray(), last.Reserved.ToArray());
-                Assert.Equal(whole.Others.ToArray(), last.Others.ToArray());
+                Assert.Equal(leases, view.Leases.Values);
+                Assert.Equal(leases.Where(l => l.IsReserved), view.Origins[NodeId.Raft].Reserved);
             }
         }
     }

@@ -51,8 +51,8 @@ public sealed class VmViewTests
     {
         var builder = new CatalogViewBuilder();
         CatalogEntry vm = Vm(A, VmFact(1, "web"));
-        CatalogView before = builder.Next(OriginEntries.Of([vm, Node(B)]));
-        CatalogView after = builder.Next(OriginEntries.Of([vm, Node(B, "renamed")]));
+        CatalogView before = builder.Next(LiveEntries.Of([vm, Node(B)]));
+        CatalogView after = builder.Next(LiveEntries.Of([vm, Node(B, "renamed")]));
 
         Assert.True(before.Vms == after.Vms);
     }

@@ -97,7 +97,7 @@ internal sealed class GossipPair : IAsyncDisposable
 
         public GossipLoop Loop { get; }
 
-        public Published<GossipView> View { get; } = new(new GossipView(new MembershipView(0, default, []), [], 0, 0));
+        public Published<GossipView> View { get; } = new(new GossipView(new MembershipView(0, default, []), LiveEntries.None, 0, 0));
 
         public StateDatabase Database => _test.Database;
 

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Net;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Gossip;
@@ -15,30 +14,30 @@ public sealed class ShownEntriesTests
 
     [Fact]
     public void The_live_facts_of_all_origins_stand_one_after_another() =>
-        Assert.Equal(["x", "y", "z"], Keys(new ShownEntries(_catalog, default).All([])));
+        Assert.Equal(["x", "y", "z"], Keys(new ShownEntries(_catalog, default).All(LiveEntries.TableOf([]))));
 
     [Fact]
     public void Of_this_node_those_are_shown_that_are_given()
     {
         var shown = new ShownEntries(_catalog, A);
-        Assert.Equal(["old", "y", "z"], Keys(shown.All([Entry(A, "old", 1)])));
+        Assert.Equal(["old", "y", "z"], Keys(shown.All(LiveEntries.TableOf([Entry(A, "old", 1)]))));
         Assert.Equal(["x", "y", "z"], Keys(shown.All(shown.Own)));
-        Assert.Equal(["y", "z"], Keys(shown.All([])));
+        Assert.Equal(["y", "z"], Keys(shown.All(LiveEntries.TableOf([]))));
     }
 
     [Fact]
-    public void Facts_that_have_not_changed_stay_in_the_same_arrays()
+    public void Facts_that_have_not_changed_stay_in_the_same_tables()
     {
         var shown = new ShownEntries(_catalog, A);
-        ImmutableArray<OriginEntries> before = shown.All(shown.Own);
+        LiveEntries before = shown.All(shown.Own);
         shown.Void(A);
         shown.Void(B);
         Assert.True(before == shown.All(shown.Own));
 
-        ImmutableArray<OriginEntries> after = shown.All([Entry(A, "x", 3)]);
-        Assert.Equal([A, B], after.Select(o => o.Origin));
-        Assert.True(before[0].Entries != after[0].Entries);
-        Assert.True(before[1].Entries == after[1].Entries);
+        LiveEntries after = shown.All(LiveEntries.TableOf([Entry(A, "x", 3)]));
+        Assert.Equal([A, B], after.Origins.Keys);
+        Assert.True(before.From(A) != after.From(A));
+        Assert.True(before.From(B) == after.From(B));
     }
 
     [Fact]
@@ -58,11 +57,11 @@ public sealed class ShownEntriesTests
                 shown.Void(entry);
             }
 
-            Assert.Equal(new ShownEntries(core.Catalog, A).Own.AsEnumerable(), shown.Own);
+            Assert.Equal(new ShownEntries(core.Catalog, A).Own.Values, shown.Own.Values);
         }
     }
 
-    private static IEnumerable<string> Keys(ImmutableArray<OriginEntries> origins) => origins.SelectMany(o => o.Entries).Select(e => e.Key);
+    private static IEnumerable<string> Keys(LiveEntries origins) => origins.All.Select(e => e.Key);
 
     private static CatalogEntry Entry(NodeId origin, string key, ulong version, EntryFlags flags = default) =>
         CatalogEntry.Create(origin, key, version, 10, flags, new byte[] { 1 });
