@@ -25,7 +25,7 @@ public sealed class OwnFactsTests
     {
         ImmutableArray<LocalWrite> writes = Difference([Claim(Prod)], [Web]);
 
-        Assert.Equal([FactKeys.Nic(new AttachmentId(5)), FactKeys.Node, FactKeys.Participation(new NetworkUid(1))], writes.Select(w => w.Key));
+        Assert.Equal([FactKeys.Report, FactKeys.Nic(new AttachmentId(5)), FactKeys.Node], writes.Select(w => w.Key));
         Assert.DoesNotContain(writes, w => w.Tombstone);
     }
 
@@ -72,7 +72,7 @@ public sealed class OwnFactsTests
 
         ImmutableArray<LocalWrite> writes = Difference([.. stated.Where(e => e.Origin == A), Claim(Deleted(B, Prod, 2))], []);
 
-        Assert.Equal([FactKeys.Nic(new AttachmentId(5)), FactKeys.Participation(new NetworkUid(1))], writes.Select(w => w.Key).Order(StringComparer.Ordinal));
+        Assert.Equal([FactKeys.Report, FactKeys.Nic(new AttachmentId(5))], writes.Select(w => w.Key).Order(StringComparer.Ordinal));
         Assert.All(writes, w => Assert.True(w.Tombstone));
     }
 
@@ -137,7 +137,7 @@ public sealed class OwnFactsTests
         ImmutableArray<LocalWrite> writes = OwnFacts.Difference(
             Self with { VxlanDisabled = true }, At("192.0.2.10"), Snapshot(stated), Set([]), Kernel(null, null), NoRefusals, false, 0);
 
-        Assert.True(writes.Single(w => w.Key == FactKeys.Participation(new NetworkUid(1))).Tombstone);
+        Assert.True(writes.Single(w => w.Key == FactKeys.Report).Tombstone);
         Assert.Contains(writes, w => w.Key == FactKeys.Node && !w.Tombstone);
     }
 
