@@ -8,7 +8,7 @@ namespace Kcore.Bench.Membership;
 /// <summary>Runs the measurements of one side once. They are the same for both sides.</summary>
 internal sealed class Course(IAgents agents, NodeLan lan, Options options, Results results)
 {
-    public const string FirstStart = "all started at once to full view, s";
+    private const string FirstStart = "all started at once to full view, s";
     public const string Update = "update: known by its origin to known by all (log), ms";
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);

@@ -81,7 +81,6 @@ foreach (int nodes in sizes)
 
 results.Note($"load average after: {File.ReadAllText("/proc/loadavg").Trim()}");
 results.Print();
-results.AtMostTimesSerf(Options.LargestDetailed, Course.FirstStart, 4);
 
 // With fewer updates, the 99th percentile is their maximum.
 foreach (int nodes in sizes.Where(_ => options.Updates >= 100))

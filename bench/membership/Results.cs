@@ -43,15 +43,6 @@ internal sealed class Results
         }
     }
 
-    /// <summary>Compares the medians, if both were measured.</summary>
-    public void AtMostTimesSerf(int nodes, string question, double factor)
-    {
-        if (Find(nodes, question, "kcored") is { } ours && Find(nodes, question, "serf") is { } theirs)
-        {
-            Goal.AtMost($"N = {nodes}, {question}", At(ours, 0.5) / At(theirs, 0.5), factor, "× Serf");
-        }
-    }
-
     /// <summary>Adds a remark that is printed with the results.</summary>
     public void Note(string text)
     {

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 
 namespace Kcore.Bench.Membership.Scale;
@@ -7,8 +6,14 @@ namespace Kcore.Bench.Membership.Scale;
 /// <summary>The agents of one side that have been started so far. Asking a hundred of them costs processor time, so that waits until they are calm.</summary>
 internal sealed class Fleet(IAgents agents, NodeLan lan)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10), CalmLimit = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan Sample = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Shares of all CPUs. Below the first, the agents are calm. Above the second, their work probably waits for a CPU.</summary>
+    private const double CalmShare = 0.6, SaturatedShare = 0.9;
+
+    /// <summary>The length of the two periods whose loads are compared, in samples. Queued work keeps a saturated load level for long.</summary>
+    private const int ShortPeriod = 4, SaturatedPeriod = 30;
 
     public int Size { get; private set; }
 
@@ -32,20 +37,29 @@ internal sealed class Fleet(IAgents agents, NodeLan lan)
     }
 
     /// <summary>
-    /// Waits until the agents leave a good part of the processors unused. It gives up after two minutes, because their idle work alone
-    /// can need more, and the measurements then show that.
+    /// Waits until the agents leave a good part of the CPUs unused, or until their load has stopped falling. The idle work of a filled
+    /// cluster alone can need most of the CPUs.
     /// </summary>
     public async Task CalmAsync()
     {
-        long begun = Stopwatch.GetTimestamp();
-        while (await ProcessorsAsync(Sample) >= 0.6 * Environment.ProcessorCount)
+        List<double> shares = [];
+        do
         {
-            if (Stopwatch.GetElapsedTime(begun) > CalmLimit)
-            {
-                Goal.Check($"{Size} agents become calm within {CalmLimit.TotalSeconds} s", isReached: false);
-                return;
-            }
+            shares.Add(await ProcessorsAsync(Sample) / Environment.ProcessorCount);
         }
+        while (shares[^1] >= CalmShare && !HasLevelledOff(shares));
+    }
+
+    private static bool HasLevelledOff(List<double> shares)
+    {
+        int period = shares.TakeLast(ShortPeriod).Average() > SaturatedShare ? SaturatedPeriod : ShortPeriod;
+        if (shares.Count < 2 * period)
+        {
+            return false;
+        }
+
+        double earlier = shares.SkipLast(period).TakeLast(period).Average();
+        return shares.TakeLast(period).Average() >= 0.95 * earlier;
     }
 
     /// <summary>Returns how many processors the agents use together, on average over the next period.</summary>

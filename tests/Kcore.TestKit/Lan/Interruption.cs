@@ -1,10 +1,9 @@
 using System.Runtime.InteropServices;
-using Kcore.TestKit.Lan;
 
-namespace Kcore.Bench.Membership;
+namespace Kcore.TestKit.Lan;
 
 /// <summary>Removes the LAN and everything that runs in it if the benchmark is interrupted.</summary>
-internal sealed class Interruption : IAsyncDisposable
+public sealed class Interruption : IAsyncDisposable
 {
     private readonly PosixSignalRegistration[] _signals;
     private readonly Lazy<Task> _end;
