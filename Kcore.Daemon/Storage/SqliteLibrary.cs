@@ -12,6 +12,9 @@ internal static class SqliteLibrary
     private static readonly Lock Once = new();
     private static bool _bound;
 
+    /// <summary>The memory that SQLite has allocated in this process. Only valid after <see cref="Bind"/>.</summary>
+    public static long UsedBytes => raw.sqlite3_memory_used();
+
     public static void Bind()
     {
         lock (Once)

@@ -9,6 +9,12 @@ namespace Kcore.Daemon.Storage;
 /// </summary>
 internal sealed class StateDatabase : IDisposable
 {
+    /// <summary>
+    /// The limit of SQLite's page cache, which events fill within hours. The daemon reads most rows only at its start, so a larger cache
+    /// would save nothing.
+    /// </summary>
+    public const int CacheKibibytes = 2048;
+
     private const int SchemaVersion = 1;
 
     private readonly Lock _turn = new();
@@ -118,6 +124,9 @@ internal sealed class StateDatabase : IDisposable
         Execute("PRAGMA journal_mode=WAL");
         Execute("PRAGMA synchronous=FULL");
         Execute("PRAGMA wal_autocheckpoint=512");
+
+        // A negative size is in KiB instead of pages.
+        Execute($"PRAGMA cache_size=-{CacheKibibytes}");
         using SqliteCommand version = _connection.CreateCommand();
         version.CommandText = "PRAGMA user_version";
         long found = (long)version.ExecuteScalar()!;

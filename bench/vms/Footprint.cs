@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 
@@ -18,6 +19,15 @@ internal static class Footprint
 {
     /// <summary>10,000 events of at most 1 KiB, a journal of 2 MiB, and 4 MiB for the catalog and the charts.</summary>
     private const long DatabaseBytes = 16 << 20;
+
+    /// <summary><c>StateDatabase.CacheKibibytes</c>, and 512 KiB for the headers of its pages, the schema and the statements.</summary>
+    private const long SqliteKibibytes = 2048 + 512;
+
+    /// <summary>Tombstones and released attachments stay for longer than a run. They take about 1 KiB for each detached NIC.</summary>
+    private const long ObjectNoiseKibibytes = 512;
+
+    /// <summary>Resident memory varies by 3 MiB between collections, so it reveals only large leaks of native libraries.</summary>
+    private const long ResidentNoiseKibibytes = 4096;
 
     /// <summary>The ballast of four segments of 4 MiB, and as much for snapshots and the 4,096 entries between two of them.</summary>
     private const long RaftBytes = 32 << 20;
@@ -44,6 +54,7 @@ internal static class Footprint
         [
             .. await OfProcessAsync("", daemon, node.LogPath),
             .. await OfProcessAsync("web ", WebProcessOf(node), node.WebLogPath),
+            new("SQLite KiB", new() { ["SQLite"] = await SqliteBytesAsync(node) / 1024 }, Bound: SqliteKibibytes),
             new("processes", Count(ProcessesOf(node).Select(process => Field(process, "Name")))),
             new("links", Count((await File.ReadAllLinesAsync($"{daemon}/net/dev")).Skip(2).Select(line => line.Split(':')[0].Trim()))),
             new("files", Count(files["other"].Select(file => file.Key))),
@@ -65,14 +76,24 @@ internal static class Footprint
     [
         new(prefix + "fds", Count(Directory.GetFileSystemEntries($"{process}/fd").Select(fd => TargetOf(fd)?.Split(":[")[0])), Noise: 2),
         new(prefix + "threads", Count(Directory.GetDirectories($"{process}/task").Select(thread => Field(thread, "Name"))), Noise: 2),
-        new(prefix + "memory KiB", await MemoryAsync(process, log), Noise: 1024),
+        new(prefix + "objects KiB", await LiveObjectsAsync(process, log), ObjectNoiseKibibytes),
+        new(prefix + "resident KiB", AnonymousMemory(process), ResidentNoiseKibibytes),
     ];
 
-    /// <summary>Leaves out garbage, which varies by more than 10 MiB, and the pages of files, which the kernel reads and evicts.</summary>
-    private static async Task<Dictionary<string, long>> MemoryAsync(string process, string log)
+    private static async Task<Dictionary<string, long>> LiveObjectsAsync(string process, string log) =>
+        new() { ["managed objects"] = await Garbage.CollectAsync(Path.GetFileName(process), log) };
+
+    /// <summary>Leaves out the pages of files, which the kernel reads and evicts.</summary>
+    private static Dictionary<string, long> AnonymousMemory(string process) =>
+        ((string[])["RssAnon", "VmSwap"]).ToDictionary(field => field, field => Kibibytes(process, field));
+
+    private static async Task<long> SqliteBytesAsync(LanNode node)
     {
-        await Garbage.CollectAsync(Path.GetFileName(process), log);
-        return ((string[])["RssAnon", "VmSwap"]).ToDictionary(field => field, field => Kibibytes(process, field));
+        const string Metric = "kcore_database_memory_bytes ";
+        using var api = new NodeApi(node.Socket, Until.Patience);
+        string[] lines = (await api.MetricsAsync()).Split('\n');
+        string sample = lines.Single(line => line.StartsWith(Metric, StringComparison.Ordinal));
+        return long.Parse(sample[Metric.Length..], CultureInfo.InvariantCulture);
     }
 
     /// <summary>A detached program has only the namespace of the daemon, and a zombie has only its parent.</summary>

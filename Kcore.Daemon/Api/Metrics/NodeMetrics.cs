@@ -208,6 +208,7 @@ internal sealed class NodeMetrics(
         text.Counter("kcore_catalog_views_total", "Views of members and facts that the loops of kcored got.", new Sample(catalog.Current.Read().Revision));
         text.Counter("kcore_reconcile_passes_total", "Complete comparisons with the kernel.", new Sample(dataplane.CompletePasses));
         text.Counter("kcore_database_commits_total", "Transactions of the state database, each with a flush.", new Sample(database.Commits));
+        text.Gauge("kcore_database_memory_bytes", "Memory of SQLite, including its page cache.", new Sample(SqliteLibrary.UsedBytes));
     }
 
     /// <summary>Uses the standard names for metrics of a process.</summary>

@@ -1,5 +1,6 @@
 using Kcore.Daemon.Storage;
 using Kcore.TestKit.Processes;
+using Microsoft.Data.Sqlite;
 
 namespace Kcore.Daemon.Tests.Storage;
 
@@ -19,6 +20,20 @@ public sealed class StateDatabaseTests : IDisposable
         Assert.Equal(8UL, meta.Number("c"));
         Assert.Null(meta.Number("a"));
         Assert.Null(meta.Text("missing"));
+    }
+
+    [Fact]
+    public void The_cache_has_its_stated_size_and_its_memory_is_counted()
+    {
+        long size = _test.Database.Read(connection =>
+        {
+            using SqliteCommand command = connection.CreateCommand();
+            command.CommandText = "PRAGMA cache_size";
+            return (long)command.ExecuteScalar()!;
+        });
+
+        Assert.Equal(-StateDatabase.CacheKibibytes, size);
+        Assert.True(SqliteLibrary.UsedBytes > 0);
     }
 
     [Fact]

@@ -73,6 +73,8 @@ public sealed class NodeApi : IDisposable
 
     public async Task<TaskReport> TasksAsync() => (await _client.GetFromJsonAsync(Routes.Tasks, ApiJson.Default.TaskReport))!;
 
+    public Task<string> MetricsAsync() => _client.GetStringAsync(new Uri(Routes.Metrics, UriKind.Relative));
+
     /// <summary>Returns the events that this node has recorded after the given sequence number.</summary>
     public async Task<ImmutableArray<EventInfo>> EventsAsync(long after) =>
     [

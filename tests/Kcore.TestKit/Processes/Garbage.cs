@@ -1,15 +1,21 @@
+using System.Globalization;
+
 namespace Kcore.TestKit.Processes;
 
 public static class Garbage
 {
     /// <summary>Makes a daemon or a web process collect its garbage, and waits until its log confirms that.</summary>
-    public static async Task CollectAsync(string pid, string log)
+    /// <returns>The size of the managed objects that remain, in KiB.</returns>
+    public static async Task<long> CollectAsync(string pid, string log)
     {
-        int before = await CountAsync();
+        int before = (await ReportsAsync()).Length;
         await Command.OutputAsync("kill", "-USR1", pid);
         await Until.SeenAsync($"process {pid} has collected its garbage", async () =>
-            await CountAsync() > before ? null : $"{log} has no new event 1017");
+            (await ReportsAsync()).Length > before ? null : $"{log} has no new event 1017");
+        string[] words = (await ReportsAsync())[^1].Split(' ');
+        return long.Parse(words[Array.IndexOf(words, "KiB") - 1], CultureInfo.InvariantCulture);
 
-        async Task<int> CountAsync() => (await File.ReadAllLinesAsync(log)).Count(l => l.Contains(" [1017] ", StringComparison.Ordinal));
+        async Task<string[]> ReportsAsync() =>
+            [.. (await File.ReadAllLinesAsync(log)).Where(line => line.Contains(" [1017] ", StringComparison.Ordinal))];
     }
 }
