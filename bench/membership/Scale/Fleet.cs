@@ -12,7 +12,7 @@ internal sealed class Fleet(IAgents agents, NodeLan lan)
     /// <summary>Shares of all CPUs. Below the first, the agents are calm. Above the second, their work probably waits for a CPU.</summary>
     private const double CalmShare = 0.6, SaturatedShare = 0.9;
 
-    /// <summary>The length of the two periods whose loads are compared, in samples. Queued work keeps a saturated load level for long.</summary>
+    /// <summary>The samples in each of the two periods that are compared. Queued work keeps a saturated load level for long.</summary>
     private const int ShortPeriod = 4, SaturatedPeriod = 30;
 
     public int Size { get; private set; }
