@@ -135,7 +135,7 @@ internal static class NftTrace
     }
 
     private static bool IsChange(ushort type) => type is NftablesMessages.NewTable or NftablesMessages.DeleteTable or NftablesMessages.NewChain
-        or NftablesMessages.NewRule or NftablesMessages.DeleteRules
+        or NftablesMessages.DeleteChain or NftablesMessages.NewRule or NftablesMessages.DeleteRules
         or NftablesMessages.NewSet or NftablesMessages.NewSetElements or NftablesMessages.DeleteSetElements;
 
     private static int Number(ReadOnlySpan<char> text, int max) =>

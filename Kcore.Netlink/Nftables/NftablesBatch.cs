@@ -103,7 +103,8 @@ public sealed class NftablesBatch
 
     private MessageWriter Begin(ushort type, int bytesMax) => new(_messages.GetSpan(bytesMax), type, type switch
     {
-        NftablesMessages.DeleteTable or NftablesMessages.DeleteRules or NftablesMessages.DeleteSetElements => Nlm.Request,
+        NftablesMessages.DeleteTable or NftablesMessages.DeleteChain => Nlm.Request,
+        NftablesMessages.DeleteRules or NftablesMessages.DeleteSetElements => Nlm.Request,
         NftablesMessages.NewRule => Nlm.Request | Nlm.Create | Nlm.Append,
         _ => Nlm.Request | Nlm.Create,
     });

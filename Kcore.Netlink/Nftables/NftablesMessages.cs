@@ -22,6 +22,7 @@ internal static class NftablesMessages
     internal const ushort GetTable = Subsystem | 1;
     internal const ushort DeleteTable = Subsystem | 2;
     internal const ushort NewChain = Subsystem | 3;
+    internal const ushort DeleteChain = Subsystem | 5;
     internal const ushort NewRule = Subsystem | 6;
     internal const ushort DeleteRules = Subsystem | 8;
     internal const ushort NewSet = Subsystem | 9;

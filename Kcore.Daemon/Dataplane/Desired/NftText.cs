@@ -57,7 +57,7 @@ internal static class NftText
     public static string? Change(NftTables from, NftTables to) =>
         Difference(from, to) is var (extension, gone) ? extension + Change(gone, to.Except(from)) : null;
 
-    /// <summary>Returns the text for new sets and chains, and the elements to remove. Null if the tables must be replaced.</summary>
+    /// <summary>Returns the text for new sets and changed chains, and the elements to remove. Null if the tables must be replaced.</summary>
     public static (string Extension, (string Set, string Element)[] Gone)? Difference(NftTables from, NftTables to)
     {
         if ((from.Skeleton.AsSpan().SequenceEqual(to.Skeleton.AsSpan()) ? "" : Extension(from, to)) is not { } extension)
@@ -85,21 +85,27 @@ internal static class NftText
     }
 
     /// <summary>
-    /// Adds empty sets and chains, and rewrites the chains whose rules differ. Returns null if a set or a chain must be removed, or if
-    /// the present tables are damaged or from another version.
+    /// Adds empty sets, and adds, rewrites and deletes chains. Returns null if a set must be removed, or if the present tables are damaged
+    /// or from another version.
     /// </summary>
     private static string? Extension(NftTables from, NftTables to)
     {
         Dictionary<(string, string), ImmutableArray<string>> present =
             NftSkeleton.ChainsOf(from).ToDictionary(c => (c.Family, c.Name), c => c.Rules);
         if (!from.Skeleton.AsSpan().SequenceEqual(NftSkeleton.With(from.Elements).Skeleton.AsSpan())
-            || !from.Skeleton.Except(to.Skeleton, StringComparer.Ordinal).All(NftSkeleton.IsRuleLine))
+            || NftSkeleton.SetsOf(from).Except(NftSkeleton.SetsOf(to)).Any())
         {
             return null;
         }
 
         NftSkeleton.SetDefinition[] sets = [.. NftSkeleton.SetsOf(to).Except(NftSkeleton.SetsOf(from))];
         StringBuilder text = new();
+        foreach ((string family, string name) in present.Keys.Except(NftSkeleton.ChainsOf(to).Select(c => (c.Family, c.Name))))
+        {
+            text.Append(CultureInfo.InvariantCulture, $"flush chain {family} {NftSkeleton.TableName} {name}\n");
+            text.Append(CultureInfo.InvariantCulture, $"delete chain {family} {NftSkeleton.TableName} {name}\n");
+        }
+
         foreach (string family in NftSkeleton.Families)
         {
             NftSkeleton.ChainDefinition[] chains = [.. NftSkeleton.ChainsOf(to).Where(c => c.Family == family && !IsPresent(c))];

@@ -54,13 +54,14 @@ public sealed class NftTests
     }
 
     [Fact]
-    public void Only_intact_tables_that_lose_no_chain_are_extended()
+    public void Only_intact_tables_that_lose_no_set_are_changed_in_place()
     {
         NftTables closed = Tables(Intents.Prod with { OutboundNat = false }), open = Tables(Intents.Prod);
 
         Assert.Contains("chain post", NftText.Change(closed, open), StringComparison.Ordinal);
         Assert.DoesNotContain("chain guests", NftText.Change(closed, open), StringComparison.Ordinal);
-        Assert.Null(NftText.Change(open, closed));
+        Assert.Contains("delete chain inet kcore post\n", NftText.Change(open, closed), StringComparison.Ordinal);
+        Assert.Null(NftText.Change(Tables(Ipv6PlanTests.WithIpv6(Intents.Prod)), open));
         Assert.Null(NftText.Change(closed with { Skeleton = closed.Skeleton[..^1] }, open));
     }
 
