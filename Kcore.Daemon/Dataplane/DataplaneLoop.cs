@@ -424,7 +424,8 @@ internal sealed partial class DataplaneLoop(
             }
 
             string key = Key(applied.Step);
-            bool repair = drift && applied.Step is not DataplaneStep.ForgetFlows && !IsUnsettled(applied.Step.Origin);
+            bool followsHost = applied.Step is DataplaneStep.ReplaceNft nft && ForeignSenders.AreOnlyChange(nft.Observed, nft.Tables);
+            bool repair = drift && applied.Step is not DataplaneStep.ForgetFlows && !followsHost && !IsUnsettled(applied.Step.Origin);
             if (applied.Error is { } error)
             {
                 if (_failedSteps.IsNews(key, error))

@@ -17,7 +17,8 @@ internal static class CardFilter
     /// <summary>Another program, such as kube-proxy, forwards a port of one card to a machine behind another card on purpose.</summary>
     public const string AcceptTranslated = "iifname @cards oifname @cards ct status dnat accept";
 
-    private const string Cards = "inet cards";
+    /// <summary>Empty if the host has only one card, or is a router.</summary>
+    public const string Cards = "inet cards";
 
     public static ImmutableArray<NftSkeleton.SetDefinition> Sets { get; } =
         [new(NftSkeleton.Inet, "cards", "ifname"), new(NftSkeleton.Inet, "unrouted", "nf_proto")];

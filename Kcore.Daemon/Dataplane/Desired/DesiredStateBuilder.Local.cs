@@ -175,6 +175,11 @@ internal sealed partial class DesiredStateBuilder
             .. network.Prefix6 is { } prefix ? Translation(prefix) : [],
             .. Elements(network.LocalNics, ElementsOf),
         ];
+        if (!network.LocalNics.IsEmpty)
+        {
+            elements.Add((NftSkeleton.NatUsers, network.Bridge));
+        }
+
         elements.AddRange(Publish(network.Name, network.Bridge, nat.Ports));
         _nft = new NftContribution(network.Name, [.. elements]) { HasVlan = hasVlan };
     }

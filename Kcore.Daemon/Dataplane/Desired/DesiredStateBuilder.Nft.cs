@@ -48,6 +48,13 @@ internal sealed partial class DesiredStateBuilder
 
         elements.AddRange(Exits(_self.EgressInterface).Select(device => ("inet egress", device)));
         elements.AddRange(overlay.OutboundNat ? Translation(Subnets.Of(overlay.Gateway, overlay.PrefixLength)) : []);
+
+        // Guests that may use any address, or have none of IPv4, are not in NftSkeleton.GuestIps.
+        if (overlay.OutboundNat && (v6 || Announces(overlay)))
+        {
+            elements.Add((NftSkeleton.NatUsers, overlay.Bridge));
+        }
+
         if (!overlay.Published.IsEmpty)
         {
             elements.AddRange(Publish(overlay.Name, overlay.Bridge, Reachable(overlay)));

@@ -18,7 +18,7 @@ internal static partial class NftSkeleton
 
         /// <summary>
         /// Addresses are translated. With the first chain of this type, the kernel tracks every connection of the host. This costs time
-        /// for each packet, including tunnel packets.
+        /// for each packet, including tunnel packets. See <see cref="NeedsTranslation"/>.
         /// </summary>
         Translation = 4,
 
@@ -63,7 +63,7 @@ internal static partial class NftSkeleton
     {
         return (Has(Tunnels) ? Uses.Tunnels : Uses.None)
             | (Has(SecretVnis) ? Uses.Mesh : Uses.None)
-            | (Has(Nat4) || Has(Nat6) || Has(Published) || Has(Published6) || Has(Resolvers) ? Uses.Translation : Uses.None)
+            | (NeedsTranslation(elements) ? Uses.Translation : Uses.None)
             | (Has(ClusterPortIntent.Relayed) ? Uses.ClusterRelays : Uses.None)
             | (Has(MeshRerouting.Ports) ? Uses.Links : Uses.None)
             | (Has(PublicFilter.Nics) ? Uses.PublicNics : Uses.None)

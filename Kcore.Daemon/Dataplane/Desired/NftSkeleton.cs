@@ -96,6 +96,19 @@ internal static partial class NftSkeleton
         $"ct state invalid ip6 saddr @nat6 {_outwards} drop",
     ];
 
+    /// <summary>
+    /// Closes networks with outbound NAT while the NAT chains are missing. The port of the last guest is deleted after the chains, and
+    /// another program can add a port before them.
+    /// </summary>
+    private static readonly ImmutableArray<string> _withoutTranslation =
+    [
+        // With br_netfilter, all frames between guests pass this chain.
+        "iifname @bridges oifname @bridges accept",
+        $"ip saddr @nat4 {_outwards} drop",
+        $"ip6 saddr @nat6 {_outwards} drop",
+        $"{IntoNat} reject with icmpx type admin-prohibited",
+    ];
+
     /// <summary>The VXLAN identifier (RFC 7348 §5): 24 bits, after the UDP header and 4 bytes of the VXLAN header. nft has no name for this field.</summary>
     internal const string Vni = "@th,96,24";
 
@@ -241,6 +254,7 @@ internal static partial class NftSkeleton
         new(Inet, "secret_vnis", Integer, Expression: Vni),
         new(Inet, "bridges", "ifname"),
         new(Inet, "nat_bridges", "ifname"),
+        new(Inet, "nat_users", "ifname"),
         new(Inet, "within", "ifname . ifname"),
         new(Inet, "egress", "ifname"),
         new(Inet, "nat4", "ipv4_addr", Interval: true),
@@ -347,7 +361,7 @@ internal static partial class NftSkeleton
         new(Inet, "pre", "nat", "prerouting", -100, [ToGuests, ToResolver], For: Uses.Translation) { Rules6 = [ToGuests6] },
         // Translates packets that the host itself sends to a published port.
         new(Inet, "pre_host", "nat", "output", -100, [ToGuests], For: Uses.Translation) { Rules6 = [ToGuests6] },
-        new(Inet, "forward", "filter", "forward", -10, [.. _forwarded, CardFilter.Drop], NotFor: Uses.Translation),
+        new(Inet, "forward", "filter", "forward", -10, [.. _withoutTranslation, .. _forwarded, CardFilter.Drop], NotFor: Uses.Translation),
         new(Inet, "forward", "filter", "forward", -10,
             [.. _untranslated, .. _unpublished, .. _forwarded, CardFilter.AcceptTranslated, CardFilter.Drop], For: Uses.Translation),
         // The MTU of an overlay is smaller than that of the host. A container inside a VM often does not know this, and the ICMP errors that would tell the other side
@@ -432,8 +446,6 @@ internal static partial class NftSkeleton
 
     public static string ChainLine(string family, string name, string type, string hook, int priority, string policy) =>
         string.Create(CultureInfo.InvariantCulture, $"chain {family} {name} {type} {hook} {priority} {policy}");
-
-    public static bool IsRuleLine(string line) => line.StartsWith("rule ", StringComparison.Ordinal);
 
     /// <summary>Sorts all lines, but keeps the order of the rules within a chain.</summary>
     public static ImmutableArray<string> Arrange(

@@ -57,7 +57,7 @@ internal static class NftText
     public static string? Change(NftTables from, NftTables to) =>
         Difference(from, to) is var (extension, gone) ? extension + Change(gone, to.Except(from)) : null;
 
-    /// <summary>Returns the text for new sets and changed chains, and the elements to remove. Null if the tables must be replaced.</summary>
+    /// <summary>Returns the text for sets and chains, and the elements to remove. Null if the tables must be replaced.</summary>
     public static (string Extension, (string Set, string Element)[] Gone)? Difference(NftTables from, NftTables to)
     {
         if ((from.Skeleton.AsSpan().SequenceEqual(to.Skeleton.AsSpan()) ? "" : Extension(from, to)) is not { } extension)

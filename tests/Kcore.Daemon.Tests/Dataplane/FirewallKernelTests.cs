@@ -135,7 +135,7 @@ public sealed class FirewallKernelTests
         KernelLab.In(node.Namespace, "ping -c 1 127.0.0.1");
         Assert.Equal("0", Tracked());
 
-        await node.ConvergeAsync(LabNode.Overlay());
+        await node.ConvergeAsync(LabNode.Overlay(Intents.Tap("vm", 5)));
         KernelLab.In(node.Namespace, "ping -c 1 127.0.0.1");
         Assert.NotEqual("0", Tracked());
 

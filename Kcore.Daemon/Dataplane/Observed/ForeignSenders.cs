@@ -1,0 +1,43 @@
+using System.Collections.Immutable;
+using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.Routing;
+
+namespace Kcore.Daemon.Dataplane.Observed;
+
+/// <summary>Finds the senders that need NAT and are not NICs of Kcore. Only the state of the kernel shows them.</summary>
+internal static class ForeignSenders
+{
+    /// <summary>Returns the tables with the devices of these senders in <see cref="NftSkeleton.NatUsers"/>.</summary>
+    public static NftTables With(NftTables tables, DesiredState desired, ObservedState observed)
+    {
+        ImmutableSortedSet<string> known = tables.Elements[NftSkeleton.NatUsers];
+        ImmutableSortedSet<string> users = known.Union(BridgesWithForeignPorts(desired, observed));
+
+        // Other hosts cannot answer a sender behind a VPN or a further NIC of this host, unless it gets the address of this host.
+        bool hasSeveralLans = observed.Host.Subnets.DistinctBy(s => s.Device, StringComparer.Ordinal).Skip(1).Any();
+        if (hasSeveralLans && !tables.Elements[NftSkeleton.Routed].IsEmpty)
+        {
+            users = users.Add(TransitIntent.Device);
+        }
+
+        return users.Count == known.Count ? tables : NftSkeleton.With(tables.Elements.SetItem(NftSkeleton.NatUsers, users));
+    }
+
+    /// <summary>True if intact tables change only because such a sender has come or gone. That is no repair.</summary>
+    public static bool AreOnlyChange(NftTables? before, NftTables? after) =>
+        after is not null
+        && before?.Elements.GetValueOrDefault(NftSkeleton.NatUsers) is { } users
+        && before.Equals(NftSkeleton.With(after.Elements.SetItem(NftSkeleton.NatUsers, users)));
+
+    /// <summary>Skips overlays with NICs. They have NAT anyway, and a partial pass can turn their foreign ports into NICs.</summary>
+    private static IEnumerable<string> BridgesWithForeignPorts(DesiredState desired, ObservedState observed)
+    {
+        HashSet<string> masters = [.. observed.Foreign.Select(link => link.Master).OfType<string>()];
+        return
+            from network in desired.Networks
+            where network is { Nics.IsEmpty: true, Links.IsEmpty: false }
+            let bridge = network.Links[0].Value.Name
+            where masters.Contains(bridge) && network.Nft?.Elements.Any(e => e.Set is NftSkeleton.Nat4 or NftSkeleton.Nat6) == true
+            select bridge;
+    }
+}
