@@ -95,6 +95,7 @@ internal static class Planner
             wanted = WithElementsOf(wanted, seen);
         }
 
+        wanted = wanted is null ? null : ForeignSenders.With(wanted, desired, observed);
         wanted = wanted is null ? null : CardFilter.With(wanted, desired.Node.Self, observed.OwnForwarding);
         return Equals(wanted, seen) ? null : new(wanted, seen, new Origin("", null, wanted is null ? "no network of this node needs them" : "networks are on this node"));
     }
