@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.NetworkInformation;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Cluster;
@@ -94,7 +95,7 @@ internal sealed class Population
         List<object> facts =
         [
             node with { Level = software.Level },
-            .. Participations(),
+            .. Participations(software),
             .. _guests.Where(guest => guest.Host.Number == host.Number).Select(guest => guest.Nic),
         ];
         if (host.Number == 0)
@@ -106,8 +107,11 @@ internal sealed class Population
     }
 
     /// <summary>Returns the facts by which a node reports that all overlays work on it.</summary>
-    private IEnumerable<object> Participations() =>
-        Overlays.Select(overlay => new ParticipationFact(overlay.Uid, ObjectState.Ready, null));
+    private IEnumerable<object> Participations(NodeSoftware software)
+    {
+        ParticipationFact[] parts = [.. Overlays.Select(overlay => ReportFact.Ready(overlay.Uid))];
+        return software.Level < Feature.NetworkReports.Level ? parts : ReportFact.Summarise(parts, Overlays.Select(overlay => overlay.Uid));
+    }
 
     private static ClaimFact ClaimOf(Overlay overlay, ClaimStamp stamp) => new(overlay.Name, overlay.Uid, stamp, stamp, overlay.Spec);
 
