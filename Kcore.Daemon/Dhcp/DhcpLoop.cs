@@ -11,9 +11,9 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.Daemon.Dhcp;
 
 /// <summary>
-/// Runs one DHCP server for every network that offers DHCP and has a NIC on this node, and one DNS resolver. The loop compares the wanted servers with the running ones
-/// whenever a server ends, and at least every 500 ms while one is needed. So it also corrects changes made by other programs. Stopping the loop leaves the
-/// servers running.
+/// Runs one DHCP server for every network that offers DHCP and has a NIC on this node, and one DNS resolver. The loop compares the wanted
+/// servers with the running ones when an input changes or a server ends, and at each full check. So it also corrects changes made by
+/// other programs. A change on another node only updates names. Stopping the loop leaves the servers running.
 /// </summary>
 internal sealed partial class DhcpLoop(
     DnsmasqFiles files,
@@ -28,11 +28,13 @@ internal sealed partial class DhcpLoop(
     TimeProvider time,
     ILogger logger) : HostUpkeep("the DHCP and DNS servers", time, logger, _fullLook)
 {
+    /// <summary>Interval of the comparison while a server is missing or has a failure.</summary>
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>
-    /// Interval of the full check, which also reads the files and the table of all processes. Changes made by this daemon are known without it.
-    /// </summary>
+    /// <summary>Poll interval for resolv.conf and for stopped servers, while all servers are as wanted.</summary>
+    private static readonly TimeSpan _poll = TimeSpan.FromSeconds(1);
+
+    /// <summary>Interval of the full check, which also reads the files. Changes made by this daemon are known without it.</summary>
     private static readonly TimeSpan _fullLook = TimeSpan.FromSeconds(5);
 
     private readonly ProcessEnds _ends = new();
@@ -43,19 +45,61 @@ internal sealed partial class DhcpLoop(
     private ReconcileStatus? _indexesOf;
     private TimeSpan _fullAt = TimeSpan.Zero;
     private (ResolvConf Content, TimeSpan At) _host = (ResolvConf.Empty, TimeSpan.Zero);
+    private bool _hasSearched;
+
+    // The inputs of the last comparison. Null if it failed.
+    private Inputs? _kept;
+    private bool _isSettled;
+    private TimeSpan _pollAt;
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
         ResolverKeeper resolver = _resolver ??= new ResolverKeeper(resolverFiles, supervisor, _ends, home, observer, Time, Logger);
-        ReconcileStatus seen = read.Read(kernel);
-        read.Read(_ends.Last);
-        if (read.Read(intended).Intent is { } intent && !ReferenceEquals(seen, ReconcileStatus.None))
+        ReconcileStatus seen = read.Read(kernel, status => status.Content());
+        RunningProcess ended = read.Read(_ends.Last);
+        DataplaneIntent? intent = read.Read(intended).Intent;
+        if (intent is null || ReferenceEquals(seen, ReconcileStatus.None))
+        {
+            read.Within(_fullLook);
+            return;
+        }
+
+        var inputs = new Inputs(intent, seen.Content(), ended);
+        Inputs? before = _kept;
+        _kept = null;
+        bool isPollDue = Now >= _pollAt;
+        bool areServersKept = before is not null && Now < _fullAt && inputs.HasSameServers(before) && !(isPollDue && HasWork(resolver));
+        if (!areServersKept || !resolver.KeepNames(intent))
         {
             await KeepAsync(resolver, intent, seen, token);
         }
 
-        // If no server is needed, the loop only searches for old ones, which can wait for the full check.
-        read.Within(_keepers.Count > 0 || resolver.IsNeeded ? _look : _fullLook);
+        if (isPollDue || !areServersKept)
+        {
+            _pollAt = Now + PollInterval(resolver);
+        }
+
+        _kept = inputs;
+
+        // A timer can end slightly early. The margin saves a second wakeup.
+        TimeSpan wait = (_pollAt < _fullAt ? _pollAt : _fullAt) - Now;
+        read.Within(TimeSpan.FromMilliseconds(Math.Max(wait.TotalMilliseconds, 0) + 10));
+    }
+
+    private bool HasWork(ResolverKeeper resolver)
+    {
+        ResolvConf known = _host.Content;
+        return !_isSettled || resolver.IsDisturbed || _keepers.Values.Any(keeper => keeper.IsDisturbed) || ReadHost() != known;
+    }
+
+    private TimeSpan PollInterval(ResolverKeeper resolver)
+    {
+        if (_keepers.Count == 0 && !resolver.IsNeeded)
+        {
+            return _fullLook;
+        }
+
+        return _isSettled ? _poll : _look;
     }
 
     private async Task KeepAsync(ResolverKeeper resolver, DataplaneIntent intent, ReconcileStatus seen, CancellationToken token)
@@ -66,6 +110,7 @@ internal sealed partial class DhcpLoop(
             _fullAt = Now + _fullLook;
         }
 
+        ForgetIndexes(seen, full);
         ResolvConf host = ReadHost();
         ServedNetwork[] wanted = [.. ServedNetwork.Of(intent)];
         var processes = new Lazy<IReadOnlyList<ServerProcess>>(() => ServerProcess.FindAll(files.Directory));
@@ -76,7 +121,7 @@ internal sealed partial class DhcpLoop(
             // Without its bridge a server can neither start nor serve. A running server is left unchanged until the bridge is back.
             if (network.IsUsable
                 && seen.Networks.TryGetValue(network.Name, out NetworkHealth? health) && health.IsReady
-                && BridgeIndex(network.Bridge, seen) is { } index)
+                && BridgeIndex(network.Bridge) is { } index)
             {
                 (_checksums ??= new DhcpChecksums(home, Logger)).Keep(network.Bridge, index, () => processes.Value.Any(p => p.Name == network.Name));
                 await keeper.KeepAsync(network.ServerOn(index) with { Search = host.GuestSearch }, full, processes, token);
@@ -92,8 +137,10 @@ internal sealed partial class DhcpLoop(
         // Stop the server of a deleted network now, not at the next full check.
         if (intent.Self.DeletionsHeldBack is null && (wanted.Length != _keepers.Count || (full && Directory.Exists(files.Directory))))
         {
-            await RemoveOthersAsync(wanted, processes.Value, token);
+            await RemoveOthersAsync(wanted, processes, token);
         }
+
+        _isSettled = resolver.IsSettled && _keepers.Values.All(keeper => keeper.IsSettled);
     }
 
     /// <summary>An empty file counts only after a while, because many programs truncate the file before they write it.</summary>
@@ -115,30 +162,36 @@ internal sealed partial class DhcpLoop(
     }
 
     /// <summary>Removes servers and files of networks that are no longer on this node, including those of an earlier daemon.</summary>
-    private async Task RemoveOthersAsync(ServedNetwork[] wanted, IReadOnlyList<ServerProcess> processes, CancellationToken token)
+    private async Task RemoveOthersAsync(ServedNetwork[] wanted, Lazy<IReadOnlyList<ServerProcess>> processes, CancellationToken token)
     {
-        ILookup<string, ServerProcess> running = processes.ToLookup(p => p.Name, StringComparer.Ordinal);
-        string[] present = [.. running.Select(p => p.Key), .. files.Networks(), .. _keepers.Keys];
+        // A search reads every process of the host. Only an earlier daemon can have left a server that has no keeper.
+        IEnumerable<string> inherited = _hasSearched ? [] : processes.Value.Select(p => p.Name);
+        string[] present = [.. inherited, .. files.Networks(), .. _keepers.Keys];
         foreach (string network in present.Except(wanted.Select(n => n.Name), StringComparer.Ordinal))
         {
-            await Dnsmasq.StopAsync(supervisor, DhcpServer.Describe(network, files), running[network], token);
+            IEnumerable<ServerProcess> running = processes.Value.Where(p => p.Name == network);
+            await Dnsmasq.StopAsync(supervisor, DhcpServer.Describe(network, files), running, token);
             files.Remove(network);
             _keepers.Remove(network);
             Log.Removed(Logger, network);
         }
 
+        _hasSearched = true;
         _checksums?.ForgetExcept(wanted.Select(n => n.Bridge));
     }
 
-    /// <summary>Returns the bridge's interface index. It is cached until the next pass of the data plane, because only a pass can recreate a bridge.</summary>
-    private int? BridgeIndex(string bridge, ReconcileStatus seen)
+    /// <summary>Only a pass of the data plane can recreate a bridge. One with the same result counts at the next full check.</summary>
+    private void ForgetIndexes(ReconcileStatus seen, bool full)
     {
-        if (!ReferenceEquals(seen, _indexesOf))
+        if (seen.Content() != _indexesOf?.Content() || (full && !ReferenceEquals(seen, _indexesOf)))
         {
             _indexes.Clear();
             _indexesOf = seen;
         }
+    }
 
+    private int? BridgeIndex(string bridge)
+    {
         if (!_indexes.TryGetValue(bridge, out int? index))
         {
             using RouteSocket socket = home.OpenRoute();
@@ -163,6 +216,24 @@ internal sealed partial class DhcpLoop(
         {
             services.Replace(status);
         }
+    }
+
+    /// <param name="Kernel">The status without its times.</param>
+    /// <param name="Ended">The server that ended last.</param>
+    internal sealed record Inputs(DataplaneIntent Intent, ReconcileStatus Kernel, RunningProcess Ended)
+    {
+        /// <summary>True if the servers need no change, except for the names that the resolver knows.</summary>
+        public bool HasSameServers(Inputs before) =>
+            ReferenceEquals(Ended, before.Ended)
+            && Kernel == before.Kernel
+            && Intent.Self == before.Intent.Self
+            && (Intent.Locals == before.Intent.Locals || IntentComparison.SameLocals(Intent, before.Intent))
+            && Intent.Overlays.Length == before.Intent.Overlays.Length
+            && Intent.Overlays.Zip(before.Intent.Overlays).All(pair => IsSameHere(pair.First, pair.Second));
+
+        private static bool IsSameHere(OverlayIntent a, OverlayIntent b) =>
+            ReferenceEquals(a, b)
+            || (IntentComparison.SameNetwork(a, b) && (a.LocalNics == b.LocalNics || a.LocalNics.SequenceEqual(b.LocalNics)));
     }
 
     private static partial class Log

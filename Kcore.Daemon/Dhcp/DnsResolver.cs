@@ -13,8 +13,8 @@ namespace Kcore.Daemon.Dhcp;
 /// The bridges on whose gateway addresses the resolver answers. Never empty, because dnsmasq would then answer on all addresses.
 /// </param>
 /// <param name="Servers">The host's name servers.</param>
-/// <param name="Names">See <see cref="GuestNames"/>.</param>
-internal sealed record DnsResolver(ImmutableArray<string> Bridges, ImmutableArray<string> Servers, ImmutableArray<string> Names) : DnsmasqServer
+/// <param name="Generation">See <see cref="NameFiles.Generation"/>.</param>
+internal sealed record DnsResolver(ImmutableArray<string> Bridges, ImmutableArray<string> Servers, string Generation) : DnsmasqServer
 {
     /// <summary>The prefix of the names of its files.</summary>
     public const string Name = "resolver";
@@ -26,8 +26,6 @@ internal sealed record DnsResolver(ImmutableArray<string> Bridges, ImmutableArra
     public override string Title => "DNS resolver";
 
     public override string RepairedObject => "dns resolver";
-
-    public override ImmutableArray<string> Hosts => Names;
 
     /// <summary>dnsmasq watches this file. It does not get the host's own file, because it would follow a link only at its start.</summary>
     public override string Settings => string.Concat(Servers.Select(server => $"nameserver {server}\n"));
@@ -41,6 +39,7 @@ internal sealed record DnsResolver(ImmutableArray<string> Bridges, ImmutableArra
     /// With bind-dynamic, other programs can use port 53 on all other addresses. If the host's name server forwards to this resolver, dns-loop-detect breaks
     /// the loop. With domain-needed, names without a dot are answered here, so no server outside learns the names of guests. With expand-hosts, each
     /// short name also exists in the domain of all guests (<see cref="Dataplane.Hosts.ResolvConf.GuestSearch"/>).
+    /// Without no-negcache, a reverse lookup before the start of a guest would hide its name, because a new name does not clear the cache.
     /// </remarks>
     public override string Configuration(DnsmasqFiles files, string? user)
     {
@@ -55,7 +54,9 @@ internal sealed record DnsResolver(ImmutableArray<string> Bridges, ImmutableArra
             except-interface=lo
             bind-dynamic
             no-hosts
-            addn-hosts={files.HostsOf(Name)}
+            # Generation {Generation}
+            hostsdir={files.NamesOf(Name)}
+            no-negcache
             local=/{DerivedNames.GuestDomain}/
             domain={DerivedNames.GuestDomain}
             expand-hosts

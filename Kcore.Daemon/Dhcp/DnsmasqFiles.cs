@@ -2,13 +2,10 @@ namespace Kcore.Daemon.Dhcp;
 
 /// <summary>
 /// The runtime files of one daemon's dnsmasq servers: <c>NAME.VERSION.conf</c>, <c>NAME.hosts</c>, <c>NAME.settings</c>, <c>NAME.leases</c> and
-/// <c>NAME.log</c>. NAME is the name of the network, which contains no dot.
+/// <c>NAME.log</c>. NAME is the name of the network, which contains no dot. The resolver also has the directory <c>NAME.names</c>.
 /// </summary>
 internal sealed class DnsmasqFiles(string directory)
 {
-    /// <summary>The file with the names of all guests can have some megabytes.</summary>
-    private const int BufferChars = 16 * 1024;
-
     private const int LogBytesMax = 256 * 1024, LogLinesKept = 200;
 
     private const UnixFileMode ForAllToRead =
@@ -17,6 +14,8 @@ internal sealed class DnsmasqFiles(string directory)
     public string Directory => directory;
 
     public string HostsOf(string network) => Path.Combine(directory, network + ".hosts");
+
+    public string NamesOf(string server) => Path.Combine(directory, server + ".names");
 
     public string SettingsOf(string network) => Path.Combine(directory, network + ".settings");
 
@@ -48,15 +47,13 @@ internal sealed class DnsmasqFiles(string directory)
     public void Write(string path, params ReadOnlySpan<string> parts)
     {
         System.IO.Directory.CreateDirectory(directory);
-        string temporary = path + ".new";
-        using (StreamWriter file = new(File.Create(temporary, bufferSize: 0), bufferSize: BufferChars))
-        {
-            foreach (string part in parts)
-            {
-                file.Write(part);
-            }
-        }
+        Replace(path, path + ".new", string.Concat(parts));
+    }
 
+    /// <summary>Replaces a file atomically by way of a temporary one. The directory must exist.</summary>
+    public static void Replace(string path, string temporary, string text)
+    {
+        File.WriteAllText(temporary, text);
         File.SetUnixFileMode(temporary, ForAllToRead);
         File.Move(temporary, path, overwrite: true);
     }
@@ -83,6 +80,16 @@ internal sealed class DnsmasqFiles(string directory)
     /// <summary>Removes all files of a network. Also removes the directory if it is then empty, so that an unused node keeps no files.</summary>
     public void Remove(string network)
     {
+        if (!System.IO.Directory.Exists(directory))
+        {
+            return;
+        }
+
+        if (System.IO.Directory.Exists(NamesOf(network)))
+        {
+            System.IO.Directory.Delete(NamesOf(network), recursive: true);
+        }
+
         foreach (string file in System.IO.Directory.EnumerateFiles(directory, network + ".*"))
         {
             File.Delete(file);

@@ -36,11 +36,20 @@ internal sealed partial class DnsmasqKeeper(
 
     public bool IsRunning => _running is { IsAlive: true };
 
+    /// <summary>The process that was last known to run.</summary>
+    public ServerProcess? Process => _running;
+
+    /// <summary>True if the last check left nothing to do or to wait for.</summary>
+    public bool IsSettled => _running is not null && _isTold && Health is { Failure: null };
+
+    /// <summary>True if the known process has ended, or a signal has stopped it.</summary>
+    public bool IsDisturbed => _running is { IsAlive: false } or { IsStopped: true };
+
     /// <summary>Null until the first attempt to run the server.</summary>
     public DhcpHealth? Health { get; private set; }
 
-    /// <param name="look">Also check the files and search for processes that this object did not start.</param>
-    /// <param name="processes">All dnsmasq servers of this daemon. Evaluated only when needed.</param>
+    /// <param name="look">Also check the files.</param>
+    /// <param name="processes">All dnsmasq servers of this daemon. Evaluated only while no known process runs.</param>
     public async Task KeepAsync(DnsmasqServer server, bool look, Lazy<IReadOnlyList<ServerProcess>> processes, CancellationToken token)
     {
         TimeSpan now = time.GetElapsedTime(_start);
@@ -66,7 +75,7 @@ internal sealed partial class DnsmasqKeeper(
             await Task.WhenAll(orphans.Select(o => o.EndedAsync())).WaitAsync(token);
             _running = null;
         }
-        else if (_running is null || gone || look)
+        else if (_running is null || gone)
         {
             Find(processes.Value);
         }
@@ -108,7 +117,7 @@ internal sealed partial class DnsmasqKeeper(
         }
         else if (_running is { } present && (!told || (look && !fresh)))
         {
-            // The server knows other reservations or names, so the files differ as well. They can be large.
+            // The server knows other reservations or settings, so the files differ as well.
             if (_isTold || !FilesAreWhole(server, path, configuration, hosts))
             {
                 Write(server, path, configuration, hosts);
@@ -123,6 +132,9 @@ internal sealed partial class DnsmasqKeeper(
             Told(server, hosts);
         }
     }
+
+    /// <summary>Reports that the caller has repaired files of the server.</summary>
+    public void FilesRepaired(DnsmasqServer server) => Repaired(server, "files", time.GetElapsedTime(_start));
 
     /// <summary>
     /// Returns true while the server is stopped by a signal, and reports it as a failure. After the limit the process is killed, and the next check starts it
@@ -271,9 +283,14 @@ internal sealed partial class DnsmasqKeeper(
 
     private void Write(DnsmasqServer server, string path, string configuration, ImmutableArray<string> hosts)
     {
-        if (!hosts.IsEmpty || File.Exists(files.HostsOf(name)))
+        if (!hosts.IsEmpty)
         {
             files.Write(files.HostsOf(name), hosts.AsSpan());
+        }
+        else if (File.Exists(files.HostsOf(name)))
+        {
+            // The resolver of version 0.3.0 had all names in this file.
+            File.Delete(files.HostsOf(name));
         }
 
         if (DnsmasqFiles.Read(files.SettingsOf(name)) != server.Settings)

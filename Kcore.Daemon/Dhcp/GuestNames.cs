@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using System.Text;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Dataplane.Desired;
@@ -8,91 +9,201 @@ using Kcore.Daemon.Reconciliation;
 namespace Kcore.Daemon.Dhcp;
 
 /// <summary>
-/// The names of all guests that this node knows, as lines of a hosts(5) file. Every guest has two names: <c>web-01.private.kcore.internal</c> and
-/// <c>web-01</c>. If several networks have a guest with the same short name, dnsmasq answers with the address on the network of the guest that asks.
-/// Containers can have aliases, which several of them may share.
+/// The names of all guests that this node knows, as lines of hosts(5) files. Every guest has two names:
+/// <c>web-01.private.kcore.internal</c> and <c>web-01</c>. If several networks have a guest with the same short name, dnsmasq answers
+/// with the address on the network of the guest that asks. Containers can have aliases, which several of them may share.
 /// </summary>
+/// <remarks>An update visits only the changed NICs. Its result must equal that of a new object with the same intent.</remarks>
 internal sealed class GuestNames
 {
     /// <summary>
-    /// The most addresses of one IP version in the name of a group. The time that dnsmasq needs to read them grows with the square of their number, and it answers nothing meanwhile.
+    /// The most addresses of one IP version in the name of a group. The time that dnsmasq needs to read them grows with the square of
+    /// their number, and it answers nothing meanwhile.
     /// </summary>
     public const int GroupAddressesMax = 256;
 
-    /// <summary>
-    /// The number of lines in a part, which then has some 20,000 characters. The runtime collects much larger strings only together with all other objects, which takes long.
-    /// </summary>
-    private const int PartLines = 200;
+    private readonly Dictionary<string, Network> _networks = new(StringComparer.Ordinal);
+    private ImmutableArray<(string Group, IPAddress Address)> _members = [];
+    private HashSet<HostLine> _groupLines = [];
+    private string _node = "";
+    private long _updates;
 
-    private Dictionary<string, Known> _networks = new(StringComparer.Ordinal);
+    public HostsTable Table { get; } = new();
 
-    /// <param name="Lines">The lines with the name of the guest, without its aliases.</param>
-    private readonly record struct Guest(string Name, IPAddress[] Addresses, string? Aliases, string Lines);
-
-    /// <summary>The result for a network. There can be thousands of NICs, so only the lines of changed ones are computed again.</summary>
-    private sealed record Known(ImmutableArray<object> Nics, Guest[] Guests, ImmutableArray<string> Parts);
-
-    /// <summary>Returns the text in parts. Those of an unchanged network are the same objects.</summary>
-    public ImmutableArray<string> Hosts(DataplaneIntent intent)
+    public void Update(DataplaneIntent intent)
     {
-        IEnumerable<(string Name, ImmutableArray<object> Nics)> networks =
-        [
-            .. (intent.Self.VxlanDisabled ? [] : intent.Overlays).Select(o => (o.Name, (ImmutableArray<object>)[.. o.LocalNics, .. o.RemoteNics])),
-            .. intent.Locals.Where(l => l.Nat is not null).Select(l => (l.Name, (ImmutableArray<object>)[.. l.LocalNics])),
-        ];
-        _networks = networks.ToDictionary(n => n.Name, n => Of(n.Name, n.Nics), StringComparer.Ordinal);
-        return [.. _networks.OrderBy(n => n.Key, StringComparer.Ordinal).SelectMany(n => n.Value.Parts), .. Groups(intent)];
+        _updates++;
+        int present = 0;
+        foreach (OverlayIntent overlay in intent.Self.VxlanDisabled ? [] : intent.Overlays)
+        {
+            Update(overlay.Name, overlay.LocalNics, overlay.RemoteNics);
+            present++;
+        }
+
+        foreach (LocalNetworkIntent local in intent.Locals.Where(l => l.Nat is not null))
+        {
+            Update(local.Name, local.LocalNics, RemoteNicTable.Empty);
+            present++;
+        }
+
+        if (present != _networks.Count)
+        {
+            RemoveAbsentNetworks();
+        }
+
+        UpdateGroups(intent);
+    }
+
+    private void Update(string name, ImmutableArray<LocalNicIntent> local, RemoteNicTable remote)
+    {
+        if (!_networks.TryGetValue(name, out Network? network))
+        {
+            _networks[name] = network = new Network(DerivedNames.Domain(name), Table);
+        }
+
+        network.Update(local, remote);
+        network.LastUpdate = _updates;
+    }
+
+    private void RemoveAbsentNetworks()
+    {
+        foreach ((string name, Network network) in _networks.Where(n => n.Value.LastUpdate != _updates).ToArray())
+        {
+            network.Update([], RemoteNicTable.Empty);
+            _networks.Remove(name);
+        }
     }
 
     /// <summary>The name of a group has the addresses of its running members, in an order that dnsmasq changes with each answer.</summary>
-    private static IEnumerable<string> Groups(DataplaneIntent intent) => Parts(
-        from members in intent.Groups.Names.GroupBy(n => (n.Group, n.Address.AddressFamily), n => n.Address)
-        from address in Some([.. members], (uint)intent.Self.Uid.GetHashCode()).Distinct()
-        select $"{address} {DerivedNames.GroupName(members.Key.Group)}\n");
-
-    /// <summary>Each node takes another part of a large group, so that the clients of all nodes together spread over all members.</summary>
-    private static IEnumerable<IPAddress> Some(IPAddress[] all, uint first) =>
-        all.Length <= GroupAddressesMax ? all : Enumerable.Range(0, GroupAddressesMax).Select(i => all[(first + i) % all.Length]);
-
-    private static IEnumerable<string> Parts(IEnumerable<string> lines) => lines.Chunk(PartLines).Select(part => string.Concat(part));
-
-    private Known Of(string network, ImmutableArray<object> nics)
+    private void UpdateGroups(DataplaneIntent intent)
     {
-        Known? last = _networks.GetValueOrDefault(network);
-        var change = new ListChange<object>(last?.Nics ?? [], nics);
-        if (last is not null && change.Parts.IsEmpty)
+        ImmutableArray<(string Group, IPAddress Address)> members = intent.Groups.Names;
+        string node = intent.Self.Uid.ToString();
+        bool isSame = node == _node && (members == _members || members.SequenceEqual(_members));
+        (_members, _node) = (members, node);
+        if (isSame)
         {
-            return last;
+            return;
         }
 
-        string domain = DerivedNames.Domain(network);
-        Guest[] guests = change.Renew<Guest>(last?.Guests, nic => nic switch
+        HashSet<HostLine> lines =
+        [
+            .. from family in members.Distinct().GroupBy(n => (n.Group, n.Address.AddressFamily), n => n.Address)
+               let name = DerivedNames.GroupName(family.Key.Group)
+               from address in Some(family, node)
+               select new HostLine(address, HostLineKind.Group, name),
+        ];
+        foreach (HostLine line in _groupLines.Except(lines))
         {
-            LocalNicIntent here => Of(domain, here.Name, here.Aliases, here.Address, here.Used6),
-            RemoteNicIntent there => Of(domain, there.Name, there.Aliases, there.Address, there.Used6),
-            _ => throw new ArgumentOutOfRangeException(nameof(nics)),
-        });
-        return new Known(nics, guests, [.. Parts(guests.Select(g => g.Lines).Concat(Aliases(guests, domain)))]);
+            Table.Count(line, -1);
+        }
+
+        foreach (HostLine line in lines.Except(_groupLines))
+        {
+            Table.Count(line, 1);
+        }
+
+        _groupLines = lines;
     }
 
-    private static Guest Of(string domain, string name, string? aliases, params IPAddress?[] addresses)
+    /// <summary>
+    /// Each node takes another part of a large group, so that the clients of all nodes together spread over all members.
+    /// The rank of an address does not depend on the others, so a new member replaces at most one.
+    /// </summary>
+    private static IEnumerable<IPAddress> Some(IEnumerable<IPAddress> all, string node)
     {
-        IPAddress[] known = [.. addresses.OfType<IPAddress>()];
-        return new Guest(name, known, aliases, string.Concat(known.Select(a => Line(a, name, domain))));
+        uint seed = HostsTable.Hash(Encoding.UTF8.GetBytes(node), 0);
+        return all.OrderBy(address => HostsTable.Hash(address.GetAddressBytes(), seed)).Take(GroupAddressesMax);
     }
 
-    /// <summary>Returns the lines of the aliases. An alias must not lead to another address than the guest that has this name.</summary>
-    private static IEnumerable<string> Aliases(Guest[] guests, string domain)
+    /// <summary>The guests of one network. A step is 1 for an added guest, and -1 for a removed one.</summary>
+    private sealed class Network(string domain, HostsTable table)
     {
-        Guest[] aliased = Array.FindAll(guests, g => g.Aliases is not null);
-        HashSet<string> names = new(aliased.Length == 0 ? [] : guests.Select(g => g.Name), StringComparer.OrdinalIgnoreCase);
-        return from guest in aliased
-               from alias in guest.Aliases!.Split(' ')
-               where ObjectName.IsValid(alias) && !names.Contains(alias)
-               from address in guest.Addresses
-               select Line(address, alias, domain);
-    }
+        // The number of NICs with each name. While a NIC moves, both nodes have it.
+        private readonly Dictionary<string, int> _owners = new(StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>While a NIC moves, both nodes have it. dnsmasq ignores the second of two equal lines.</summary>
-    private static string Line(IPAddress address, string name, string domain) => $"{address} {name}.{domain} {name}\n";
+        // The lines of each alias. They are in the table only while no guest has this name, so that the name leads only to that guest.
+        private readonly Dictionary<string, Dictionary<HostLine, int>> _aliases = new(StringComparer.OrdinalIgnoreCase);
+        private ImmutableArray<LocalNicIntent> _local = [];
+        private RemoteNicTable _remote = RemoteNicTable.Empty;
+
+        public long LastUpdate { get; set; }
+
+        public void Update(ImmutableArray<LocalNicIntent> local, RemoteNicTable remote)
+        {
+            if (local != _local)
+            {
+                var change = new ListChange<LocalNicIntent>(_local, local);
+                foreach (LocalNicIntent nic in change.New)
+                {
+                    Count(nic.Name, nic.Aliases, [nic.Address, nic.Used6], 1);
+                }
+
+                foreach (LocalNicIntent nic in change.Old)
+                {
+                    Count(nic.Name, nic.Aliases, [nic.Address, nic.Used6], -1);
+                }
+            }
+
+            if (!ReferenceEquals(remote, _remote))
+            {
+                foreach ((RemoteNicIntent? old, RemoteNicIntent? now) in remote.ChangesSince(_remote))
+                {
+                    Count(now, 1);
+                    Count(old, -1);
+                }
+            }
+
+            (_local, _remote) = (local, remote);
+        }
+
+        private void Count(RemoteNicIntent? nic, int step)
+        {
+            if (nic is not null)
+            {
+                Count(nic.Name, nic.Aliases, [nic.Address, nic.Used6], step);
+            }
+        }
+
+        private void Count(string name, string? aliases, IPAddress?[] addresses, int step)
+        {
+            if (HostsTable.CountIn(_owners, name, step) && _aliases.TryGetValue(name, out Dictionary<HostLine, int>? hidden))
+            {
+                foreach (HostLine line in hidden.Keys)
+                {
+                    table.Count(line, -step);
+                }
+            }
+
+            string[] validAliases = Array.FindAll(aliases?.Split(' ') ?? [], ObjectName.IsValid);
+            foreach (IPAddress address in addresses.OfType<IPAddress>())
+            {
+                table.Count(new HostLine(address, HostLineKind.Guest, NamesOf(name)), step);
+                foreach (string alias in validAliases)
+                {
+                    CountAlias(alias, new HostLine(address, HostLineKind.Alias, NamesOf(alias)), step);
+                }
+            }
+        }
+
+        private void CountAlias(string alias, HostLine line, int step)
+        {
+            if (!_aliases.TryGetValue(alias, out Dictionary<HostLine, int>? lines))
+            {
+                _aliases[alias] = lines = [];
+            }
+
+            if (HostsTable.CountIn(lines, line, step) && !_owners.ContainsKey(alias))
+            {
+                table.Count(line, step);
+            }
+
+            if (lines.Count == 0)
+            {
+                _aliases.Remove(alias);
+            }
+        }
+
+        private string NamesOf(string name) => $"{name}.{domain} {name}";
+    }
 }

@@ -22,10 +22,6 @@ internal sealed class ResolverKeeper(
     /// <summary>How long the resolver waits for the next guest. Without this time, it would start again for each of several short-lived containers.</summary>
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(1);
 
-    private static readonly TimeSpan _searchInterval = TimeSpan.FromSeconds(30);
-
-    private (IReadOnlyList<ServerProcess> Servers, long At) _found = ([], 0);
-
     private ImmutableArray<Gateway> _wanted = [];
     private TimeSpan? _usedAt;
     private readonly HostPorts _ports = new();
@@ -36,12 +32,22 @@ internal sealed class ResolverKeeper(
     private Dictionary<Gateway, PortOwner> _taken = [];
     private DnsmasqKeeper? _keeper;
 
-    private readonly GuestNames _guests = new();
+    private NameFiles _names = new(files);
+    private DnsResolver? _resolver;
+    private bool _isRemoved;
 
-    // There can be thousands of names, so they are computed once for each intent.
-    private (DataplaneIntent? Of, ImmutableArray<string> Text) _names = (null, []);
+    // The process at the last full check, and the last one whose log was searched for a failed watch.
+    private ServerProcess? _seen;
+    private ServerProcess? _verified;
+    private string? _watchFailure;
 
     public bool IsNeeded => !_wanted.IsEmpty;
+
+    /// <inheritdoc cref="DnsmasqKeeper.IsSettled"/>
+    public bool IsSettled => Failures.IsEmpty && _keeper is null or { IsSettled: true };
+
+    /// <inheritdoc cref="DnsmasqKeeper.IsDisturbed"/>
+    public bool IsDisturbed => _keeper is { IsDisturbed: true };
 
     /// <summary>Networks whose guests cannot use the resolver, with the reason.</summary>
     public ImmutableSortedDictionary<string, string> Failures { get; private set; } = ServiceStatus.None.Dns;
@@ -50,16 +56,16 @@ internal sealed class ResolverKeeper(
     public ImmutableSortedSet<string> Resolved { get; private set; } = ServiceStatus.None.Resolved;
 
     /// <param name="servers">The name servers of the host.</param>
-    /// <param name="look">Also check the files, search for old processes, and check which addresses other programs listen on.</param>
+    /// <param name="look">Also check the files, and which addresses other programs listen on.</param>
     public async Task KeepAsync(DataplaneIntent intent, ImmutableArray<string> servers, bool look, CancellationToken token)
     {
         ImmutableArray<Gateway> wanted = WantedBy(intent);
-        var processes = new Lazy<IReadOnlyList<ServerProcess>>(FindServers);
+        var processes = new Lazy<IReadOnlyList<ServerProcess>>(() => ServerProcess.FindAll(files.Directory));
         if (look || _keeper is not { IsRunning: true } || !wanted.SequenceEqual(_wanted))
         {
             // Exclude addresses that another program uses, because dnsmasq would not start if one of its addresses is taken. Addresses that the running
             // resolver already serves are not checked.
-            HashSet<string> served = [.. wanted.IsEmpty ? [] : processes.Value.SelectMany(p => BridgesOf(p.Configuration))];
+            HashSet<string> served = [.. wanted.IsEmpty ? [] : ServedBridges(processes)];
             _taken = wanted
                 .Select(g => (Gateway: g, Owner: served.Contains(g.Bridge) ? null : OwnerOf(g.Address)))
                 .Where(g => g.Owner is not null)
@@ -69,40 +75,105 @@ internal sealed class ResolverKeeper(
         ImmutableArray<string> bridges = [.. wanted.Except(_taken.Keys).Select(g => g.Bridge)];
         if (!bridges.IsEmpty)
         {
-            _names = ReferenceEquals(_names.Of, intent) ? _names : (intent, _guests.Hosts(intent));
-            _keeper ??= new DnsmasqKeeper(DnsResolver.Name, files, supervisor, ends, home, observer, time, logger);
-            await _keeper.KeepAsync(new DnsResolver(bridges, servers, _names.Text), look, processes, token);
+            await RunAsync(intent, bridges, servers, look, processes, token);
         }
-        else if (intent.Self.DeletionsHeldBack is null && (look || _keeper is not null) && Directory.Exists(files.Directory))
+        else if (intent.Self.DeletionsHeldBack is null && !_isRemoved)
         {
-            await Dnsmasq.StopAsync(supervisor, DnsResolver.Describe(files), processes.Value, token);
-            files.Remove(DnsResolver.Name);
-            _keeper = null;
+            await RemoveAsync(processes, token);
         }
 
+        string? failure = _keeper?.Health?.Failure ?? _watchFailure;
         _wanted = wanted;
-        Resolved = _keeper?.Health is { Failure: null }
+        Resolved = _keeper?.Health is not null && failure is null
             ? wanted.Where(g => !_taken.ContainsKey(g)).Select(g => g.Network).ToImmutableSortedSet(StringComparer.Ordinal)
             : ServiceStatus.None.Resolved;
         Failures = wanted
             .Select(g => (g.Network, Failure: _taken.TryGetValue(g, out PortOwner? owner)
                 ? $"the DNS resolver cannot answer at {g.Address}: {owner.Has($"port {Port}")}"
-                : _keeper?.Health?.Failure))
+                : failure))
             .Where(f => f.Failure is not null)
             .ToImmutableSortedDictionary(f => f.Network, f => f.Failure!, StringComparer.Ordinal);
     }
 
-    /// <summary>
-    /// A search reads every process of the host. While the only resolver runs, it could find nothing but an unlikely second one.
-    /// </summary>
-    private IReadOnlyList<ServerProcess> FindServers()
+    /// <summary>Updates only the names. Returns false if the resolver must also restart, which <see cref="KeepAsync"/> does.</summary>
+    public bool KeepNames(DataplaneIntent intent)
     {
-        if (_found.Servers is not [{ IsAlive: true }] || time.GetElapsedTime(_found.At) >= _searchInterval)
+        if (_resolver is null)
         {
-            _found = (ServerProcess.FindAll(files.Directory), time.GetTimestamp());
+            return true;
         }
 
-        return _found.Servers;
+        _ = _names.Keep(intent, check: false);
+        return _names.Generation == _resolver.Generation;
+    }
+
+    private async Task RunAsync(
+        DataplaneIntent intent,
+        ImmutableArray<string> bridges,
+        ImmutableArray<string> servers,
+        bool look,
+        Lazy<IReadOnlyList<ServerProcess>> processes,
+        CancellationToken token)
+    {
+        _isRemoved = false;
+        _keeper ??= new DnsmasqKeeper(DnsResolver.Name, files, supervisor, ends, home, observer, time, logger);
+        if (look)
+        {
+            VerifyWatch(_keeper.Process);
+        }
+
+        bool isRepaired = _names.Keep(intent, look);
+        var resolver = new DnsResolver(bridges, servers, _names.Generation);
+        if (isRepaired)
+        {
+            _keeper.FilesRepaired(resolver);
+        }
+
+        await _keeper.KeepAsync(resolver, look, processes, token);
+        _resolver = resolver;
+    }
+
+    private async Task RemoveAsync(Lazy<IReadOnlyList<ServerProcess>> processes, CancellationToken token)
+    {
+        if (_keeper is not null || Directory.Exists(files.Directory))
+        {
+            await Dnsmasq.StopAsync(supervisor, DnsResolver.Describe(files), processes.Value, token);
+            files.Remove(DnsResolver.Name);
+        }
+
+        (_keeper, _resolver, _watchFailure) = (null, null, null);
+        _names = new NameFiles(files);
+        _isRemoved = true;
+    }
+
+    /// <summary>Restarts a resolver that cannot watch its names. A new process is skipped once, because it may not have tried.</summary>
+    private void VerifyWatch(ServerProcess? process)
+    {
+        if (process is not null && process == _seen && process != _verified)
+        {
+            _watchFailure = null;
+            if (_names.IsUnwatchedBy(process.Pid))
+            {
+                _watchFailure = $"the DNS resolver knows no guests, because dnsmasq cannot watch {files.NamesOf(DnsResolver.Name)}: "
+                    + "raise the limit that 'sysctl fs.inotify.max_user_watches' shows";
+                _names.RenewGeneration();
+            }
+
+            _verified = process;
+        }
+
+        _seen = process;
+    }
+
+    /// <summary>A search reads every process of the host, so it is made only if no known resolver runs.</summary>
+    private IEnumerable<string> ServedBridges(Lazy<IReadOnlyList<ServerProcess>> processes)
+    {
+        if (_keeper is { IsRunning: true, IsSettled: true } && _resolver is not null)
+        {
+            return _resolver.Bridges;
+        }
+
+        return processes.Value.SelectMany(p => BridgesOf(p.Configuration));
     }
 
     private ImmutableArray<Gateway> WantedBy(DataplaneIntent intent)

@@ -15,7 +15,9 @@ public sealed class DnsResolverTests
         except-interface=lo
         bind-dynamic
         no-hosts
-        addn-hosts=/run/kcore/dns/resolver.hosts
+        # Generation 1
+        hostsdir=/run/kcore/dns/resolver.names
+        no-negcache
         local=/kcore.internal/
         domain=kcore.internal
         expand-hosts
@@ -27,11 +29,11 @@ public sealed class DnsResolverTests
         log-facility=/run/kcore/dns/resolver.log
 
         """,
-        new DnsResolver(["kbr-lan", "kbr-prod"], ["192.0.2.53"], []).Configuration(new DnsmasqFiles("/run/kcore/dns"), null));
+        new DnsResolver(["kbr-lan", "kbr-prod"], ["192.0.2.53"], "1").Configuration(new DnsmasqFiles("/run/kcore/dns"), null));
 
     [Fact]
     public void The_name_servers_of_the_host_are_in_a_file_of_their_own() => Assert.Equal(
-        "nameserver 192.0.2.53\nnameserver fe80::1%eth0\n", new DnsResolver(["kbr-lan"], ["192.0.2.53", "fe80::1%eth0"], []).Settings);
+        "nameserver 192.0.2.53\nnameserver fe80::1%eth0\n", new DnsResolver(["kbr-lan"], ["192.0.2.53", "fe80::1%eth0"], "1").Settings);
 
     [Fact]
     public void It_answers_only_where_a_network_with_a_gateway_has_a_NIC_here_012()

@@ -12,16 +12,14 @@ public sealed class DnsmasqKeeperTests : IDisposable
     public void Dispose() => _host.Dispose();
 
     [Fact]
-    public async Task The_last_name_disappears_from_the_file()
+    public async Task The_file_in_which_an_earlier_version_had_all_names_is_removed()
     {
         (DnsmasqFiles files, DnsmasqKeeper keeper) = Create();
-        var resolver = new DnsResolver(["kbr-lan"], [], ["10.0.0.2 web\n"]);
+        files.Write(files.HostsOf(DnsResolver.Name), "10.0.0.2 web\n");
 
-        await keeper.KeepAsync(resolver, look: true, new(() => []), CancellationToken.None);
-        Assert.Equal("10.0.0.2 web\n", DnsmasqFiles.Read(files.HostsOf(DnsResolver.Name)));
+        await keeper.KeepAsync(new DnsResolver(["kbr-lan"], [], "1"), look: true, new(() => []), CancellationToken.None);
 
-        await keeper.KeepAsync(resolver with { Names = [] }, look: true, new(() => []), CancellationToken.None);
-        Assert.Equal("", DnsmasqFiles.Read(files.HostsOf(DnsResolver.Name)));
+        Assert.False(File.Exists(files.HostsOf(DnsResolver.Name)));
     }
 
     [Theory]
@@ -34,7 +32,7 @@ public sealed class DnsmasqKeeperTests : IDisposable
         files.Write(files.LogOf(DnsResolver.Name), lines);
         using var log = new StreamReader(File.Open(files.LogOf(DnsResolver.Name), FileMode.Open, FileAccess.Read, FileShare.ReadWrite));
 
-        await keeper.KeepAsync(new DnsResolver(["kbr-lan"], [], []), look: true, new(() => []), CancellationToken.None);
+        await keeper.KeepAsync(new DnsResolver(["kbr-lan"], [], "1"), look: true, new(() => []), CancellationToken.None);
 
         Assert.Equal(string.Concat(lines[^kept..]), await log.ReadToEndAsync());
     }

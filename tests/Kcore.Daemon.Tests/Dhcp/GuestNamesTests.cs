@@ -18,8 +18,12 @@ public sealed class GuestNamesTests
         DataplaneIntent intent = Intents.With(prod) with { Locals = [Intents.Lan with { LocalNics = [Web] }, Intents.Office with { LocalNics = [Web] }] };
 
         Assert.Equal(
-            $"{Web.Address} Web.lan.kcore.internal Web\n{Web.Address} Web.prod.kcore.internal Web\n{Remote} db.prod.kcore.internal db\n".Split('\n').Order(StringComparer.Ordinal),
-            string.Concat(new GuestNames().Hosts(intent)).Split('\n').Order(StringComparer.Ordinal));
+            $"""
+            {Web.Address} Web.lan.kcore.internal Web
+            {Web.Address} Web.prod.kcore.internal Web
+            {Remote} db.prod.kcore.internal db
+            """.Split('\n').Order(StringComparer.Ordinal),
+            Lines(intent));
     }
 
     [Fact]
@@ -34,7 +38,7 @@ public sealed class GuestNamesTests
 
         Assert.Equal(
             ["fd00::1 Web.prod.kcore.internal Web", "fd00::3 db.prod.kcore.internal db"],
-            string.Concat(new GuestNames().Hosts(Intents.With(prod))).Split('\n').Where(l => l.StartsWith("fd00:", StringComparison.Ordinal)));
+            Lines(Intents.With(prod)).Where(l => l.StartsWith("fd00:", StringComparison.Ordinal)));
     }
 
     [Fact]
@@ -51,7 +55,8 @@ public sealed class GuestNamesTests
         Assert.Equal(1 + GuestNames.GroupAddressesMax, here.Distinct().Count());
         Assert.NotEmpty(here.Except(there));
 
-        static string[] Lines(DataplaneIntent intent) => string.Concat(new GuestNames().Hosts(intent)).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        GroupIntent larger = intent.Groups with { Names = intent.Groups.Names.Insert(9, ("web", Remote)) };
+        Assert.InRange(here.Except(Lines(intent with { Groups = larger })).Count(), 0, 1);
     }
 
     [Fact]
@@ -68,28 +73,105 @@ public sealed class GuestNamesTests
             {Remote} DB.prod.kcore.internal DB
             {Web.Address} app.prod.kcore.internal app
             {Remote} app.prod.kcore.internal app
+            """.Split('\n').Order(StringComparer.Ordinal),
+            Lines(Intents.With(prod)));
+    }
 
-            """,
-            string.Concat(new GuestNames().Hosts(Intents.With(prod))));
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void Names_that_are_updated_for_changed_guests_equal_new_ones(int seed)
+    {
+        // Few names and addresses, so that guests, aliases and groups often collide.
+        Random random = new(seed);
+        string[] words = ["app", "App", "db", "DB", "web", "mail", "a", "b", "c", "d"];
+        OverlayIntent[] overlays = [Intents.Prod, Intents.Prod with { Name = "other" }];
+        GroupIntent groups = GroupIntent.None;
+        GuestNames names = new();
+        Dictionary<string, string?> written = [];
+        for (int step = 0; step < 1000; step++)
+        {
+            int index = random.Next(overlays.Length);
+            overlays[index] = Changed(overlays[index]);
+            if (random.Next(5) == 0)
+            {
+                groups = new GroupIntent { Names = [.. Enumerable.Range(0, random.Next(6)).Select(_ => (Word(), Address()))] };
+            }
+
+            DataplaneIntent intent = Intents.With(random.Next(20) == 0 ? overlays[..1] : overlays) with
+            {
+                Groups = groups,
+                Locals = random.Next(20) == 0 ? [] : [Intents.Lan with { LocalNics = overlays[0].LocalNics }],
+            };
+            names.Update(intent with { Self = intent.Self with { VxlanDisabled = random.Next(30) == 0 } });
+            names.Update(intent);
+            foreach (string file in names.Table.Changed)
+            {
+                written[file] = names.Table.TextOf(file);
+            }
+
+            names.Table.Changed.Clear();
+            HostsTable fresh = TableOf(intent);
+            Assert.Equal(fresh.Files.ToDictionary(f => f, fresh.TextOf), written.Where(f => f.Value is not null).ToDictionary());
+        }
+
+        string Word() => words[random.Next(words.Length)];
+        string? Aliases() => random.Next(2) == 0 ? null : $"{Word()} {Word()}";
+        IPAddress Address() => Intents.Guest(random.Next(1, 9));
+        IPAddress Address6() => IPAddress.Parse($"fd00::{random.Next(1, 9)}");
+
+        RemoteNicIntent NewRemote() => new(Word(), Web.Mac, Address(), IPAddress.Loopback, $"h{random.Next(2)}")
+        {
+            Aliases = Aliases(),
+            Address6 = Address6(),
+            NeverUsedIpv6 = random.Next(2) == 0,
+        };
+
+        LocalNicIntent NewLocal() =>
+            Web with { Name = Word(), Address = Address(), Aliases = Aliases(), Address6 = Address6(), UsesIpv6 = random.Next(2) == 0 };
+
+        OverlayIntent Changed(OverlayIntent overlay)
+        {
+            RemoteNicTable remote = overlay.RemoteNics;
+            return random.Next(7) switch
+            {
+                < 2 when remote.Count > 0 => overlay with { RemoteNics = remote.Without(remote.ElementAt(random.Next(remote.Count))) },
+                < 4 => overlay with { RemoteNics = remote.With(NewRemote()) },
+                < 6 when !overlay.LocalNics.IsEmpty => overlay with { LocalNics = overlay.LocalNics.RemoveAt(0) },
+                _ => overlay with { LocalNics = overlay.LocalNics.Add(NewLocal()) },
+            };
+        }
     }
 
     [Fact]
-    public void Names_that_are_updated_for_changed_guests_equal_new_ones()
+    public void The_name_of_a_guest_precedes_its_aliases_and_groups_because_reverse_lookups_get_the_first()
     {
-        Random random = new(3);
-        var names = new GuestNames();
-        LocalNicIntent[] local = [.. Enumerable.Range(1, 250).Select(i => Intents.Tap($"vm{i}", i % 250) with { Aliases = i % 50 == 0 ? $"app vm{i + 1}" : null })];
-        RemoteNicIntent[] remote = [.. local[..20].Select(n => new RemoteNicIntent(n.Name, n.Mac, n.Address!, IPAddress.Loopback, "h2") { Address6 = IPAddress.Parse("fd00::3") })];
-        for (int step = 0; step < 100; step++)
-        {
-            int index = random.Next(local.Length);
-            local[index] = local[index] with { Aliases = random.Next(3) == 0 ? "app" : null };
-            DataplaneIntent intent = Intents.With(
-                Intents.Prod with { LocalNics = [.. local.Where((_, i) => i != step)], RemoteNics = [.. remote[(step / 10)..]] },
-                Intents.Prod with { Name = "other", LocalNics = [.. local[..(step / 30)]], RemoteNics = [] });
+        OverlayIntent prod = Intents.Prod with { LocalNics = [Web with { Name = "z", Aliases = "b" }], RemoteNics = [] };
+        HostsTable table = TableOf(Intents.With(prod) with { Groups = new GroupIntent { Names = [("a", Web.Address!)] } });
 
-            Assert.Equal(string.Concat(new GuestNames().Hosts(intent)), string.Concat(names.Hosts(intent)));
-        }
+        Assert.Equal(
+            $"{Web.Address} z.prod.kcore.internal z\n{Web.Address} b.prod.kcore.internal b\n{Web.Address} a.group.kcore.internal\n",
+            table.TextOf(Assert.Single(table.Files)));
+    }
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(5000)]
+    public void A_foreign_NIC_changes_one_small_file_and_allocates_little(int size)
+    {
+        RemoteNicIntent Nic(int i) => new($"vm{i}", Web.Mac, new IPAddress([10, 9, (byte)(i >> 8), (byte)i]), IPAddress.Loopback, "h2");
+        OverlayIntent prod = Intents.Prod with { RemoteNics = [.. Enumerable.Range(0, size).Select(Nic)] };
+        DataplaneIntent before = Intents.With(prod), after = Intents.With(prod with { RemoteNics = prod.RemoteNics.With(Nic(size)) });
+        GuestNames names = new();
+        names.Update(before);
+        names.Table.Changed.Clear();
+
+        long start = GC.GetAllocatedBytesForCurrentThread();
+        names.Update(after);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - start, 0, 32_000);
+        Assert.Single(names.Table.Changed);
+        Assert.All(names.Table.Files, file => Assert.InRange(names.Table.TextOf(file)!.Count(c => c == '\n'), 1, 20));
     }
 
     [Fact]
@@ -117,5 +199,19 @@ public sealed class GuestNamesTests
         Assert.False(Directory.Exists(Path.GetDirectoryName(made)));
         Assert.True(File.Exists(own));
         directory.Delete(recursive: true);
+    }
+
+    private static HostsTable TableOf(DataplaneIntent intent)
+    {
+        GuestNames names = new();
+        names.Update(intent);
+        return names.Table;
+    }
+
+    private static string[] Lines(DataplaneIntent intent)
+    {
+        HostsTable table = TableOf(intent);
+        string text = string.Concat(table.Files.Select(table.TextOf));
+        return [.. text.Split('\n', StringSplitOptions.RemoveEmptyEntries).Order(StringComparer.Ordinal)];
     }
 }
