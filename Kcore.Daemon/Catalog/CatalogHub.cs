@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
@@ -42,10 +43,11 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
     public bool IsWitness(NodeId node) => View.Nodes.GetValueOrDefault(node) is { IsWitness: true };
 
     /// <summary>
-    /// Returns the active nodes on which an overlay is pending although they have not published that. In a <see cref="LargeCluster"/>,
-    /// a node publishes only the result, because every report is work for all nodes.
+    /// Returns the active nodes on which an overlay is pending although they have not published that. A node publishes only the result,
+    /// because every report is work for all nodes. Older nodes expect this only in a <see cref="LargeCluster"/>.
     /// </summary>
-    public IEnumerable<NodeId> ImpliedParticipants(Network network) => network.IsOverlay && LargeCluster.Is(Gossip.Members.Members.Length)
+    public IEnumerable<NodeId> ImpliedParticipants(Network network) =>
+        network.IsOverlay && (LargeCluster.Is(Gossip.Members.Members.Length) || !this.AnyLacks(Feature.NetworkReports))
         ? Gossip.Members.Members
             .Where(m => m.IsActive && network.Spec.Nodes.Contains(m.Id) && View.Nodes.GetValueOrDefault(m.Id) is { VxlanDisabled: false })
             .Select(m => m.Id)

@@ -104,7 +104,7 @@ internal static partial class Traffic
     {
         foreach (LanNode node in lan.Nodes)
         {
-            node.Start();
+            node.Start(new DaemonSettings { DefaultNetwork = true });
         }
 
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromMinutes(2));

@@ -47,6 +47,9 @@ internal static class Footprint
             {
                 "state.db" or "state.db-wal" or "state.db-shm" => "database",
                 "../dns/resolver.log" => "resolver",
+
+                // Each address of a guest can have a file, and their number is limited.
+                var path when path.StartsWith("../dns/resolver.names/", StringComparison.Ordinal) => "names",
                 var path => path.StartsWith("raft/", StringComparison.Ordinal) ? "raft" : "other",
             });
         string daemon = $"/proc/{node.Pid}";

@@ -134,7 +134,7 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
                 break;
             case MemberStatus.Suspect:
                 events.AddRoutine(
-                    EventTypes.MemberSuspected, $"node {member.Name} does not answer", id,
+                    EventTypes.MemberSuspected, $"node {member.Name} does not answer", id, network: null,
                     ("accuser", change.Accuser?.ToString() ?? ""));
                 break;
             case MemberStatus.Dead:

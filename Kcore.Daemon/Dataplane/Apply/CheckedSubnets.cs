@@ -15,6 +15,9 @@ namespace Kcore.Daemon.Dataplane.Apply;
 internal sealed class CheckedSubnets(JsonRecordFile<string[]> file, TimeProvider time, ILogger logger)
     : HostUpkeep("the list of checked subnets", time, logger)
 {
+    /// <summary>How long changes are collected, so that one flush stores many networks.</summary>
+    private static readonly TimeSpan Collecting = TimeSpan.FromSeconds(5);
+
     private readonly Published<ImmutableHashSet<IPNetwork>> _known = new(Load(file));
 
     /// <summary>Adds the subnets of present addresses, and removes those that no network has any more. Only the data plane may call this.</summary>
@@ -49,10 +52,11 @@ internal sealed class CheckedSubnets(JsonRecordFile<string[]> file, TimeProvider
         }
     }
 
-    protected override Task CheckAsync(Watch read, CancellationToken token)
+    protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
+        // A daemon that stops writes the file at once.
+        await Task.Delay(Collecting, Time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Save(read.Read(_known));
-        return Task.CompletedTask;
     }
 
     private static IEnumerable<IPNetwork> SubnetsOf(IEnumerable<InterfaceAddress> addresses) =>

@@ -50,12 +50,6 @@ internal sealed partial class DataplaneFeed(
     /// <summary>How often an intent that has changed is compared with one that is built from nothing.</summary>
     private static readonly TimeSpan _verification = TimeSpan.FromSeconds(30);
 
-    private static readonly Subscription _inputs = Subscription.AllBut(
-        FactKind.Pool, FactKind.Vm, FactKind.Finding, FactKind.Backup, FactKind.Parked, FactKind.Image, FactKind.Step, FactKind.Processor);
-
-    /// <summary>The name of a firewall group leads only to its running members.</summary>
-    private static readonly Subscription _inputsWithGroups = _inputs.And(FactKind.Vm);
-
     private readonly OwnNicFacts _nics = new(time);
     private IntentBuilder _builder = NewBuilder(options);
     private (TimeSpan At, DataplaneIntent? Intent) _verified;
@@ -97,7 +91,7 @@ internal sealed partial class DataplaneFeed(
         // The deletion gate opens after some time, and only the host knows the MTU of an uplink.
         read.Within(_recheck);
         Underlay link = read.Read(underlay);
-        CatalogSnapshot facts = read.Read(catalog.Current, catalog.Current.Current.View.Groups.IsEmpty ? _inputs : _inputsWithGroups);
+        CatalogSnapshot facts = read.Read(catalog.Current, FeedInputs.All);
         AttachmentSet wanted = read.Read(attachments.Current);
         HostObservations seen = read.Read(hosts, _gone.Of);
         ledger.StatusNow(read);

@@ -101,7 +101,8 @@ internal sealed partial class DataplaneReports(LocalNode self, EventLog events, 
             }
             else if (health.IsReady && health.Outage is null && (!known || !last!.IsReady || (health.Shortfalls.IsEmpty && !last.Shortfalls.IsEmpty)))
             {
-                events.Add(EventTypes.NetworkReady, $"network '{network}' is ready on node {self.Name}", self.Id.ToString(), network);
+                string ready = $"network '{network}' is ready on node {self.Name}";
+                events.AddRoutine(EventTypes.NetworkReady, ready, self.Id.ToString(), network);
             }
 
             foreach (string shortfall in health.Shortfalls.Except(known ? last!.Shortfalls : []))

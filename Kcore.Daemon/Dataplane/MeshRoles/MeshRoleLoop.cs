@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
@@ -22,6 +23,8 @@ internal sealed class MeshRoleLoop(
     MeshSeeds seeds, MeshKeys keys, MeshPathLoop paths, Published<MeshTask> task, Published<MeshStatus> device, TimeProvider time,
     ILogger logger) : HostUpkeep("the role of this node in the mesh", time, logger)
 {
+    private static readonly Subscription _inputs = Subscription.AllBut([.. Subscription.GuestKinds, FactKind.Report]);
+
     private static readonly TimeSpan _seekingPace = TimeSpan.FromMilliseconds(500);
 
     /// <summary>An address of the token is greeted by TCP only after this time, so that a private network is preferred.</summary>
@@ -48,7 +51,7 @@ internal sealed class MeshRoleLoop(
     protected override Task CheckAsync(Watch read, CancellationToken token)
     {
         ClusterState state = read.Read(cluster.State);
-        CatalogSnapshot now = read.Read(catalog.Current, Subscription.AllButGuests);
+        CatalogSnapshot now = read.Read(catalog.Current, _inputs);
         MeshNews news = read.Read(paths.News);
         read.Read(identity.Mesh);
         read.Read(keys.Current);

@@ -52,11 +52,12 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
     }
 
     /// <summary>
-    /// Adds an event about another node that all members record. It is stored with the next other event or after some seconds. Readers get it at once.
+    /// Adds an event of a kind that all members record at the same time. It is stored with the next other event or after some seconds. Readers get it at once.
     /// </summary>
-    public void AddRoutine(EventType type, string message, string node, params ReadOnlySpan<(string Key, string Value)> details)
+    public void AddRoutine(
+        EventType type, string message, string node, string? network = null, params ReadOnlySpan<(string Key, string Value)> details)
     {
-        Enqueue(type, message, node, null, details);
+        Enqueue(type, message, node, network, details);
         if (Volatile.Read(ref _followers) > 0)
         {
             _urged.Writer.TryWrite(true);
