@@ -19,6 +19,9 @@ internal static class FactUrgency
         // Later changes of these kinds come from commands: a drain, a new network. A new link changes the fact of every node.
         FactKind.Node or FactKind.Claim when isOfNewcomer => Urgency.Later,
         FactKind.Node or FactKind.MeshEnds => Urgency.InGroups,
+
+        // A migration or a failover also changes a fact of another kind, which brings these along.
+        FactKind.Nic or FactKind.Lease or FactKind.Pool or FactKind.Vm => Urgency.Paced,
         _ => Urgency.AtOnce,
     };
 }

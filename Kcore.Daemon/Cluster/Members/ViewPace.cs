@@ -6,6 +6,9 @@ internal enum Urgency
 {
     AtOnce,
 
+    /// <summary>Appears at once, unless such changes have kept coming. Then they share a few views each second.</summary>
+    Paced,
+
     /// <summary>A single change appears at once. If many nodes make one at the same time, the others follow in groups.</summary>
     InGroups,
     Later,
@@ -28,14 +31,24 @@ internal sealed class ViewPace(NodeId self, UrgencyOf urgencyOf)
     /// <summary>A node has published its first facts within this time.</summary>
     private static readonly TimeSpan Arrival = TimeSpan.FromSeconds(5);
 
+    private static readonly TimeSpan PacePerMember = TimeSpan.FromMilliseconds(3);
+    private static readonly TimeSpan SlowestPace = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>How many paced views can follow each other without a wait. A new guest needs two or three.</summary>
+    private const int Burst = 8;
+
     private readonly Dictionary<NodeId, TimeSpan> _appeared = [];
     private TimeSpan _hurriesUntil = TimeSpan.MinValue;
     private TimeSpan _nextLoss = TimeSpan.MinValue, _nextFacts = TimeSpan.MinValue;
 
+    // Each paced view moves this time on by one interval, as in a leaky bucket.
+    private TimeSpan _busyUntil;
+    private bool _hasPaced;
+
     /// <summary><see cref="TimeSpan.MaxValue"/> if the view is up to date.</summary>
     public TimeSpan Due { get; private set; } = TimeSpan.MaxValue;
 
-    public void Published() => Due = TimeSpan.MaxValue;
+    public void Published() => (Due, _hasPaced) = (TimeSpan.MaxValue, false);
 
     /// <summary>Lets no change wait for a while, because a caller waits for one.</summary>
     public void Hurry(TimeSpan now)
@@ -84,6 +97,10 @@ internal sealed class ViewPace(NodeId self, UrgencyOf urgencyOf)
         {
             Urge(now);
         }
+        else if (urgency == Urgency.Paced && !_hasPaced)
+        {
+            Pace(members, now);
+        }
         else if (urgency == Urgency.InGroups)
         {
             Group(ref _nextFacts, members, now);
@@ -107,6 +124,15 @@ internal sealed class ViewPace(NodeId self, UrgencyOf urgencyOf)
         }
 
         Note(members, now);
+    }
+
+    private void Pace(int members, TimeSpan now)
+    {
+        TimeSpan interval = LargeCluster.Pause(members, PacePerMember, SlowestPace);
+        TimeSpan backlog = TimeSpan.FromTicks(Math.Clamp((_busyUntil - now).Ticks, 0, (interval * Burst).Ticks));
+        TimeSpan wait = backlog - (interval * (Burst - 1));
+        DueBy(wait > TimeSpan.Zero ? now + wait : now);
+        (_busyUntil, _hasPaced) = (now + backlog + interval, true);
     }
 
     private void Group(ref TimeSpan next, int members, TimeSpan now)

@@ -80,6 +80,30 @@ public sealed class ViewPaceTests
         }));
     }
 
+    [Theory]
+    [InlineData(16, 500, 500)]
+    [InlineData(500, 40, 50)]
+    public void Guests_that_keep_changing_share_views_in_a_large_cluster_and_a_migration_does_not_wait(int members, int least, int most)
+    {
+        int views = 0;
+        TimeSpan now = Start;
+        for (int change = 0; change < 500; change++, now += TimeSpan.FromMilliseconds(20))
+        {
+            _pace.Note(Fact(2, FactKind.Nic), members, now);
+            Assert.InRange(_pace.Due - now, -TimeSpan.FromMilliseconds(20), TimeSpan.FromMilliseconds(change < 8 ? 0 : 250));
+            if (_pace.Due <= now)
+            {
+                views++;
+                _pace.Published();
+            }
+        }
+
+        _pace.Note(Fact(2, FactKind.Move), members, now);
+
+        Assert.InRange(views, least, most);
+        Assert.True(_pace.Due <= now);
+    }
+
     [Fact]
     public void Nothing_waits_while_a_caller_does()
     {
