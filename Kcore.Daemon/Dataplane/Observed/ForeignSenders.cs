@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Routing;
 
@@ -7,6 +8,8 @@ namespace Kcore.Daemon.Dataplane.Observed;
 /// <summary>Finds the senders that need NAT and are not NICs of Kcore. Only the state of the kernel shows them.</summary>
 internal static class ForeignSenders
 {
+    private static readonly IPNetwork _linkLocal = IPNetwork.Parse("169.254.0.0/16");
+
     /// <summary>Returns the tables with the devices of these senders in <see cref="NftSkeleton.NatUsers"/>.</summary>
     public static NftTables With(NftTables tables, DesiredState desired, ObservedState observed)
     {
@@ -14,8 +17,7 @@ internal static class ForeignSenders
         ImmutableSortedSet<string> users = known.Union(BridgesWithForeignPorts(desired, observed));
 
         // Other hosts cannot answer a sender behind a VPN or a further NIC of this host, unless it gets the address of this host.
-        bool hasSeveralLans = observed.Host.Subnets.DistinctBy(s => s.Device, StringComparer.Ordinal).Skip(1).Any();
-        if (hasSeveralLans && !tables.Elements[NftSkeleton.Routed].IsEmpty)
+        if (!tables.Elements[NftSkeleton.Routed].IsEmpty && HasSeveralLans(observed.Host))
         {
             users = users.Add(TransitIntent.Device);
         }
@@ -28,6 +30,17 @@ internal static class ForeignSenders
         after is not null
         && before?.Elements.GetValueOrDefault(NftSkeleton.NatUsers) is { } users
         && before.Equals(NftSkeleton.With(after.Elements.SetItem(NftSkeleton.NatUsers, users)));
+
+    /// <summary>
+    /// True if the host has a further device, subnet or static route. Single addresses and link-local subnets count only on a further
+    /// device, because keepalived and DHCP clients add them to ordinary hosts.
+    /// </summary>
+    private static bool HasSeveralLans(HostReach host)
+    {
+        (string Device, IPNetwork Subnet)[] all = [.. host.Subnets, .. host.Routes];
+        IEnumerable<IPNetwork> lans = all.Select(s => s.Subnet).Where(s => s.PrefixLength < 32 && !_linkLocal.Contains(s.BaseAddress));
+        return all.DistinctBy(s => s.Device, StringComparer.Ordinal).Skip(1).Any() || lans.Distinct().Skip(1).Any();
+    }
 
     /// <summary>Skips overlays with NICs. They have NAT anyway, and a partial pass can turn their foreign ports into NICs.</summary>
     private static IEnumerable<string> BridgesWithForeignPorts(DesiredState desired, ObservedState observed)

@@ -2,6 +2,7 @@ using System.Net;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Routing;
 
 namespace Kcore.Daemon.Tests.Dataplane;
@@ -94,6 +95,25 @@ public sealed class NatOnDemandTests
         ]);
 
         Assert.Equal(expected, Translates(NftSkeleton.With(tables.Elements)));
+    }
+
+    [Theory]
+    [InlineData("eth0", "10.8.0.0/24", true, true)]
+    [InlineData("eth0", "10.8.0.0/24", false, true)]
+    [InlineData("wg0", "10.9.0.2/32", true, true)]
+    [InlineData("wg0", "10.9.0.2/32", false, true)]
+    [InlineData("eth0", "192.0.2.0/24", false, false)]
+    [InlineData("eth0", "192.0.2.9/32", true, false)]
+    [InlineData("eth0", "8.8.8.8/32", false, false)]
+    [InlineData("eth0", "169.254.0.0/16", false, false)]
+    public void Senders_that_only_this_host_may_reach_need_the_chains(string device, string destination, bool isAddress, bool expected)
+    {
+        (string, IPNetwork) lan = ("eth0", IPNetwork.Parse("192.0.2.0/24")), other = (device, IPNetwork.Parse(destination));
+        HostReach host = isAddress ? new([lan, other], [lan], []) : new([lan], [lan, other], []);
+        DesiredState desired = DesiredStateBuilder.From(Node(Empty));
+        ObservedState observed = new() { Owned = desired.State, Host = host };
+
+        Assert.Equal(expected, Translates(ForeignSenders.With(desired.State.Nft!, desired, observed)));
     }
 
     [Fact]
