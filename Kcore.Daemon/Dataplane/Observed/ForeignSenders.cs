@@ -39,7 +39,8 @@ internal static class ForeignSenders
     {
         (string Device, IPNetwork Subnet)[] all = [.. host.Subnets, .. host.Routes];
         IEnumerable<IPNetwork> lans = all.Select(s => s.Subnet).Where(s => s.PrefixLength < 32 && !_linkLocal.Contains(s.BaseAddress));
-        return all.DistinctBy(s => s.Device, StringComparer.Ordinal).Skip(1).Any() || lans.Distinct().Skip(1).Any();
+        IEnumerable<string> devices = all.Select(s => s.Device).Union(host.Ipv6Devices, StringComparer.Ordinal);
+        return devices.Skip(1).Any() || lans.Distinct().Skip(1).Any();
     }
 
     /// <summary>Skips overlays with NICs. They have NAT anyway, and a partial pass can turn their foreign ports into NICs.</summary>

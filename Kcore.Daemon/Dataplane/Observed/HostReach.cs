@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Net;
+using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Netlink.Route;
@@ -23,6 +24,9 @@ internal sealed record HostReach(
     /// <summary>The subnets that have passed the check for name servers before (<see cref="Apply.CheckedSubnets"/>).</summary>
     public ImmutableHashSet<IPNetwork> CheckedSubnets { get; init; } = [];
 
+    /// <summary>The host's devices with an IPv6 address that is not link-local.</summary>
+    public ImmutableArray<string> Ipv6Devices { get; init; } = [];
+
     public static HostReach Nothing { get; } = new([], [], []);
 
     public static HostReach Of(
@@ -34,7 +38,17 @@ internal sealed record HostReach(
                 .Where(r => links.TryGetValue(r.LinkIndex!.Value, out LinkInfo? link) && !HostSubnets.LeadsToOwn(link, links))
                 .Select(r => (links[r.LinkIndex!.Value].Name, r.Destination)),
         ],
-        [.. nameServers]);
+        [.. nameServers])
+        {
+            Ipv6Devices =
+            [
+                .. from address in addresses
+                   where address.Address is { AddressFamily: AddressFamily.InterNetworkV6, IsIPv6LinkLocal: false }
+                   let link = links.GetValueOrDefault(address.LinkIndex)
+                   where link is not null && !IPAddress.IsLoopback(address.Address) && !HostSubnets.LeadsToOwn(link, links)
+                   select link.Name,
+            ],
+        };
 
     /// <summary>Returns a description of the host's device whose subnet overlaps. Null if there is none.</summary>
     public string? Overlap(IPNetwork subnet) =>

@@ -116,6 +116,18 @@ public sealed class NatOnDemandTests
         Assert.Equal(expected, Translates(ForeignSenders.With(desired.State.Nft!, desired, observed)));
     }
 
+    [Theory]
+    [InlineData("wg0", true)]
+    [InlineData("eth0", false)]
+    public void A_further_device_that_has_only_IPv6_needs_the_chains(string device, bool expected)
+    {
+        HostReach host = new([("eth0", IPNetwork.Parse("192.0.2.0/24"))], [], []) { Ipv6Devices = [device] };
+        DesiredState desired = DesiredStateBuilder.From(Node(Ipv6PlanTests.WithIpv6(Empty)));
+        ObservedState observed = new() { Owned = desired.State, Host = host };
+
+        Assert.Equal(expected, Translates(ForeignSenders.With(desired.State.Nft!, desired, observed)));
+    }
+
     [Fact]
     public void Tables_of_a_version_that_always_had_the_chains_are_replaced()
     {
