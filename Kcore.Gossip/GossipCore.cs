@@ -68,7 +68,7 @@ public sealed class GossipCore : IMemberListener
         var summaries = new Summaries(_members, restored);
         _repair = new AntiEntropy(_turn, _members, restored, _outbox, _streams, summaries, _own, _strain, wave);
         _answers = new StreamAnswers(_turn, _members, restored);
-        var comparison = new Comparison(_members, _roster, restored, summaries, _own, _facts);
+        var comparison = new Comparison(_turn, _members, _roster, restored, summaries, _own, _facts, _repair);
         _frames = new FrameReader(_roster, _detector, _facts, comparison, _repair);
         _tombstones.Start();
         NextDeadline = Earliest();

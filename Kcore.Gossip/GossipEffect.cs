@@ -60,10 +60,10 @@ public abstract record GossipEffect
     /// <summary>All entries of an origin may have changed. The receiver must read the origin again.</summary>
     public sealed record CatalogResync(NodeId Origin) : GossipEffect;
 
-    /// <summary>The catalog of a peer has differed for longer than a rumor needs to arrive.</summary>
+    /// <summary>One difference from the catalog of a peer has lasted longer than a rumor needs, see <see cref="CatalogLag"/>.</summary>
     public sealed record DigestDiverged(NodeId Peer) : GossipEffect;
 
-    /// <summary>A peer that differed holds the same catalog again. If it dies or leaves, there is no such effect.</summary>
+    /// <summary>A peer that differed has no lasting difference any more. If it dies or leaves, there is no such effect.</summary>
     public sealed record DigestAgreed(NodeId Peer) : GossipEffect;
 
     /// <summary>

@@ -31,7 +31,6 @@ internal sealed class AntiEntropy(
     private const int StreamFrameBytes = 60_000;
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan RetryPauseMax = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan DivergedAfter = TimeSpan.FromSeconds(2);
     private readonly SortedDictionary<NodeId, PeerDifference> _differing = [];
     private readonly Allowance _repairs = new(RepairsPerSecond, RepairsPerSecond, turn.Now);
 
@@ -91,14 +90,14 @@ internal sealed class AntiEntropy(
         }
 
         PeerDifference difference = Of(peer);
-        if (!difference.Announced && digest.Catalog != catalog.Root && turn.Now - difference.Since >= DivergedAfter)
-        {
-            difference.Announced = true;
-            turn.Emit(new GossipEffect.DigestDiverged(peer));
-        }
-
+        difference.Lag.OnDigests(catalog.Root, digest.Catalog, turn.Now);
+        difference.AreMembersEqual = digest.Members == members.Root;
+        Announce(peer, difference);
         TryRepair(peer, difference, exchange, digest);
     }
+
+    /// <summary>Returns null if no difference with the peer is being handled.</summary>
+    public CatalogLag? LagOf(NodeId peer) => _differing.GetValueOrDefault(peer)?.Lag;
 
     public void Run()
     {
@@ -184,6 +183,21 @@ internal sealed class AntiEntropy(
         }
     }
 
+    private void Announce(NodeId peer, PeerDifference difference)
+    {
+        bool isLasting = difference.Lag.IsLasting;
+        if (isLasting && !difference.Announced)
+        {
+            difference.Announced = true;
+            turn.Emit(new GossipEffect.DigestDiverged(peer));
+        }
+        else if (!isLasting && difference.Announced && difference.Lag.IsAnswered)
+        {
+            difference.Announced = false;
+            turn.Emit(new GossipEffect.DigestAgreed(peer));
+        }
+    }
+
     private void OnAgreed(Exchange exchange)
     {
         HasAgreed = true;
@@ -248,7 +262,12 @@ internal sealed class AntiEntropy(
     /// would otherwise open hundreds of streams.
     /// </summary>
     private bool IsStreamDue(PeerDifference difference) =>
-        difference.Attempts % 4 == 3 || (difference.Attempts % 4 == 1 && turn.LastChange <= difference.LastAttempt);
+        (difference.Attempts % 4 == 3 && !AreDatagramsEnough(difference))
+        || (difference.Attempts % 4 == 1 && turn.LastChange <= difference.LastAttempt);
+
+    /// <summary>True if the digests differ only because new changes keep arriving. A stream would not make them agree either.</summary>
+    private bool AreDatagramsEnough(PeerDifference difference) =>
+        HasAgreed && difference.AreMembersEqual && turn.LastChange > difference.LastAttempt && difference.Lag.AreRepairsWorking;
 
     /// <summary>Checks whether the peer still differs.</summary>
     private void Look(NodeId peer, PeerDifference difference)
@@ -285,6 +304,7 @@ internal sealed class AntiEntropy(
         }
 
         difference.Attempts++;
+        difference.Lag.OnRepairStarted();
         difference.FirstAttempt ??= turn.Now;
         difference.LastAttempt = turn.Now;
         TimeSpan pause = RetryPause * (1 << Math.Min(5, (difference.Attempts - 1) / 2));
@@ -335,6 +355,10 @@ internal sealed class PeerDifference(TimeSpan since)
 {
     /// <summary>The time at which the digests were first found to differ.</summary>
     public TimeSpan Since { get; } = since;
+
+    public CatalogLag Lag { get; } = new();
+
+    public bool AreMembersEqual { get; set; }
 
     public bool Urgent { get; set; }
 

@@ -6,7 +6,9 @@ namespace Kcore.Gossip;
 /// <summary>
 /// Compares the summaries that a peer sends during a repair with the local state. It sends what the peer lacks and requests what this node lacks.
 /// </summary>
-internal sealed class Comparison(MemberTable members, Roster roster, CatalogState catalog, Summaries summaries, OwnOrigin own, PeerFacts facts)
+internal sealed class Comparison(
+    Turn turn, MemberTable members, Roster roster, CatalogState catalog, Summaries summaries, OwnOrigin own, PeerFacts facts,
+    AntiEntropy repair)
 {
     /// <summary>
     /// Compares the sums of all buckets and replies with the heads in those that differ. Returns false if the reply does not fit into datagrams.
@@ -50,11 +52,14 @@ internal sealed class Comparison(MemberTable members, Roster roster, CatalogStat
         int count = reader.ReadArrayHeader(WireLimits.Origins);
         HashSet<NodeId> listed = [];
         var answer = new Answer(exchange);
+        CatalogLag? lag = repair.LagOf(exchange.From);
+        lag?.OnSummary();
         for (int i = 0; i < count; i++)
         {
             HeadDigest head = Frames.ReadHead(ref reader);
             if (listed.Add(head.Origin))
             {
+                lag?.OnHeads(head.Origin, OwnHeadOf(head.Origin), head, turn.Now);
                 Compare(head, exchange, answer);
             }
         }
@@ -66,6 +71,7 @@ internal sealed class Comparison(MemberTable members, Roster roster, CatalogStat
             {
                 if (origin.IsKnown && buckets.Contains(origin.Origin) && !listed.Contains(origin.Origin))
                 {
+                    lag?.OnHeads(origin.Origin, catalog.HeadOf(origin), theirs: default, turn.Now);
                     Give(answer, origin, 0, 0);
                 }
             }
@@ -182,6 +188,12 @@ internal sealed class Comparison(MemberTable members, Roster roster, CatalogStat
         {
             answer.AddFloating(origin);
         }
+    }
+
+    private HeadDigest OwnHeadOf(NodeId id)
+    {
+        OriginState? origin = catalog.Find(id);
+        return origin is { IsKnown: true } ? catalog.HeadOf(origin) : default;
     }
 
     private void Compare(HeadDigest head, Exchange exchange, Answer answer)
