@@ -96,7 +96,8 @@ internal sealed partial class CatalogHub(ClusterLoop cluster, TimeProvider time,
             (GossipView gossip, long revision) = cluster.View.Read();
             CatalogSnapshot last = Current.Current;
 
-            // Members change much more often than facts. While the facts stay the same, gossip returns the same object, so the last view is still valid.
+            // Members change much more often than facts. While the facts stay the same, gossip returns the same object, so the last
+            // view is still valid.
             long begun = time.GetTimestamp();
             CatalogView view = gossip.Facts == last.Gossip.Facts ? last.View : _builder.Next(gossip.Facts);
             TimeSpan rest = _respite.After(time.GetElapsedTime(begun), gossip.Facts.Count);

@@ -17,7 +17,9 @@ internal sealed partial class DataplaneLoop
         _ => null,
     };
 
-    /// <summary>Logs an entry for another node that a complete pass had to change, although neither an intent nor the kernel gave a cause.</summary>
+    /// <summary>
+    /// Logs an entry for another node that a complete pass had to change, although neither an intent nor the kernel gave a cause.
+    /// </summary>
     private void ReportMissed(IEnumerable<DataplaneStep> steps)
     {
         DataplaneStep? missed = steps.FirstOrDefault(step => step

@@ -44,7 +44,9 @@ internal sealed record ReconcileStatus(
     /// <inheritdoc cref="ObservedState.GuestPorts"/>
     public ImmutableArray<GuestPort> GuestPorts { get; init; } = [];
 
-    /// <summary>The status without its times. A loop that waits for a change of it sleeps through passes for guests of other nodes.</summary>
+    /// <summary>
+    /// The status without its times. A loop that waits for a change of it sleeps through passes for guests of other nodes.
+    /// </summary>
     public ReconcileStatus Content() => this with { At = default, Took = default };
 
     /// <summary>The state of a NIC. Null if the pass did not process its present attachment.</summary>

@@ -94,7 +94,9 @@ internal sealed class KeyedTable<TKey, TValue> : IReadOnlyDictionary<TKey, TValu
 
     public KeyedTable<TKey, TValue> Without(TKey key) => With(key, null);
 
-    /// <summary>Returns the rows whose values differ, ordered by key. The other table can be any, but an unrelated one is read completely.</summary>
+    /// <summary>
+    /// Returns the rows whose values differ, ordered by key. The other table can be any, but an unrelated one is read completely.
+    /// </summary>
     public IReadOnlyList<RowChange<TKey, TValue>> ChangesSince(KeyedTable<TKey, TValue> earlier)
     {
         if (_root == earlier._root)

@@ -28,7 +28,8 @@ internal sealed class VmFacts(
     public static ImmutableArray<LocalWrite> Difference(NodeId self, CatalogView view, IEnumerable<VmFact> wanted)
     {
         LocalWrite[] current = [.. wanted.Select(vm => FactCodec.Publish(vm with { Reason = FactText.Shortened(vm.Reason) }))];
-        var published = (view.Origins.Find(self)?.Entries.Values ?? []).Where(e => (FactKind)e.Kind == FactKind.Vm).ToDictionary(e => e.Key, StringComparer.Ordinal);
+        var published = (view.Origins.Find(self)?.Entries.Values ?? [])
+            .Where(e => (FactKind)e.Kind == FactKind.Vm).ToDictionary(e => e.Key, StringComparer.Ordinal);
         return
         [
             .. published.Values.ExceptBy(current.Select(w => w.Key), e => e.Key, StringComparer.Ordinal).Select(e => LocalWrite.Remove(e.Key, e.Kind)),

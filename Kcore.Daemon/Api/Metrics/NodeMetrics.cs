@@ -205,7 +205,8 @@ internal sealed class NodeMetrics(
 
     private void AddWork(MetricsText text)
     {
-        text.Counter("kcore_catalog_wakeups_total", "Loops of kcored that a view of the catalog has woken.", new Sample(catalog.Current.Wakeups));
+        text.Counter(
+            "kcore_catalog_wakeups_total", "Loops of kcored that a view of the catalog has woken.", new Sample(catalog.Current.Wakeups));
         text.Counter("kcore_catalog_views_total", "Views of members and facts that the loops of kcored got.", new Sample(catalog.Current.Read().Revision));
         text.Counter("kcore_reconcile_passes_total", "Complete comparisons with the kernel.", new Sample(dataplane.CompletePasses));
         text.Counter("kcore_database_commits_total", "Transactions of the state database, each with a flush.", new Sample(database.Commits));

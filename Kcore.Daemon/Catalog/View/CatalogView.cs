@@ -171,7 +171,8 @@ internal sealed record CatalogView
     public string? ChosenEncryption => Settings.GetValueOrDefault(SettingFact.Encryption)?.Value;
 
     /// <summary>
-    /// The range of the nodes' addresses for routing between hosts (<see cref="Catalog.Facts.TransitRange"/>). Null if a newer version has set a value that this one
+    /// The range of the nodes' addresses for routing between hosts (<see cref="Catalog.Facts.TransitRange"/>). Null if a newer version
+    /// has set a value that this one
     /// cannot read.
     /// </summary>
     public IPNetwork? TransitRange =>
@@ -256,7 +257,8 @@ internal sealed record CatalogView
     public IEnumerable<HostedNic> Named(NetworkUid network, string name) => NicTables.ByName.Range(key => key.CompareTo(network, name));
 
     /// <summary>Returns what a node reports about a network. Null until it does.</summary>
-    public ParticipationFact? PartOf(NetworkUid network, NodeId node) => Removals.ContainsKey(node) ? null : Origins.Find(node)?.PartIn(network);
+    public ParticipationFact? PartOf(NetworkUid network, NodeId node) =>
+        Removals.ContainsKey(node) ? null : Origins.Find(node)?.PartIn(network);
 
     /// <summary>True if an earlier view has the same NICs and leases on the same networks. This does not go through the NICs.</summary>
     public bool HasSameGuests(CatalogView? other) =>

@@ -34,7 +34,8 @@ internal sealed record FloatingAddress(NodeId Origin, FloatingFact Claim, string
                 continue;
             }
 
-            var nics = KeyedTable<AttachmentId, HostedNic>.Of(view.NicsOf(claims.Key).Where(n => n.Fact.AllowSpoofing), n => n.Fact.AttachmentId);
+            var nics =
+                KeyedTable<AttachmentId, HostedNic>.Of(view.NicsOf(claims.Key).Where(n => n.Fact.AllowSpoofing), n => n.Fact.AttachmentId);
             Dictionary<IPAddress, string> assigned = Assigned(claims.Key, [.. claims.Select(c => c.Fact.Address)], view);
             found.AddRange(
                 from claim in claims

@@ -54,7 +54,8 @@ internal sealed record NetworkNames(
         }, ReferenceEqualityComparer.Instance);
         return this with
         {
-            Overlays = Overlays.ToImmutableSortedDictionary(n => n.Key, n => losers.GetValueOrDefault(n.Value, n.Value), StringComparer.Ordinal),
+            Overlays =
+                Overlays.ToImmutableSortedDictionary(n => n.Key, n => losers.GetValueOrDefault(n.Value, n.Value), StringComparer.Ordinal),
             ByUid = ByUid.ToFrozenDictionary(n => n.Key, n => losers.GetValueOrDefault(n.Value, n.Value)),
         };
     }

@@ -215,7 +215,8 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
 
     private GossipView NoMembers => NoMembersOf(parts);
 
-    private static GossipView NoMembersOf(ClusterLoopParts parts) => new(new MembershipView(0, parts.Identity.Id, []), LiveEntries.None, 0, 0);
+    private static GossipView NoMembersOf(ClusterLoopParts parts) =>
+        new(new MembershipView(0, parts.Identity.Id, []), LiveEntries.None, 0, 0);
 
     private TimeSpan Now() => parts.Time.GetElapsedTime(_started);
 

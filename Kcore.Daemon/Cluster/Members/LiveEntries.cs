@@ -3,7 +3,9 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Members;
 
-/// <summary>The entries of the catalog without tombstones, by origin and key. The object stays the same until one of them changes.</summary>
+/// <summary>
+/// The entries of the catalog without tombstones, by origin and key. The object stays the same until one of them changes.
+/// </summary>
 internal sealed class LiveEntries
 {
     private LiveEntries(KeyedTable<NodeId, KeyedTable<string, CatalogEntry>> origins, int count) => (Origins, Count) = (origins, count);

@@ -8,7 +8,8 @@ internal sealed partial class DesiredStateBuilder
 {
     /// <summary>
     /// Returns the last result with other NICs, other groups and new overlays. The effort does not depend on the number of NICs.
-    /// Returns null if anything else differs, or if two NICs of this node or two networks contradict each other, because their order then decides.
+    /// Returns null if anything else differs, or if two NICs of this node or two networks contradict each other, because their order
+    /// then decides.
     /// </summary>
     private static DesiredState? WithChangedOverlays(DataplaneIntent intent, DesiredState last)
     {

@@ -22,7 +22,9 @@ internal sealed partial class DesiredStateBuilder
         return builder.Take();
     }
 
-    /// <summary>Completes an overlay with its NICs on this node, and with its entries for other nodes (<see cref="OverlayParts"/>).</summary>
+    /// <summary>
+    /// Completes an overlay with its NICs on this node, and with its entries for other nodes (<see cref="OverlayParts"/>).
+    /// </summary>
     private WantedNetwork WithRemote(WantedNetwork own, OverlayIntent overlay, ImmutableArray<WantedNetwork> nics)
     {
         (NodeIntent self, MeshIntent? mesh, TransitIntent? transit) = (_self, _mesh, _transit);

@@ -53,7 +53,8 @@ internal sealed partial class DesiredStateBuilder
     private bool _isAlone;
 
     /// <param name="routers">See <see cref="DesiredState.Routers"/>.</param>
-    private DesiredStateBuilder(NodeIntent self, MeshIntent? mesh, TransitIntent? transit, IReadOnlyDictionary<IPAddress, TransitPeer> routers)
+    private DesiredStateBuilder(
+        NodeIntent self, MeshIntent? mesh, TransitIntent? transit, IReadOnlyDictionary<IPAddress, TransitPeer> routers)
     {
         _self = self;
         _mesh = mesh;

@@ -45,7 +45,8 @@ internal sealed class IntentBuilder
 
     /// <summary>What all overlays of one intent are built from.</summary>
     /// <param name="Changed">The NICs whose entries in <paramref name="Remote"/> may have changed.</param>
-    private sealed record Sources(NodeIntent Node, OtherNodes Nodes, RemoteNics Remote, ILookup<NetworkUid, NicKey> Changed, bool HasSameGroups);
+    private sealed record Sources(
+        NodeIntent Node, OtherNodes Nodes, RemoteNics Remote, ILookup<NetworkUid, NicKey> Changed, bool HasSameGroups);
 
     public DataplaneIntent Next(
         LocalNode self, Underlay underlay, string? gatewayInterface, CatalogSnapshot catalog, AttachmentSet attachments, string? deletionsHeldBack,
@@ -168,7 +169,8 @@ internal sealed class IntentBuilder
             && view.Floating == _remote.View.Floating;
         bool sameLocals = sameRules && last!.Records == records;
         bool hasPrepared = false;
-        LocalNicIntent?[] here = sameLocals ? last!.Nics : LocalNics(records, network, prefix, last, sameRules, view, self, out hasPrepared);
+        LocalNicIntent?[] here =
+            sameLocals ? last!.Nics : LocalNics(records, network, prefix, last, sameRules, view, self, out hasPrepared);
         OverlayIntent now = new()
         {
             Name = network.Name,
@@ -274,7 +276,8 @@ internal sealed class IntentBuilder
         return obstacle is null ? (prefix, null) : (null, obstacle);
     }
 
-    private static IEnumerable<FloatingIntent> FloatingAddresses(Network network, NodeId self, CatalogView view, KeyedTable<NodeId, HostWay> ways) =>
+    private static IEnumerable<FloatingIntent> FloatingAddresses(
+        Network network, NodeId self, CatalogView view, KeyedTable<NodeId, HostWay> ways) =>
         from floating in view.FloatingOf(network.Uid)
         let vtep = ways.Find(floating.Node)?.EndpointFor(network)
         where vtep is not null || floating.Node == self

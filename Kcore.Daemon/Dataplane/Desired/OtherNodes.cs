@@ -17,7 +17,9 @@ namespace Kcore.Daemon.Dataplane.Desired;
 /// <param name="Slot">The address that the log has assigned to the node. Null if the node does not route.</param>
 internal sealed record HostWay(NodeId Node, string Name, IPAddress Vtep, IPAddress? Secret, IPAddress? Slot)
 {
-    /// <summary>Returns the tunnel address for frames to the node. For an encrypted network this is never its address on the underlay.</summary>
+    /// <summary>
+    /// Returns the tunnel address for frames to the node. For an encrypted network this is never its address on the underlay.
+    /// </summary>
     public IPAddress? EndpointFor(Network network) => IntentBuilder.IsEncrypted(network) ? Secret : Vtep;
 }
 
@@ -57,7 +59,8 @@ internal sealed class OtherNodes
     /// <inheritdoc cref="DataplaneIntent.VtepMembers"/>
     public ImmutableArray<IPAddress> Vteps { get; }
 
-    public static bool HasNotLeft(NodeId node, CatalogSnapshot catalog) => catalog.Gossip.Members.Find(node) is not { Status: MemberStatus.Left };
+    public static bool HasNotLeft(NodeId node, CatalogSnapshot catalog) =>
+        catalog.Gossip.Members.Find(node) is not { Status: MemberStatus.Left };
 
     /// <summary>
     /// Returns the peers ordered by node id. A peer stays while its daemon is suspected or dead. It is removed only if the member has left, or if its host does

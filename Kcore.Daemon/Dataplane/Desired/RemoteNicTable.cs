@@ -16,7 +16,8 @@ internal sealed class RemoteNicTable : IReadOnlyCollection<RemoteNicIntent>, IEq
     // The number of NICs with each MAC and with each address.
     private readonly ImmutableDictionary<object, int> _users;
 
-    private RemoteNicTable(KeyedTable<Key, RemoteNicIntent> nics, ImmutableDictionary<object, int> users) => (_nics, _users) = (nics, users);
+    private RemoteNicTable(KeyedTable<Key, RemoteNicIntent> nics, ImmutableDictionary<object, int> users) =>
+        (_nics, _users) = (nics, users);
 
     public static RemoteNicTable Empty { get; } = new(KeyedTable<Key, RemoteNicIntent>.Empty, []);
 

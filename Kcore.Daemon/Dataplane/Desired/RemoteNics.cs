@@ -21,7 +21,8 @@ internal sealed record RemoteNics(CatalogView View, KeyedTable<NodeId, HostWay> 
     {
         IEnumerable<NicKey> changed = View.NicTables.ByName.ChangesSince(earlier.View.NicTables.ByName).Select(nic => nic.Key);
         IEnumerable<HostedNic> leased = View.Leases.ChangesSince(earlier.View.Leases).SelectMany(lease => View.NicTables.Of(lease.Key));
-        IEnumerable<HostedNic> rerouted = Ways.ChangesSince(earlier.Ways).SelectMany(way => View.Facts.Of(FactKind.Nic, way.Key)).Cast<HostedNic>();
+        IEnumerable<HostedNic> rerouted =
+            Ways.ChangesSince(earlier.Ways).SelectMany(way => View.Facts.Of(FactKind.Nic, way.Key)).Cast<HostedNic>();
         return changed.Union(leased.Concat(rerouted).Select(NicKey.Of)).ToLookup(key => key.Network);
     }
 

@@ -142,13 +142,15 @@ internal sealed partial class DataplaneFeed(
 
         // Skip the comparison if none of its inputs has changed since the catalog was last found up to date.
         var now = new OwnState(
-            facts, link, wanted, read.Read(reports.Status, s => s.Content()), read.Read(services), read.Read(keys.Current), read.Read(mesh),
+            facts, link, wanted, read.Read(reports.Status, s => s.Content()), read.Read(services), read.Read(keys.Current),
+            read.Read(mesh),
             read.Read(identity.Duties), read.Read(faults.Refusals), ledger.Votes, ledger.Store, read.Read(lans), ledger.DivergedAt);
         bool isStated = (_stated is not null && !Differ(_stated, now)) || await StateAsync(now, token);
         _stated = isStated ? now : null;
     }
 
-    private static IntentBuilder NewBuilder(DataplaneOptions options) => new() { ObstacleTo = HostSubnets.ObstacleTo, IsRouter = options.Router };
+    private static IntentBuilder NewBuilder(DataplaneOptions options) =>
+        new() { ObstacleTo = HostSubnets.ObstacleTo, IsRouter = options.Router };
 
     /// <summary>The guests of other nodes, and the passes for them, change no fact of this node.</summary>
     private bool Differ(OwnState before, OwnState now)

@@ -14,6 +14,7 @@ internal sealed record IntendedState(DataplaneIntent? Intent)
         public bool Concerns(IntendedState before, IntendedState now) =>
             before.Intent is null || now.Intent is null
             || !IntentComparison.SameLocals(before.Intent, now.Intent)
-            || !before.Intent.Overlays.Select(o => (o.Uid, o.LocalNics)).SequenceEqual(now.Intent.Overlays.Select(o => (o.Uid, o.LocalNics)));
+            || !before.Intent.Overlays.Select(o => (o.Uid, o.LocalNics))
+                .SequenceEqual(now.Intent.Overlays.Select(o => (o.Uid, o.LocalNics)));
     }
 }

@@ -78,7 +78,8 @@ internal sealed partial class MeshLoop(
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
-        DataplaneIntent? intent = read.Read(intended, s => (s.Intent?.Mesh, s.Intent?.Self)).Intent;
+        DataplaneIntent? intent =
+            read.Read(intended, s => (s.Intent?.Mesh, s.Intent?.Self, s.Intent?.Overlays.Any(o => o.Encrypted))).Intent;
         WantedRoutes paths = read.Read(routes);
         Underlay host = read.Read(underlay);
         MeshKeys.Holding holding = read.Read(keys.Current);

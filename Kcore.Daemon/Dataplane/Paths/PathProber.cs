@@ -144,7 +144,8 @@ internal sealed partial class PathProber(
             await FirstOf.WaitAsync(
                 over =>
                 [
-                    packet, catalog.Current.ChangedSince((facts, revision), PathPeers.Inputs, over), underlay.ChangedSince(linkRevision, over),
+                    packet, catalog.Current.ChangedSince((facts, revision), PathPeers.Inputs, over),
+                    underlay.ChangedSince(linkRevision, over),
                 ],
                 pause,
                 time,

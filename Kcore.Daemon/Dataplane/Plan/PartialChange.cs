@@ -210,7 +210,8 @@ internal sealed record PartialChange
 
     /// <summary>Only overlays keep their objects. The other networks have few.</summary>
     private static bool AreSame(WantedNetwork old, WantedNetwork wanted) =>
-        ReferenceEquals(old, wanted) || ((old, wanted) is ({ Overlay: null, Nics: [] }, { Overlay: null, Nics: [] }) && old.HasSameObjects(wanted));
+        ReferenceEquals(old, wanted)
+            || ((old, wanted) is ({ Overlay: null, Nics: [] }, { Overlay: null, Nics: [] }) && old.HasSameObjects(wanted));
 
     private static string DeviceOf(WantedNetwork part) => part.Links[0].Value.Name;
 

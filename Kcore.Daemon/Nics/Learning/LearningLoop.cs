@@ -34,7 +34,8 @@ internal sealed class LearningLoop(
     public void Dispose() => _listeners.Dispose();
 
     /// <summary>Returns null if the cluster has no LAN, so that no NIC wakes the loop.</summary>
-    private static KeyedTable<NicKey, HostedNic>? LanNics(CatalogView view) => LanGuests.Networks(view).Any() ? view.NicTables.ByName : null;
+    private static KeyedTable<NicKey, HostedNic>? LanNics(CatalogView view) =>
+        LanGuests.Networks(view).Any() ? view.NicTables.ByName : null;
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {

@@ -52,7 +52,8 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
     }
 
     /// <summary>
-    /// Adds an event of a kind that all members record at the same time. It is stored with the next other event or after some seconds. Readers get it at once.
+    /// Adds an event of a kind that all members record at the same time. It is stored with the next other event or after some seconds.
+    /// Readers get it at once.
     /// </summary>
     public void AddRoutine(
         EventType type, string message, string node, string? network = null, params ReadOnlySpan<(string Key, string Value)> details)

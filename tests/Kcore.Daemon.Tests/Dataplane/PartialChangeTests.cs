@@ -68,7 +68,8 @@ public sealed class PartialChangeTests
         Assert.NotNull(Between(intent, intent with { Overlays = [Intents.Prod with { LocalNics = [Intents.Tap("web-03", 3)] }, Second] }));
 
         // A NIC of another node can move to a third one, but not to this one.
-        Assert.NotNull(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [Intents.Remote("web-02", 2, 3)] }, Second] }));
+        Assert.NotNull(
+            Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [Intents.Remote("web-02", 2, 3)] }, Second] }));
         Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [], LocalNics = [Intents.Tap("web-02", 2)] }, Second] }));
         Assert.NotNull(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [] }, Second] }));
 

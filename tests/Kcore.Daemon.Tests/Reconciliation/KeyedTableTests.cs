@@ -38,7 +38,8 @@ public sealed class KeyedTableTests
     }
 
     [Fact]
-    public void Strings_are_in_ordinal_order() => Assert.Equal(["B", "_", "a"], KeyedTable<string, string>.Of(["a", "B", "_"], s => s).Keys);
+    public void Strings_are_in_ordinal_order() =>
+        Assert.Equal(["B", "_", "a"], KeyedTable<string, string>.Of(["a", "B", "_"], s => s).Keys);
 
     [Fact]
     public void The_changes_of_a_large_table_are_found_without_a_comparison_of_its_other_rows()
@@ -67,7 +68,8 @@ public sealed class KeyedTableTests
         return (last.Table.With(key, rows[key]), rows);
     }
 
-    private static IEnumerable<RowChange<int, string>> Differences(SortedDictionary<int, string> old, SortedDictionary<int, string> rows) =>
+    private static IEnumerable<RowChange<int, string>> Differences(
+        SortedDictionary<int, string> old, SortedDictionary<int, string> rows) =>
         old.Keys.Union(rows.Keys).Order()
             .Select(key => new RowChange<int, string>(key, old.GetValueOrDefault(key), rows.GetValueOrDefault(key)))
             .Where(row => row.Old != row.New);

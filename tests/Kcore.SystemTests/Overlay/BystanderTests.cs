@@ -60,5 +60,6 @@ public sealed class BystanderTests(ITestOutputHelper output)
     });
 
     private static long ValueOf(string metric, string[] lines) =>
-        long.Parse(lines.Single(line => line.StartsWith($"{metric} ", StringComparison.Ordinal)).Split(' ')[1], CultureInfo.InvariantCulture);
+        long.Parse(
+            lines.Single(line => line.StartsWith($"{metric} ", StringComparison.Ordinal)).Split(' ')[1], CultureInfo.InvariantCulture);
 }

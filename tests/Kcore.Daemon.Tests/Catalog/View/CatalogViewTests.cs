@@ -51,7 +51,8 @@ public sealed class CatalogViewTests
         var builder = new CatalogViewBuilder();
         CatalogView first = builder.Next(LiveEntries.Of(before));
 
-        CatalogView second = builder.Next(LiveEntries.Of([.. before[..3], Nic(A, NicFact(1, 1, "web-01", 1)), .. before[3..], Participation(C, 2)]));
+        CatalogView second =
+            builder.Next(LiveEntries.Of([.. before[..3], Nic(A, NicFact(1, 1, "web-01", 1)), .. before[3..], Participation(C, 2)]));
 
         Assert.Same(first.Networks["prod"], second.Networks["prod"]);
         Assert.Equal(first.ParticipantsOf(new NetworkUid(1)), second.ParticipantsOf(new NetworkUid(1)));

@@ -23,7 +23,8 @@ public sealed class KeyLoopTests
         KeyStatus after = await keys.Status.WhenAsync(s => s.Content.Keys.Length == 1, default).WaitAsync(Patience);
 
         Assert.NotEqual(first, after.Content.Active);
-        await node.Cluster.View.WhenAsync(v => v.Entries.Select(KeyHolding.Read).Any(h => after.Content.Holding.Equals(h)), default).WaitAsync(Patience);
+        await node.Cluster.View.WhenAsync(v => v.Entries.Select(KeyHolding.Read).Any(h => after.Content.Holding.Equals(h)), default)
+            .WaitAsync(Patience);
 
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);

@@ -68,5 +68,6 @@ internal sealed class Bystander
     }
 
     private DataplaneIntent IntentOf(CatalogView view, IntentBuilder builder) => builder.Next(
-        Self, Underlay, null, new CatalogSnapshot(new GossipView(_members, Entries, 1, 0), view), Nics, null, _ => null, HostObservations.None);
+        Self, Underlay, null, new CatalogSnapshot(new GossipView(_members, Entries, 1, 0), view), Nics, null, _ =>
+            null, HostObservations.None);
 }

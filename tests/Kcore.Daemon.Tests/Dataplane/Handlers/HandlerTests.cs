@@ -70,7 +70,8 @@ public sealed class HandlerTests(ITestOutputHelper output)
             return false;
         }
 
-        kernel.Apply(new DataplaneStep.ReplaceNft(tables!.With(elements.Value.Gone, elements.Value.New), tables, new Origin("", null, "a test")));
+        kernel.Apply(
+            new DataplaneStep.ReplaceNft(tables!.With(elements.Value.Gone, elements.Value.New), tables, new Origin("", null, "a test")));
         change.Remote.ToList().ForEach(kernel.Apply);
         return true;
     }
