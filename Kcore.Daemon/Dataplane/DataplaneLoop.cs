@@ -470,7 +470,7 @@ internal sealed partial class DataplaneLoop(
         [LoggerMessage(5002, LogLevel.Error, "The kernel could not be read or changed; trying again: {Cause}")]
         public static partial void PassFailed(ILogger logger, string cause);
 
-        [LoggerMessage(5019, LogLevel.Error, "The handlers have missed {Step}, or the kernel has not reported its change. It is repaired now")]
+        [LoggerMessage(5019, LogLevel.Error, "The handlers have missed {Step}, or the kernel has not reported its change")]
         public static partial void Missed(ILogger logger, string step);
 
         [LoggerMessage(5003, LogLevel.Warning, "{Step} ({Reason}) failed: {Error}")]

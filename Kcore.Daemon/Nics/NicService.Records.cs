@@ -143,7 +143,9 @@ internal sealed partial class NicService
 
     /// <summary>Returns the name of the NIC that has this MAC on the network. Null if there is none.</summary>
     private static string? HolderOf(PhysicalAddress mac, Network network, AttachmentSet set, CatalogSnapshot now) =>
-        (now.View.NicTables.Macs.ContainsKey((network.Uid, mac)) ? now.View.NicsOf(network.Uid).FirstOrDefault(n => n.Fact.Mac.Equals(mac))?.Fact.Name : null)
+        (now.View.NicTables.Macs.ContainsKey((network.Uid, mac))
+            ? now.View.NicsOf(network.Uid).FirstOrDefault(n => n.Fact.Mac.Equals(mac))?.Fact.Name
+            : null)
         // The catalog does not list the NICs of this node immediately after they are stored.
         ?? set.Owning(mac).FirstOrDefault(r => !r.Releasing && r.Network == network.Uid)?.Name;
 

@@ -110,8 +110,8 @@ internal sealed class Population
     private IEnumerable<object> Participations(NodeSoftware software)
     {
         ParticipationFact[] parts = [.. Overlays.Select(overlay => ReportFact.Ready(overlay.Uid))];
-        return software.Level < Feature.NetworkReports.Level
-            ? parts : ReportFact.Summarise(parts, Overlays.Select(overlay => overlay.Uid));
+        bool hasReports = software.Level >= Feature.NetworkReports.Level;
+        return hasReports ? ReportFact.Summarise(parts, Overlays.Select(overlay => overlay.Uid)) : parts;
     }
 
     private static ClaimFact ClaimOf(Overlay overlay, ClaimStamp stamp) => new(overlay.Name, overlay.Uid, stamp, stamp, overlay.Spec);

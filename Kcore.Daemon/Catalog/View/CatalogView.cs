@@ -172,8 +172,7 @@ internal sealed record CatalogView
 
     /// <summary>
     /// The range of the nodes' addresses for routing between hosts (<see cref="Catalog.Facts.TransitRange"/>). Null if a newer version
-    /// has set a value that this one
-    /// cannot read.
+    /// has set a value that this one cannot read.
     /// </summary>
     public IPNetwork? TransitRange =>
         !Settings.TryGetValue(SettingFact.TransitRange, out SettingFact? set) ? Catalog.Facts.TransitRange.Default

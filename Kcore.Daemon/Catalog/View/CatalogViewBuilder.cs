@@ -135,7 +135,13 @@ internal sealed class CatalogViewBuilder
     private CatalogView WithNetworks(CatalogView view)
     {
         NetworkNames names = _names.Apart(network => view.Pools.ContainsKey(network.Uid));
-        return view with { Networks = names.Overlays, LocalNetworks = names.Locals, Verdicts = names.Verdicts, NetworksByUid = names.ByUid };
+        return view with
+        {
+            Networks = names.Overlays,
+            LocalNetworks = names.Locals,
+            Verdicts = names.Verdicts,
+            NetworksByUid = names.ByUid,
+        };
     }
 
     /// <summary>Leaves out the NICs of VMs that another node has taken over and deleted. Their names and addresses are free.</summary>

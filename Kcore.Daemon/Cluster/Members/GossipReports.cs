@@ -50,7 +50,7 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
             case GossipEffect.DigestAgreed agreed:
                 Volatile.Write(ref _differing, _differing.Remove(agreed.Peer));
                 events.AddRoutine(
-                    EventTypes.DigestAgreed, $"node {agreed.Peer.Short} knows the same facts about the cluster again",
+                    EventTypes.DigestAgreed, $"node {agreed.Peer.Short} and this node have exchanged the facts that differed",
                     agreed.Peer.ToString());
                 break;
             case GossipEffect.ContentDiverged content:

@@ -143,8 +143,8 @@ internal sealed partial class DataplaneFeed(
         // Skip the comparison if none of its inputs has changed since the catalog was last found up to date.
         var now = new OwnState(
             facts, link, wanted, read.Read(reports.Status, s => s.Content()), read.Read(services), read.Read(keys.Current),
-            read.Read(mesh),
-            read.Read(identity.Duties), read.Read(faults.Refusals), ledger.Votes, ledger.Store, read.Read(lans), ledger.DivergedAt);
+            read.Read(mesh), read.Read(identity.Duties), read.Read(faults.Refusals), ledger.Votes, ledger.Store, read.Read(lans),
+            ledger.DivergedAt);
         bool isStated = (_stated is not null && !Differ(_stated, now)) || await StateAsync(now, token);
         _stated = isStated ? now : null;
     }
@@ -210,7 +210,7 @@ internal sealed partial class DataplaneFeed(
         [LoggerMessage(1401, LogLevel.Debug, "The facts of this node could not be written to the catalog yet: {Cause}")]
         public static partial void NotStated(ILogger logger, string cause);
 
-        [LoggerMessage(1419, LogLevel.Error, "The handlers have missed a change of the catalog, which is applied now. This is a bug of kcored")]
+        [LoggerMessage(1419, LogLevel.Error, "The handlers have missed a change of the catalog. It is applied now. This is a bug")]
         public static partial void Missed(ILogger logger);
     }
 }

@@ -236,7 +236,7 @@ internal static class EventTypes
         Topic.Cluster,
         "The Raft log has entries that the version of this node cannot apply");
     public static readonly EventType DigestDiverged = new(Topic.Cluster, "The catalog of another node differs, and the nodes repair it");
-    public static readonly EventType DigestAgreed = new(Topic.Cluster, "The catalog of another node is the same again");
+    public static readonly EventType DigestAgreed = new(Topic.Cluster, "The catalog of another node has caught up");
     public static readonly EventType CatalogDamaged = new(
         Topic.Cluster,
         "Two nodes have different content for the same version of a node's facts");

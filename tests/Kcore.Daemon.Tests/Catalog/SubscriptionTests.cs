@@ -24,8 +24,8 @@ public sealed class SubscriptionTests
 
         Assert.Equal(
             [(FactKind.Node, A, "node-a", "renamed"), (FactKind.Node, B, null, "node-b"), (FactKind.Nic, B, "web", null)],
-            last.Facts.ChangesSince(
-                first.Facts).Select(change => (change.Kind, change.Key.Origin, NameOf(change.Old), NameOf(change.New))));
+            last.Facts.ChangesSince(first.Facts)
+                .Select(change => (change.Kind, change.Key.Origin, NameOf(change.Old), NameOf(change.New))));
 
         static string? NameOf(object? fact) => (fact as NodeFact)?.Name ?? (fact as HostedNic)?.Fact.Name;
     }

@@ -219,7 +219,9 @@ public sealed class GroupKernelTests
 
     /// <param name="peer">The other node. Null if there is none.</param>
     /// <param name="sources">The addresses of the group web.</param>
-    private static DataplaneIntent Intent(LabNode node, int? peer, ImmutableArray<LocalNicIntent> nics, RemoteNicTable remote, IPAddress[]? sources = null, Group? group = null)
+    private static DataplaneIntent Intent(
+        LabNode node, int? peer, ImmutableArray<LocalNicIntent> nics, RemoteNicTable remote,
+        IPAddress[]? sources = null, Group? group = null)
     {
         GroupIntent groups = !nics.Any(n => n.Name == "db") ? GroupIntent.None : new GroupIntent
         {

@@ -67,7 +67,9 @@ internal sealed class Bystander
         return (view, DesiredStateBuilder.From(IntentOf(view, new IntentBuilder())));
     }
 
-    private DataplaneIntent IntentOf(CatalogView view, IntentBuilder builder) => builder.Next(
-        Self, Underlay, null, new CatalogSnapshot(new GossipView(_members, Entries, 1, 0), view), Nics, null, _ =>
-            null, HostObservations.None);
+    private DataplaneIntent IntentOf(CatalogView view, IntentBuilder builder)
+    {
+        var catalog = new CatalogSnapshot(new GossipView(_members, Entries, 1, 0), view);
+        return builder.Next(Self, Underlay, null, catalog, Nics, null, _ => null, HostObservations.None);
+    }
 }
