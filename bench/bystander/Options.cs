@@ -4,8 +4,6 @@ namespace Kcore.Bench.Bystander;
 
 internal sealed class Options(ProgramArguments line)
 {
-    public string? Binaries { get; } = line.Text("--binaries", "The directory with kcored and kctl [default: KCORE_BIN, or out/bin]");
-
     /// <summary>Smaller clusters spread rumors in another way than <see cref="GossipSwarm"/> assumes.</summary>
     public int Nodes { get; } = line.Number("--nodes", 500, "Nodes, including the real one", least: 34, most: 500);
 

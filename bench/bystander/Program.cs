@@ -7,11 +7,6 @@ using Kcore.TestKit.Processes;
 
 // Measures what a large cluster costs one real daemon. All other nodes are simulated in this process.
 Options options = ProgramArguments.Read(args, "Measures one real daemon among simulated nodes.", line => new Options(line));
-if (options.Binaries is not null)
-{
-    Environment.SetEnvironmentVariable(Binaries.Variable, Path.GetFullPath(options.Binaries));
-}
-
 await using NodeLan lan = await NodeLan.CreateAsync(1);
 await using Interruption interruption = new(lan);
 LanNode node = lan.Nodes[0];

@@ -90,8 +90,10 @@ internal sealed record PartialChange
         // The port of a guest with rules must be deleted before its elements. The device of another program stays after its NIC, and only
         // a complete read lists it as a port again.
         bool needsAll = change.OldParts.Any(n => n.Nic!.Filter is not null) || AdoptedOf(removed).Except(AdoptedOf(added)).Any();
-        bool isSameRequest = before.Of == now.Of;
-        return needsAll || isSameRequest ? null : change;
+
+        // A difference without any effect on the kernel can still change the status, which only a complete pass computes.
+        bool isUnexplained = change is { IsEmpty: true, NeedsOtherPackets: false } && !handlers.HasChanges;
+        return needsAll || isUnexplained ? null : change;
     }
 
     /// <param name="nics">The changed NICs of this node.</param>

@@ -15,6 +15,9 @@ internal sealed class RemoteSteps(DesiredState before, DesiredState now)
     private readonly List<Wanted<KernelEntry>> _old = [], _new = [];
     private (ImmutableArray<PeerIntent> Before, ImmutableArray<PeerIntent> Now, Difference<PeerIntent> Change) _peers;
 
+    /// <summary>True if a node or a NIC has changed. That needs no step if only a name has changed.</summary>
+    public bool HasChanges => _old.Count + _new.Count > 0;
+
     /// <summary>The tunnel addresses that belong to another router than before, or to none.</summary>
     private HashSet<IPAddress> Rerouted => field ??= before.Routers == now.Routers ? [] :
     [

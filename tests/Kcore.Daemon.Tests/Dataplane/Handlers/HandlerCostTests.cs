@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Gossip;
 using Xunit.Abstractions;
@@ -33,15 +34,18 @@ public sealed class HandlerCostTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void The_reports_of_all_nodes_need_no_step()
+    public void The_reports_of_all_nodes_leave_the_overlay_as_it_is()
     {
         Bystander node = Cluster(nodes: 100, nics: 100);
+        OverlayIntent before = node.Desired.Of!.Overlays[0];
         foreach (int number in Enumerable.Range(1, 100))
         {
             node.Put(Id(number), new ReportFact([1]));
         }
 
-        Assert.True(node.Next()?.IsEmpty);
+        node.Next();
+
+        Assert.Same(before, node.Desired.Of.Overlays[0]);
     }
 
     private static long BytesOfNic(int nodes, int nics)
