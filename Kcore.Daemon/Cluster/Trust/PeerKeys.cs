@@ -36,7 +36,8 @@ internal sealed class PeerKeys
     }
 
     private static bool HaveOtherKeys(LiveEntries before, LiveEntries now) =>
-        now.Origins.ChangesSince(before.Origins).Any(origin => origin.Old?.Find(KeyHolding.Key) != origin.New?.Find(KeyHolding.Key));
+        now.Origins.ChangesSince(before.Origins)
+            .Any(origin => !Equals(origin.Old?.Find(KeyHolding.Key), origin.New?.Find(KeyHolding.Key)));
 
     private sealed class KeyChanges : ISubscription<GossipView>
     {

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Net;
-using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
