@@ -96,11 +96,12 @@ internal sealed partial class NodeIdentity
             {
                 _meta.Set((TokenKey, value));
                 _tokenCluster = value;
+                Mesh.Replace(Mesh.Current);
             }
         }
     }
 
-    /// <summary>Publishes <see cref="MeshAddress"/> and <see cref="TokenEndpoints"/>.</summary>
+    /// <summary>Publishes <see cref="MeshAddress"/> and <see cref="TokenEndpoints"/>. A new token wakes its readers too.</summary>
     public Published<StoredMesh> Mesh { get; }
 
     /// <summary>The address in the mesh that this member advertises. Null if it advertises that of its host.</summary>

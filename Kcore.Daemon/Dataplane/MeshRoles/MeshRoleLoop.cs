@@ -51,7 +51,10 @@ internal sealed class MeshRoleLoop(
     protected override Task CheckAsync(Watch read, CancellationToken token)
     {
         ClusterState state = read.Read(cluster.State);
-        CatalogSnapshot now = read.Read(catalog.Current, _inputs);
+
+        // Guests decide whether a cluster may change to the mesh by itself, and whether a single node gives way to another cluster.
+        read.Read(catalog.Current, facts => MeshMembers.StanceOf(SettingIn(facts.View), facts));
+        CatalogSnapshot now = ledger.HasOtherNodes ? read.Read(catalog.Current, _inputs) : read.Read(catalog.Current);
         MeshNews news = read.Read(paths.News);
         read.Read(identity.Mesh);
         read.Read(keys.Current);
