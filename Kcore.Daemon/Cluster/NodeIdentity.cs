@@ -96,6 +96,7 @@ internal sealed partial class NodeIdentity
             {
                 _meta.Set((TokenKey, value));
                 _tokenCluster = value;
+                using Lock.Scope one = _storing.EnterScope();
                 Mesh.Replace(Mesh.Current);
             }
         }
