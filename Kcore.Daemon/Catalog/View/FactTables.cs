@@ -53,7 +53,12 @@ internal sealed class FactTables
     {
         KeyedTable<FactKey, object> before = this[(FactKind)entry.Kind];
         KeyedTable<FactKey, object> now = before.With(new FactKey(entry.Origin, entry.Key), fact);
-        return now == before ? this : new FactTables(_kinds.With(entry.Kind, now.IsEmpty ? null : now));
+        if (now == before)
+        {
+            return this;
+        }
+
+        return new FactTables(_kinds.With(entry.Kind, now.IsEmpty ? null : now));
     }
 
     private static object? Read(CatalogEntry entry) => FactReader.Read(entry) switch
