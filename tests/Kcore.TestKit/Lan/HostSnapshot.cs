@@ -54,7 +54,7 @@ public sealed class HostSnapshot
             .Where(Directory.Exists)
             .SelectMany(d => Directory.EnumerateFiles(d, "*", SearchOption.AllDirectories))
             .Select(f => Path.GetRelativePath(node.DataDirectory, f))
-            .Where(f => !IsJournal(f))
+            .Where(f => !IsWrittenInBackground(f))
             .Select(f => "file " + f));
         return new HostSnapshot(lines);
     }
@@ -67,8 +67,10 @@ public sealed class HostSnapshot
     ];
 
     // Databases and the Raft log have additional files that are created and deleted at any time.
-    private static bool IsJournal(string file) =>
-        file.EndsWith("-wal", StringComparison.Ordinal)
+    // The checked subnets follow a change of the networks only after some seconds, and HostNameServerTests waits for them.
+    private static bool IsWrittenInBackground(string file) =>
+        file == "checked-subnets.json"
+        || file.EndsWith("-wal", StringComparison.Ordinal)
         || file.EndsWith("-shm", StringComparison.Ordinal)
         || file.StartsWith("raft", StringComparison.Ordinal);
 
