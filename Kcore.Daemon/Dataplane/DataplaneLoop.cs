@@ -352,7 +352,9 @@ internal sealed partial class DataplaneLoop(
             }
 
             _unsettled = result.Unsettled;
-            _status = result.ToStatus(intent, _status, time.GetUtcNow(), time.GetElapsedTime(started));
+            long changingPasses = _status.ChangingPasses + (made.Count > 0 ? 1 : 0);
+            ReconcileStatus status = result.ToStatus(intent, _status, time.GetUtcNow(), time.GetElapsedTime(started));
+            _status = status with { ChangingPasses = changingPasses };
             _missingGuests = [.. MissingGuests(_status)];
             observer.Reconciled(_status);
             TimeSpan next = RetryIn(

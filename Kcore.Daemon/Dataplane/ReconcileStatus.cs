@@ -45,6 +45,12 @@ internal sealed record ReconcileStatus(
     public ImmutableArray<GuestPort> GuestPorts { get; init; } = [];
 
     /// <summary>
+    /// How many complete passes have changed the kernel. After a repair, all other values can be the same as before, although a bridge
+    /// has a new index.
+    /// </summary>
+    public long ChangingPasses { get; init; }
+
+    /// <summary>
     /// The status without its times. A loop that waits for a change of it sleeps through passes for guests of other nodes.
     /// </summary>
     public ReconcileStatus Content() => this with { At = default, Took = default };

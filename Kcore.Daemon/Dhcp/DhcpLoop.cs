@@ -180,7 +180,7 @@ internal sealed partial class DhcpLoop(
         _checksums?.ForgetExcept(wanted.Select(n => n.Bridge));
     }
 
-    /// <summary>Only a pass of the data plane can recreate a bridge. One with the same result counts at the next full check.</summary>
+    /// <summary>A recreated bridge changes <see cref="ReconcileStatus.ChangingPasses"/>, and so the content of the status.</summary>
     private void ForgetIndexes(ReconcileStatus seen, bool full)
     {
         if (seen.Content() != _indexesOf?.Content() || (full && !ReferenceEquals(seen, _indexesOf)))

@@ -1,3 +1,4 @@
+using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.TestKit;
 
@@ -48,6 +49,21 @@ public sealed class PartialPassKernelTests
         await RepairedAsync(node, $"bridge -batch {batch}", mayLoseRace: true);
         await RepairedAsync(node, "ip link set kbr-prod down");
         await RepairedAsync(node, "ip link delete kbr-prod");
+    }
+
+    /// <summary>The DHCP server of the old bridge answers nobody, and its loop wakes only for other content.</summary>
+    [SkippableFact]
+    public async Task A_recreated_bridge_changes_the_content_of_the_status()
+    {
+        await using KernelLab lab = new();
+        LabNode node = await StartAsync(lab);
+        ReconcileStatus before = node.Loop.Status;
+
+        await RepairedAsync(node, "ip link delete kbr-prod");
+
+        // Advisories depend on the host, and each pass has a new list of them.
+        ReconcileStatus after = node.Loop.Status;
+        Assert.NotEqual(before.Content() with { Advisories = [] }, after.Content() with { Advisories = [] });
     }
 
     [SkippableTheory]
