@@ -37,7 +37,9 @@ internal sealed class FloatingLoop(
         bool isMember = read.Read(cluster.State, s => s.Phase).Phase == ClusterPhase.Member;
         ReconcileStatus pass = kernel.Current;
         ImmutableArray<ArpReport> reports = await _listeners.ReadAsync(read.Read(intended, IntendedState.LocalNics).Intent);
-        CatalogView view = read.Read(catalog.Current, s => s.View.Floating).View;
+
+        // A stored claim whose NIC is gone is no floating address, but the loop must still withdraw it.
+        CatalogView view = read.Read(catalog.Current, s => (s.View.Floating, OwnClaims(s.View))).View;
         FloatingSteps steps = _claims.Next(isMember ? view : CatalogView.Empty, reports, Now);
         Volatile.Write(ref _findings, [.. steps.Findings]);
         _listeners.Probe(steps.Probes);
