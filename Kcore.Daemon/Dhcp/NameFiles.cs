@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Dhcp;
 /// Writes the names of guests into the directory that the resolver watches (hostsdir in dnsmasq(8)). Since version 2.88, dnsmasq
 /// replaces the names of a file that is moved there, and removes those of a deleted one. So no change of a name needs SIGHUP.
 /// </summary>
-internal sealed class NameFiles(DnsmasqFiles files)
+internal sealed class NameFiles(DnsmasqFiles files, int writesPerGeneration = NameFiles.WritesPerGeneration)
 {
     /// <summary>dnsmasq leaks the path of each changed file (inotify_check in its inotify.c). So many paths have about 10 MB.</summary>
     public const int WritesPerGeneration = 200_000;
@@ -85,7 +85,7 @@ internal sealed class NameFiles(DnsmasqFiles files)
     private void KeepGeneration()
     {
         string? stored = DnsmasqFiles.Read(Path.Combine(_directory, GenerationFile));
-        if (Guid.TryParseExact(stored, "N", out Guid generation) && _writes < WritesPerGeneration)
+        if (Guid.TryParseExact(stored, "N", out Guid generation) && _writes < writesPerGeneration)
         {
             Generation = generation.ToString("N");
         }
