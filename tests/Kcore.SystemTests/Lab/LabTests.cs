@@ -50,6 +50,22 @@ public sealed class LabTests
     }
 
     [SkippableFact]
+    public async Task The_report_of_a_running_ping_names_a_single_lost_request()
+    {
+        Requires.Kernel();
+        await using NodeLan lan = await NodeLan.CreateAsync(2);
+        string log = Path.Combine(lan.Directory, "ping.log");
+        await lan.FaultAsync("icmp type echo-request icmp sequence 7 drop");
+        await using ContinuousPing ping = await ContinuousPing.StartAsync(lan.Nodes[0].Namespace, lan.Nodes[1].Address, log);
+        await Until.SeenAsync("ping has written its first line", () => Task.FromResult(File.Exists(log) ? null : "no file"));
+        await ping.AnsweredAsync(10, Until.Patience);
+
+        PingReport report = await ContinuousPing.ReportUntilNowAsync(log);
+
+        Assert.Equal([7], report.Lost);
+    }
+
+    [SkippableFact]
     public async Task Frames_of_any_protocol_cross_the_switch()
     {
         Requires.Kernel();

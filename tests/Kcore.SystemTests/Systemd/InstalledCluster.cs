@@ -3,6 +3,7 @@ using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
+using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;
@@ -114,19 +115,21 @@ public class InstalledCluster : SharedFixture
     internal static string AddressOf(NicInfo nic) =>
         nic.Address?.Split('/')[0] ?? throw new InvalidOperationException($"{nic.Name} has no address: {nic.Reason}");
 
-    /// <summary>Pings every 10 ms from a guest while <paramref name="meanwhile"/> runs, and returns the output of ping.</summary>
-    internal static async Task<string> PingWhileAsync(SystemdHost from, string address, Func<Task> meanwhile, string netns = "guest")
+    /// <summary>Pings every 10 ms from a guest while <paramref name="meanwhile"/> runs, and reports the lost requests.</summary>
+    internal static async Task<PingReport> PingWhileAsync(SystemdHost from, string address, Func<Task> meanwhile, string netns = "guest")
     {
         string log = Path.GetTempFileName();
         try
         {
             await using BackgroundProcess ping = from.Start(
-                ["ip", "netns", "exec", netns, "ping", "-q", "-i", "0.01", "-W", "1", address], log);
+                ["ip", "netns", "exec", netns, "ping", "-n", "-D", "-i", "0.01", address], log);
             await Task.Delay(TimeSpan.FromSeconds(1));
+            PingReport report;
             try
             {
                 await meanwhile();
                 await Task.Delay(TimeSpan.FromSeconds(1));
+                report = await ContinuousPing.ReportUntilNowAsync(log);
             }
             finally
             {
@@ -135,7 +138,7 @@ public class InstalledCluster : SharedFixture
             }
 
             await ping.WaitForExitAsync();
-            return await File.ReadAllTextAsync(log);
+            return report;
         }
         finally
         {

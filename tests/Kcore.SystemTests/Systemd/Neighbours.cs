@@ -79,5 +79,5 @@ internal static class Neighbours
         ]);
     }
 
-    private static string Ping(string address) => $"ping -q -i 0.05 -W 2 {address}";
+    private static string Ping(string address) => $"ping -n -D -i 0.05 {address}";
 }

@@ -27,7 +27,7 @@ public abstract class PackageRemovalTests(WatchedCluster cluster) : HostsTest(cl
             await host.RunAsync("kctl", "attach", "nic", "vm", "--network", network[0]);
         }
 
-        string said = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[2]), async () =>
+        PingReport pings = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[2]), async () =>
         {
             CommandResult removed = await host.TryAsync(["dpkg", "--remove", "kcore"], TimeSpan.FromMinutes(1));
             Assert.True(removed.ExitCode == 0, removed.ToString());
@@ -35,7 +35,7 @@ public abstract class PackageRemovalTests(WatchedCluster cluster) : HostsTest(cl
             Assert.NotEqual(0, (await host.TryAsync("systemctl", "is-active", "kcored.service")).ExitCode);
             Assert.False(File.Exists(host.PathOf("/usr/sbin/kcored")));
         });
-        Assert.Contains(" 0% packet loss", said, StringComparison.Ordinal);
+        Assert.True(pings.Lost.Count == 0, pings.ToString());
         Assert.True(File.Exists(host.PathOf("/etc/kcore/cluster.key")));
         Assert.Contains("master kbr-office", await host.RunAsync("ip", "-o", "link", "show", "dev", "eth1"), StringComparison.Ordinal);
         Assert.Equal("active\n", await host.RunAsync("systemctl", "is-active", "kcore-wireguard.service"));

@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using Kcore.Contracts;
 using Kcore.TestKit;
+using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;
@@ -260,7 +261,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         NicInfo[] nics = await Cluster.GuestsAsync();
         SystemdHost host = Cluster.Hosts[0];
         string before = await host.RunAsync("systemctl", "show", "-P", "MainPID", "kcored.service");
-        string said = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[1]), async () =>
+        PingReport pings = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[1]), async () =>
         {
             await host.RunAsync("systemctl", "restart", "kcored.service");
             await Cluster.AgreeAsync(TimeSpan.FromSeconds(30));
@@ -268,7 +269,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
             await Cluster.AgreeAsync(TimeSpan.FromSeconds(30));
         });
         Assert.NotEqual(before, await host.RunAsync("systemctl", "show", "-P", "MainPID", "kcored.service"));
-        Assert.Contains(" 0% packet loss", said, StringComparison.Ordinal);
+        Assert.True(pings.Lost.Count == 0, pings.ToString());
         await EmptyPlanAsync(host);
     }
 

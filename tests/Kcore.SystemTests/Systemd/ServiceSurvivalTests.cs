@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.TestKit;
+using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;
@@ -37,7 +38,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         int restarts = int.Parse(await PropertyAsync(host, "NRestarts"), System.Globalization.CultureInfo.InvariantCulture);
         string links = await host.RunAsync("ip", "-o", "link", "show", "group", InstalledCluster.DeviceGroup);
 
-        string said = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[0]), async () =>
+        PingReport pings = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[0]), async () =>
         {
             host.Crashes.Plan("9/KILL");
             await host.RunAsync("kill", "-KILL", before);
@@ -45,7 +46,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
             await Cluster.AgreeAsync(Patience);
         });
 
-        Assert.Contains(" 0% packet loss", said, StringComparison.Ordinal);
+        Assert.True(pings.Lost.Count == 0, pings.ToString());
         Assert.Equal($"{restarts + 1}", await PropertyAsync(host, "NRestarts"));
         await NothingToDoAsync(host);
         Assert.Equal(links, await host.RunAsync("ip", "-o", "link", "show", "group", InstalledCluster.DeviceGroup));
@@ -70,14 +71,14 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
             await Task.Delay(TimeSpan.FromSeconds(8));
             Assert.Equal(before, await PropertyAsync(host, "MainPID"));
 
-            string said = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[0]), async () =>
+            PingReport pings = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[0]), async () =>
             {
                 host.Crashes.Plan("6/ABRT");
                 await host.RunAsync("kill", "-STOP", before);
                 await RestartedAsync(host, before);
                 await Cluster.AgreeAsync(Patience);
             });
-            Assert.Contains(" 0% packet loss", said, StringComparison.Ordinal);
+            Assert.True(pings.Lost.Count == 0, pings.ToString());
             Assert.Contains("Watchdog timeout", await host.JournalAsync(Unit), StringComparison.Ordinal);
         }
         finally
@@ -195,12 +196,12 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         await Until.SeenAsync(TimeSpan.FromSeconds(30), "two hundred pings without a loss", async () =>
             await host.InNetnsAsync("secret", "ping", "-q", "-c", "200", "-i", "0.01", "-W", "1", addresses[1]) is var quiet && quiet.Stdout.Contains(" 0% packet loss", StringComparison.Ordinal) ? null : quiet.ToString());
         string kept = await ProcessAsync();
-        string said = await InstalledCluster.PingWhileAsync(host, addresses[1], async () =>
+        PingReport pings = await InstalledCluster.PingWhileAsync(host, addresses[1], async () =>
         {
             await host.RunAsync("systemctl", "restart", Unit);
             await NothingToDoAsync(host);
         }, "secret");
-        Assert.True(said.Contains(" 0% packet loss", StringComparison.Ordinal), $"{said}\n{await host.JournalAsync(Unit)}");
+        Assert.True(pings.Lost.Count == 0, $"{pings}\n{await host.JournalAsync(Unit)}");
         Assert.Equal(kept, await ProcessAsync());
 
         foreach (SystemdHost h in new[] { host, other })

@@ -1,4 +1,6 @@
 using System.Globalization;
+using Kcore.TestKit;
+using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;
@@ -30,7 +32,7 @@ internal sealed class ServiceWatch : IAsyncDisposable
     /// <param name="Command">For a shell on <paramref name="From"/>.</param>
     internal sealed record Service(string Name, SystemdHost From, string Command)
     {
-        /// <summary>True if the command is ping(8), which runs until it is interrupted and counts lost packets itself.</summary>
+        /// <summary>True if the command is <c>ping -n -D</c>, which runs until it is interrupted.</summary>
         public bool IsPing { get; init; }
     }
 
@@ -51,15 +53,13 @@ internal sealed class ServiceWatch : IAsyncDisposable
     /// <returns>The services that failed at least once, with their output. Empty if there was no failure.</returns>
     public async Task<string> FailuresAsync()
     {
+        string?[] losses = await Task.WhenAll(_running.Where(r => r.Service.IsPing).Select(r => LossAsync(r.Service, r.Process)));
+        List<string> failures = [.. losses.OfType<string>()];
         await StopAsync();
-        List<string> failures = [];
-        foreach ((Service service, BackgroundProcess process) in _running)
+        foreach ((Service service, BackgroundProcess process) in _running.Where(r => !r.Service.IsPing))
         {
             string said = await File.ReadAllTextAsync(process.LogPath);
-            bool worked = service.IsPing
-                ? said.Contains(" 0% packet loss", StringComparison.Ordinal)
-                : said.Contains("times, without a failure", StringComparison.Ordinal);
-            if (!worked)
+            if (!said.Contains("times, without a failure", StringComparison.Ordinal))
             {
                 failures.Add($"{service.Name}:\n{said}");
             }
@@ -77,6 +77,20 @@ internal sealed class ServiceWatch : IAsyncDisposable
         }
 
         Directory.Delete(_directory, recursive: true);
+    }
+
+    /// <summary>Returns null if the running ping has lost no request.</summary>
+    private static async Task<string?> LossAsync(Service service, BackgroundProcess ping)
+    {
+        try
+        {
+            PingReport report = await ContinuousPing.ReportUntilNowAsync(ping.LogPath);
+            return report.Lost.Count == 0 ? null : $"{service.Name}:\nof {report.Sent} requests, lost {string.Join(',', report.Lost)}";
+        }
+        catch (NotInTimeException e)
+        {
+            return $"{service.Name}:\n{e.Message}";
+        }
     }
 
     private async Task StopAsync()

@@ -32,7 +32,7 @@ public sealed partial class ContinuousPing : IAsyncDisposable
     {
         foreach (Match reply in Reply().Matches(await File.ReadAllTextAsync(_process.LogPath)))
         {
-            DateTimeOffset at = DateTimeOffset.UnixEpoch + TimeSpan.FromSeconds(double.Parse(reply.Groups["at"].ValueSpan, CultureInfo.InvariantCulture));
+            DateTimeOffset at = ArrivalOf(reply);
             if (at > moment)
             {
                 return at;
@@ -40,6 +40,24 @@ public sealed partial class ContinuousPing : IAsyncDisposable
         }
 
         return null;
+    }
+
+    /// <summary>Waits for the next answer of a running <c>ping -n -D</c>, and reports on all requests up to the answered one.</summary>
+    /// <remarks>The summary of an interrupted ping cannot replace this, because it counts a request in flight as lost.</remarks>
+    /// <exception cref="NotInTimeException">No further request is answered.</exception>
+    public static async Task<PingReport> ReportUntilNowAsync(string logPath)
+    {
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        string text = "";
+        Match? next = null;
+        await Until.SeenAsync("ping gets another answer", async () =>
+        {
+            text = File.Exists(logPath) ? await File.ReadAllTextAsync(logPath) : "";
+            next = Reply().Matches(text).FirstOrDefault(reply => ArrivalOf(reply) > now);
+            return next is null ? $"its output ends with: {EndOf(text)}" : null;
+        });
+        int sent = SequenceOf(next!);
+        return ReportOf(text, sent, lastDue: sent);
     }
 
     public async Task<PingReport> StopAsync()
@@ -50,26 +68,40 @@ public sealed partial class ContinuousPing : IAsyncDisposable
         Match summary = Summary().Match(text);
         if (!summary.Success)
         {
-            throw new InvalidOperationException($"ping wrote no summary: {text[Math.Max(0, text.Length - 500)..]}");
+            throw new InvalidOperationException($"ping wrote no summary: {EndOf(text)}");
         }
 
         int sent = int.Parse(summary.Groups["sent"].ValueSpan, CultureInfo.InvariantCulture);
+
+        // The answer to the very last request may still be on its way when ping is interrupted.
+        return ReportOf(text, sent, lastDue: Math.Max(0, sent - 1));
+    }
+
+    public ValueTask DisposeAsync() => _process.DisposeAsync();
+
+    /// <param name="lastDue">The sequence number of the last request that must have an answer.</param>
+    private static PingReport ReportOf(string text, int sent, int lastDue)
+    {
         HashSet<int> answered = [];
         int duplicates = 0;
         foreach (Match reply in Reply().Matches(text))
         {
             // The sequence number is 16 bits wide and wraps after eleven minutes; no test runs that long.
-            if (!answered.Add(int.Parse(reply.Groups["seq"].ValueSpan, CultureInfo.InvariantCulture)))
+            if (!answered.Add(SequenceOf(reply)))
             {
                 duplicates++;
             }
         }
 
-        // The answer to the very last request may still be on its way when ping is interrupted.
-        return new PingReport(sent, duplicates, [.. Enumerable.Range(1, Math.Max(0, sent - 1)).Where(s => !answered.Contains(s))]);
+        return new PingReport(sent, duplicates, [.. Enumerable.Range(1, lastDue).Where(s => !answered.Contains(s))]);
     }
 
-    public ValueTask DisposeAsync() => _process.DisposeAsync();
+    private static int SequenceOf(Match reply) => int.Parse(reply.Groups["seq"].ValueSpan, CultureInfo.InvariantCulture);
+
+    private static DateTimeOffset ArrivalOf(Match reply) =>
+        DateTimeOffset.UnixEpoch + TimeSpan.FromSeconds(double.Parse(reply.Groups["at"].ValueSpan, CultureInfo.InvariantCulture));
+
+    private static string EndOf(string text) => text[Math.Max(0, text.Length - 500)..];
 
     [GeneratedRegex(@"(?<sent>\d+) packets transmitted", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 5000)]
     private static partial Regex Summary();
