@@ -1,4 +1,3 @@
-using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Globalization;
 using Kcore.Contracts;
@@ -113,7 +112,7 @@ internal sealed class KeyReports(
     {
         CatalogSnapshot now = catalog.Current.Current;
         KeyStatus status = keys.Status.Current;
-        FrozenDictionary<NodeId, KeyHolding> stated = peers.Stated;
+        ImmutableDictionary<NodeId, KeyHolding> stated = peers.Stated;
         ImmutableArray<Member> members = [.. now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left)];
         ImmutableArray<(Member Member, KeyHolding Holding)> live =
             [.. members.Where(m => m.IsActive && stated.ContainsKey(m.Id)).Select(m => (m, stated[m.Id]))];
@@ -171,7 +170,7 @@ internal sealed class KeyReports(
         }
     }
 
-    private static IEnumerable<string> Notes(KeyStatus status, ImmutableArray<Member> members, FrozenDictionary<NodeId, KeyHolding> stated)
+    private static IEnumerable<string> Notes(KeyStatus status, ImmutableArray<Member> members, ImmutableDictionary<NodeId, KeyHolding> stated)
     {
         if (status.Fault is { } fault)
         {

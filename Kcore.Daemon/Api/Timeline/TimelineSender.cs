@@ -27,6 +27,9 @@ internal sealed class TimelineSender(
     /// <summary>The keepers that have got the events of other nodes, too.</summary>
     private readonly HashSet<NodeId> _complete = [];
 
+    /// <summary>The value of <see cref="TimelineStore.Written"/> at which a node had all events. Until it changes, no query is needed.</summary>
+    private readonly Dictionary<NodeId, object> _sentState = [];
+
     private long? _copied;
     private long? _copiedRevision;
 
@@ -46,9 +49,14 @@ internal sealed class TimelineSender(
             }
 
             _complete.IntersectWith(keepers);
-            foreach (NodeId keeper in keepers.Where(node => node != self.Id))
+            object written = store.Written.Current;
+            foreach (NodeId keeper in keepers.Where(node => node != self.Id && !IsUpToDate(node, written)))
             {
-                if (!await TrySendAsync(keeper, token))
+                if (await TrySendAsync(keeper, token))
+                {
+                    _sentState[keeper] = written;
+                }
+                else
                 {
                     read.Within(RetryPause);
                 }
@@ -60,6 +68,8 @@ internal sealed class TimelineSender(
             read.Within(RetryPause);
         }
     }
+
+    private bool IsUpToDate(NodeId keeper, object written) => _complete.Contains(keeper) && _sentState.GetValueOrDefault(keeper) == written;
 
     private void CopyOwnEvents()
     {

@@ -1,4 +1,4 @@
-using System.Collections.Frozen;
+using System.Collections.Immutable;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -8,39 +8,38 @@ namespace Kcore.Daemon.Cluster.Trust;
 /// <summary>The published keys of all nodes, for code that encrypts messages to them. The whole set is replaced at once.</summary>
 internal sealed class PeerKeys
 {
-    private FrozenDictionary<NodeId, KeyHolding> _stated = FrozenDictionary<NodeId, KeyHolding>.Empty;
+    private ImmutableDictionary<NodeId, KeyHolding> _stated = ImmutableDictionary<NodeId, KeyHolding>.Empty;
     private LiveEntries _facts = LiveEntries.None;
 
     /// <summary>Changes of the members and of their keys.</summary>
     public static ISubscription<GossipView> Changes { get; } = new KeyChanges();
 
-    public FrozenDictionary<NodeId, KeyHolding> Stated => Volatile.Read(ref _stated);
+    public ImmutableDictionary<NodeId, KeyHolding> Stated => Volatile.Read(ref _stated);
 
     public bool Holds(NodeId node, uint keyId) => Stated.TryGetValue(node, out KeyHolding? holding) && holding.Holds(keyId);
 
     /// <summary>Reads what the nodes have published. Only for <see cref="KeyLoop"/>.</summary>
     public void Read(GossipView view)
     {
-        if (HaveOtherKeys(_facts, view.Facts))
+        ImmutableDictionary<NodeId, KeyHolding> stated = _stated;
+        foreach ((NodeId node, KeyHolding? holding) in Changed(_facts, view.Facts))
         {
-            IEnumerable<(NodeId Node, KeyHolding Holding)> holdings =
-                from origin in view.Facts.Origins
-                let entry = origin.Value.Find(KeyHolding.Key)
-                let holding = entry is null ? null : KeyHolding.Read(entry)
-                where holding is not null
-                select (origin.Key, holding);
-            Volatile.Write(ref _stated, holdings.ToFrozenDictionary(h => h.Node, h => h.Holding));
+            stated = holding is null ? stated.Remove(node) : stated.SetItem(node, holding);
         }
 
+        Volatile.Write(ref _stated, stated);
         _facts = view.Facts;
     }
 
-    private static bool HaveOtherKeys(LiveEntries before, LiveEntries now) =>
-        now.Origins.ChangesSince(before.Origins)
-            .Any(origin => !Equals(origin.Old?.Find(KeyHolding.Key), origin.New?.Find(KeyHolding.Key)));
+    /// <summary>Returns the nodes whose entry has changed. The keys are null if the entry is gone or cannot be read.</summary>
+    private static IEnumerable<(NodeId Node, KeyHolding? Keys)> Changed(LiveEntries before, LiveEntries now) =>
+        from origin in now.Origins.ChangesSince(before.Origins)
+        let entry = origin.New?.Find(KeyHolding.Key)
+        where !Equals(origin.Old?.Find(KeyHolding.Key), entry)
+        select (origin.Key, entry is null ? null : KeyHolding.Read(entry));
 
     private sealed class KeyChanges : ISubscription<GossipView>
     {
-        public bool Concerns(GossipView before, GossipView now) => before.Members != now.Members || HaveOtherKeys(before.Facts, now.Facts);
+        public bool Concerns(GossipView before, GossipView now) => before.Members != now.Members || Changed(before.Facts, now.Facts).Any();
     }
 }

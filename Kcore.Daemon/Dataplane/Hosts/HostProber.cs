@@ -67,9 +67,9 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
             if (observed is null || Subscription.Nodes.Concerns(observed, facts))
             {
                 _watch.Observe(Others(facts), Now);
-                observed = facts;
             }
 
+            observed = facts;
             foreach (IPAddress address in _watch.Ask(Now).Where(a => !socket.TrySend(a)))
             {
                 _watch.NotSent(address);

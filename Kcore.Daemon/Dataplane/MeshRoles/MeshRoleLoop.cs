@@ -53,7 +53,7 @@ internal sealed class MeshRoleLoop(
         ClusterState state = read.Read(cluster.State);
 
         // Guests decide whether a cluster may change to the mesh by itself, and whether a single node gives way to another cluster.
-        read.Read(catalog.Current, facts => MeshMembers.StanceOf(SettingIn(facts.View), facts));
+        read.Read(catalog.Current, facts => (MeshMembers.HasGuests(facts.View), facts.View.TransitRange));
         CatalogSnapshot now = ledger.HasOtherNodes ? read.Read(catalog.Current, _inputs) : read.Read(catalog.Current);
         MeshNews news = read.Read(paths.News);
         read.Read(identity.Mesh);

@@ -8,6 +8,8 @@ namespace Kcore.Daemon.Dataplane.Observed;
 /// <summary>Finds the senders that need NAT and are not NICs of Kcore. Only the state of the kernel shows them.</summary>
 internal static class ForeignSenders
 {
+    private const string Loopback = "lo";
+
     private static readonly IPNetwork _linkLocal = IPNetwork.Parse("169.254.0.0/16");
 
     /// <summary>Returns the tables with the devices of these senders in <see cref="NftSkeleton.NatUsers"/>.</summary>
@@ -33,13 +35,13 @@ internal static class ForeignSenders
 
     /// <summary>
     /// True if the host has a further device, subnet or static route. Single addresses and link-local subnets count only on a further
-    /// device, because keepalived and DHCP clients add them to ordinary hosts.
+    /// device, because keepalived and DHCP clients add them to ordinary hosts. No sender can be behind the loopback device.
     /// </summary>
     private static bool HasSeveralLans(HostReach host)
     {
-        (string Device, IPNetwork Subnet)[] all = [.. host.Subnets, .. host.Routes];
+        (string Device, IPNetwork Subnet)[] all = [.. host.Subnets.Concat<(string Device, IPNetwork)>(host.Routes).Where(s => s.Device != Loopback)];
         IEnumerable<IPNetwork> lans = all.Select(s => s.Subnet).Where(s => s.PrefixLength < 32 && !_linkLocal.Contains(s.BaseAddress));
-        IEnumerable<string> devices = all.Select(s => s.Device).Union(host.Ipv6Devices, StringComparer.Ordinal);
+        IEnumerable<string> devices = all.Select(s => s.Device).Union(host.Ipv6Devices.Where(d => d != Loopback), StringComparer.Ordinal);
         return devices.Skip(1).Any() || lans.Distinct().Skip(1).Any();
     }
 

@@ -121,8 +121,9 @@ internal sealed partial class PathProber(
                 IReadOnlyList<PathPeer> peers = PathPeers.Of(self.Id, facts, way);
                 _watch.Observe(peers, Math.Min(local.Mtu, PathPacket.BytesMax), Now);
                 _loss.Observe(peers, Now);
-                _observed = facts;
             }
+
+            _observed = facts;
 
             // Late answers would count as lost, and lead to further questions.
             bool rests = facts.Gossip.IsStrained && LargeCluster.Is(facts.Gossip.Members.Members.Length);

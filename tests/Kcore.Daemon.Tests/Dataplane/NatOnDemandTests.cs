@@ -104,6 +104,7 @@ public sealed class NatOnDemandTests
     [InlineData("wg0", "10.9.0.2/32", false, true)]
     [InlineData("eth0", "192.0.2.0/24", false, false)]
     [InlineData("eth0", "192.0.2.9/32", true, false)]
+    [InlineData("lo", "198.51.100.9/32", true, false)]
     [InlineData("eth0", "8.8.8.8/32", false, false)]
     [InlineData("eth0", "169.254.0.0/16", false, false)]
     public void Senders_that_only_this_host_may_reach_need_the_chains(string device, string destination, bool isAddress, bool expected)
@@ -119,6 +120,7 @@ public sealed class NatOnDemandTests
     [Theory]
     [InlineData("wg0", true)]
     [InlineData("eth0", false)]
+    [InlineData("lo", false)]
     public void A_further_device_that_has_only_IPv6_needs_the_chains(string device, bool expected)
     {
         HostReach host = new([("eth0", IPNetwork.Parse("192.0.2.0/24"))], [], []) { Ipv6Devices = [device] };
