@@ -19,16 +19,34 @@ internal sealed class TcpStreams : IDisposable
 
     public const int TurnBytes = 8 << 20;
 
+    /// <summary>The turns that do not count, because the kernel adapts the buffers of a new connection during them.</summary>
+    private const int WarmUpTurns = 25;
+
     /// <summary>The size of each write and read. It is that of iperf3.</summary>
     private const int BlockBytes = 128 << 10;
 
     private readonly List<(Socket Sender, Socket Receiver)> _streams = [];
     private readonly Random _order = new(1);
 
-    /// <param name="from">The namespace of the sender.</param>
-    /// <param name="to">The namespace of the receiver.</param>
-    /// <param name="target">The address of the receiver.</param>
-    public void Connect(string from, string to, string target)
+    /// <summary>
+    /// Runs one round on new connections. A connection keeps its own speed, which differs by up to 7 % from that of the next one on the
+    /// same way. Rounds on the same connections would agree with each other, and still be wrong.
+    /// </summary>
+    /// <param name="ways">The namespaces of the sender and the receiver, and the address of the receiver.</param>
+    /// <returns>The Gbit/s of each way.</returns>
+    public static double[] RunRound(IEnumerable<(string From, string To, string Target)> ways)
+    {
+        using TcpStreams streams = new();
+        foreach ((string from, string to, string target) in ways)
+        {
+            streams.Connect(from, to, target);
+        }
+
+        _ = streams.Run(WarmUpTurns);
+        return streams.Run(Turns);
+    }
+
+    private void Connect(string from, string to, string target)
     {
         IPEndPoint end = new(IPAddress.Parse(target), Port);
         using Socket listener = SocketIn(to);
@@ -41,9 +59,9 @@ internal sealed class TcpStreams : IDisposable
         Socket SocketIn(string ns) => Netns.Run(ns, () => new Socket(end.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { ReceiveTimeout = 30_000 });
     }
 
-    /// <summary>Runs the turns of one round in random order.</summary>
+    /// <summary>Runs the turns in random order.</summary>
     /// <returns>The Gbit/s of each stream, in the order of their creation.</returns>
-    public double[] RunRound()
+    private double[] Run(int turns)
     {
         using BlockingCollection<Socket> senders = [];
         var sending = new Thread(() => Send(senders)) { IsBackground = true };
@@ -52,7 +70,7 @@ internal sealed class TcpStreams : IDisposable
         byte[] block = new byte[BlockBytes];
         var spent = new TimeSpan[_streams.Count];
         int[] next = [.. Enumerable.Range(0, _streams.Count)];
-        for (int turn = 0; turn < Turns; turn++)
+        for (int turn = 0; turn < turns; turn++)
         {
             _order.Shuffle(next);
             foreach (int stream in next)
@@ -70,7 +88,7 @@ internal sealed class TcpStreams : IDisposable
 
         senders.CompleteAdding();
         sending.Join();
-        return [.. spent.Select(time => 8.0 * TurnBytes * Turns / time.TotalNanoseconds)];
+        return [.. spent.Select(time => 8.0 * TurnBytes * turns / time.TotalNanoseconds)];
     }
 
     public void Dispose()

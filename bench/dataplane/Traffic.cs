@@ -31,7 +31,6 @@ internal static partial class Traffic
         await using NodeLan six = await NodeLan.CreateAsync(2);
         string prefix = $"kbt{Environment.ProcessId:x}";
         string[] made = [.. "abcdefgh".Select(letter => $"{prefix}{letter}")];
-        using TcpStreams streams = new();
         try
         {
             foreach (string ns in made)
@@ -56,16 +55,10 @@ internal static partial class Traffic
             ];
             (await filtered.Nodes[0].KctlAsync("create", "group", "clients", "--member", "a")).OrThrow();
             (await filtered.Nodes[0].KctlAsync("create", "group", "servers", "--member", "b", "--allow", $"clients:{TcpStreams.Port}")).OrThrow();
-            foreach (Way way in ways)
-            {
-                streams.Connect(way.From, way.To, way.Target);
-            }
-
-            // The first round does not count, because the kernel adapts the buffers of the connections during it.
-            _ = streams.RunRound();
             for (int round = 0; round < rounds; round++)
             {
-                foreach ((Way way, double gigabits) in ways.Zip(streams.RunRound()))
+                double[] speeds = TcpStreams.RunRound(ways.Select(way => (way.From, way.To, way.Target)));
+                foreach ((Way way, double gigabits) in ways.Zip(speeds))
                 {
                     way.Gigabits.Add(gigabits);
                     way.Microseconds.Add(await EchoAsync(way));
