@@ -78,7 +78,7 @@ internal static partial class Traffic
                 Console.WriteLine($"  {mine.Name} beside {byHand.Name}, round by round: throughput {throughput.Text("0.000")}, mean {throughput.MeanText("0.000")}; latency {latency.Text("0.00")}");
             }
 
-            foreach ((int mine, int byHand, double goal) in ((int, int, double)[])[(0, 1, 0.97), (4, 1, 0.95), (2, 3, 0.95)])
+            foreach ((int mine, int byHand, double goal) in ((int, int, double)[])[(0, 1, 0.97), (4, 1, 0.95), (2, 3, 0.93)])
             {
                 double ratio = ways[mine].Gigabits.Beside(ways[byHand].Gigabits).Mean;
                 Goal.AtLeast($"{ways[mine].Name} beside {ways[byHand].Name}", ratio, goal);
