@@ -31,6 +31,9 @@ public sealed class IrreversibleStepTests
 
         // The previous disks become a snapshot.
         "rollback vm",
+
+        // It deletes only what a test has created.
+        "cluster test",
     ];
 
     [Fact]

@@ -9,7 +9,7 @@ public sealed class FolderTests
     /// <summary>The empty name is the project's own folder. Program.cs of kctl has no namespace, and may use all folders.</summary>
     private static readonly Dictionary<string, string[]> BottomToTop = new(StringComparer.Ordinal)
     {
-        ["Kcore.Ctl"] = ["", "Output", "Consoles", "Ui", "Upgrades", "Commands", "Containers", "Cni", "Docker"],
+        ["Kcore.Ctl"] = ["", "Output", "Consoles", "Ui", "Upgrades", "ClusterTests", "Commands", "Containers", "Cni", "Docker"],
         ["Kcore.Transfers"] =
         [
             "", "Formats", "Programs", "Shares", "Disks", "Manifests", "Store", "Offsite", "Clones", "Imports", "Backups", "Restores",

@@ -1,0 +1,33 @@
+using System.Diagnostics;
+using Kcore.Transfers.Programs;
+
+namespace Kcore.Ctl.ClusterTests;
+
+/// <summary>
+/// A process that runs a command if kctl ends without <see cref="Dismiss"/>, as after SIGKILL. It has a session of its own, so that it
+/// also outlives the terminal.
+/// </summary>
+internal sealed class CleanUpGuard : IDisposable
+{
+    private const string Script = "exec >/dev/null 2>&1; read -r _ || exec \"$@\"";
+
+    private readonly Process _process;
+
+    public CleanUpGuard(IEnumerable<string> command) =>
+        _process = ProgramPath.Start(new ProcessStartInfo("setsid", ["sh", "-c", Script, "sh", .. command]) { RedirectStandardInput = true });
+
+    public void Dismiss()
+    {
+        try
+        {
+            _process.StandardInput.WriteLine();
+            _process.StandardInput.Close();
+        }
+        catch (IOException)
+        {
+            // Somebody has ended the process.
+        }
+    }
+
+    public void Dispose() => _process.Dispose();
+}
