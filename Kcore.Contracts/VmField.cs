@@ -38,10 +38,10 @@ public sealed record VmField(string Member, string Flag, string Placeholder, VmF
     [
         new("cpu", "--cpus", "COUNT", Count, Size, "vCPUs (default 2)") { Aliases = ["--cpu"], ChangeHelp = "vCPUs, from the next start" },
         new("memoryBytes", "--memory", "SIZE", Bytes, Size, "4G or 4096M; a bare number is MiB (default 2G, and 4G for Windows)")
-        { BareUnit = ByteSize.MiB, ChangeHelp = "4G or 4096M, from the next start; a bare number is MiB" },
+        { BareUnit = ByteSize.MiB, ChangeHelp = "4G, 4096M or +1G, from the next start; a bare number is MiB" },
         new("storageSizeBytes", "--disk", "SIZE", Bytes, Size,
             "40G; a bare number is GiB (default: 10G or the size of the image, whichever is larger)")
-        { BareUnit = ByteSize.GiB, ChangeHelp = "40G, at once; a bare number is GiB. A disk can only grow" },
+        { BareUnit = ByteSize.GiB, ChangeHelp = "40G or +5G, at once; a bare number is GiB. A disk can only grow" },
         new("storageName", "--storage", "NAME", Word, Size, "a storage of kctl get storage for the boot disk and for new data disks")
         { Label = "Storage", ChangeHelp = null },
         new("description", "--description", "TEXT", RemovableText, Notes, "one line that says what the VM is for. '' removes it"),

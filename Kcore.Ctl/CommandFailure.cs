@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 
@@ -17,8 +18,8 @@ internal sealed class CommandFailure(Problem problem, ExitCode exitCode) : Probl
     public bool IsSuggestion { get; init; }
 
     /// <param name="next">The complete command that the user probably meant.</param>
-    public static CommandFailure Suggest(string message, Remedy next) =>
-        new(new Problem(ErrorCode.InvalidArgument, message, [], next)) { IsSuggestion = true };
+    public static CommandFailure Suggest(string message, Remedy next, params ImmutableArray<string> details) =>
+        new(new Problem(ErrorCode.InvalidArgument, message, details, next)) { IsSuggestion = true };
 
     public override ProblemException With(Problem other) => new CommandFailure(other, ExitCode) { IsSuggestion = IsSuggestion };
 

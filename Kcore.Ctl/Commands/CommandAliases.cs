@@ -9,7 +9,7 @@ internal static class CommandAliases
     /// <summary>Each line lists names with the same meaning. A command with one of these names also accepts the others.</summary>
     public static readonly ImmutableArray<ImmutableArray<string>> All =
     [
-        ["get", "ls"],
+        ["get", "ls", "list"],
         ["describe", "show"],
         ["delete", "rm"],
         ["move", "migrate"],
@@ -27,6 +27,9 @@ internal static class CommandAliases
         ["schedule", "schedules"],
         ["alert", "alerts"],
     ];
+
+    /// <summary>Returns the name of a command, followed by its other names.</summary>
+    public static IEnumerable<string> NamesOf(Command command) => command.Aliases.Prepend(command.Name);
 
     public static void AddTo(Command parent)
     {

@@ -21,7 +21,14 @@ internal static class CommandLine
 
         // Blanks at the ends come from copied text. Keep line feeds, which tell the text of a key from the name of its file.
         ImmutableArray<string> words = ImpliedKind.Add(root, [.. args.Select(word => BooleanFlag.Normalise(root, word.Trim(' ', '\t', '\r', '\u00a0')))]);
+        words = words.IsEmpty ? ["--help"] : words;
         ParseResult parsed = root.Parse(words);
+        if (IsRejected(parsed) && Habits.Translate(root, words, () => Client(globals, parsed, surroundings)) is { } meant)
+        {
+            words = meant;
+            parsed = root.Parse(words);
+        }
+
         OutputFormat format = globals.FormatForErrors(parsed);
         ExitCode code = ExitCode.Done;
         try
@@ -47,7 +54,9 @@ internal static class CommandLine
     {
         try
         {
-            foreach (string candidate in Completion.Of(root, typed, kind => ObjectNames.Existing(Client(globals, root.Parse(typed), surroundings), kind)))
+            ParseResult parsed = root.Parse(Completion.Normalise(root, typed));
+            IEnumerable<string> Existing(string kind) => ObjectNames.Existing(Client(globals, parsed, surroundings), kind, parsed);
+            foreach (string candidate in Completion.Of(root, typed, Existing))
             {
                 surroundings.Out.WriteLine(candidate);
             }
@@ -167,7 +176,7 @@ internal static class CommandLine
         try
         {
             RepositoryOptions.RefuseCredentials(parsed, words);
-            if (parsed.Action is not HelpWithExamples && (parsed.Errors.Count > 0 || !UnknownWords.Of(parsed).IsEmpty))
+            if (IsRejected(parsed))
             {
                 throw UsageError.Explain(parsed, words);
             }
@@ -202,6 +211,8 @@ internal static class CommandLine
             return ExitCode.Internal;
         }
     }
+
+    private static bool IsRejected(ParseResult parsed) => parsed.Action is not HelpWithExamples && UnknownWords.IsInvalid(parsed);
 
     private static ProblemException WithSudo(ProblemException failure, ParseResult parsed, ImmutableArray<string> words)
     {

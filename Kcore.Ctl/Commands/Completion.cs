@@ -46,13 +46,13 @@ internal static class Completion
             words = explained;
         }
 
-        // Bash passes `--network=private` as three words.
-        string last = words is [.., var word] && word != "=" ? word : "";
+        words = Normalise(root, words);
+        string last = words.LastOrDefault("");
         Command command = root;
         Command? group = null;
         Option? open = null;
         int given = 0;
-        foreach (string before in words.Take(words.Length - 1).Where(w => w != "="))
+        foreach (string before in words.SkipLast(1))
         {
             if (open is not null)
             {
@@ -72,14 +72,48 @@ internal static class Completion
             }
         }
 
-        IEnumerable<string> found = open is not null ? ValuesOf(open.Name, ObjectNames.KindOf(open), existing)
-            : last.StartsWith('-') ? OptionsOf(root, command).SelectMany(Candidates)
-            : command.Subcommands.Where(c => !c.Hidden).SelectMany(Candidates).Concat(
-                command.Arguments.ElementAtOrDefault(Math.Min(given, command.Arguments.Count - 1)) is { } argument && (given < command.Arguments.Count || argument.Arity.MaximumNumberOfValues > 1)
-                    ? ValuesOf(argument.Name, ObjectNames.KindOf(argument, command, group), existing)
-                    : []);
-        return found.Where(f => f == File || f.StartsWith(last, StringComparison.OrdinalIgnoreCase));
+        if (open is not null)
+        {
+            return Matching(ValuesOf(open.Name, ObjectNames.KindOf(open), existing), last);
+        }
+
+        if (last.StartsWith('-'))
+        {
+            return Matching(OptionsOf(root, command).SelectMany(Candidates), last);
+        }
+
+        if (command.Subcommands.Count > 0)
+        {
+            // If no kind begins with the word, it is the name in kctl stop web-01.
+            string[] kinds = Matching(command.Subcommands.Where(c => !c.Hidden).SelectMany(Candidates), last);
+            bool takesVm = group == root && given == 0 && (command.Name == "describe" || ImpliedKind.Of(command) == "vm");
+            return kinds.Length == 0 && takesVm ? Matching(existing("vm"), last) : kinds;
+        }
+
+        Argument? argument = command.Arguments.ElementAtOrDefault(given)
+            ?? command.Arguments.LastOrDefault(a => a.Arity.MaximumNumberOfValues > 1);
+        if (argument is null)
+        {
+            return [];
+        }
+
+        // Rollback and clone also take VM/SNAPSHOT.
+        bool isSnapshot = given == 0 && group?.Name is "rollback" or "clone" && last.Contains('/', StringComparison.Ordinal);
+        return Matching(ValuesOf(argument.Name, isSnapshot ? "snapshot" : ObjectNames.KindOf(argument, command, group), existing), last);
     }
+
+    /// <summary>Returns the words as the parser takes them. The last one is still the word at the cursor.</summary>
+    public static ImmutableArray<string> Normalise(RootCommand root, ImmutableArray<string> words)
+    {
+        // Bash passes `--network=private` as three words.
+        words = [.. words.SkipLast(1).Where(word => word != "="), .. words.TakeLast(1).Select(word => word == "=" ? "" : word)];
+
+        // An unfinished second word can still become a kind.
+        return words.Length > 2 ? ImpliedKind.Add(root, words) : words;
+    }
+
+    private static string[] Matching(IEnumerable<string> candidates, string start) =>
+        [.. candidates.Where(candidate => candidate == File || candidate.StartsWith(start, StringComparison.OrdinalIgnoreCase))];
 
     private static IEnumerable<string> Candidates(Symbol symbol) =>
         _offeredAliases.Where(alias => symbol is Command command && command.Aliases.Contains(alias))
@@ -89,6 +123,6 @@ internal static class Completion
 
     private static IEnumerable<string> ValuesOf(string name, string kind, Func<string, IEnumerable<string>> existing) =>
         _values.TryGetValue(name, out string? values) ? values.Split(' ')
-        : name is "FILE" || kind is "file" or "path" or "directory" or "key" ? [File]
-        : kind.Length > 0 ? existing(kind) : [];
+        : name is "FILE" || kind is "file" or "path" or "directory" or "dir" or "key" or "iso" ? [File]
+        : ObjectNames.IsKind(kind) ? existing(kind) : [];
 }

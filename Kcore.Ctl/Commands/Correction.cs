@@ -20,29 +20,35 @@ internal sealed class Correction
 
     private Correction(Command root) => _root = root;
 
-    /// <returns>The complete command line, or null if nothing similar is valid.</returns>
-    public static string? Find(Command root, IReadOnlyList<string> args) =>
-        new Correction(root).Search([.. args], StepsMax) is { } words ? CommandText.Of(words) : null;
+    /// <returns>The complete command line with the greatest assumption of its steps, or null if nothing similar is valid.</returns>
+    public static CorrectionStep? Find(Command root, IReadOnlyList<string> args) =>
+        new Correction(root).Search(CorrectionStep.Translation([.. args]), StepsMax);
 
-    private ImmutableArray<string>? Search(ImmutableArray<string> args, int steps)
+    private CorrectionStep? Search(CorrectionStep current, int steps)
     {
         if (_parses++ >= ParsesMax)
         {
             return null;
         }
 
-        ParseResult parsed = _root.Parse(args);
-        Line line = Line.Of(parsed, args);
+        ParseResult parsed = _root.Parse(current.Words);
+        Line line = Line.Of(parsed, current.Words);
         if (IsValid(parsed))
         {
             // Only the user knows a missing value. That of an example can name an object that exists.
-            ImmutableArray<string> rest = IsIncomplete(parsed) ? ["--help"] : line.Rest;
-            return [.. line.Path.Select(c => c.Name), .. rest];
+            IEnumerable<string> path = line.Path.Select(c => c.Name);
+            return IsIncomplete(parsed) ? CorrectionStep.Guess([.. path, "--help"]) : current with { Words = [.. path, .. line.Rest] };
         }
 
-        foreach (ImmutableArray<string> candidate in steps > 0 ? CorrectionSteps.From(parsed, line) : [])
+        if (steps == 0)
         {
-            if (Search(candidate, steps - 1) is { } found)
+            return null;
+        }
+
+        foreach (CorrectionStep next in ForeignPhrases.Translate(current.Words).Concat(CorrectionSteps.From(parsed, line)))
+        {
+            Assumption greatest = next.Assumption > current.Assumption ? next.Assumption : current.Assumption;
+            if (Search(next with { Assumption = greatest }, steps - 1) is { } found)
             {
                 return found;
             }

@@ -11,7 +11,7 @@ namespace Kcore.Ctl.Commands;
 internal static class DescribeCommands
 {
     public static Command Build(Func<ParseResult, Session> open) =>
-        new("describe", "Show all details of a VM, network, node, NIC, firewall group or backup schedule.")
+        new("describe", "Show all details of a VM, network, node, NIC, firewall group or backup schedule. The name alone is enough.")
         {
             VmViews.BuildDescribe(open),
             Network(open),

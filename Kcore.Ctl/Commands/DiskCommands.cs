@@ -58,7 +58,11 @@ internal static class DiskCommands
     public static Command BuildSet(Func<ParseResult, Session> open)
     {
         Argument<string?> vm = Vm(), disk = Disk();
-        var size = new Option<string?>("--size") { Description = "200G, at once; a bare number is GiB. A disk can only grow", HelpName = "SIZE" };
+        var size = new Option<string?>("--size")
+        {
+            Description = "200G or +50G, at once; a bare number is GiB. A disk can only grow",
+            HelpName = "SIZE",
+        };
         Option<bool?> backup = Backup();
         var command = new CommandWithExamples(
             "disk",
@@ -69,8 +73,9 @@ internal static class DiskCommands
         {
             bool? isBackedUp = parsed.GetValue(backup);
             string? sizeText = isBackedUp is null ? parsed.Required(size) : parsed.GetValue(size);
-            var request = new SetDiskRequest { SizeBytes = Sizes.Parse("--size", sizeText, ByteSize.GiB), Backup = isBackedUp };
-            Reply<DiskInfo> changed = session.Client.SetDisk(Required(parsed, vm, "VM"), Required(parsed, disk, "disk"), request);
+            (string owner, string name) = (Required(parsed, vm, "VM"), Required(parsed, disk, "disk"));
+            long? bytes = Sizes.Parse("--size", sizeText, ByteSize.GiB, () => SizeOf(session.Client, owner, name));
+            Reply<DiskInfo> changed = session.Client.SetDisk(owner, name, new SetDiskRequest { SizeBytes = bytes, Backup = isBackedUp });
             Print(session, changed, DiskText.WriteChanged);
         });
     }
@@ -144,6 +149,10 @@ internal static class DiskCommands
             session.Surroundings.Error.WriteLine(Printable.Of(remark));
         }
     }
+
+    private static long SizeOf(KcoreClient client, string vm, string disk) =>
+        client.GetVm(vm).Value.Disks.OrEmpty().FirstOrDefault(d => d.Name == disk)?.SizeBytes
+        ?? throw new CommandFailure(new Problem(ErrorCode.NotFound, $"VM '{vm}' has no disk '{disk}'", [], Remedy.ListDisksOf(vm)));
 
     private static Option<bool?> Backup() => new("--backup")
     {

@@ -3,7 +3,8 @@ using System.Collections.Immutable;
 namespace Kcore.Ctl.Commands;
 
 /// <summary>
-/// Words of kubectl, docker, incus and ip, with their counterparts. kctl does not accept these words. It uses them to suggest the right command.
+/// Words of qm, virsh, incus, kubectl, docker and ip, with their counterparts. The parser does not know these words.
+/// <see cref="Correction"/> uses them to find the right command.
 /// </summary>
 internal static class ForeignWords
 {
@@ -23,9 +24,8 @@ internal static class ForeignWords
 
     /// <summary>Verbs with one counterpart, which takes the same words after it.</summary>
     public static Dictionary<string, string> Verbs { get; } = Table(
-        ("get", "list"),
         ("describe", "inspect view cat"),
-        ("delete", "remove del destroy purge"),
+        ("delete", "remove del destroy purge undefine"),
         ("create", "new add make"),
         ("start", "boot up resume"),
         ("stop", "halt shutdown poweroff down kill"),
@@ -38,26 +38,6 @@ internal static class ForeignWords
         ("attach", "connect plug"),
         ("detach", "disconnect unplug"),
         ("publish", "expose forward"));
-
-    /// <summary>
-    /// Commands that correspond to several words of kctl. If the arguments do not fit the first counterpart, the next is tried. The first argument replaces a
-    /// star.
-    /// </summary>
-    public static Dictionary<string, ImmutableArray<string>> Phrases { get; } = new(StringComparer.OrdinalIgnoreCase)
-    {
-        ["ps"] = ["get vms"],
-        ["run"] = ["create vm --image *", "create vm"],
-        ["launch"] = ["create vm --image *", "create vm"],
-        ["exec"] = ["ssh"],
-        ["shell"] = ["ssh"],
-        ["config"] = ["cluster status"],
-        ["log"] = ["logs"],
-        ["info"] = ["describe vm *", "status"],
-        ["health"] = ["doctor"],
-        ["check"] = ["doctor"],
-        ["undrain"] = ["node drain --undo"],
-        ["watch"] = ["get vms --watch"],
-    };
 
     /// <summary>Combinations of verb and object that are named differently in kctl.</summary>
     public static Dictionary<(string Verb, string Kind), string> Pairs { get; } = new()
@@ -81,24 +61,30 @@ internal static class ForeignWords
     /// <summary>Flags without their dashes. The first counterpart that the command has is suggested. An empty counterpart removes the flag.</summary>
     public static Dictionary<string, ImmutableArray<string>> Flags { get; } = new(StringComparer.Ordinal)
     {
-        ["json"] = ["--output json"],
         ["yaml"] = ["--output yaml"],
         ["wide"] = ["--output wide"],
         ["quiet"] = ["--output name"],
         ["q"] = ["--output name"],
         ["format"] = ["--output"],
-        ["a"] = ["--all", ""],
-        ["A"] = ["--all", ""],
-        ["all"] = [""],
-        ["all-namespaces"] = ["--all", ""],
+        ["a"] = ["--all", "--all-nodes", ""],
+        ["A"] = ["--all", "--all-nodes", ""],
+        ["all"] = ["--all-nodes", ""],
+        ["all-namespaces"] = ["--all", "--all-nodes", ""],
         ["it"] = [""],
         ["name"] = [""],
+        ["live"] = [""],
+        ["online"] = [""],
+        ["full"] = [""],
+        ["purge"] = [""],
+        ["vm"] = [""],
+        ["ignore-daemonsets"] = [""],
         ["ram"] = ["--memory"],
         ["cores"] = ["--cpus"],
+        ["selector"] = ["--label"],
         ["size"] = ["--size", "--disk"],
         ["storage"] = ["--storage", "--disk"],
         ["node"] = ["--target-node", "--to"],
-        ["host"] = ["--target-node", "--to"],
+        ["host"] = ["--target-node", "--to", "--node"],
         ["target"] = ["--target-node", "--to"],
         ["key"] = ["--ssh-key"],
         ["gw"] = ["--gateway-ip"],
@@ -110,6 +96,9 @@ internal static class ForeignWords
         ["port"] = ["--publish"],
         ["p"] = ["--publish"],
     };
+
+    /// <summary>True for a flag that asks for all objects. If a command lacks such a flag, it already shows all.</summary>
+    public static bool MeansAll(string flag) => flag is "a" or "A" or "all" or "all-namespaces";
 
     /// <summary>Returns the singular name of a kind of object in kctl. Returns null if the word names no kind.</summary>
     public static string? Kind(string word) => Kinds.GetValueOrDefault(word);

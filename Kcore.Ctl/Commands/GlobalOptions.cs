@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Client;
 using Kcore.Contracts;
@@ -8,7 +9,7 @@ namespace Kcore.Ctl.Commands;
 /// <summary>Options that every command accepts.</summary>
 internal sealed class GlobalOptions : IDisposable
 {
-    public const string SocketFlag = "--socket";
+    public const string SocketFlag = "--socket", JsonFlag = "--json";
 
     private RemoteHost? _remote;
 
@@ -26,10 +27,26 @@ internal sealed class GlobalOptions : IDisposable
         Recursive = true,
     };
 
+    private readonly Option<bool> _json = new(JsonFlag)
+    {
+        Description = "the same as -o json",
+        Arity = ArgumentArity.Zero,
+        Recursive = true,
+    };
+
+    /// <summary>Returns how many words at the beginning of a command line are these options and their values.</summary>
+    public static int CountLeading(ImmutableArray<string> words) => words switch
+    {
+        [SocketFlag or "--output" or "-o", _, .. var rest] => 2 + CountLeading(rest),
+        [var word, .. var rest] when word.Split('=')[0] is SocketFlag or JsonFlag or "--output" or "-o" => 1 + CountLeading(rest),
+        _ => 0,
+    };
+
     public void AddTo(RootCommand root)
     {
         root.Add(_socket);
         root.Add(_output);
+        root.Add(_json);
     }
 
     /// <exception cref="ProblemException">KCORE_HOST names another host, and kctl cannot connect to it.</exception>
@@ -44,6 +61,9 @@ internal sealed class GlobalOptions : IDisposable
 
     public OutputFormat Format(ParseResult parsed) => parsed.GetValue(_output)?.ToLowerInvariant() switch
     {
+        null or "json" when HasJsonFlag(parsed) => OutputFormat.Json,
+        var other when HasJsonFlag(parsed) =>
+            throw CommandFailure.Invalid($"--json and -o {other} exclude each other", parsed.HelpCommand()),
         null or "table" => OutputFormat.Table,
         "wide" => OutputFormat.Wide,
         "json" => OutputFormat.Json,
@@ -53,8 +73,12 @@ internal sealed class GlobalOptions : IDisposable
     };
 
     /// <summary>Returns the format for errors of an invalid command line. If its <c>-o json</c> is readable, errors are written as JSON.</summary>
-    public OutputFormat FormatForErrors(ParseResult parsed) =>
-        parsed.GetResult(_output) is { Errors: var errors } && !errors.Any() && string.Equals(parsed.GetValue(_output), "json", StringComparison.OrdinalIgnoreCase)
-            ? OutputFormat.Json
-            : OutputFormat.Table;
+    public OutputFormat FormatForErrors(ParseResult parsed)
+    {
+        bool isReadable = parsed.GetResult(_output) is { Errors: var errors } && !errors.Any();
+        bool isJson = isReadable && string.Equals(parsed.GetValue(_output), "json", StringComparison.OrdinalIgnoreCase);
+        return isJson || HasJsonFlag(parsed) ? OutputFormat.Json : OutputFormat.Table;
+    }
+
+    private bool HasJsonFlag(ParseResult parsed) => parsed.GetResult(_json) is { Implicit: false };
 }

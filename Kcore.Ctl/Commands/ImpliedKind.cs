@@ -5,29 +5,61 @@ using Kcore.Transfers.Formats;
 namespace Kcore.Ctl.Commands;
 
 /// <summary>
-/// Adds the kind of object where only one is possible, or was in older versions: <c>kctl stop web-01</c> means <c>kctl stop vm web-01</c>. Removes it where it is not part
-/// of the command: <c>kctl logs vm web-01</c>.
+/// Adds the kind of object where only one is possible, or was in older versions: <c>kctl stop web-01</c> means <c>kctl stop vm web-01</c>.
+/// Removes it where it is not part of the command: <c>kctl logs vm web-01</c>.
 /// </summary>
 internal static class ImpliedKind
 {
     public static ImmutableArray<string> Add(RootCommand root, ImmutableArray<string> words)
     {
-        if (words is not [var verb, var word, ..] || word.StartsWith('-') || root.Subcommands.FirstOrDefault(c => c.Name == verb) is not { } command)
+        if (words is ["list" or "ls", .. var flags] && NamesNoKind(root, flags))
+        {
+            return words.Insert(1, "vms");
+        }
+
+        Command? command = root.Subcommands.FirstOrDefault(c => c.Name == words.FirstOrDefault());
+        if (command is null || words is not [_, var word, ..] || word.StartsWith('-'))
         {
             return words;
         }
 
-        string? implied = command.Subcommands is [var only] ? only.Name : command.Name is "attach" or "detach" ? "nic" : null;
-        if (command.Name is "backup" or "restore" && command.Subcommands.All(c => c.Name != word) && ForeignWords.Kind(word) is null
-            && WordDistance.Nearest(["vm", "vms"], word) is null)
+        if (command.Name is "logs" or "ssh")
         {
-            // Older versions had only this subcommand, so a VM may have a name that resembles one of the others.
-            return words.Insert(1, "vm");
+            bool hasKind = ForeignWords.Kind(word) == "vm" && words.Length > 2 && !words[2].StartsWith('-');
+            return hasKind ? words.RemoveAt(1) : words;
         }
 
-        // Whoever mistypes the kind gets a suggestion instead.
-        return implied is not null && ForeignWords.Kind(word) is null && WordDistance.Nearest([.. command.Subcommands.SelectMany(c => c.Aliases.Prepend(c.Name))], word) is null ? words.Insert(1, implied)
-            : command.Name is "logs" or "ssh" && ForeignWords.Kind(word) == "vm" && words.Length > 2 && !words[2].StartsWith('-') ? words.RemoveAt(1)
-            : words;
+        // In kctl snapshot list and kctl snapshot delete web-01 old, the second word is a verb and no VM.
+        if (Of(command) is not { } implied || ForeignWords.Kind(word) is not null || ForeignPhrases.Translate(words).Any())
+        {
+            return words;
+        }
+
+        // A user who mistypes the kind gets a suggestion instead. Older versions of backup and restore had only the subcommand vm,
+        // so a VM may have a name that resembles one of the others.
+        string[] names = [.. command.Subcommands.SelectMany(CommandAliases.NamesOf)];
+        string[] mistypable = command.Name is "backup" or "restore" ? ["vm", "vms"] : names;
+        return names.Contains(word) || WordDistance.Nearest(mistypable, word) is not null ? words : words.Insert(1, implied);
+    }
+
+    /// <summary>Returns the kind that users may leave out after a verb, or null.</summary>
+    public static string? Of(Command verb) => verb switch
+    {
+        { Subcommands: [var only] } => only.Name,
+        { Name: "attach" or "detach" } => "nic",
+        { Name: "backup" or "restore" } => "vm",
+        _ => null,
+    };
+
+    /// <summary>True if the words after <c>kctl list</c> are at most flags.</summary>
+    private static bool NamesNoKind(RootCommand root, ImmutableArray<string> words)
+    {
+        if (words is [var first, ..] && !first.StartsWith('-'))
+        {
+            return false;
+        }
+
+        ParseResult parsed = root.Parse(["get", .. words]);
+        return parsed.CommandResult.Command.Name == "get" && parsed.Action is not HelpWithExamples;
     }
 }

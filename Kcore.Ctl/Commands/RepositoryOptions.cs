@@ -108,7 +108,7 @@ internal static class RepositoryOptions
     /// <summary>Refuses a command line with a credential of a repository, before another error or a correction can repeat it.</summary>
     public static void RefuseCredentials(ParseResult parsed, IReadOnlyList<string> words)
     {
-        bool isInvalid = parsed.Errors.Count > 0 || !UnknownWords.Of(parsed).IsEmpty;
+        bool isInvalid = UnknownWords.IsInvalid(parsed);
         bool takesRepository = parsed.CommandResult.Command.Options.Any(option => option.Name == PasswordFlag)
             || (isInvalid && words.Any(word => word.Split('=')[0] is PasswordFlag or CopyFlag or SharePassword.Flag));
         foreach (string value in words.Select(word => UnknownWords.IsOption(word) ? word.Split('=', 2)[^1] : word))

@@ -5,26 +5,37 @@ using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
 
-/// <summary>Commands for snapshots, which are written as VM/SNAPSHOT.</summary>
+/// <summary>Commands for snapshots, whose full name is VM/SNAPSHOT.</summary>
 internal static class SnapshotCommands
 {
     public static Command BuildCreate(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("the VM");
-        var snapshot = new Option<string?>("--name") { Description = "name of the snapshot (default: made from the time)", HelpName = "SNAPSHOT" };
+        Argument<string?> snapshot = new("NEW")
+        {
+            Arity = ArgumentArity.ZeroOrOne,
+            Description = "name of the snapshot (default: made from the time)",
+        };
+        var flag = new Option<string?>("--name") { Description = "the same as the argument NEW", HelpName = "NEW" };
         var command = new CommandWithExamples(
             "vm",
             "Take a snapshot of all disks of a VM, which keeps running.",
             "kctl snapshot vm web-01",
-            "kctl snapshot vm web-01 --name before-upgrade") { name, snapshot };
+            "kctl snapshot vm web-01 before-upgrade") { name, snapshot, flag };
         return command.Does(open, (parsed, session) =>
         {
             string vm = parsed.Required(name);
+            (string? given, string? flagged) = (parsed.GetValue(snapshot), parsed.GetValue(flag));
+            if (given is not null && flagged is not null)
+            {
+                throw CommandFailure.Invalid($"the snapshot has two names: '{given}' and '{flagged}'", parsed.HelpCommand());
+            }
+
             Reply<SnapshotInfo> body = LongRequest.Run(
                 session,
                 $"snapshot of VM '{vm}'",
                 ("the snapshot goes on", Next: Remedy.ListTasks),
-                show => session.Client.CreateSnapshot(vm, new SnapshotRequest { Name = parsed.GetValue(snapshot) }, show));
+                show => session.Client.CreateSnapshot(vm, new SnapshotRequest { Name = given ?? flagged }, show));
             session.Print(body, SnapshotText.WriteCreated, SnapshotText.NameOf);
         });
     }
@@ -43,16 +54,17 @@ internal static class SnapshotCommands
 
     public static Command BuildRollback(Func<ParseResult, Session> open)
     {
-        Argument<string?> name = Name();
+        Argument<string?> name = new("VM") { Arity = ArgumentArity.ZeroOrOne, Description = "the VM, or VM/SNAPSHOT as one word" };
+        Argument<string?> second = new("SNAPSHOT") { Arity = ArgumentArity.ZeroOrOne, Description = "name of its snapshot" };
         var force = new Option<bool>("--force") { Description = "also while the VM runs: shut it down first, and start it again afterwards" };
         var command = new CommandWithExamples(
             "vm",
             "Restore the disks of a VM from a snapshot. The present disks become another snapshot.",
-            "kctl rollback vm web-01/before-upgrade",
-            "kctl rollback vm web-01/before-upgrade --force") { name, force };
+            "kctl rollback vm web-01 before-upgrade",
+            "kctl rollback vm web-01/before-upgrade --force") { name, second, force };
         return command.Does(open, (parsed, session) =>
         {
-            (string vm, string snapshot) = Split(parsed.GetValue(name)?.Trim() ?? "");
+            (string vm, string snapshot) = Split(FullName(parsed.GetValue(name)?.Trim() ?? "", parsed.GetValue(second)?.Trim()));
             VmReceipts.Print(session, LongRequest.Run(
                 session,
                 $"VM '{vm}'",
@@ -63,7 +75,11 @@ internal static class SnapshotCommands
 
     public static Command BuildDelete(Func<ParseResult, Session> open)
     {
-        Argument<string?> name = Name();
+        Argument<string?> name = new("SNAPSHOT")
+        {
+            Arity = ArgumentArity.ZeroOrOne,
+            Description = "VM/SNAPSHOT, as kctl get snapshots -o name lists it",
+        };
         var command = new CommandWithExamples("snapshot", "Delete a snapshot of a VM.", "kctl delete snapshot web-01/before-upgrade") { name };
         return command.Does(open, (parsed, session) =>
         {
@@ -72,7 +88,17 @@ internal static class SnapshotCommands
         });
     }
 
-    private static Argument<string?> Name() => new("SNAPSHOT") { Arity = ArgumentArity.ZeroOrOne, Description = "VM/SNAPSHOT, as kctl get snapshots -o name lists it" };
+    private static string FullName(string vm, string? snapshot)
+    {
+        if (snapshot is null)
+        {
+            return vm;
+        }
+
+        string name = $"{vm}/{snapshot}";
+        return name.Count(c => c == '/') == 1 ? name : throw CommandFailure.Invalid(
+            $"'{vm} {snapshot}' is no snapshot, which is written as VM SNAPSHOT or VM/SNAPSHOT", Remedy.ListSnapshots(vm.Split('/')[0]));
+    }
 
     private static (string Vm, string Snapshot) Split(string name) => name.Split('/', 2) is [{ Length: > 0 } vm, { Length: > 0 } snapshot]
         ? (vm, snapshot)

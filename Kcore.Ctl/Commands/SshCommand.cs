@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using Kcore.Client;
 using Kcore.Contracts;
 
@@ -22,6 +23,11 @@ internal static class SshCommand
         {
             Session session = open(parsed);
             string vm = parsed.Required(name);
+            if (parsed.GetResult(GlobalOptions.JsonFlag) is OptionResult { Implicit: false })
+            {
+                throw CommandFailure.Invalid("kctl ssh has no JSON output; put -- before a command with --json", parsed.HelpCommand());
+            }
+
             string[] DestinationOf(VmDetail now) => Destination(session.Client, vm, now, parsed.GetValue(user), jump());
             VmDetail detail = parsed.GetValue(noWait) ? session.Client.GetVm(vm).Value : SshWait.Run(session, vm, DestinationOf);
             if (detail.Summary.State is "Stopped" or "Failed")

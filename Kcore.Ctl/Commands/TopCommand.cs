@@ -21,17 +21,19 @@ internal static class TopCommand
             "kctl top --watch",
             "kctl top disks",
             "kctl top nodes") { kind, Watching.Option };
-        command.SetAction(parsed => parsed.GetValue(kind)?.Trim().ToLowerInvariant() switch
+        command.SetAction(parsed => KindOf(parsed.GetValue(kind) ?? "") switch
         {
-            null or "" or "guest" or "guests" or "vm" or "vms" => Run(open(parsed), UsageText.WriteGuests),
-            "node" or "nodes" or "no" or "host" or "hosts" => Run(open(parsed), UsageText.WriteNodes),
-            "disk" or "disks" or "io" => Run(open(parsed), UsageText.WriteDisks),
+            "" or "vm" => Run(open(parsed), UsageText.WriteGuests),
+            "node" => Run(open(parsed), UsageText.WriteNodes),
+            "disk" or "io" => Run(open(parsed), UsageText.WriteDisks),
             "storage" or "storages" => Run(open(parsed), UsageText.WriteStorages),
             var other =>
                 throw CommandFailure.Invalid($"kctl top shows guests, nodes, disks or storages, not '{other}'", Remedy.ShowNodeUsage),
         });
         return command;
     }
+
+    private static string KindOf(string word) => ForeignWords.Kind(word) ?? word.ToLowerInvariant();
 
     private static int Run(Session session, Action<TextWriter, UsageReport> write)
     {

@@ -8,8 +8,8 @@ namespace Kcore.Ctl.Commands;
 internal static class UnknownWords
 {
     /// <summary>
-    /// Returns the words that the parser could not match, and unknown options that it took for an argument. Otherwise <c>kctl get vms --json</c> would ask for a
-    /// VM named <c>--json</c>. After <c>--</c>, every word is an argument.
+    /// Returns the words that the parser could not match, and unknown options that it took for an argument.
+    /// Otherwise <c>kctl get vms --yaml</c> would ask for a VM named <c>--yaml</c>. After <c>--</c>, every word is an argument.
     /// </summary>
     public static ImmutableArray<string> Of(ParseResult parsed) =>
     [
@@ -19,6 +19,9 @@ internal static class UnknownWords
            select token.Value,
         .. parsed.UnmatchedTokens,
     ];
+
+    /// <summary>True if the parser has rejected the command line, or if it has an unknown word.</summary>
+    public static bool IsInvalid(ParseResult parsed) => parsed.Errors.Count > 0 || !Of(parsed).IsEmpty;
 
     /// <summary>True for a word with one or two dashes, also for the long dashes that come from copied text.</summary>
     public static bool IsOption(string word) => word is ['-' or '–' or '—', _, ..];

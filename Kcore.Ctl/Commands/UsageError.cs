@@ -20,7 +20,7 @@ internal static class UsageError
             string message = UnknownWords.IsOption(word) ? $"{spelling} has no option {word.Split('=')[0]}"
                 : isGroup ? $"there is no command '{Before(parsed.CommandResult, args, word)} {word}'"
                 : $"'{word}' is one word too many for {spelling}";
-            return Correction.Find(parsed.RootCommandResult.Command, args) is { } next ? CommandFailure.Suggest(message, Remedy.Run(next))
+            return Suggestion(parsed, args) is { } next ? CommandFailure.Suggest(message, next, Remarks(args))
                 : isGroup ? Choice(message, parsed)
                 : CommandFailure.Invalid(message, parsed.HelpCommand());
         }
@@ -41,14 +41,23 @@ internal static class UsageError
             : WithKind(parsed, args) ?? MissingWord(parsed);
     }
 
+    private static Remedy? Suggestion(ParseResult parsed, IReadOnlyList<string> args) =>
+        Correction.Find(parsed.RootCommandResult.Command, args) is { } found ? Remedy.Run(CommandText.Of(found.Words)) : null;
+
+    /// <summary>The word destroy deletes a VM in qm, but only switches it off in virsh.</summary>
+    private static ImmutableArray<string> Remarks(IReadOnlyList<string> args) =>
+        args is ["destroy", var name] && ForeignWords.Kind(name) is null && !UnknownWords.IsOption(name)
+            ? [$"to switch the VM off and keep it, as virsh does: {CommandText.Of(["stop", "vm", name, "--force"])}"]
+            : [];
+
     /// <summary>Creates the error for an object without a verb, such as <c>kctl network</c>. Null if the group is no kind of object.</summary>
     private static CommandFailure? WithKind(ParseResult parsed, IReadOnlyList<string> args)
     {
         Command group = parsed.CommandResult.Command;
-        return ForeignWords.Kind(group.Name) is not null && Correction.Find(parsed.RootCommandResult.Command, args) is { } next
+        return ForeignWords.Kind(group.Name) is not null && Suggestion(parsed, args) is { } next
             ? CommandFailure.Suggest(
                 $"{Spelling(parsed.CommandResult)} needs one more word: {string.Join(", ", group.Subcommands.Select(c => c.Name))}",
-                Remedy.Run(next))
+                next)
             : null;
     }
 
@@ -59,6 +68,12 @@ internal static class UsageError
     /// <summary>Lists the subcommands.</summary>
     private static ProblemException Choice(string message, ParseResult parsed)
     {
+        if (parsed.CommandResult.Command is RootCommand)
+        {
+            IEnumerable<string> groups = Overview.Groups.Select(group => $"{group.Title}: {string.Join(", ", group.Commands)}");
+            return CommandFailure.Invalid(message, parsed.HelpCommand(), [.. groups]);
+        }
+
         Command[] choices = [.. parsed.CommandResult.Command.Subcommands.Where(c => !c.Hidden)];
         int width = choices.Max(c => c.Name.Length);
         IEnumerable<string> lines = choices.Select(c => $"{c.Name.PadRight(width)}  {Overview.FirstSentence(c.Description ?? "")}");

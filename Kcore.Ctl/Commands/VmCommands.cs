@@ -114,7 +114,7 @@ internal static class VmCommands
                     $"the key of a label cannot end with '-': {dashed}", Remedy.Run($"kctl set vm {vm} --remove-label {dashed[..^1]}"));
             }
 
-            SetVmRequest request = fields.AddTo(hardware.Read(parsed), parsed) with
+            SetVmRequest request = fields.AddTo(hardware.Read(parsed), parsed, () => session.Client.GetVm(vm).Value.Summary) with
             {
                 Labels = added,
                 RemoveLabels = NoteOptions.Read(parsed, removals) is { } removed ? [.. removed.Keys] : null,

@@ -13,19 +13,30 @@ internal sealed class VmFlags(Func<VmField, string?> helpOf)
 
     public IEnumerable<Option> For(VmFieldTopic topic) => _options.Where(o => o.Key.Topic == topic).Select(o => o.Value);
 
-    public T AddTo<T>(T request, ParseResult parsed) => VmField.Fill(request, row => _options.GetValueOrDefault(row) switch
-    {
-        Option<int?> count => (JsonNode?)parsed.GetValue(count),
-        Option<string?> option when parsed.GetValue(option) is { } text => row.Kind switch
-        {
-            VmFieldKind.Bytes => (JsonNode?)Sizes.Parse(row.Flag, text, row.BareUnit),
-            VmFieldKind.Seconds => (int)Math.Ceiling(Durations.Parse(text, TimeSpan.FromHours(1)).TotalSeconds),
-            _ => text,
-        },
-        _ => null,
-    });
+    /// <param name="present">Returns the VM whose sizes <c>+5G</c> adds to. Null for a new VM.</param>
+    public T AddTo<T>(T request, ParseResult parsed, Func<VmSummary>? present = null) =>
+        VmField.Fill(request, row => ValueOf(row, parsed, present is null ? null : () => SizeOf(row, present())));
 
     public static Option OptionOf(VmField row, string? help = null) => row.Kind == VmFieldKind.Count
         ? new Option<int?>(row.Flag, [.. row.Aliases]) { Description = help ?? row.Help, HelpName = row.Placeholder }
         : new Option<string?>(row.Flag, [.. row.Aliases]) { Description = help ?? row.Help, HelpName = row.Placeholder };
+
+    private JsonNode? ValueOf(VmField row, ParseResult parsed, Func<long>? presentSize) => _options.GetValueOrDefault(row) switch
+    {
+        Option<int?> count => (JsonNode?)parsed.GetValue(count),
+        Option<string?> option when parsed.GetValue(option) is { } text => row.Kind switch
+        {
+            VmFieldKind.Bytes => (JsonNode?)Sizes.Parse(row.Flag, text, row.BareUnit, presentSize),
+            VmFieldKind.Seconds => (int)Math.Ceiling(Durations.Parse(text, TimeSpan.FromHours(1)).TotalSeconds),
+            _ => text,
+        },
+        _ => null,
+    };
+
+    private static long SizeOf(VmField row, VmSummary vm) => row.Member switch
+    {
+        "memoryBytes" => vm.MemoryBytes,
+        "storageSizeBytes" when vm.DiskBytes > 0 => vm.DiskBytes,
+        _ => throw CommandFailure.Invalid($"VM '{vm.Name}' has no size yet to which {row.Flag} could add", Remedy.ShowVm(vm.Name)),
+    };
 }

@@ -30,6 +30,10 @@ public sealed record ListJob(BackupOrigin Origin, ImmutableArray<VmIdentity> Vms
         ];
     }
 
+    /// <summary>Returns the names of the backups of a VM in a local directory. Unlike <see cref="Run"/>, it repairs nothing.</summary>
+    public static ImmutableArray<string> NamesIn(string directory, string vm) =>
+        [.. BackupFolder.All(directory, vm).Values.Select(backup => Path.GetFileNameWithoutExtension(backup))];
+
     /// <summary>Returns the folders of VMs, each with the name by which the user knows the VM.</summary>
     internal static (string Name, string Folder)[] Chosen(BackupPlace place, ImmutableArray<VmIdentity> vms) =>
         vms.IsEmpty ? [.. place.Folders().Select(folder => (folder, folder))] : [.. vms.Select(vm => (vm.Name, place.Find(vm)))];

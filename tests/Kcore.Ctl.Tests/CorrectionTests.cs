@@ -17,54 +17,31 @@ public sealed class CorrectionTests
 
     [Theory]
     // Verbs of other tools, and misspelled ones.
-    [InlineData("list vms", "get vms")]
     [InlineData("lsit vms", "get vms")]
     [InlineData("gte vms", "get vms")]
     [InlineData("GET VMS", "get vms")]
-    [InlineData("inspect vm web-01", "describe vm web-01")]
-    [InlineData("describe db", "describe vm db")]
     [InlineData("set db --cpus 2", "set vm db --cpus 2")]
     [InlineData("wait db --for stopped", "wait vm db --for stopped")]
     [InlineData("descibe vm web-01", "describe vm web-01")]
     [InlineData("reboot vm web-01", "restart vm web-01")]
     [InlineData("statsu", "status")]
     [InlineData("clustr status", "cluster status")]
-    [InlineData("-o wide list vms", "get vms -o wide")]
     // Object first, as in docker and incus.
-    [InlineData("vm", "get vms")]
-    [InlineData("vms", "get vms")]
-    [InlineData("vm ls", "get vms")]
-    [InlineData("vm list", "get vms")]
     [InlineData("vm start web-01", "start vm web-01")]
     [InlineData("vm strat web-01", "start vm web-01")]
     [InlineData("vm web-01", "describe vm web-01")]
     [InlineData("vm create web-01 --image ubuntu-24.04", "create vm web-01 --image ubuntu-24.04")]
-    [InlineData("networks", "get networks")]
     [InlineData("network", "get networks")]
-    [InlineData("nodes", "get nodes")]
-    [InlineData("nics", "get nics")]
-    [InlineData("images", "get images")]
-    [InlineData("network ls", "get networks")]
-    [InlineData("network list", "get networks")]
-    [InlineData("network inspect private", "describe network private")]
     [InlineData("network private", "describe network private")]
     [InlineData("network reclam private", "network reclaim private")]
-    [InlineData("node ls", "get nodes")]
-    [InlineData("cluster nodes", "get nodes")]
-    [InlineData("cluster ls", "cluster status")]
     // Commands of one word.
-    [InlineData("ps", "get vms")]
-    [InlineData("ps -a", "get vms")]
     [InlineData("run", "create vm --help")]
     [InlineData("run -it debian", "create vm --help")]
     [InlineData("run ubuntu-24.04", "create vm --help")]
     [InlineData("launch debian-13 db", "create vm --image debian-13 db")]
     [InlineData("exec -it web-01 bash", "ssh web-01 bash")]
-    [InlineData("info web-01", "describe vm web-01")]
     [InlineData("--socket /run/other.sock stp vm web-01", "stop vm web-01")]
     [InlineData("shell db", "ssh db")]
-    [InlineData("log -f web-01", "logs -f web-01")]
-    [InlineData("info", "status")]
     [InlineData("drain", "node drain")]
     [InlineData("node undrain node-b", "node drain node-b --undo")]
     [InlineData("node undrain", "node drain --undo")]
@@ -72,14 +49,9 @@ public sealed class CorrectionTests
     [InlineData("migrate web-01", "move vm web-01")]
     [InlineData("join kcore1-abc", "cluster join kcore1-...")]
     // Objects of other tools, misspelled ones, and missing ones.
-    [InlineData("get pods", "get vms")]
-    [InlineData("get pod web-01 -o yaml", "get vms web-01 -o yaml")]
     [InlineData("get netwroks", "get networks")]
-    [InlineData("get members", "get nodes")]
     [InlineData("copy db/before db-2", "clone vm db/before db-2")]
-    [InlineData("get interfaces", "get nics")]
     [InlineData("get addresses", "get ips --help")]
-    [InlineData("get ips private", "get ips --network private")]
     [InlineData("create nic web --network private", "attach nic web --network private")]
     [InlineData("delete nic web --network private", "detach nic web --network private")]
     [InlineData("move vm web-01 node-b", "move vm web-01 --to node-b")]
@@ -87,11 +59,6 @@ public sealed class CorrectionTests
     [InlineData("get networks --al", "get networks --all")]
     [InlineData("get networks -all", "get networks --all")]
     [InlineData("get networks —all", "get networks --all")]
-    [InlineData("get --all networks", "get networks --all")]
-    [InlineData("get vms --all", "get vms")]
-    [InlineData("get vms -A", "get vms")]
-    [InlineData("get vms --json", "get vms --output json")]
-    [InlineData("get vms --format=json", "get vms --output=json")]
     [InlineData("create vm web-01 --imag=debian-13", "create vm web-01 --image=debian-13")]
     [InlineData("create vm --name web-01 --image debian-13 --ram 4G", "create vm web-01 --image debian-13 --memory 4G")]
     [InlineData("create network lab --gateway 10.1.1.1/24 --mask 24", "create network lab --gateway-ip 10.1.1.1/24 --internal-netmask 24")]
@@ -124,13 +91,12 @@ public sealed class CorrectionTests
         StringComparison.Ordinal);
 
     [Theory]
-    [InlineData("", "  get          List VMs, ", "Next: kctl --help\n")]
     [InlineData("get", "  networks   List networks.\n", "Next: kctl get --help\n")]
     [InlineData("cluster", "  token", "Next: kctl cluster --help\n")]
     [InlineData("delete", "  vm        Delete VMs", "Next: kctl delete --help\n")]
     [InlineData("create", "  network   Create a network for guests, on all nodes (vxlan, or bridge with --all-nodes) or", "Next: kctl create --help\n")]
     [InlineData("cluster set", "  encryption", "Next: kctl cluster set --help\n")]
-    [InlineData("frobnicate", "  get          List VMs, ", "Next: kctl --help\n")]
+    [InlineData("frobnicate", "\n  Hosts and the cluster: node, cluster, ", "Next: kctl --help\n")]
     [InlineData("get frobnications", "  networks   List networks.\n", "Next: kctl get --help\n")]
     public void Without_a_similar_command_the_possible_ones_are_listed(string typed, string choice, string next)
     {
@@ -143,17 +109,20 @@ public sealed class CorrectionTests
 
     [Fact]
     public void The_message_names_what_was_typed() =>
-        Assert.Equal("Error: InvalidArgument: there is no command 'kctl vm'\nDid you mean: kctl get vms\n", Kctl.Run("/nowhere", "vm", "ls").Error);
+        Assert.Equal(
+            "Error: InvalidArgument: there is no command 'kctl vm'\nDid you mean: kctl start vm db\n",
+            Kctl.Run("/nowhere", "vm", "start", "db").Error);
 
     [Fact]
     public void Json_has_the_suggested_command_as_it_is_run() => Assert.Equal(
-        """{"code":"InvalidArgument","message":"there is no command 'kctl list'","details":[],"next":"kctl get vms -o json"}""" + "\n",
-        Kctl.Run("/nowhere", "list", "vms", "-o", "json").Error);
+        """{"code":"InvalidArgument","message":"there is no command 'kctl lsit'","details":[],"next":"kctl get vms -o json"}""" + "\n",
+        Kctl.Run("/nowhere", "lsit", "vms", "-o", "json").Error);
 
     [Fact]
     public void A_suggestion_can_be_pasted_and_holds_no_secret()
     {
-        Assert.EndsWith("Did you mean: kctl describe vm 'it'\\''s'\n", Kctl.Run("/nowhere", "inspect", "vm", "it's").Error, StringComparison.Ordinal);
+        Assert.EndsWith(
+            "Did you mean: kctl describe vm 'it'\\''s'\n", Kctl.Run("/nowhere", "descibe", "vm", "it's").Error, StringComparison.Ordinal);
         Assert.EndsWith("Did you mean: kctl cluster join kcore1-...\n", Kctl.Run("/nowhere", "join", "kcore1-abc", "def").Error, StringComparison.Ordinal);
         Assert.DoesNotContain("BEGIN", Kctl.Run("/nowhere", "create", "vm", "a", "--image", "b", "--shkey", "-----BEGIN KEY-----\n" + new string('a', 100)).Error, StringComparison.Ordinal);
     }

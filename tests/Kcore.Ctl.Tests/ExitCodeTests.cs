@@ -58,7 +58,6 @@ public sealed class ExitCodeTests
     }
 
     [Theory]
-    [InlineData]
     [InlineData("get")]
     [InlineData("frobnicate")]
     [InlineData("get", "networks", "--nope")]
