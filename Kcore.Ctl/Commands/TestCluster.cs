@@ -27,8 +27,8 @@ internal sealed class TestCluster
     private readonly Option<bool> _emulation = new("--allow-emulation") { Description = "let nodes without KVM pass" };
     private readonly Option<string?> _clean = new("--clean")
     {
-        Description = "only delete the VMs, disks and network that this earlier test has left",
-        HelpName = "TEST",
+        Description = "only delete what an earlier test has left, which has this network",
+        HelpName = "NETWORK",
     };
 
     public static Command Build(Func<ParseResult, Session> open)
