@@ -4,8 +4,10 @@ using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Clocks;
+using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 
@@ -16,7 +18,7 @@ namespace Kcore.Daemon.Api.Access;
 /// </summary>
 internal sealed class LoginService(
     LocalNode self, AccountStore store, CatalogHub catalog, NodeProxy proxy, PasswordChecks passwords, EventLog events,
-    CodeChecks codes, FailedLogins failures, CheckedClock time)
+    CodeChecks codes, FailedLogins failures, ClusterLoop cluster, CheckedClock time)
 {
     private static readonly TimeSpan LoginLife = TimeSpan.FromDays(30), ExtensionInterval = TimeSpan.FromDays(1);
 
@@ -75,7 +77,12 @@ internal sealed class LoginService(
         token);
 
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public TotpOffer OfferTotp(Grant? grant) => TotpSecret.Offer(CheckTotpChange(grant, adds: true).User.Name);
+    public TotpOffer OfferTotp(Grant? grant)
+    {
+        Account user = CheckTotpChange(grant, adds: true).User;
+        ClusterRef own = cluster.State.Current.Cluster ?? throw Errors.Precondition("this node is in no cluster yet", Remedy.ShowStatus);
+        return TotpSecret.Offer(user.Name, own.Id, PublicUrl.Of(catalog.Current.Current));
+    }
 
     /// <summary>Adds or removes the second factor of the caller, and ends the other logins of this user.</summary>
     /// <inheritdoc cref="SetPasswordAsync" path="/exception"/>

@@ -11,12 +11,22 @@ namespace Kcore.Daemon.Api.Accounts;
 internal sealed record TotpSecret(string Key)
 {
     private const string Base32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-    private const int KeyLength = 32, BitsPerLetter = 5, StepSeconds = 30, Digits = 6, Codes = 1_000_000;
+    private const int KeyLength = 32, BitsPerLetter = 5, StepSeconds = 30, Digits = 6, Codes = 1_000_000, ClusterDigits = 8;
 
-    public static TotpOffer Offer(string user)
+    /// <summary>The label names the cluster, because some apps replace an entry that has the same label.</summary>
+    /// <param name="url">The URL of the web UI, if it is set. Users know it better than the id, but two clusters can share it.</param>
+    public static TotpOffer Offer(string user, UInt128 cluster, string? url)
     {
         string key = RandomNumberGenerator.GetString(Base32, KeyLength);
-        return new TotpOffer(key, $"otpauth://totp/Kcore:{user}?secret={key}&issuer=Kcore");
+
+        // The id begins with the time, which two clusters can share. Its end is random.
+        string id = cluster.ToString("x32", CultureInfo.InvariantCulture)[^ClusterDigits..];
+
+        // A colon ends the issuer in a label, so the label has neither a port nor an IPv6 address.
+        bool hasUrl = Uri.TryCreate(url, UriKind.Absolute, out Uri? address);
+        string host = hasUrl && address!.HostNameType != UriHostNameType.IPv6 ? $"{address.IdnHost}, " : "";
+        string label = Uri.EscapeDataString($"{user} ({host}cluster {id})");
+        return new TotpOffer(key, $"otpauth://totp/Kcore:{label}?secret={key}&issuer=Kcore");
     }
 
     /// <exception cref="RefusedException">InvalidArgument.</exception>

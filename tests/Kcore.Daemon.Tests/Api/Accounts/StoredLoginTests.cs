@@ -73,7 +73,7 @@ public sealed class StoredLoginTests
         string name = new('n', Account.NameMax);
         var user = new Account(name, Role.Operator, [.. Enumerable.Repeat(new string('v', 64), 16)], Now.AddTicks(1), null, []);
         user = Enumerable.Range(0, 20).Aggregate(user, (account, _) => account.WithLink(Hash, Now.AddTicks(1), new string('a', 32)));
-        user = user with { Totp = TotpSecret.Of(TotpSecret.Offer(name).Secret) };
+        user = user with { Totp = TotpSecret.Of(TotpSecret.Offer(name, 1, null).Secret) };
 
         Assert.InRange(JsonSerializer.Serialize(user, AccountJson.Default.Account).Length, 1, SettingFact.ValueBytesMax);
     }

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Catalog;
 using Kcore.TestKit;
@@ -34,6 +35,17 @@ public sealed class TotpTests
     public void A_code_has_six_digits_and_any_blanks(string code, bool isRight) => Assert.Equal(
         isRight,
         TotpSecret.Of("GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ").StepOf(code, DateTimeOffset.FromUnixTimeSeconds(1_111_111_109)).HasValue);
+
+    [Theory]
+    [InlineData(null, "anna%20%28cluster%2003f0c9a5%29")]
+    [InlineData("https://kcore.example.org:8443", "anna%20%28kcore.example.org%2C%20cluster%2003f0c9a5%29")]
+    [InlineData("https://[2001:db8::1]", "anna%20%28cluster%2003f0c9a5%29")]
+    public void The_label_names_the_cluster(string? url, string label)
+    {
+        TotpOffer offer = TotpSecret.Offer("anna", new UInt128(1, 0x2e1f0000_03f0c9a5), url);
+
+        Assert.Equal($"otpauth://totp/Kcore:{label}?secret={offer.Secret}&issuer=Kcore", offer.Link);
+    }
 
     [Fact]
     public void A_day_of_guessing_has_few_attempts_and_delays_no_other_user()
