@@ -29,11 +29,12 @@ internal sealed class InternetClient : IDisposable
     {
         _url = url;
         _trust = transport is null && url.Scheme == Uri.UriSchemeHttps ? HostAuthorities.MakePolicy() : null;
-        _proxy = (transport as SocketsHttpHandler)?.Proxy ?? (url.IsLoopback ? null : HttpClient.DefaultProxy);
+        _proxy = (transport as SocketsHttpHandler)?.Proxy ?? (url.IsLoopback ? null : EnvironmentProxy.OfProcess());
         HttpMessageHandler handler = transport ?? new SocketsHttpHandler
         {
             AllowAutoRedirect = followsRedirects,
             UseProxy = _proxy is not null,
+            Proxy = _proxy,
             ConnectTimeout = ConnectTimeout,
             ConnectCallback = (context, token) => ConnectAsync(context.DnsEndPoint, time, token),
             SslOptions = { CertificateChainPolicy = _trust, RemoteCertificateValidationCallback = CheckCertificate },

@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Fuzz.Mutators;
 using Kcore.Transfers.Formats;
@@ -14,7 +15,7 @@ namespace Kcore.Fuzz.Targets;
 internal static class ImageTargets
 {
     public static readonly Func<FuzzTarget>[] All =
-        [Checksums, Catalogue, Head, Archive, Info, Map, Partitions, Iso, Upload, Blocks, Urls];
+        [Checksums, Catalogue, Head, Archive, Info, Map, Partitions, Iso, Upload, Blocks, Urls, NoProxy];
 
     private const int InfoBytes = 4096;
 
@@ -29,6 +30,22 @@ internal static class ImageTargets
             && !shown.Contains($"{Sha256}@far", StringComparison.Ordinal) && !shown.EndsWith(Sha256, StringComparison.Ordinal)
                 ? shown
                 : throw new FuzzFailureException("The text before a URL lets its credentials pass.", bytes));
+
+    private static FuzzTarget NoProxy() => new(
+        "no-proxy",
+        new ByteMutator(isBigEndian: true),
+        [[.. "localhost, .example.org.,198.51.100.0/24,2001:db8:1::/48,::1"u8]],
+        bytes =>
+        {
+            string list = $"{Encoding.UTF8.GetString(bytes)},office.test,192.0.2.0/24,2001:db8::/64";
+            string[] hosts = ["mirror.office.test", "192.0.2.7", "2001:db8::1"];
+            return hosts.All(host => NoProxyList.Matches(list, host))
+                ? list
+                : throw new FuzzFailureException("An entry hides the entries after it.", bytes);
+        })
+    {
+        AllocationPerByte = 512,
+    };
 
     private static FuzzTarget Upload() => new(
         "image-upload",
