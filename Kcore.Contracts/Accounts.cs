@@ -6,7 +6,7 @@ namespace Kcore.Contracts;
 /// <summary>Request of <c>kctl create user</c> and <c>kctl create token</c>. For an existing user, it creates another login link.</summary>
 public sealed record CreateAccountRequest
 {
-    /// <summary>Unique among users and tokens, without regard to case.</summary>
+    /// <summary>Unique among users and tokens, without regard to case. Only that of a user may have dots and <c>@</c>.</summary>
     public required string Name { get; init; }
 
     /// <summary><c>viewer</c>, <c>operator</c> or <c>admin</c>. Required unless the user exists.</summary>

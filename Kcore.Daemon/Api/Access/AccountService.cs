@@ -86,7 +86,7 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
         }
 
         return kind == AccountKind.User && request.ExpiresAfterSeconds is null
-            && (request is { Role: null, Vms: null } || Account.Of(request, now).Rights() == present.Rights())
+            && (request is { Role: null, Vms: null } || Account.Of(request, isUser: true, now).Rights() == present.Rights())
                 ? present
                 : throw Errors.Exists(
                     cause, Remedy.ListUsers, "kctl set user changes the role", "a user gets another link if the command has no options");
@@ -108,8 +108,13 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
     {
         DateTimeOffset now = time.GetUtcNow();
         Account? present = Stored.FindValid(request.Name.Trim(), now);
-        Account account = present is null ? Account.Of(request, now) : Unchanged(present, kind, request, now);
+        Account account = present is null ? Account.Of(request, kind == AccountKind.User, now) : Unchanged(present, kind, request, now);
         CheckCreation(account, caller);
+        if (present is null && UserName.HasPunctuation(account.Name))
+        {
+            catalog.Current.Current.Require(Feature.UserNames, $"user '{account.Name}' cannot be created");
+        }
+
         string secret = StoredAccounts.NewSecret(account.Name), hash = StoredAccounts.HashOf(secret);
         AccountReceipt receipt;
         if (kind == AccountKind.Token)

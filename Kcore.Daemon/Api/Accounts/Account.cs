@@ -37,9 +37,9 @@ internal sealed record Account(
 
     /// <summary>Returns an account without secrets.</summary>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
-    public static Account Of(CreateAccountRequest request, DateTimeOffset now)
+    public static Account Of(CreateAccountRequest request, bool isUser, DateTimeOffset now)
     {
-        string name = ObjectName.CheckNew(request.Name, "user or token");
+        string name = isUser ? UserName.CheckNew(request.Name) : ObjectName.CheckNew(request.Name, "token");
         return name.Length > NameMax
             ? throw Invalid($"the name is longer than {NameMax} characters")
             : new Account(name, RoleOf(request.Role), null, EndOf(request.ExpiresAfterSeconds, now), null, []).With(null, request.Vms);

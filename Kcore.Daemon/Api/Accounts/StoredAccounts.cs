@@ -49,7 +49,8 @@ internal sealed class StoredAccounts(CatalogView view)
     public static string OriginSettingOf(Account token) => $"creator/{token.Name.ToLowerInvariant()}";
 
     /// <summary>Returns a token or the code of a link. It contains the name, so that a check reads only one account.</summary>
-    public static string NewSecret(string name) => $"{SecretPrefix}{name}_{RandomNumberGenerator.GetHexString(SecretDigits, lowercase: true)}";
+    public static string NewSecret(string name) =>
+        $"{SecretPrefix}{UserName.ToSecret(name)}_{RandomNumberGenerator.GetHexString(SecretDigits, lowercase: true)}";
 
     /// <summary>A secret has 256 random bits. Its hash therefore needs no salt, and the time of comparing hashes reveals nothing useful.</summary>
     public static string HashOf(string secret) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(secret)));
@@ -136,7 +137,7 @@ internal sealed class StoredAccounts(CatalogView view)
     /// <summary>Returns the account that a secret claims to belong to. It verifies nothing.</summary>
     public Account? NamedIn(string secret, DateTimeOffset now) =>
         secret.Length - SecretPrefix.Length - SecretDigits - 1 is > 0 and <= Account.NameMax and var length
-            ? FindValid(secret.Substring(SecretPrefix.Length, length), now)
+            ? FindValid(UserName.FromSecret(secret.Substring(SecretPrefix.Length, length)), now)
             : null;
 
     private IEnumerable<UserLogin> LinkLoginsOf(Account user) =>

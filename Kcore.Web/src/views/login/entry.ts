@@ -42,8 +42,8 @@ async function answerOf<T>(ask: () => Promise<T>, onRefused?: (refusal: Refusal)
   }
 }
 
-/** Returns the user of a login link. */
-export const nameIn = (code: string) => /^kcore_(.+)_[0-9a-f]{64}$/.exec(code)?.[1];
+/** Returns the user of a login link. A link has ~ in place of @. */
+export const nameIn = (code: string) => /^kcore_(.+)_[0-9a-f]{64}$/.exec(code)?.[1]?.replaceAll("~", "@");
 
 const needsTotp = (error: unknown) => error instanceof Refusal && error.problem.reason === "totp-required";
 

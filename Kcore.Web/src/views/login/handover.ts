@@ -23,7 +23,7 @@ export function takeOffer(): { code?: string; token?: string } {
   if (!isLink && !hasHandover()) return {};
   history.replaceState(null, "", isLink ? "/" : `/#/${(values.get("view") ?? "").replace(/^\//, "")}`);
   dispatchEvent(new Event("hashchange"));
-  return isLink ? { code: fragment } : { token: values.get("login")?.match(/^[\w-]{1,200}$/)?.[0] };
+  return isLink ? { code: fragment } : { token: values.get("login")?.match(/^[\w.~-]{1,200}$/)?.[0] };
 }
 
 /** Reads with a token that the browser has not accepted yet. */

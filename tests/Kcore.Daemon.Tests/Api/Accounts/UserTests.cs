@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Tests.Vms.Commands;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
@@ -114,6 +115,43 @@ public sealed class UserTests
         Assert.Contains("wrong password for user anna from 127.0.0.1", events, StringComparison.Ordinal);
         Assert.DoesNotContain("typed", events, StringComparison.Ordinal);
     }
+
+    [SkippableFact]
+    public async Task A_mail_address_is_a_name_for_a_user_but_not_for_a_token()
+    {
+        const string Name = "Anna.Berg@example.org";
+        await using VmBench bench = await StartAsync();
+        await CreateAsync($"{Name} --role admin");
+        TokenClient anna = await EnterAsync($"'name':'anna.berg@example.org',{Password}");
+
+        // These characters are valid in a bearer token (RFC 6750), in a WebSocket subprotocol, and in the fragment of a URL.
+        Assert.Matches("^[A-Za-z0-9_.~-]+$", anna.Token);
+        Assert.Equal(Name, (string?)(await anna.SendAsync(WhoAmI)).Json["name"]);
+        await anna.CreateAsync("laptop", "viewer");
+        await AnswersAsync(400, anna, "POST /v1/tokens {'name':'ci.build','role':'viewer'}");
+        (string secret, Authenticator app) = await OfferAsync(anna);
+        await AnswersAsync(200, anna, $"POST /v1/totp {{{Password},'secret':'{secret}','totp':'{await app.NextAsync()}'}}");
+        await bench.RunAsync($"set user {Name} --role viewer --reset-totp");
+        await Until.SeenAsync("the timeline names the user", async () =>
+        {
+            string events = (await bench.RunAsync($"events --user {Name}")).Stdout;
+            return events.Contains("token 'laptop'", StringComparison.Ordinal) ? null : events;
+        });
+        Assert.Contains("too: laptop", (await bench.RunAsync($"delete user {Name} --tokens")).Stdout, StringComparison.Ordinal);
+        await AnswersAsync(401, anna, WhoAmI);
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("..")]
+    [InlineData("@anna")]
+    [InlineData("anna.")]
+    [InlineData("-a.b")]
+    [InlineData("a.b/0")]
+    [InlineData("a~b")]
+    [InlineData("a.b:c")]
+    public void A_name_that_would_change_a_path_a_key_or_a_command_is_refused(string name) =>
+        Assert.Throws<RefusedException>(() => UserName.CheckNew(name));
 
     private static async Task AnswersAsync(int status, TokenClient client, string request)
     {
