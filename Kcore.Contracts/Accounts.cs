@@ -48,6 +48,9 @@ public sealed record AccountInfo(string Name, string Role, ImmutableArray<string
     /// <summary>Whether this login may set the password without the current one. Only <c>whoami</c> has it, for a user.</summary>
     public bool? MayResetPassword { get; init; }
 
+    /// <summary>True if this login can do nothing else until its user has a second factor. Only <c>whoami</c> has it.</summary>
+    public bool? MustAddTotp { get; init; }
+
     /// <summary>The creator of a token: a user, a token, or a Unix user such as <c>root@node-a</c>. Null if it is not known.</summary>
     public string? CreatedBy { get; init; }
 

@@ -24,6 +24,9 @@ public sealed record ClusterReport
     /// <summary>Null if the cluster does not use the mesh, and no change to it has failed.</summary>
     public MeshInfo? Mesh { get; init; }
 
+    /// <summary>True if every user needs a second factor. Null otherwise.</summary>
+    public bool? RequiresTotp { get; init; }
+
     /// <summary>Name of the leader. Null if no leader is known.</summary>
     public string? Leader { get; init; }
 
@@ -153,6 +156,9 @@ public sealed record ClusterSettingsRequest
     /// <c>on</c> lets the nodes reach each other through the mesh, and <c>off</c> ends that. The answer comes before the change ends.
     /// </summary>
     public string? Mesh { get; init; }
+
+    /// <summary>With <c>on</c>, a user without a second factor can only set one up. <c>off</c> ends that.</summary>
+    public string? RequireTotp { get; init; }
 
     /// <summary>Default encryption of <c>vxlan</c> networks that are created from now on: <c>none</c> or <c>wireguard</c>.</summary>
     public string? Encryption { get; init; }

@@ -90,6 +90,9 @@ public static class Reasons
 
     /// <summary>Refusals of a login with a second factor.</summary>
     public const string TotpRequired = "totp-required", TooManyCodes = "too-many-codes";
+
+    /// <summary>The cluster requires a second factor, and the user has none.</summary>
+    public const string TotpNotSetUp = "totp-not-set-up";
 }
 
 /// <summary>Whether a client may send the same request again.</summary>

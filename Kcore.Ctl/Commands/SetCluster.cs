@@ -31,13 +31,18 @@ internal static class SetCluster
             Description = "on lets the nodes reach each other through WireGuard at one UDP port, also behind NAT. off is the reverse",
             HelpName = "on|off",
         };
+        var totp = new Option<string?>("--require-totp")
+        {
+            Description = "with on, a user without a second factor can only set one up. Tokens need none",
+            HelpName = "on|off",
+        };
         var command = new CommandWithExamples(
             "cluster",
             "Give the cluster one address, further links or the mesh, or serve the web UI and the API over HTTPS. "
                 + "kctl cluster set has the settings for networks.",
             "kctl set cluster --https 8443 --url https://kcore.example.org",
             "kctl set cluster --address 192.168.40.50 --link 10.99.0.0/24",
-            "kctl set cluster --mesh on") { https, address, link, mesh, url };
+            "kctl set cluster --mesh on") { https, address, link, mesh, url, totp };
         return command.Does(open, (parsed, session) =>
         {
             // The address comes first, because it is refused more often. Nothing has changed then.
@@ -63,6 +68,12 @@ internal static class SetCluster
                 changes.Add(("url", session.Client.SetCluster(new ClusterSettingsRequest { Url = parsed.Required(url) })));
             }
 
+            if (parsed.GetValue(totp) is not null)
+            {
+                var request = new ClusterSettingsRequest { RequireTotp = parsed.Required(totp) };
+                changes.Add(("require-totp", session.Client.SetCluster(request)));
+            }
+
             if (parsed.GetValue(https) is not null)
             {
                 changes.Add(("https", session.Client.SetCluster(new ClusterSettingsRequest { Https = parsed.Required(https) })));
@@ -70,7 +81,8 @@ internal static class SetCluster
 
             if (changes.Count == 0)
             {
-                throw CommandFailure.Invalid("--https, --address, --link, --mesh or --url is required", parsed.HelpCommand());
+                throw CommandFailure.Invalid(
+                    "--https, --address, --link, --mesh, --url or --require-totp is required", parsed.HelpCommand());
             }
 
             ClusterReport report = session.Client.GetCluster().Value;
@@ -79,6 +91,11 @@ internal static class SetCluster
                 (output, _) =>
                 {
                     changes.ForEach(change => output.WriteLine(Printable.Of($"{change.Reply.Value.Verb}: {change.Name} {change.Reply.Value.Name}")));
+                    foreach (string warning in changes.Where(c => c.Name == "require-totp").SelectMany(c => c.Reply.Value.Warnings ?? []))
+                    {
+                        output.WriteLine(Printable.Of($"Note: {warning}"));
+                    }
+
                     ClusterText.WriteAccess(output, report);
 
                     // Only this format can show the link.

@@ -35,6 +35,11 @@ internal static class ClusterText
                 .Indent(report.Mesh.Problem is null ? [] : [report.Mesh.Problem]);
         }
 
+        if (report.RequiresTotp == true)
+        {
+            labels.Add("TOTP", "required of all users");
+        }
+
         if (report.TransitRange is { } range)
         {
             labels.Add("Transit", range);

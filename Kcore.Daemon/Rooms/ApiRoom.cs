@@ -171,6 +171,7 @@ internal static class ApiRoom
         .AddSingleton<CodeChecks>()
         .AddSingleton<INodeEndpoints>(p => p.GetRequiredService<CodeChecks>())
         .AddSingleton<LoginService>()
+        .AddSingleton<TotpRequirement>()
         .AddSingleton<AccessGate>()
         .AddSingleton<NamedObjects>();
 

@@ -97,10 +97,17 @@ internal sealed class AccessGate(
 
     private async Task ServeAsync(HttpContext context, Grant grant, ApiRoute route, RequestDelegate serve)
     {
-        await logins.ExtendAsync(grant);
         Account account = grant.Account;
+        if (route.AwaitsTotp(grant))
+        {
+            Problem denial = Errors.Denied(
+                $"user '{account.Name}' has no second factor, which this cluster requires", "open the web UI to set it up").Problem;
+            throw new RefusedException(denial with { Reason = Reasons.TotpNotSetUp });
+        }
+
+        await logins.ExtendAsync(grant);
         using var served = new CancellationTokenSource();
-        Task watch = route.Revokes ? Task.CompletedTask : AbortWhenInvalidAsync(context, account.Rights(), served.Token);
+        Task watch = route.Revokes ? Task.CompletedTask : AbortWhenInvalidAsync(context, route, account.Rights(), served.Token);
         try
         {
             if (account.Role != Role.Admin)
@@ -144,8 +151,8 @@ internal sealed class AccessGate(
         }
     }
 
-    /// <summary>Also ends the request if its user gets other rights than those with which it was checked.</summary>
-    private async Task AbortWhenInvalidAsync(HttpContext context, string rights, CancellationToken served)
+    /// <summary>Also ends the request if the rights of its user change, or if the user must add a second factor.</summary>
+    private async Task AbortWhenInvalidAsync(HttpContext context, ApiRoute route, string rights, CancellationToken served)
     {
         string secret = TokenOf(context);
         while (Valid(catalog.Current.Current) is { } grant)
@@ -156,6 +163,7 @@ internal sealed class AccessGate(
 
         context.Abort();
 
-        Grant? Valid(CatalogSnapshot now) => Verify(secret, now) is { } found && found.Account.Rights() == rights ? found : null;
+        Grant? Valid(CatalogSnapshot now) =>
+            Verify(secret, now) is { } found && found.Account.Rights() == rights && !route.AwaitsTotp(found) ? found : null;
     }
 }

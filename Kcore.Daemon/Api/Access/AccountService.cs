@@ -28,8 +28,12 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
     public ImmutableArray<AccountInfo> List(AccountKind kind) => [.. Stored.All.Where(a => KindOf(a) == kind).Select(Describe)];
 
     /// <summary>Describes the caller of a request.</summary>
-    public AccountInfo Describe(Grant grant) =>
-        Describe(grant.Account) with { ExpiresAt = grant.ExpiresAt, MayResetPassword = grant.Login is null ? null : Stored.MayResetPassword(grant) };
+    public AccountInfo Describe(Grant grant) => Describe(grant.Account) with
+    {
+        ExpiresAt = grant.ExpiresAt,
+        MayResetPassword = grant.Login is null ? null : Stored.MayResetPassword(grant),
+        MustAddTotp = grant.MustAddTotp ? true : null,
+    };
 
     /// <exception cref="RefusedException">InvalidArgument, AlreadyExists, PermissionDenied or FailedPrecondition.</exception>
     public Task<AccountReceipt> CreateAsync(AccountKind kind, CreateAccountRequest request, ApiCaller? caller, CancellationToken token) =>

@@ -167,9 +167,22 @@ internal sealed class LoginService(
         }
 
         // A node that is cut off would accept the password alone. On that node, the change could undo a deletion or a change of the role.
-        return store.SilentNodes.FirstOrDefault() is { } silent
-            ? throw Errors.Precondition($"all nodes must learn of this change, but node {silent} does not answer", Remedy.ListNodes)
-            : (user, own);
+        string[] silent = [.. store.SilentNodes];
+        if (silent is [])
+        {
+            return (user, own);
+        }
+
+        string cause = $"all nodes must learn of this change, but node {silent[0]} does not answer";
+        if (!adds || !Stored.RequiresTotp)
+        {
+            throw Errors.Precondition(cause, Remedy.ListNodes);
+        }
+
+        // The user can do nothing else, so a dead node must not prevent the setup. A node that is cut off still refuses it.
+        int alive = catalog.Current.Current.Gossip.Members.Members.Count(m => m.Status == MemberStatus.Alive);
+        return alive > silent.Length ? (user, own) : throw Errors.Precondition(
+            cause, Remedy.Run("kctl set cluster --require-totp off"), "root or an admin can lift the requirement of a second factor");
     }
 
     private DateTimeOffset EndFor(Account user) => user.Within(time.GetUtcNow() + LoginLife);

@@ -9,7 +9,11 @@ namespace Kcore.Daemon.Api.Accounts;
 
 /// <summary>What a valid token proves.</summary>
 /// <param name="Login">Null if the account is a token.</param>
-internal sealed record Grant(Account Account, DateTimeOffset ExpiresAt, UserLogin? Login);
+internal sealed record Grant(Account Account, DateTimeOffset ExpiresAt, UserLogin? Login)
+{
+    /// <summary>The cluster requires a second factor, and this user has none.</summary>
+    public bool MustAddTotp { get; init; }
+}
 
 /// <summary>A login of a user that has not been ended. It may have expired.</summary>
 /// <param name="Link">Null for a login with the password.</param>
@@ -24,11 +28,16 @@ internal sealed class StoredAccounts(CatalogView view)
     /// <summary>A further login with the password ends the one that was unused for the longest time.</summary>
     public const int PasswordLoginsMax = 16;
 
+    /// <summary>The setting that requires a second factor of all users, unless it is empty.</summary>
+    public const string RequireTotpSetting = "require-totp";
+
     private const string SettingPrefix = "account/", SecretPrefix = "kcore_";
     private const int SecretDigits = 64;
 
     public IEnumerable<Account> All =>
         view.Settings.Keys.Where(k => k.StartsWith(SettingPrefix, StringComparison.Ordinal)).Select(k => Find(k[SettingPrefix.Length..])).OfType<Account>();
+
+    public bool RequiresTotp => view.Settings.GetValueOrDefault(RequireTotpSetting) is { Value.Length: > 0 };
 
     private static IEnumerable<int> PasswordSlots => Enumerable.Range(Account.LinksMax, PasswordLoginsMax);
 
@@ -66,9 +75,13 @@ internal sealed class StoredAccounts(CatalogView view)
         }
 
         string hash = HashOf(token);
-        return account.TokenHash == hash && account.ExpiresAt is { } end ? new Grant(account, end, null)
-            : LoginsOf(account).FirstOrDefault(l => l.TokenHash == hash && now < l.ExpiresAt) is { } login ? new Grant(account, login.ExpiresAt, login)
-            : null;
+        if (account.TokenHash == hash && account.ExpiresAt is { } end)
+        {
+            return new Grant(account, end, null);
+        }
+
+        UserLogin? login = LoginsOf(account).FirstOrDefault(l => l.TokenHash == hash && now < l.ExpiresAt);
+        return login is null ? null : new Grant(account, login.ExpiresAt, login) { MustAddTotp = RequiresTotp && account.Totp is null };
     }
 
     /// <returns>Null if the account is unknown or has expired.</returns>

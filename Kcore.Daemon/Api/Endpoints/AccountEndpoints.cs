@@ -25,17 +25,19 @@ internal sealed class AccountEndpoints(AccountService accounts, LoginService log
             .Answers(call => logins.DeleteAsync(call.Caller?.Grant, call.Value("id"), call.Token))
             .Shows(Shown.All) with { Revokes = true },
         Post<TotpOffer>(Viewer, "/v1/totp/offer", "offerTotp", "Returns a new secret for a second factor, and changes nothing.")
-            .Answers(call => logins.OfferTotp(call.Caller?.Grant)).Shows(Shown.All),
+            .Answers(call => logins.OfferTotp(call.Caller?.Grant)).Shows(Shown.All) with { IsForSetup = true },
         Post<SetTotpRequest, ChangeReceipt>(Viewer, "/v1/totp", "setTotp",
             "Adds the second factor of the caller, or removes it if `secret` is missing. The user's other logins end.")
             .Answers((call, request) => logins.SetTotpAsync(call.Caller?.Grant, request, WebConnection.PeerOf(call.Http), call.Token))
-            .Shows(Shown.All),
+            .Shows(Shown.All) with { IsForSetup = true },
         Post<SetPasswordRequest, ChangeReceipt>(Viewer, "/v1/password", "setPassword", "Sets the password of the caller, and ends the user's other logins.")
-            .Answers((call, request) => logins.SetPasswordAsync(call.Caller?.Grant, request, WebConnection.PeerOf(call.Http), call.Token)).Shows(Shown.All),
+            .Answers((call, request) => logins.SetPasswordAsync(call.Caller?.Grant, request, WebConnection.PeerOf(call.Http), call.Token))
+            .Shows(Shown.All) with { IsForSetup = true },
         Post<ChangeReceipt>(Viewer, "/v1/logout", "logOut", "Revokes the token of the request.")
-            .Answers(call => LogoutAsync(GrantOf(call), call.Token)).Shows(Shown.All) with { Revokes = true },
+            .Answers(call => LogoutAsync(GrantOf(call), call.Token)).Shows(Shown.All) with { Revokes = true, IsForSetup = true },
         Get<AccountInfo>(Viewer, "/v1/whoami", "whoAmI", "Returns name, role and VMs of the caller. `operations` lists what the role allows.")
-            .Answers(call => Describe(call.Caller) with { Operations = RouteTable.OperationsOf(call) }).Shows(Shown.All),
+            .Answers(call => Describe(call.Caller) with { Operations = RouteTable.OperationsOf(call) })
+            .Shows(Shown.All) with { IsForSetup = true },
         Get<ImmutableArray<AccountInfo>>(Admin, "/v1/users", "listUsers", "Lists the users.")
             .Answers(_ => accounts.List(AccountKind.User)),
         Post<CreateAccountRequest, AccountReceipt>(Admin, "/v1/users", "createUser", "Creates a user, or another login link for one.")

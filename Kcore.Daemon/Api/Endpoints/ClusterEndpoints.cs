@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Api.Departures;
 using Kcore.Daemon.Api.Networks;
 using Kcore.Daemon.Api.Reports;
@@ -15,7 +16,7 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// <summary>The routes of the cluster as a whole: members, settings, keys, joining and recovery.</summary>
 internal sealed class ClusterEndpoints(
     ClusterReports cluster, NetworkService networks, AddressDecisions addresses, KeyReports keys, NodeDepartures departures, HttpsSetting https,
-    ClusterAddressSetting address, LinkSetting links, MeshSwitch mesh, Invitations invitations) : IApiEndpoints
+    ClusterAddressSetting address, LinkSetting links, MeshSwitch mesh, Invitations invitations, TotpRequirement totp) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -26,9 +27,10 @@ internal sealed class ClusterEndpoints(
                 Address = address.Report(),
                 Links = links.Report(),
                 Mesh = mesh.Report(),
+                RequiresTotp = totp.IsOn ? true : null,
             }).Shows(Shown.All),
         Post<ClusterSettingsRequest, ChangeReceipt>(Admin, "/v1/cluster/settings", "setCluster", "Changes a setting of the cluster.")
-            .Answers((call, request) => SetAsync(request, call.Caller, call.Token)),
+            .Answers((call, request) => SetAsync(request, call.Caller, call.Token)) with { Revokes = true },
         Post<TransferLeaderRequest, ChangeReceipt>(Admin, "/v1/cluster/transfer-leader", "transferLeader", "Makes another voter the leader.")
             .Answers((call, request) => cluster.TransferLeaderAsync(request, call.Token)),
         Post<ChangeReceipt>(Admin, "/v1/cluster/recover-finalize", "finalizeRecovery", "Releases the addresses that `kcored recover` holds back.")
@@ -50,12 +52,13 @@ internal sealed class ClusterEndpoints(
 
     private Task<ChangeReceipt> SetAsync(ClusterSettingsRequest request, ApiCaller? caller, CancellationToken token) => request switch
     {
-        { Https: null, Address: null, Url: null, Links: null, Mesh: null } => networks.SetAsync(request, token),
+        { Https: null, Address: null, Url: null, Links: null, Mesh: null, RequireTotp: null } => networks.SetAsync(request, token),
         { Https: { } port } when request == new ClusterSettingsRequest { Https = port } => https.SetAsync(port, token),
         { Url: { } url } when request == new ClusterSettingsRequest { Url = url } => https.SetUrlAsync(url, token),
         { Address: { } text } when request == new ClusterSettingsRequest { Address = text } => address.SetAsync(text, caller, token),
         { Links: { } text } when request == new ClusterSettingsRequest { Links = text } => links.SetAsync(text, token),
         { Mesh: { } text } when request == new ClusterSettingsRequest { Mesh = text } => mesh.SetAsync(text, token),
+        { RequireTotp: { } text } when request == new ClusterSettingsRequest { RequireTotp = text } => totp.SetAsync(text, token),
         _ => throw Errors.Invalid("the request has two settings", "each setting needs a request of its own"),
     };
 }

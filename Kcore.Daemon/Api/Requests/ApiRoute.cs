@@ -49,6 +49,9 @@ internal sealed record ApiRoute(string Method, Audience Audience, string Target,
     /// <summary>The request can revoke its own token, and is answered all the same.</summary>
     public bool Revokes { get; init; }
 
+    /// <summary>A user who must still add a second factor may use the route.</summary>
+    public bool IsForSetup { get; init; }
+
     /// <summary>The types of the events that the loop of the VM records for the request. They name its user.</summary>
     public ImmutableArray<EventType> Events { get; init; } = [];
 
@@ -74,6 +77,9 @@ internal sealed record ApiRoute(string Method, Audience Audience, string Target,
 
     /// <summary>Whether the role and the scope of an account suffice. The objects that a request names are checked separately.</summary>
     public bool Admits(Account account) => account.Role >= Role && (!NeedsAllVms || account.Vms is null);
+
+    /// <summary>Whether a login must add a second factor before it may use the route.</summary>
+    public bool AwaitsTotp(Grant grant) => grant.MustAddTotp && !IsForSetup && Audience != Audience.Anybody;
 
     /// <summary>Adds a step before the handler, which may forward the request instead.</summary>
     public ApiRoute Through(Func<HttpContext, RequestDelegate, Task> step) => this with { Serve = context => step(context, Serve) };

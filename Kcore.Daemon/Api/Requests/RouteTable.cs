@@ -22,7 +22,8 @@ internal sealed class RouteTable(IEnumerable<IApiEndpoints> endpoints)
     public static ImmutableArray<string> OperationsOf(ApiCall call) =>
     [
         .. call.Http.RequestServices.GetRequiredService<RouteTable>().All
-            .Where(route => call.Caller?.Grant is not { } grant || route.Admits(grant.Account)).Select(route => route.Id),
+            .Where(route => call.Caller?.Grant is not { } grant || (route.Admits(grant.Account) && !route.AwaitsTotp(grant)))
+            .Select(route => route.Id),
     ];
 
     public void Map(IEndpointRouteBuilder routes)

@@ -60,6 +60,42 @@ public sealed class LoginPageTests(ITestOutputHelper output)
 
     [Trait("Category", "slow")]
     [SkippableFact]
+    public Task A_required_second_factor_can_be_set_up_while_most_nodes_answer() => OwnLan.OnAsync(3, output, async lan =>
+    {
+        const string Name = "anna.berg@example.org";
+        await using Browser page = await EnterAsync(lan);
+        await page.GoAsync("users");
+        await page.PressAsync("Change the requirement", "Require");
+        await page.SeesAsync("Set up a second factor", "h1");
+        Assert.Empty(await Appearance.DarkPhone.FaultsAsync(page, "required second factor"));
+        Appearance.Desktop.Show(page, "required second factor");
+        await page.PressAsync("Log out");
+        await page.SeesAsync("Log in", "h1");
+
+        var root = new TokenClient(lan.Nodes[0].Socket);
+        await lan.Nodes[2].KillAsync();
+        await SaysAsync(root, "GET /v1/nodes", "\"dead\"");
+        await page.VisitAsync((await lan.Nodes[0].KctlAsync("create", "user", Name, "--role", "admin")).OrThrow().Stdout.Split('\n')[1]);
+        await page.FillAsync(("password", WebCluster.Password));
+        await page.PressAsync("Set password");
+        await page.SeesAsync("Set up a second factor", "h1");
+        await page.FillAsync(("password", WebCluster.Password), ("totp", await new Authenticator(page.Text("#secret")).NextAsync()));
+        await page.PressAsync("Turn on");
+        await page.SeesAsync(Name, ".sidebar");
+        await page.GoAsync("users");
+        await page.SeesAsync("Required of all users");
+        Appearance.Desktop.Show(page, "users with a required second factor");
+
+        await lan.Nodes[1].KillAsync();
+        await SaysAsync(root, "GET /v1/cluster", "\"quorum\":false");
+        TokenClient admin = root with { Token = (string?)(await root.SendAsync($"{Login}}}")).Json["token"] };
+        await SaysAsync(admin, "POST /v1/totp/offer", "--require-totp off");
+        await lan.Nodes[0].KctlAsync("set", "cluster", "--require-totp", "off");
+        await SaysAsync(admin, "GET /v1/users", Name);
+    });
+
+    [Trait("Category", "slow")]
+    [SkippableFact]
     public Task The_page_leads_from_the_cluster_address_to_the_last_host_which_accepts_a_code() => OwnLan.OnAsync(3, output, async lan =>
     {
         await using Browser page = await EnterAsync(lan);

@@ -1,6 +1,7 @@
 import { useMemo } from "preact/hooks";
 import { renderSVG } from "uqr";
 import { call, get } from "../../api/client";
+import { useQuery } from "../../api/query";
 import type { Schema } from "../../api/types";
 import { Dialog, openDialog } from "../../kit/Dialog";
 import { Row, TextField, useForm, type Bound } from "../../kit/Form";
@@ -14,7 +15,7 @@ const QUIET_ZONE = 4;
 export const CodeField = (field: Bound<string> & { autofocus?: boolean }) =>
   <TextField label="Code" hint="The six digits that the app shows." autocomplete="one-time-code" required {...field} />;
 
-function Offer({ secret, link }: Schema<"TotpOffer">) {
+export function Offer({ secret, link }: Schema<"TotpOffer">) {
   const picture = useMemo(() => `data:image/svg+xml,${encodeURIComponent(renderSVG(link, { border: QUIET_ZONE }))}`, [link]);
   return (
     <>
@@ -28,6 +29,9 @@ function Offer({ secret, link }: Schema<"TotpOffer">) {
 /** Without an offer, the dialog removes the second factor. */
 function SecondFactor({ offer }: { offer?: Schema<"TotpOffer"> }) {
   const { typed, field } = useForm({ totp: "", password: "" });
+  const afterwards = useQuery("getCluster", {}).value?.requiresTotp
+    ? "This cluster requires a second factor, so you then set up a new one."
+    : "Your password alone then logs you in. For a new phone, turn it off and on again.";
 
   async function save() {
     await call("setTotp", {}, { secret: offer?.secret, totp: typed.totp, password: normalised(typed.password) });
@@ -37,7 +41,7 @@ function SecondFactor({ offer }: { offer?: Schema<"TotpOffer"> }) {
   return (
     <Dialog title={offer ? "Set up a second factor" : "Turn your second factor off?"} submit={offer ? "Turn on" : "Turn off"}
       isDanger={!offer} outcome="Your other logins end." onSubmit={save}>
-      {offer ? <Offer {...offer} /> : <p>Your password alone then logs you in. For a new phone, turn it off and on again.</p>}
+      {offer ? <Offer {...offer} /> : <p>{afterwards}</p>}
       <Row>
         <TextField label="Your password" type="password" autocomplete="current-password" required {...field("password")} />
         <CodeField {...field("totp")} />

@@ -1,6 +1,7 @@
 import { KeyRound, LoaderCircle, LogOut, MonitorSmartphone, ShieldCheck } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { call } from "../../api/client";
 import { isHttps } from "../../api/connection";
 import type { Schema } from "../../api/types";
 import { user } from "../../api/user";
@@ -10,10 +11,10 @@ import { Command, Failure, Warning } from "../../kit/Failure";
 import { TextField, useForm } from "../../kit/Form";
 import { command } from "../../kit/format";
 import type { Items } from "../../kit/Menu";
-import { admit, enter, logIn, logOut, nameIn, normalised, step, type Step } from "./entry";
+import { admit, enter, logIn, logOut, nameIn, normalised, resume, step, type Step } from "./entry";
 import { OwnLogins } from "./Logins";
 import { ChangePassword, useNewPassword } from "./Password";
-import { CodeField, openSecondFactor } from "./SecondFactor";
+import { CodeField, Offer, openSecondFactor } from "./SecondFactor";
 import "./login.css";
 
 interface PageProps { title: string; lead?: ComponentChildren; foot?: ComponentChildren; children?: ComponentChildren }
@@ -101,6 +102,25 @@ function ChoosePassword({ account }: { account: Schema<"AccountInfo"> }) {
   );
 }
 
+function SetUpTotp({ offer }: { offer: Schema<"TotpOffer"> }) {
+  const { typed, field } = useForm({ totp: "", password: "" });
+
+  async function save() {
+    await call("setTotp", {}, { secret: offer.secret, totp: typed.totp, password: normalised(typed.password) });
+    await resume();
+  }
+
+  return (
+    <Page title="Set up a second factor" lead="This cluster requires one." foot={<Button kind="link" onClick={logOut}>Log out</Button>}>
+      <Form submit="Turn on" onSubmit={save}>
+        <Offer {...offer} />
+        <TextField label="Your password" type="password" autocomplete="current-password" required {...field("password")} />
+        <CodeField {...field("totp")} />
+      </Form>
+    </Page>
+  );
+}
+
 const Question = ({ offered, present, answer }: Extract<Step, { kind: "ask" }>) => (
   <Page title={`Continue as ${offered}?`} lead={present && <>You are logged in as <b>{present}</b>.</>}>
     <Warning>The address that you have opened contains a login of {offered}. Continue only if it is yours.</Warning>
@@ -117,6 +137,7 @@ export function Session({ children }: { children: ComponentChildren }) {
   if (now.kind === "form") return <LogIn note={now.note} error={now.error} />;
   if (now.kind === "totp") return <EnterCode request={now.request} />;
   if (now.kind === "password") return <ChoosePassword account={now.account} />;
+  if (now.kind === "setup") return <SetUpTotp offer={now.offer} />;
   if (now.kind === "ask") return <Question {...now} />;
   return now.error ? <Page title="No answer" lead="This page continues by itself when there is an answer."><Failure error={now.error} /></Page> : null;
 }

@@ -17,6 +17,7 @@ export type Step =
   | { kind: "ask"; offered: string; present?: string; answer: (accepts: boolean) => void }
   | { kind: "totp"; request: Schema<"LoginRequest"> }
   | { kind: "password"; account: Account }
+  | { kind: "setup"; offer: Schema<"TotpOffer"> }
   | { kind: "inside" };
 
 const RETRY = 3000;
@@ -52,7 +53,23 @@ const identify = async () => isHttps && !token() ? undefined : await answerOf(()
 const confirm = (offered: string, present?: Account) =>
   new Promise<boolean>(answer => { step.value = { kind: "ask", offered, present: present?.name, answer }; });
 
+/** The daemon refuses the offer while too many nodes are down. The page then shows the reason, and tries again. */
+async function beginSetup() {
+  const offer = await answerOf(async () => (await get("whoAmI", {})).mustAddTotp ? call("offerTotp", {}) : undefined);
+  if (offer) step.value = { kind: "setup", offer };
+  else await resume();
+}
+
+/** Continues with the present state of the login. */
+export async function resume() {
+  proceed(await identify());
+}
+
 export function admit(account: Account) {
+  if (account.mustAddTotp) {
+    void beginSetup();
+    return;
+  }
   user.value = account;
   step.value = { kind: "inside" };
   if (!isHttps) return;
@@ -60,6 +77,9 @@ export function admit(account: Account) {
   // An admin can change the role while the page is open.
   const latest = watch("whoAmI", {});
   effect(() => { user.value = latest.value.value ?? account; });
+
+  // An admin can also require a second factor, or reset it.
+  effect(() => { if (latest.value.value?.mustAddTotp) location.reload(); });
 
   // A reload removes all data from the page. Before this point, a refusal is only a wrong password.
   addEventListener("unauthenticated", () => location.reload(), { once: true });

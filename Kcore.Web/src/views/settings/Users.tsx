@@ -11,7 +11,7 @@ import { ConfirmLoss, Dialog, STAY_OPEN, openDialog } from "../../kit/Dialog";
 import { Warning } from "../../kit/Failure";
 import { Checkbox, useEdit, useForm } from "../../kit/Form";
 import { command, listOf, momentInText, words } from "../../kit/format";
-import { Card, Empty, Loaded } from "../../kit/Layout";
+import { Card, Empty, Fact, Facts, Loaded } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { Table, type Column } from "../../kit/Table";
 import { Logins } from "../login/Logins";
@@ -54,7 +54,7 @@ function ChangeUser({ account }: { account: Account }) {
       onSubmit={async () => notify(`The user ${name} was changed`, (await call("setUser", { name }, changes)).warnings)}>
       <Rights role={field("role")} vms={field("vms")} />
       {account.hasTotp && (
-        <Checkbox label="Reset the second factor" hint="For a lost phone. The password alone then logs in." {...field("resetTotp")} />
+        <Checkbox label="Reset the second factor" hint="For a lost phone. The next login needs no code." {...field("resetTotp")} />
       )}
       {isHttps && name === user.value?.name && changes.role
         && <Warning>This is your own user. Only another admin or root can make you an admin again.</Warning>}
@@ -79,6 +79,19 @@ function DeleteUser({ name }: { name: string }) {
   );
 }
 
+function RequireTotp({ isOn, users }: { isOn: boolean; users: Account[] }) {
+  const requireTotp = isOn ? "off" : "on", lacking = users.filter(account => !account.hasTotp).map(account => account.name);
+  const save = async () => notify("The setting was saved", (await call("setCluster", {}, { requireTotp })).warnings);
+  return (
+    <Dialog title={isOn ? "Make the second factor optional?" : "Require a second factor?"} submit={isOn ? "Make optional" : "Require"}
+      command={command("kctl", "set", "cluster", "--require-totp", requireTotp)} onSubmit={save}>
+      <p>{isOn ? "Users keep their second factors, and can turn them off." : "A user without one can then only set it up."}</p>
+      {!isOn && <p>Tokens need no second factor.</p>}
+      {!isOn && lacking.length > 0 && <Warning>These users have none yet, and their open consoles end: {listOf(lacking)}.</Warning>}
+    </Dialog>
+  );
+}
+
 const setIf = (isSet?: boolean) => isSet ? <Badge tone="good">Set</Badge> : <Badge tone="quiet">Not set</Badge>;
 
 const CREDENTIALS: Column<Account>[] = [
@@ -89,6 +102,8 @@ const CREDENTIALS: Column<Account>[] = [
 export function Users() {
   const answer = useQuery("listUsers", {}), cluster = useQuery("getCluster", {}).value, isOff = cluster !== undefined && !cluster.https;
   const add = () => openDialog(<AddUser users={answer.value ?? []} />);
+  const isRequired = cluster?.requiresTotp ?? false;
+  const changeTotp = () => openDialog(<RequireTotp isOn={isRequired} users={answer.value ?? []} />);
   const newLink = async (name: string) => openDialog(<LoginLink receipt={await call("createUser", {}, { name })} />);
   return (
     <>
@@ -115,6 +130,14 @@ export function Users() {
                   A user has a role, and logs in to the web UI on any node with a password.
                 </Empty>
               )} />
+            {cluster && (
+              <Facts>
+                <Fact name="Second factor"
+                  action={<Button needs="setCluster" kind="link" label="Change the requirement" onClick={changeTotp}>Change</Button>}>
+                  {isRequired ? "Required of all users" : "Optional"}
+                </Fact>
+              </Facts>
+            )}
             {users.length > 0 && <p>A new link replaces a forgotten password. Users set up a second factor in their own menu.</p>}
           </Card>
         )}

@@ -59,6 +59,44 @@ public sealed class UserTests
     }
 
     [SkippableFact]
+    public async Task With_a_required_second_factor_a_user_without_one_can_only_set_it_up()
+    {
+        const string Vms = "GET /v1/vms", Settings = "POST /v1/cluster/settings";
+        await using VmBench bench = await StartAsync();
+        TokenClient anna = await CreateAsync("anna --role admin"), ci = await anna.CreateAsync("ci", "viewer");
+        await AnswersAsync(403, ci, $"{Settings} {{'requireTotp':'on'}}");
+        await AnswersAsync(400, anna, $"{Settings} {{'requireTotp':'yes'}}");
+        RawAnswer? receipt = null;
+        await Assert.ThrowsAsync<HttpRequestException>(() =>
+            anna.SendAsync(Follow, async () => receipt = await anna.SendAsync($"{Settings} {{'requireTotp':'on'}}")));
+
+        Assert.Contains("a second factor: anna\"", receipt?.Text, StringComparison.Ordinal);
+        Assert.Contains(Reasons.TotpNotSetUp, (await anna.SendAsync(Vms)).Text, StringComparison.Ordinal);
+        await AnswersAsync(403, anna, $"{Settings} {{'requireTotp':'off'}}");
+        await AnswersAsync(200, ci, Vms);
+        RawAnswer who = await anna.SendAsync(WhoAmI);
+        Assert.True((bool?)who.Json["mustAddTotp"]);
+        Assert.Equal(
+            ["logIn", "offerTotp", "setTotp", "setPassword", "logOut", "whoAmI"],
+            who.Json["operations"]!.AsArray().Select(id => (string?)id));
+
+        // A new user gets from the link to the password, and then to the second factor.
+        await bench.RestartAsync();
+        TokenClient tom = await CreateAsync("tom --role viewer");
+        await AnswersAsync(403, tom, Vms);
+        (string secret, Authenticator app) = await OfferAsync(tom);
+        await AnswersAsync(200, tom, $"POST /v1/totp {{{Password},'secret':'{secret}','totp':'{await app.NextAsync()}'}}");
+        await AnswersAsync(200, tom, Vms);
+        await AnswersAsync(200, tom, $"POST /v1/totp {{{Password},'totp':'{await app.NextAsync()}'}}");
+        await AnswersAsync(403, tom, Vms);
+
+        Assert.Matches("TOTP: +required", (await bench.TryAsync("cluster status")).Stdout);
+        Assert.Matches("set: require-totp off", (await bench.TryAsync("set cluster --require-totp off")).Stdout);
+        await AnswersAsync(200, anna, Vms);
+        Assert.Matches("a second factor: anna, tom", (await bench.TryAsync("set cluster --require-totp on")).Stdout);
+    }
+
+    [SkippableFact]
     public async Task Users_end_their_own_logins_and_admins_all()
     {
         await using VmBench bench = await StartAsync();

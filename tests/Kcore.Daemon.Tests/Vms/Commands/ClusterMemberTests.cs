@@ -16,6 +16,7 @@ public sealed class ClusterMemberTests
         ["mesh"] = [],
         ["url"] = ["https://kcore.example.org", "https://kcore.example.org:8443"],
         ["links"] = ["10.99.0.0/24", "10.99.0.0/23"],
+        ["requireTotp"] = ["on", "off"],
         ["encryption"] = ["wireguard", "none"],
         ["pathMtu"] = ["1420", "1400"],
         ["transitRange"] = ["172.30.0.0/18", "172.30.64.0/18"],
