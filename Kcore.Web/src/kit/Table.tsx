@@ -1,4 +1,4 @@
-import { ArrowDown, ArrowUp, Search, X } from "lucide-preact";
+import { ArrowDown, ArrowUp, Search, SlidersHorizontal, X } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Button } from "./Button";
@@ -22,6 +22,8 @@ export interface Column<Row> {
   order?: (row: Row) => number;
   /** `text` may wrap, and `number` is aligned to the right. */
   kind?: "text" | "number";
+  /** On a phone, a row with such columns shows only them, in one line below its first cell and without titles. */
+  isBrief?: boolean;
 }
 
 export interface TableProps<Row> {
@@ -82,8 +84,10 @@ function Grid<Row>({ label, columns, rows, keyOf, hrefOf, actions, order, select
                   </label>
                 </td>
               )}
-              {columns.map(({ title, kind = "", cell, value }, i) => (
-                <td key={title} class={i === 0 ? `first ${kind}` : kind} data-title={title}><div>{(cell ?? value)?.(row)}</div></td>
+              {columns.map(({ title, kind = "", isBrief, cell, value }, i) => (
+                <td key={title} class={`${i === 0 ? "first" : ""} ${kind} ${isBrief ? "brief" : ""}`} data-title={title}>
+                  <div>{(cell ?? value)?.(row)}</div>
+                </td>
               ))}
               {actions && <td class="actions"><div class="buttons">{actions(row)}</div></td>}
             </tr>
@@ -115,6 +119,7 @@ interface ListProps<Row> extends TableProps<Row> {
 /** A list of any length with filters, an order and a selection. The address of the view keeps filters and order. */
 export function List<Row>({ id, placeholder = "Filter", segments = [], filters = [], bulk, ...table }: ListProps<Row>) {
   const { columns, rows, keyOf } = table, [length, setLength] = useState(PAGE), [chosen, setChosen] = useState(new Set<string>());
+  const [showsFilters, setShowsFilters] = useState<boolean>();
   const get = (name: string) => query.value.get(name) ?? "";
   if (rows.length === 0) return <div class="card">{table.empty}</div>;
 
@@ -139,11 +144,20 @@ export function List<Row>({ id, placeholder = "Filter", segments = [], filters =
 
   // A later object can have the name of a selected one that was deleted.
   if (chosen.size > 0 && rows.filter(row => chosen.has(keyOf(row))).length < chosen.size) choose([], false);
+
+  // A filter from the address must be visible, because it hides rows.
+  const isOpen = showsFilters ?? (segment !== undefined || wanted.some(filter => filter.value));
   return (
     <div class="list stack" id={id}>
-      <div class="toolbar">
+      <div class={`toolbar ${isOpen ? "" : "folded"}`}>
         <div class="control search">
           <Search /><input type="search" aria-label="Filter" placeholder={placeholder} value={get(id)} onInput={e => setQuery(id, e.currentTarget.value)} />
+        </div>
+        <div class="phone">
+          <button type="button" class="button square" aria-label="Filters and order" aria-expanded={isOpen}
+            onClick={() => setShowsFilters(!isOpen)}>
+            <SlidersHorizontal />
+          </button>
         </div>
         {segments.length > 0 && (
           <Segments label="Show" value={segment?.value ?? ""} onChange={value => setQuery(`${id}-only`, value)}

@@ -50,6 +50,33 @@ public sealed class AppearanceTests : PageTest
     [InlineData("empty", true)]
     public Task In_the_other_combinations(string state, bool isPhone) => On_a_light_desktop_or_a_dark_phone(state, isPhone);
 
+    [SkippableFact]
+    public async Task A_phone_shows_six_VMs_and_the_filters_on_request()
+    {
+        await OpenAsync("overview");
+        await Page.SeesAsync("Recent backup", "#counts");
+        Assert.Matches(@"High availability \d+ of \d+ VMs.*Recent backup", Page.Text("#counts"));
+        Assert.Empty(await Appearance.DarkPhone.FaultsAsync(Page, "counts"));
+
+        await Page.GoAsync("vms");
+        Assert.Empty(await Appearance.DarkPhone.FaultsAsync(Page, "brief rows"));
+        await Page.UntilAsync("six VMs fit", "return all('#vms tbody tr')[5].getBoundingClientRect().bottom < innerHeight - 60");
+        await Page.PressAsync("Filters and order");
+        await Page.UntilAsync("the filters are shown", "return all('#vms select')[0].offsetHeight > 0");
+        Assert.Empty(await Appearance.DarkPhone.FaultsAsync(Page, "filters"));
+
+        await Page.PressAsync("Create VM");
+        await Page.FindsAsync("dialog[open] [name=disk]");
+        Page.Run("all('dialog [name=disk]')[0].scrollIntoView({ block: 'center' })");
+        Appearance.DarkPhone.Show(Page, "size of the disk");
+        await Page.UntilAsync("the placeholder ends before the unit", """
+            const input = all('dialog [name=disk]')[0], pen = document.createElement('canvas').getContext('2d');
+            const style = getComputedStyle(input);
+            pen.font = `${style.fontSize} ${style.fontFamily}`;
+            return parseFloat(style.paddingLeft) + pen.measureText(input.placeholder).width < input.nextElementSibling.offsetLeft;
+            """);
+    }
+
     private async Task WithDataAsync()
     {
         await OpenAsync("overview");

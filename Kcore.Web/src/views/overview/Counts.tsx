@@ -17,6 +17,9 @@ const Count = ({ title, href, value, unit, note, isWarning }: CountProps) => (
   </a>
 );
 
+/** Leads to the VMs that lack something, or to all if none does. */
+const listOf = (lacking: number, filter: string) => lacking > 0 ? `#/vms?vms-has=${filter}` : "#/vms";
+
 /** Each count opens its list. */
 export function Counts() {
   const schedules = useQuery("listSchedules", {}).value, backups = latestBackups(schedules), all = vms.value;
@@ -25,15 +28,16 @@ export function Counts() {
   const lacking = number(vm => vm.protected === false);
   const failed = number(vm => backups.get(vm.name)?.failure), unprotected = number(vm => vm.protected === undefined);
   const unsaved = number(vm => lacksBackup(backups.get(vm.name))), hasQuorum = status.value?.consensus.quorum;
+  const ofAll = `of ${count(all.length, "VM")}`;
   return (
     <nav class="card counts" id="counts" aria-label="Counts">
       <Count title="VMs running" href="#/vms?vms-only=running" value={number(vm => vm.state === "Running")} unit={`of ${all.length}`}
         note={others.map(({ state, sum }) => `${sum} ${state.toLowerCase()}`).join(", ")} />
       <Count title="Nodes online" href="#/nodes" value={nodes.value.filter(node => node.status === "alive").length} unit={`of ${nodes.value.length}`}
         note={hasQuorum ? "Quorum holds" : "No quorum"} isWarning={!hasQuorum} />
-      <Count title="No high availability" href="#/vms?vms-has=No+high+availability" value={unprotected} unit={unprotected === 1 ? "VM" : "VMs"}
-        note={lacking > 0 && `${lacking} more at risk`} isWarning={lacking > 0} />
-      <Count title="No recent backup" href="#/vms?vms-has=No+recent+backup" value={schedules ? unsaved : "–"} unit={unsaved === 1 ? "VM" : "VMs"}
+      <Count title="High availability" href={listOf(unprotected, "No+high+availability")} value={all.length - unprotected} unit={ofAll}
+        note={lacking > 0 && `${lacking} at risk`} isWarning={lacking > 0} />
+      <Count title="Recent backup" href={listOf(unsaved, "No+recent+backup")} value={schedules ? all.length - unsaved : "–"} unit={ofAll}
         note={failed > 0 && `${count(failed, "backup")} failed`} isWarning={failed > 0} />
     </nav>
   );
