@@ -109,6 +109,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature RootMarks = new(Unreleased, "does not recognise a directory that two nodes share");
     public static readonly Feature UserNames = new(Unreleased, "knows no user names with a dot or @");
     public static readonly Feature RequiredTotp = new(Unreleased, "admits users without a second factor");
+    public static readonly Feature LinuxTuning = new(Unreleased, "has older hardware for Linux");
     public static readonly Feature Mesh = new(Unreleased, "cannot reach other nodes through the mesh");
     public static readonly Feature VmDoctor = new(Unreleased, "has no doctor for VMs");
     public static readonly Feature Trace = new(Unreleased, "cannot send the probes of a trace");

@@ -146,6 +146,11 @@ internal sealed class VmAdmission(
     /// <summary>Whether new hardware is <see cref="VmRecord.IsTunedForWindows"/>. Such a VM could not move to an older node.</summary>
     public bool Tunes(GuestSystem? system) => system == GuestSystem.Windows && !catalog.Current.Current.AnyLacks(Feature.WindowsTuning);
 
+    /// <summary>Whether new hardware is <see cref="VmRecord.IsTunedForLinux"/>. An older node would drop that from the record.</summary>
+    public bool TunesForLinux(VmRecord vm) =>
+        vm is { Os: null or GuestSystem.Linux, Hardware: null, Hypervisor: not HypervisorKind.CloudHypervisor }
+        && !catalog.Current.Current.AnyLacks(Feature.LinuxTuning);
+
     /// <summary>Returns a warning if <see cref="NewIdentity"/> has none for the VM.</summary>
     public ImmutableArray<string> OlderHardware(VmRecord vm) =>
         vm.Identity is null && catalog.Current.Current.Lacking(Feature.MachineIdentity).FirstOrDefault().Value is { } older

@@ -102,7 +102,7 @@ internal sealed class VmChanges(
         ImmutableArray<VmNic> models = model is null ? [] : [.. NicChoice.WithKey(vm, request.Network).Select(n => n with { Model = model })];
         VmProcessor? processor = await ProcessorAsync(vm, request.CpuType, token);
         VmComparison Compare() => VmComparison.Of(vm, request).AndProcessor(processor)
-            .AndMachine(machine, identity, tunes: asksNewest && admission.Tunes(vm.Os))
+            .AndMachine(machine, identity, asksNewest && admission.Tunes(vm.Os), asksNewest && admission.TunesForLinux(vm))
             .AndDrives(isos, bootsFromIso).AndNics(spoofing, trunks, links).AndAddresses(NicChoice.WithAddress(vm, request))
             .AndHardware(hardware, models, HardwareChanges.AsksNewTpm(request));
         VmComparison difference = Compare();

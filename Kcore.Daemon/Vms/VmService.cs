@@ -54,7 +54,7 @@ internal sealed class VmService(
                 request.Name, request.Nics.Select(n => n.Network), request.Disks, request.Protect, request.CopyOn),
         };
         VmProcessor? processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host);
-        asked = asked with { Spec = asked.Spec with { Processor = processor } };
+        asked = asked with { Spec = asked.Spec with { Processor = processor }, IsTunedForLinux = admission.TunesForLinux(asked) };
         admission.CheckOrder(asked, present: null);
         ImportedVmRules.Check(NicChoice.CheckLinks(asked));
         admission.CheckVersions(asked, present: null);

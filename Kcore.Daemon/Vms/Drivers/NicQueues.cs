@@ -7,6 +7,12 @@ namespace Kcore.Daemon.Vms.Drivers;
 /// <summary>The queues of virtio NICs. With several, the processors of a guest send and receive at the same time. Pure.</summary>
 internal static class NicQueues
 {
+    /// <summary>
+    /// Gives each receive queue 1,024 entries instead of 256, for bursts. Both ends of a live migration need the same length. As a global
+    /// option, it also covers NICs that are added later, and every version of Kcore passes it on with the command line.
+    /// </summary>
+    public const string LongReceiveQueues = "virtio-net-device.rx_queue_size=1024";
+
     /// <summary>Each queue pair costs a thread of vhost on the host and two interrupts in the guest.</summary>
     private const int Max = 8;
 

@@ -61,6 +61,7 @@ internal static class QemuCommand
                 .. GuestHardware.Clock(launch),
                 .. Firmware(launch),
                 .. launch.HasSecureBoot ? (string[])["-global", GuestHardware.ProtectsVariables] : [],
+                .. launch.IsTunedForLinux ? (string[])["-global", NicQueues.LongReceiveQueues] : [],
                 .. Disks(launch, GuestHardware.BootDevices(launch)),
                 .. launch.Nics.Where(n => n.Port is null).SelectMany((nic, i) => Nic(nic, i, launch, hasVhost)),
                 "-device", "virtio-rng-pci" + launch.Hardware.At(OwnSlot.Random),
@@ -84,8 +85,12 @@ internal static class QemuCommand
         isArm ? $",gic-version={(hasKvm ? "host" : "max")}" : launch.Os is null ? ",graphics=off" : "",
         launch.Firmware is null ? "" : ",pflash0=firmware",
         launch.FirmwareVariables is null ? "" : $",pflash1={VariablesNode}",
-        launch.IsTunedForWindows ? ",hpet=off" : "",
+        HidesHpet(launch, isArm, hasKvm) ? ",hpet=off" : "",
         launch.HasSecureBoot ? ",smm=on" : "");
+
+    /// <summary>With KVM, Linux has kvm-clock, and an emulated HPET only costs CPU time. The machine for arm64 has none.</summary>
+    private static bool HidesHpet(VmLaunch launch, bool isArm, bool hasKvm) =>
+        launch.IsTunedForWindows || (launch.IsTunedForLinux && hasKvm && !isArm);
 
     /// <summary>Hides the sleep states of ACPI. An idle desktop would otherwise suspend itself and leave the network.</summary>
     private static string[] NoSleep(string chip) => ["-global", $"{chip}.disable_s3=1", "-global", $"{chip}.disable_s4=1"];

@@ -42,6 +42,9 @@ internal sealed record VmLaunch(
     /// <inheritdoc cref="VmRecord.IsTunedForWindows"/>
     public bool IsTunedForWindows { get; init; }
 
+    /// <inheritdoc cref="VmRecord.IsTunedForLinux"/>
+    public bool IsTunedForLinux { get; init; }
+
     /// <inheritdoc cref="VmSpec.Controller"/>
     public string? Controller { get; init; }
 

@@ -21,7 +21,8 @@ internal static class ChangedSettings
             "storageSizeBytes" => Change("disk", v => ByteSize.Text(v.DiskBytes ?? 0)),
             "desiredState" => Change("desired state", v => v.IsWanted ? "running" : "stopped"),
             "machine" => Change("machine", v => v.Machine + (v.Identity is not null && before.Identity is null ? " with a UUID" : "")
-                + (v.IsTunedForWindows && !before.IsTunedForWindows ? ", tuned for Windows" : "")),
+                + (v.IsTunedForWindows && !before.IsTunedForWindows ? ", tuned for Windows" : "")
+                + (v.IsTunedForLinux && !before.IsTunedForLinux ? ", tuned for Linux" : "")),
             "isos" => Change(
                 "ISO files",
                 v => string.Join(", ", v.Isos.Select(i => ShownUrl.Of(i.Asked))),

@@ -65,8 +65,14 @@ internal sealed record VmComparison(VmRecord Present)
         isWanted is null || isWanted == v.IsWanted ? v : v.IsWanted ? v with { IsWanted = false, StopSeconds = null } : v.Started());
 
     /// <param name="identity">For a VM that has none yet.</param>
-    public VmComparison AndMachine(string? machine, MachineIdentity? identity, bool tunes = false) => And("machine", v =>
-        v with { Machine = machine ?? v.Machine, Identity = v.Identity ?? identity, IsTunedForWindows = v.IsTunedForWindows || tunes });
+    public VmComparison AndMachine(string? machine, MachineIdentity? identity, bool tunes = false, bool tunesForLinux = false) =>
+        And("machine", v => v with
+        {
+            Machine = machine ?? v.Machine,
+            Identity = v.Identity ?? identity,
+            IsTunedForWindows = v.IsTunedForWindows || tunes,
+            IsTunedForLinux = v.IsTunedForLinux || tunesForLinux,
+        });
 
     /// <summary>The VM of a cloud image gets its CD drives with the first ISO file.</summary>
     /// <param name="isos">Files without a digest equal those that were requested in the same way.</param>

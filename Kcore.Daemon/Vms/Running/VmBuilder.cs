@@ -160,6 +160,7 @@ internal sealed class VmBuilder(
             BootsFromIso = vm.BootsFromIso,
             HasSecureBoot = vm.Firmware is VmFirmware.SecureUefi or VmFirmware.KeylessUefi,
             IsTunedForWindows = vm.IsTunedForWindows,
+            IsTunedForLinux = vm.IsTunedForLinux,
             Controller = vm.Spec.Controller,
             HasTpm = GuestHardware.HasTpm(vm, host),
             HasSeedInDrive = vm.Os is not null && vm.Image.IsNone,
