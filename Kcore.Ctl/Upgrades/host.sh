@@ -10,6 +10,7 @@ umask 022
 MARK=/var/lib/kcore/upgrade
 KEPT=/var/lib/kcore/packages
 LOCK=/run/kcore-upgrade.lock
+WANTS=/etc/systemd/system/multi-user.target.wants
 SOURCE=/etc/apt/sources.list.d/kcore.sources
 KEY=/usr/share/keyrings/kcore-archive-keyring.gpg
 
@@ -20,6 +21,11 @@ make_work() {
   # Without this, a signal would end dash without the trap above.
   trap 'exit 1' HUP INT PIPE TERM
   chmod 755 "$work"
+}
+
+# Calls fsync(2) for a file or a directory. The program sync of uutils would wait for all file systems, also for a dead share.
+flush() {
+  perl -MIO::Handle -e 'open(my $file, "<", $ARGV[0]) or die "$ARGV[0]: $!\n"; $file->sync or die "$ARGV[0]: $!\n"' -- "$1"
 }
 
 # A host that was just booted often has no package lists, or is installing updates.
@@ -117,7 +123,7 @@ do_keep() {
     case $name in pre* | post*) chmod 755 "$root/DEBIAN/$name" ;; esac
   done
   dpkg-deb --build --root-owner-group -Zzstd -z1 "$root" $KEPT/new > /dev/null
-  sync $KEPT/new
+  flush $KEPT/new
   mv $KEPT/new "$KEPT/kcore_$(sed -n 's/^Version: //p' "$root/DEBIAN/control").deb"
   find $KEPT -name 'kcore_*.deb' -printf '%T@ %p\n' | sort -rn | sed '1,2d; s/^[^ ]* //' | xargs --no-run-if-empty rm
 }
@@ -177,15 +183,17 @@ do_download() {
 # mark TEXT
 do_mark() {
   printf %s "$1" > $MARK.new
-  sync $MARK.new
+  flush $MARK.new
   mv $MARK.new $MARK
-  sync "$(dirname $MARK)"
+  flush "$(dirname $MARK)"
 }
 
 # refill enable|disable: whether the next boot ends the maintenance mode.
 do_refill() {
   systemctl --quiet "$1" kcore-refill.service
-  sync --file-system /etc/systemd/system
+  # systemctl removes the directory with its last link.
+  [ ! -d $WANTS ] || flush $WANTS
+  flush "$(dirname $WANTS)"
 }
 
 do_reboot() {

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using Kcore.Daemon.Storage;
 using Kcore.Netlink.Files;
 using Kcore.Netlink.Virtualization;
+using Kcore.Transfers.Formats;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Platform;

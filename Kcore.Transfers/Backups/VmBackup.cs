@@ -4,7 +4,6 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
-using Kcore.Transfers.Programs;
 using Kcore.Transfers.Shares;
 using Kcore.Transfers.Store;
 
@@ -174,8 +173,12 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
             // The disk from which the VM boots is last, because it makes the backup complete.
             Array.ForEach([.. copies.AsEnumerable().Reverse()], copy => copy.Complete(chain.Files));
 
-            // The new names must survive a power cut. .NET cannot open a directory to flush it.
-            ChildProgram.Run(context, "sync", [.. files.Select(f => Path.GetDirectoryName(f)!), directory]);
+            // The new names must survive a power cut.
+            foreach (string folder in files.Select(f => Path.GetDirectoryName(f)!).Append(directory).Distinct(StringComparer.Ordinal))
+            {
+                DirectorySync.Flush(folder);
+            }
+
             ShareMount.Verify(directory);
         }
         catch (Exception e) when (IsOfFiles(e) && !BackupFiles.IsFull(e)

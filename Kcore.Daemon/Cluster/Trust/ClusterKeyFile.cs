@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
-using Kcore.Daemon.Storage;
 using Kcore.Gossip.Wire.Sealing;
 using Kcore.Transfers.Formats;
 

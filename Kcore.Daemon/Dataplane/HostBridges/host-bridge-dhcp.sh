@@ -83,7 +83,10 @@ copy_leases() {
   done
 }
 
-commit() { sync "$1.new" && mv "$1.new" "$1" && sync "${1%/*}"; }
+# Calls fsync(2) for a file or a directory. The program sync of uutils would wait for all file systems, also for a dead share.
+flush() { perl -MIO::Handle -e 'open(my $file, "<", $ARGV[0]) or die "$ARGV[0]: $!\n"; $file->sync or die "$ARGV[0]: $!\n"' -- "$1"; }
+
+commit() { flush "$1.new" && mv "$1.new" "$1" && flush "${1%/*}"; }
 
 # move_leases FROM TO
 move_leases() {

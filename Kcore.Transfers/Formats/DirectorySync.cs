@@ -1,21 +1,22 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 
-namespace Kcore.Daemon.Storage;
+namespace Kcore.Transfers.Formats;
 
 /// <summary>Makes a rename durable by syncing its directory. .NET cannot open directories, so this calls libc (fsync(2), "NOTES").</summary>
-internal static class DirectorySync
+public static class DirectorySync
 {
     // fcntl.h: O_RDONLY | O_CLOEXEC. O_DIRECTORY is missing, because its value differs between architectures.
     private const int ReadOnlyCloseOnExec = 0x80000;
 
-    /// <exception cref="IOException">The directory cannot be opened or synced.</exception>
+    /// <exception cref="IOException">The directory cannot be opened or synced. The HResult is the errno.</exception>
     public static void Flush(string directory)
     {
         using SafeFileHandle handle = Open(directory, ReadOnlyCloseOnExec);
         if (handle.IsInvalid || Fsync(handle) != 0)
         {
-            throw new IOException($"directory {directory} cannot be flushed: {Marshal.GetLastPInvokeErrorMessage()}");
+            int error = Marshal.GetLastPInvokeError();
+            throw new IOException($"directory {directory} cannot be flushed: {Marshal.GetPInvokeErrorMessage(error)}", error);
         }
     }
 
