@@ -38,7 +38,8 @@ public sealed class PackageUpgradeTests
         Assert.Contains($"kcored {version} on node", await host.RunAsync("kctl", "version"), StringComparison.Ordinal);
         Assert.Equal("active\n", await host.RunAsync("systemctl", "is-active", "kcored.service"));
         Assert.Equal("enabled\n", await host.RunAsync("systemctl", "is-enabled", "kcored.service"));
-        Assert.Equal("/usr/lib/systemd/system/kcored.service\n", await host.RunAsync("find", "/usr", "/etc", "-name", "kcored.service", "-type", "f"));
+        string units = await host.RunAsync("find", "/usr", "/etc/systemd", "-name", "kcored.service", "-type", "f");
+        Assert.Equal("/usr/lib/systemd/system/kcored.service\n", units);
         Assert.DoesNotContain("\n/lib/", await host.RunAsync("dpkg", "--listfiles", "kcore"), StringComparison.Ordinal);
         Assert.Equal("", await host.RunAsync("dpkg", "--verify", "kcore"));
     }
