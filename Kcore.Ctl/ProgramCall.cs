@@ -15,6 +15,9 @@ internal sealed record ProgramCall(string Program, ImmutableArray<string> Argume
     /// <summary>Variables that the program gets in addition to those of kctl.</summary>
     public IReadOnlyDictionary<string, string> Environment { get; init; } = FrozenDictionary<string, string>.Empty;
 
+    /// <summary>Bytes that the program reads before <see cref="Input"/>, which must not be null then.</summary>
+    public ReadOnlyMemory<byte> InputPrefix { get; init; }
+
     /// <summary>Receives the standard output. If null, the program writes to that of kctl.</summary>
     public Stream? Output { get; init; }
 
@@ -56,6 +59,7 @@ internal sealed record ProgramCall(string Program, ImmutableArray<string> Argume
         {
             if (call.Input is not null)
             {
+                process.StandardInput.BaseStream.Write(call.InputPrefix.Span);
                 call.Input.CopyTo(process.StandardInput.BaseStream);
                 process.StandardInput.Close();
             }

@@ -32,7 +32,11 @@ internal static class InstallNode
                 + "--witness=false makes it an ordinary node",
         };
         Option<string?> site = SiteOption.Create();
-        var ssh = new Option<string?>("--ssh") { Description = "install another host, as root, and let it join the cluster of this one", HelpName = "ROOT@HOST" };
+        var ssh = new Option<string?>("--ssh")
+        {
+            Description = "install another host, as root or as a user with sudo, and let it join the cluster of this one",
+            HelpName = "USER@HOST",
+        };
         var package = new Option<string?>("--package")
         {
             Description = "with --ssh: the .deb file to install (default: the version of the cluster, from the apt repository of this host)",
@@ -42,6 +46,7 @@ internal static class InstallNode
             "install",
             "Add this host, or another one by ssh, to a cluster.",
             "kctl node install --ssh root@node-b --package out/kcore.deb",
+            "kctl node install --ssh admin@node-b",
             "kctl node install --token kcore1-aaaaaab4xq --join 192.0.2.11",
             "kctl node install --ssh root@node-c --witness") { token, join, disableVxlan, witness, site, ssh, package };
         return command.Does(open, (parsed, session) =>
@@ -240,7 +245,8 @@ internal static class InstallNode
 
         // A witness does not get the recommended programs for VMs and tunnels.
         string[] aptOptions = settings.IsWitness == true ? ["--no-install-recommends"] : [];
-        var shell = new HostShell(around, target, target);
+        var sudo = new SudoLogins(around, prompt => PasswordOption.Ask(around, prompt));
+        var shell = new HostShell(around, target, (target, sudo));
         using Stream? file = package is null ? null : DebianPackage.Open(package);
         CheckName(shell, status);
         if (file is not null)
@@ -254,14 +260,41 @@ internal static class InstallNode
 
         SshInvitation.Send(session, target);
 
-        // The token is a secret, so it must not appear in the process list.
-        string options = (hosts is null ? "" : $" --join {ShellWord.Of(hosts)}")
-            + (settings.DisableVxlan ? " --disable-vxlan" : "")
-            + settings.IsWitness switch { true => " --witness", false => " --witness=false", null => "" }
-            + (settings.Site is null ? "" : $" --site '{settings.Site}'")
-            + (session.IsText ? "" : $" -o {session.Format.ToString().ToLowerInvariant()}");
-        Run(around, "ssh", ["--", target, $"kctl node install --token -{options}"], new MemoryStream(Encoding.ASCII.GetBytes(token + "\n")));
+        using var tokenLine = new MemoryStream(Encoding.ASCII.GetBytes(token + "\n"));
+        shell.Do("the join", ["join", .. JoinOptions(session, settings with { Hosts = hosts })], tokenLine);
         return ExitCode.Done;
+    }
+
+    /// <summary>Returns the flags that pass the settings on to the kctl of another host.</summary>
+    private static List<string> JoinOptions(Session session, Settings settings)
+    {
+        List<string> options = [];
+        if (settings.Hosts is not null)
+        {
+            options.AddRange("--join", settings.Hosts);
+        }
+
+        if (settings.DisableVxlan)
+        {
+            options.Add("--disable-vxlan");
+        }
+
+        if (settings.IsWitness is not null)
+        {
+            options.Add(settings.IsWitness.Value ? "--witness" : "--witness=false");
+        }
+
+        if (settings.Site is not null)
+        {
+            options.AddRange("--site", settings.Site);
+        }
+
+        if (!session.IsText)
+        {
+            options.AddRange("-o", session.Format.ToString().ToLowerInvariant());
+        }
+
+        return options;
     }
 
     /// <summary>Refuses a host whose name is taken, before apt runs. If the name is not known yet, the join checks it.</summary>
@@ -342,12 +375,4 @@ internal static class InstallNode
 
     private static string Others(StatusReport status) =>
         string.Join(", ", status.Members.OrEmpty().Where(m => m.Id != status.NodeId && m.Status == "alive").Select(m => m.Name)) is { Length: > 0 } names ? names : "no other node yet";
-
-    private static void Run(Surroundings around, string program, string[] arguments, Stream? input = null)
-    {
-        if (around.Run(new ProgramCall(program, [.. arguments], input ?? Stream.Null)) is var code and not 0)
-        {
-            throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"{program} failed with exit code {code}; its output is above", [], null));
-        }
-    }
 }

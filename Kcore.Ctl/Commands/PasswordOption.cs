@@ -56,12 +56,14 @@ internal static class PasswordOption
         return Encoding.UTF8.GetString([.. line]);
     }
 
-    private static string Ask(Surroundings around)
+    /// <summary>Shows a prompt, and reads the answer from the terminal without showing it.</summary>
+    /// <exception cref="OperationCanceledException">The user has pressed Ctrl-C.</exception>
+    public static string Ask(Surroundings around, string prompt = "Password: ")
     {
         try
         {
             using RawTerminal? terminal = RawTerminal.Enter(screen: null);
-            around.Error.Write("Password: ");
+            around.Error.Write(prompt);
             around.Error.Flush();
 
             // Do not use the console stream, because it echoes the line.

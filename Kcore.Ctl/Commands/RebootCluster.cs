@@ -20,10 +20,10 @@ internal static class RebootCluster
         var finish = new Option<bool>("--finish") { Description = "only end the maintenance mode in which this host has rebooted itself; its boot runs this" };
         var command = new CommandWithExamples(
             "reboot",
-            "Reboot all hosts, one after the other, by ssh as root. Their VMs migrate away and back. "
+            "Reboot all hosts, one after the other, by ssh. Their VMs migrate away and back. "
                 + "The command stops at the first problem, and continues if you repeat it.",
             "kctl cluster reboot --dry-run",
-            "kctl cluster reboot --restart-vms") { flags.RestartVms, flags.DryRun, flags.Timeout, finish };
+            "kctl cluster reboot --restart-vms") { flags.RestartVms, flags.DryRun, flags.Timeout, flags.SshUser, finish };
         return command.Does(open, (parsed, session) =>
         {
             RollingSettings settings = flags.Read(parsed);
@@ -37,7 +37,7 @@ internal static class RebootCluster
 
             using var change = new RollingChange(session, settings);
             ImmutableArray<UpgradeHost> hosts = change.Inspect();
-            var plan = UpgradePlan.OfReboot(hosts, change.ServingNode);
+            var plan = UpgradePlan.OfReboot(change.Hosts, hosts, change.ServingNode);
             return change.Perform(
                 plan, hosts,
                 obstacles => obstacles with { Remedy = settings.WithKeptFlags(Remedy.Run("kctl cluster reboot --restart-vms")) });

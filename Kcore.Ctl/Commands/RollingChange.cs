@@ -21,7 +21,8 @@ internal sealed class RollingChange : IDisposable
     {
         (_session, _settings) = (session, settings);
         ServingNode = session.Client.GetStatus().Value.NodeId;
-        Hosts = new ClusterHosts(session.Surroundings, IsOnNode(session.Surroundings) ? ServingNode : null);
+        var sudo = new SudoLogins(session.Surroundings, prompt => PasswordOption.Ask(session.Surroundings, prompt));
+        Hosts = new ClusterHosts(session.Surroundings, IsOnNode(session.Surroundings) ? ServingNode : null, settings.SshUser, sudo);
         _nodes = session.Client.Nodes();
         _lock = new UpgradeLock(session.Surroundings, Hosts, _nodes);
     }

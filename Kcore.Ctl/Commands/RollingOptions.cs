@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Contracts;
+using Kcore.Ctl.Upgrades;
 
 namespace Kcore.Ctl.Commands;
 
@@ -17,17 +18,41 @@ internal sealed class RollingOptions
         HelpName = "DURATION",
     };
 
+    public Option<string?> SshUser { get; } = new("--ssh-user")
+    {
+        Description = "log in to the hosts as this user, and become root with sudo (default: root)",
+        HelpName = "USER",
+    };
+
     public RollingSettings Read(ParseResult parsed)
     {
         bool isDryRun = parsed.GetValue(DryRun);
         string? timeout = parsed.GetValue(Timeout);
         ImmutableArray<string> kept = timeout is null ? [] : [Timeout.Name, CommandText.Quoted(timeout)];
-        return new RollingSettings(parsed.GetValue(RestartVms), isDryRun, Durations.Parse(timeout ?? "30m"), isDryRun ? kept.Add(DryRun.Name) : kept);
+        string user = ReadUser(parsed);
+        if (user != ClusterHosts.Root)
+        {
+            kept = [.. kept, SshUser.Name, user];
+        }
+
+        if (isDryRun)
+        {
+            kept = kept.Add(DryRun.Name);
+        }
+
+        return new RollingSettings(parsed.GetValue(RestartVms), isDryRun, Durations.Parse(timeout ?? "30m"), kept, user);
+    }
+
+    private string ReadUser(ParseResult parsed)
+    {
+        string user = parsed.GetValue(SshUser)?.Trim() ?? ClusterHosts.Root;
+        bool isName = user is [not '-', ..] && user.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or '@');
+        return isName ? user : throw CommandFailure.Invalid($"--ssh-user needs the name of a user, not '{user}'", parsed.HelpCommand());
     }
 }
 
 /// <param name="KeptFlags">The words that a suggested command repeats. Without them, the advice of a dry run would restart VMs.</param>
-internal sealed record RollingSettings(bool RestartsVms, bool IsDryRun, TimeSpan Timeout, ImmutableArray<string> KeptFlags)
+internal sealed record RollingSettings(bool RestartsVms, bool IsDryRun, TimeSpan Timeout, ImmutableArray<string> KeptFlags, string SshUser)
 {
     public Remedy WithKeptFlags(Remedy next) => Remedy.Run(string.Join(' ', KeptFlags.Prepend(next.Command)));
 }

@@ -22,10 +22,15 @@ internal static class UpgradeCluster
         var flags = new RollingOptions();
         var command = new CommandWithExamples(
             "upgrade",
-            "Install a version on all hosts, one after the other, by ssh as root. A host on which it does not start goes back to its previous package. "
+            "Install a version on all hosts, one after the other, by ssh. "
+                + "A host on which it does not start goes back to its previous package. "
                 + "The command stops at the first problem, and continues if you repeat it.",
             "kctl cluster upgrade",
-            "kctl cluster upgrade --package out/kcore.deb --reboot --dry-run") { package, to, reboot, flags.RestartVms, flags.DryRun, flags.Timeout };
+            "kctl cluster upgrade --ssh-user admin",
+            "kctl cluster upgrade --package out/kcore.deb --reboot --dry-run")
+        {
+            package, to, reboot, flags.RestartVms, flags.DryRun, flags.Timeout, flags.SshUser,
+        };
         return command.Does(open, (parsed, session) =>
         {
             RollingSettings settings = flags.Read(parsed);

@@ -214,13 +214,27 @@ internal sealed class UpgradeRun(
             : now.HasDaemon ? null : $"kcored does not run on node {host.Name}");
         if (host.Node.Id == servingNode)
         {
-            // The reboot has ended the connection of KCORE_HOST.
-            _tunnel = new RemoteHost($"ssh://root@{host.Node.Address}", _session.Surroundings);
-            _session = _session with { Client = new KcoreClient(new SocketEndpoint(_tunnel.Socket), _session.Surroundings.Interrupted) };
+            Reconnect(host);
         }
 
         // After a fast reboot, the node is listed as alive before the others can reach it.
         _wait.Until(() => Client.Usage().Nodes.OrEmpty().Any(n => n.Node == host.Name) ? null : $"node {host.Name} does not answer");
+    }
+
+    /// <summary>Replaces the connection of KCORE_HOST, which the reboot of its host has ended.</summary>
+    private void Reconnect(UpgradeHost host)
+    {
+        // Another user than root may be unable to open the socket of the daemon, so use the login that has worked before.
+        string address = settings.SshUser == ClusterHosts.Root
+            ? $"ssh://root@{host.Node.Address}"
+            : _session.Surroundings.Variable(RemoteHost.Variable)!;
+
+        // HTTPS connects again by itself.
+        if (!HttpsEndpoint.IsAddress(address))
+        {
+            _tunnel = new RemoteHost(address, _session.Surroundings);
+            _session = _session with { Client = new KcoreClient(new SocketEndpoint(_tunnel.Socket), _session.Surroundings.Interrupted) };
+        }
     }
 
     private void Refill(UpgradeHost host)

@@ -6,8 +6,8 @@ namespace Kcore.Ctl.Upgrades;
 
 /// <summary>Runs the verbs of <c>host.sh</c> on one host.</summary>
 /// <param name="subject">The host in messages, such as <c>node node-b</c>.</param>
-/// <param name="destination">For ssh. Null is the host of kctl.</param>
-internal sealed class HostShell(Surroundings around, string subject, string? destination)
+/// <param name="remote">The destination for ssh, and how its user becomes root. Null is the host of kctl.</param>
+internal sealed class HostShell(Surroundings around, string subject, (string Destination, SudoLogins Sudo)? remote)
 {
     /// <summary>The exit code of ssh for a connection that fails or ends.</summary>
     public const int Disconnected = 255;
@@ -21,25 +21,34 @@ internal sealed class HostShell(Surroundings around, string subject, string? des
 
     public string Subject => subject;
 
-    public string? Destination => destination;
-
     public static HostShell Local(Surroundings around) => new(around, "this host", null);
+
+    /// <summary>Returns the command that shows the log of the daemon on this host.</summary>
+    public Remedy ShowJournal()
+    {
+        if (remote is null)
+        {
+            return Remedy.Run("journalctl -u kcored");
+        }
+
+        (string destination, SudoLogins sudo) = remote.Value;
+        return sudo.UsesSudo(destination)
+            ? Remedy.Run($"ssh -t {destination} sudo journalctl -u kcored")
+            : Remedy.Run($"ssh {destination} journalctl -u kcored");
+    }
 
     /// <returns>The exit code.</returns>
     /// <param name="words">The verb and its arguments.</param>
     /// <param name="isQuiet">Hides the errors of ssh, for a host that is expected to be down.</param>
+    /// <exception cref="CommandFailure">The user of the login cannot become root.</exception>
     public int Run(ImmutableArray<string> words, Stream? input = null, Stream? output = null, bool isQuiet = false)
     {
-        ImmutableArray<string> shell = ["-c", Script, "host.sh", .. words];
-        ProgramCall call = destination is null
-            ? new ProgramCall("sh", shell, input ?? Stream.Null)
-            : new ProgramCall(
-                "ssh",
-                [
-                    .. isQuiet ? (string[])["-q"] : [], "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10",
-                    "--", destination, $"sh {string.Join(' ', shell.Select(ShellWord.Of))}",
-                ],
-                input ?? Stream.Null);
+        ProgramCall? call = CallOf(words, input ?? Stream.Null, isQuiet);
+        if (call is null)
+        {
+            return Disconnected;
+        }
+
         int code = around.Run(call with { Output = output });
         if (code > SignalBase)
         {
@@ -74,6 +83,20 @@ internal sealed class HostShell(Surroundings around, string subject, string? des
             throw new CommandFailure(
                 new Problem(ErrorCode.FailedPrecondition, $"{action} failed on {subject} with exit code {code}; its output is above", [], null));
         }
+    }
+
+    /// <returns>Null if ssh does not reach the host.</returns>
+    private ProgramCall? CallOf(ImmutableArray<string> words, Stream input, bool isQuiet)
+    {
+        if (remote is null)
+        {
+            return new ProgramCall("sh", ["-c", Script, "host.sh", .. words], input);
+        }
+
+        (string destination, SudoLogins sudo) = remote.Value;
+        var login = new SshLogin(around, destination, Script, isQuiet);
+        RootAccess? access = sudo.AccessTo(login);
+        return access is null ? null : login.CallOf(access, words, input);
     }
 
     private static string ReadScript()

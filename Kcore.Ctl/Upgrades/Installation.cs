@@ -51,9 +51,7 @@ internal sealed class Installation(HostShell shell, UpgradeWait wait, Func<strin
             ErrorCode.FailedPrecondition,
             $"version {package.Version} does not start on {shell.Subject}: {failure}",
             [.. journal, outcome],
-            shell.Destination is { } destination
-                ? Remedy.Run($"ssh {destination} journalctl -u kcored")
-                : Remedy.Run("journalctl -u kcored")));
+            shell.ShowJournal()));
     }
 
     /// <summary>Returns whether a failed installation has left the previous version in place, as missing dependencies do.</summary>

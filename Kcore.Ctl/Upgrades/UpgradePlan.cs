@@ -52,7 +52,7 @@ internal sealed record UpgradePlan(string Version, ImmutableArray<DebianPackage>
     /// <summary>Plans the rest of an interrupted round of reboots, or else a new round.</summary>
     /// <inheritdoc cref="OfUpgrade" path="/param"/>
     /// <exception cref="ProblemException">A host has no working daemon.</exception>
-    public static UpgradePlan OfReboot(ImmutableArray<UpgradeHost> hosts, string servingNode)
+    public static UpgradePlan OfReboot(ClusterHosts cluster, ImmutableArray<UpgradeHost> hosts, string servingNode)
     {
         if (hosts.FirstOrDefault(h => !h.IsWorking) is { } broken)
         {
@@ -60,7 +60,7 @@ internal sealed record UpgradePlan(string Version, ImmutableArray<DebianPackage>
                 ErrorCode.FailedPrecondition,
                 broken.HasDaemon ? $"node {broken.Name} is {broken.Node.Status}" : $"kcored does not run on node {broken.Name}",
                 ["no host was rebooted"],
-                Remedy.Run($"ssh root@{broken.Node.Address} journalctl -u kcored")));
+                cluster.ShellOf(broken.Node).ShowJournal()));
         }
 
         bool continues = hosts.Any(h => h.IsRebootDue || h.NeedsRefill);

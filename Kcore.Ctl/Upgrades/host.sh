@@ -40,6 +40,19 @@ apt_install() {
   apt-get install --yes -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold "$@" < /dev/null >&2
 }
 
+# Tells how the caller becomes root. This is the only verb that ssh runs as another user.
+do_access() {
+  if [ "$(id -u)" = 0 ]; then
+    echo sudo=needless
+  elif ! command -v sudo > /dev/null; then
+    echo sudo=missing
+  elif sudo -k -n sh -c : 2> /dev/null; then
+    echo sudo=free
+  else
+    echo sudo=password
+  fi
+}
+
 # package FILE
 do_package() {
   # shellcheck disable=SC2016 # dpkg expands the fields.
@@ -163,6 +176,11 @@ do_subscribe() {
   # update_lists hides the errors of apt, because other sources may fail without harm.
   apt-cache show "kcore=$version" 2> /dev/null | grep -q . || apt-get -qq update < /dev/null >&2 || true
   apt_install "$@" "kcore=$version"
+}
+
+# join [OPTION OF KCTL...]: the standard input has the token, which must not appear in the process list.
+do_join() {
+  kctl node install --token - "$@"
 }
 
 # download ARCHITECTURE [VERSION]: writes a package of the repository. It uses package lists of its own, because the host may have another architecture.

@@ -27,7 +27,7 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Equal(["GET /v1/status", "POST /v1/cluster/token"], daemon.Requests);
         Assert.Equal(4, _calls.Count);
         Assert.Equal(["root@node-b: identity<", "root@node-b: install<the package", "ssh -G -- root@node-b<"], _calls[..3]);
-        Assert.Equal($"ssh -- root@node-b kctl node install --token - --join 10.0.0.1 --disable-vxlan<{Token}\n", _calls[3]);
+        Assert.Equal($"root@node-b: join --join 10.0.0.1 --disable-vxlan<{Token}\n", _calls[3]);
     }
 
     [Fact]
@@ -39,7 +39,7 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "witness", "--join", "[2001:db8::1]:7000"));
 
         Assert.Contains("POST /v1/cluster/invitations", daemon.Requests);
-        Assert.Contains(" --join '[2001:db8::1]:7000'<", _calls[^1], StringComparison.Ordinal);
+        Assert.Contains(" --join [2001:db8::1]:7000<", _calls[^1], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -71,7 +71,7 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@pi", "--witness"));
 
         Assert.EndsWith(" --no-install-recommends<the source and the key", _calls[2], StringComparison.Ordinal);
-        Assert.Equal($"ssh -- root@pi kctl node install --token - --join 10.0.0.1 --witness<{Token}\n", _calls[^1]);
+        Assert.Equal($"root@pi: join --join 10.0.0.1 --witness<{Token}\n", _calls[^1]);
     }
 
     [Fact]
@@ -99,7 +99,7 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--site", ""));
         Assert.False(File.Exists(file));
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@pi", "--site", "branch"));
-        Assert.EndsWith($" --site 'branch'<{Token}\n", _calls[^1], StringComparison.Ordinal);
+        Assert.EndsWith($" --site branch<{Token}\n", _calls[^1], StringComparison.Ordinal);
     }
 
     [Fact]

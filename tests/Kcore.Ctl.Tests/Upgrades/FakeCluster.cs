@@ -40,6 +40,9 @@ internal sealed class FakeCluster : IDisposable
 
     public bool HasTransfer { get; set; }
 
+    /// <summary>The only user who can log in. Any other than root has sudo without a password.</summary>
+    public string User { get; set; } = "root";
+
     public Action? OnPause { get; set; }
 
     public Action? OnReboot { get; set; }
@@ -82,8 +85,20 @@ internal sealed class FakeCluster : IDisposable
     private int Run(ProgramCall call)
     {
         HostCall host = HostCall.Of(call)!;
+        if (host.Destination?.StartsWith($"{User}@", StringComparison.Ordinal) == false)
+        {
+            return 255;
+        }
+
+        if (host.Words is ["access"])
+        {
+            call.Output!.Write("sudo=free\n"u8);
+            return 0;
+        }
+
+        Assert.Equal(host.Destination is not null && User != "root", call.Arguments[^1].StartsWith("sudo -n ", StringComparison.Ordinal));
         (host.Words[0] == InterruptedVerb ? _interrupt : host.Words is ["reboot"] ? OnReboot : null)?.Invoke();
-        return (Array.Find(Hosts, h => host.Destination == $"root@{h.Name}") ?? A).Run(host.Words, call);
+        return (Array.Find(Hosts, h => host.Destination == $"{User}@{h.Name}") ?? A).Run(host.Words, call);
     }
 
     private byte[] Answer(string path) => path.Split('/', '?', '=')[2..] switch

@@ -27,6 +27,23 @@ public sealed class UpgradeClusterTests : IDisposable
     }
 
     [Fact]
+    public void A_user_with_sudo_upgrades_and_reboots_hosts_that_refuse_root()
+    {
+        _cluster.User = "admin";
+        Assert.Contains("--ssh-user names a user with sudo", Upgrade(ExitCode.Refused, ""), StringComparison.Ordinal);
+        Upgrade(ExitCode.Usage, "", "--ssh-user", "a b");
+        Upgrade(ExitCode.Done, $"{Installs}, {Reboots}", "--reboot", "--ssh-user", "admin");
+    }
+
+    [Fact]
+    public void A_suggested_command_keeps_the_user()
+    {
+        (_cluster.User, _cluster.Refusal) = ("admin", "it has a device");
+        string output = _cluster.Expect(ExitCode.Refused, "", "reboot", "--ssh-user", "admin");
+        Assert.Contains("kctl cluster reboot --restart-vms --timeout 20s --ssh-user admin", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_boot_does_not_end_a_maintenance_mode_that_the_user_has_begun()
     {
         _cluster.A.IsDrained = true;
