@@ -35,7 +35,7 @@ internal sealed record DaemonOptions(NodeOptions Node, ClusterOptions Cluster, D
         IConfigurationRoot configuration = builder.AddEnvironmentVariables(EnvironmentPrefix).AddInMemoryCollection(flags).Build();
         var problems = new List<string>();
         var options = new DaemonOptions(
-            Bind(configuration, NodeOptions.Section, new NodeOptions(), problems),
+            Bind(configuration, NodeOptions.Section, NodeDefaults(file), problems),
             Bind(configuration, ClusterOptions.Section, new ClusterOptions(), problems),
             Bind(configuration, DataplaneOptions.Section, new DataplaneOptions(), problems))
         {
@@ -49,6 +49,12 @@ internal sealed record DaemonOptions(NodeOptions Node, ClusterOptions Cluster, D
         }
 
         return problems.Count == 0 ? options : throw new ConfigurationException(string.Join(Environment.NewLine, problems));
+    }
+
+    private static NodeOptions NodeDefaults(string? file)
+    {
+        bool isMarked = file is not null && File.Exists(Path.Combine(Path.GetDirectoryName(file) ?? "", NodeOptions.FirewallMarker));
+        return isMarked ? new NodeOptions { Firewall = "manage" } : new NodeOptions();
     }
 
     private static T Bind<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(

@@ -16,7 +16,7 @@ internal sealed class SettingAttribute(string meaning) : Attribute
     /// <summary>Null if only the file and the environment have the setting. The flag of a boolean inverts its default.</summary>
     public string? Flag { get; init; }
 
-    /// <summary>What applies while the property is null, as Markdown. Null means nothing.</summary>
+    /// <summary>What applies if nothing sets the property, as Markdown. Null means nothing.</summary>
     public string? Otherwise { get; init; }
 }
 
@@ -39,7 +39,8 @@ internal sealed partial record DaemonSetting(string Section, string Name, object
     /// <summary>The default as Markdown.</summary>
     public string Default => Initial switch
     {
-        null => Declared.Otherwise ?? "none",
+        _ when Declared.Otherwise is not null => Declared.Otherwise,
+        null => "none",
         bool isOn => isOn ? "`true`" : "`false`",
         _ => string.Create(CultureInfo.InvariantCulture, $"`{Initial}`"),
     };

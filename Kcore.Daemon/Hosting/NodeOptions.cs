@@ -8,6 +8,12 @@ internal sealed class NodeOptions
 {
     public const string Section = "Node";
 
+    /// <summary>
+    /// A file beside the configuration file, which makes <c>manage</c> the default of <see cref="Firewall"/>. The package creates it only
+    /// in a new installation. The configuration file cannot hold this default, because an upgrade replaces it if it is unchanged.
+    /// </summary>
+    public const string FirewallMarker = "manage-firewall";
+
     private const string NamePattern = "^[A-Za-z0-9]([A-Za-z0-9.-]{0,61}[A-Za-z0-9])?$";
 
     [Setting("Name of the node, unique in the cluster", Flag = "--node-name", Otherwise = "the host name")]
@@ -48,9 +54,10 @@ internal sealed class NodeOptions
     public string? Supervisor { get; set; }
 
     [Setting(
-        "With `manage`, the daemon adds the rules that [its networks need](networks.md#firewalls-of-the-hosts) to ufw, "
+        "With `manage`, the daemon adds the rules that [the cluster and its networks need](networks.md#firewalls-of-the-hosts) to ufw, "
             + "firewalld, Docker or nftables, and removes them later. With `report`, it only shows the commands",
-        Flag = "--firewall")]
+        Flag = "--firewall",
+        Otherwise = "`manage` in a new installation, otherwise `report`")]
     [RegularExpression("^(?i:report|manage)$", ErrorMessage = "node.firewall: report or manage")]
     public string Firewall { get; set; } = "report";
 

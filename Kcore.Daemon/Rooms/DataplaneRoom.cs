@@ -75,6 +75,7 @@ internal static class DataplaneRoom
         .AddUpkeep<DhcpLoop>()
         .AddUpkeep<NameServerProber>()
         .AddUpkeep<CheckedSubnets>()
+        .AddSingleton<NodePortReview>()
         .AddUpkeep<FirewallLoop>()
         .AddUpkeep<ReloadCheck>()
         .AddMesh();

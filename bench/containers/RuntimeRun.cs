@@ -72,9 +72,6 @@ internal sealed class RuntimeRun(SystemdHost host, string runtime)
         }
         else
         {
-            // Docker drops the packets of others.
-            await host.RunAsync("sed", "-i", "s/^ *#firewall: report/  firewall: manage/", "/etc/kcore/kcored.yaml");
-            await host.RunAsync("systemctl", "restart", "kcored.service");
             await DockerOnHost.StartAsync(host);
             await host.RunAsync(runtime, "network", "create", "-d", "kcore", "--ipam-driver", "kcore", "--subnet", "10.250.0.0/24", Ours);
             await host.RunAsync(runtime, "network", "create", "own");

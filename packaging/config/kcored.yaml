@@ -46,11 +46,12 @@ node:
   # KCORE_NODE__SUPERVISOR, --supervisor
   #supervisor: systemd                # e.g.
 
-  # If a firewall of this host (ufw, firewalld, Docker's or your own nftables rules) drops packets that the networks need,
-  # report: kctl status shows the commands that allow them. manage: the daemon runs these commands, and removes the
-  # rules when they are no longer needed.
+  # If a firewall of this host (ufw, firewalld, Docker's or your own nftables rules) drops packets that Kcore needs,
+  # report: kctl status shows the commands that allow them. manage: the daemon adds the rules, and removes them when
+  # they are no longer needed. Default: manage if the file manage-firewall exists beside this one, otherwise report.
+  # A new installation creates that file, and an upgrade does not.
   # KCORE_NODE__FIREWALL, --firewall
-  #firewall: report
+  #firewall: report                   # e.g.
 
   # true: this node only votes, so that two servers can protect VMs. It takes no VMs, copies, NICs or tunnels. The
   # setting is ignored if the node has guests when the daemon starts.

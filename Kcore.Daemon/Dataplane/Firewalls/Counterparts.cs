@@ -19,7 +19,8 @@ internal sealed class Counterparts(string card, string bridge, IReadOnlyList<Fir
 
     /// <summary>Whether the bridge may refuse packets that the NIC admits, once no rule accepts all packets from the bridge.</summary>
     public bool NeedsOpenBridge(string listing) => RulesetText.Chains(listing)
-        .Select(c => Array.FindAll(c.Rules, rule => !rule.AcceptsAll || rule.AppliesTo(card, "")))
+        .Select(c => c.Rules.Where(rule => !added.Any(permit => permit.IsListedAs(c.Chain.Name, rule))))
+        .Select(rules => rules.Where(rule => !rule.AcceptsAll || rule.AppliesTo(card, "")).ToArray())
         .SelectMany(chain => Compare(Seen(chain, card, ""), Seen(chain, bridge, "")))
         .Any(d => d.Rule.AppliesTo(card, "") ? !d.Rule.Denies : d.Rule.Denies);
 

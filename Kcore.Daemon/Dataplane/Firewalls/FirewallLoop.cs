@@ -19,7 +19,7 @@ namespace Kcore.Daemon.Dataplane.Firewalls;
 /// </summary>
 internal sealed partial class FirewallLoop(
     NodeOptions options, LocalNode self, JsonRecordFile<AddedPermit[]> file, Published<ReconcileStatus> status, BridgeFirewall bridges,
-    UnitCommands commands, EventLog events, TimeProvider time, ILogger logger)
+    NodePortReview ports, UnitCommands commands, EventLog events, TimeProvider time, ILogger logger)
     : HostUpkeep("the rules for Kcore in firewalls of other programs", time, logger)
 {
     private static readonly TimeSpan FirstRetry = TimeSpan.FromSeconds(2), LongestRetry = TimeSpan.FromMinutes(5);
@@ -52,7 +52,7 @@ internal sealed partial class FirewallLoop(
     {
         ReconcileStatus state = read.Read(status);
         (ImmutableArray<AddedPermit> missing, ImmutableArray<AddedPermit> unneeded) =
-            _isManaging ? FirewallPermits.Compare(_added, state.Firewall) : ([], _added);
+            _isManaging ? FirewallPermits.Compare(_added, state.Firewall.With(await ports.ReviewAsync(state, read, token))) : ([], _added);
         _attempts.RemoveExcept(missing.Select(m => m.Permit).ToHashSet().Contains);
         foreach (AddedPermit rule in missing.Where(m => _attempts.IsDue(m.Permit, Now)))
         {
@@ -135,7 +135,7 @@ internal sealed partial class FirewallLoop(
 
         try
         {
-            foreach (ForeignChain chain in ForeignRuleset.Read(listing).BaseChains)
+            foreach (ForeignChain chain in ForeignRuleset.Read(listing).BaseChains.Where(permit.IsFor))
             {
                 foreach (ForeignRule rule in chain.Rules.Where(r => r.Comment == permit.Remove))
                 {
@@ -160,7 +160,7 @@ internal sealed partial class FirewallLoop(
 
     /// <summary>A cancelled call leaves the program running, because it may be rewriting the stored rules of the host.</summary>
     private Task<string?> ChangeAsync(string program, string arguments, CancellationToken token) =>
-        commands.RunAsync(program, arguments.Split(' '), CancellationToken.None).WaitAsync(token);
+        commands.RunAsync(program, FirewallPermit.Arguments(arguments), CancellationToken.None).WaitAsync(token);
 
     private static partial class Log
     {

@@ -23,7 +23,7 @@ internal sealed class BridgeFirewall(
     /// <exception cref="DataplaneException">The firewall cannot be read.</exception>
     public async Task<CardObstacle?> DifferenceAsync(string bridge, string card, bool isMoved, CancellationToken token)
     {
-        Counterparts counterparts = new(card, bridge, [.. (permits.Read() ?? []).Select(added => added.Permit)], isMoved);
+        Counterparts counterparts = new(card, bridge, Added(), isMoved);
         string[] missing = [.. counterparts.MissingIn(await ReadAsync(token))];
         string more = missing.Length > NamedMax ? $", and {missing.Length - NamedMax} more rules differ" : "";
         return missing.Length == 0 ? null : new CardObstacle(
@@ -52,7 +52,9 @@ internal sealed class BridgeFirewall(
     /// <exception cref="DataplaneException">The firewall cannot be read.</exception>
     public async Task<bool> DependsOnAsync(FirewallPermit rule, CancellationToken token) =>
         Bridges().FirstOrDefault(b => rule.Opens(b.Bridge)) is ({ } bridge, { } card)
-        && new Counterparts(card, bridge, [], isMoved: true).NeedsOpenBridge(await ReadAsync(token));
+        && new Counterparts(card, bridge, Added(), isMoved: true).NeedsOpenBridge(await ReadAsync(token));
+
+    private FirewallPermit[] Added() => [.. (permits.Read() ?? []).Select(added => added.Permit)];
 
     private async Task<string> ReadAsync(CancellationToken token)
     {

@@ -19,4 +19,21 @@ internal sealed record FirewallReview(ImmutableArray<FirewallBlock> Blocks, Froz
 
     /// <summary>The devices of further links that drop packets between the nodes which the advertised device accepts.</summary>
     public ValueList<string> BlockedLinks { get; init; } = [];
+
+    /// <summary>The rules that were reviewed.</summary>
+    public ForeignRuleset Ruleset { get; init; } = ForeignRuleset.Empty;
+
+    /// <summary>The ports of the tunnels that this node needs.</summary>
+    public ValueList<NodePort> TunnelPorts { get; init; } = [];
+
+    /// <summary>Pairs of a rule for a whole port, as earlier versions added it, and a narrower rule that replaces it.</summary>
+    public ImmutableArray<(FirewallPermit Wide, AddedPermit Narrow)> Successors { get; init; } = [];
+
+    /// <summary>Adds the result for further packets. The needed rules stay unknown unless both results have them.</summary>
+    public FirewallReview With(FirewallReview other) => this with
+    {
+        Blocks = [.. other.Blocks, .. Blocks],
+        Permits = Permits is null || other.Permits is null ? null : [.. Permits, .. other.Permits],
+        Successors = [.. Successors, .. other.Successors],
+    };
 }

@@ -46,6 +46,7 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
     private const string ZoneChain = "filter_IN_", PolicyChain = "filter_IN_policy_";
 
     private readonly HashSet<FirewallPermit> _permits = [];
+    private readonly List<(FirewallPermit Wide, AddedPermit Narrow)> _successors = [];
     private int _budget;
 
     /// <summary>The zone of firewalld in which the present packet arrives. Null if it is not known.</summary>
@@ -69,6 +70,8 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
         return new FirewallReview(blocks, [.. firewall._permits])
         {
             BlockedLinks = [.. needed.Where(IsDroppedOnlyOnLink).Select(n => n.Link!).Distinct(StringComparer.Ordinal)],
+            Ruleset = ruleset,
+            TunnelPorts = [.. needed.Where(n => n.IsTunnel).Select(n => new NodePort("udp", n.Packet.DestinationPort!.Value)).Distinct()],
             Wildcards = wildcards,
             BehindWildcards = wildcards.IsEmpty ? []
                 : [.. new ForeignFirewall(ruleset.Without((c, r) => DockerRules.AsWildcard(c, r) is not null))
@@ -77,6 +80,14 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
 
         bool IsDroppedOnlyOnLink(NeededPacket packet) =>
             packet is { Link: not null, Bridge: null } && !blocks.Any(b => b.Traffic == packet.Group) && firewall.Walk(packet).Any();
+    }
+
+    /// <summary>Like the other overload, for the given packets. A dropped packet is reported for each rule that it needs.</summary>
+    public static FirewallReview Review(ForeignRuleset ruleset, IEnumerable<NeededPacket> needed)
+    {
+        ForeignFirewall firewall = new(ruleset);
+        ImmutableArray<FirewallBlock> blocks = [.. needed.SelectMany(firewall.Walk)];
+        return new FirewallReview(blocks, [.. firewall._permits]) { Ruleset = ruleset, Successors = [.. firewall._successors] };
     }
 
     /// <summary>Returns the first rule that certainly drops a packet, or null.</summary>
@@ -104,6 +115,8 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
                 _ => null,
             };
             (string owner, string remedy, Remedy? next, FirewallPermit? permit) = OwnerOf(chain, needed);
+            next = permit is { IsPlain: true } ? next : null;
+            permit = Narrowed(permit, chain, needed);
             if (permit is not null)
             {
                 _permits.Add(permit);
@@ -112,9 +125,43 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
             if (rule is not null)
             {
                 string where = verdict is Verdict.Drop { Chain: { } inner } ? inner.Name : chain.Name;
-                yield return new FirewallBlock(traffic, chain.Family, chain.Table, where, chain.Hook!, rule, owner, remedy, permit is { IsPlain: true } ? next : null) { Bridge = bridge, Permit = permit is { IsPlain: true } ? permit : null };
+                yield return new FirewallBlock(traffic, chain.Family, chain.Table, where, chain.Hook!, rule, owner, remedy, next)
+                {
+                    Bridge = bridge,
+                    Permit = permit is { IsPlain: true } ? permit : null,
+                };
             }
         }
+    }
+
+    /// <summary>Limits a rule for a port to a device and some addresses. Returns null if another packet gives that rule.</summary>
+    private FirewallPermit? Narrowed(FirewallPermit? wide, ForeignChain chain, NeededPacket needed)
+    {
+        ProbePacket packet = needed.Packet;
+        if (wide is null || (packet.In ?? packet.Out) == MeshIntent.Device)
+        {
+            return wide;
+        }
+
+        if (needed.Peers is null)
+        {
+            return needed.IsBetweenNodes ? null : wide;
+        }
+
+        FirewallPermit? narrow = wide.Program switch
+        {
+            "ufw" => PortPermits.OfUfw(packet, needed.Peers.Value),
+            "nft" => PortPermits.OfNft(packet, needed.Peers.Value, chain),
+
+            // The zones of firewalld filter only arriving packets.
+            _ => packet.In is null ? null : PortPermits.OfFirewalld(packet, needed.Peers.Value, _zone),
+        };
+        if (narrow is { IsPlain: true } && (packet.In is not null || wide.Program == "nft"))
+        {
+            _successors.Add((wide, new AddedPermit(narrow, [needed.Traffic])));
+        }
+
+        return narrow;
     }
 
     private abstract record Verdict

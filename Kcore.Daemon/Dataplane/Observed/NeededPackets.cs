@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
+using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Routing;
 
@@ -33,6 +34,15 @@ internal sealed record NeededPacket(string Traffic, string[] Hooks, ProbePacket 
 
     /// <summary>The device of a further link, if the packet takes it instead of the advertised device.</summary>
     public string? Link { get; init; }
+
+    /// <summary>The addresses of the other hosts, to which the rule for this packet is limited. Null if it names no address.</summary>
+    public IPNetwork? Peers { get; init; }
+
+    /// <summary>The packet goes to a port between nodes. Its rule comes from <see cref="NodePorts"/>.</summary>
+    public bool IsBetweenNodes { get; init; }
+
+    /// <summary>The packet belongs to a tunnel between nodes.</summary>
+    public bool IsTunnel { get; init; }
 }
 
 /// <summary>Determines which packets the networks of Kcore need, as the firewall of this host sees them.</summary>
@@ -41,8 +51,9 @@ internal static class NeededPackets
     /// <summary>The largest number of published ports per network that are checked individually.</summary>
     private const int Max = 64;
 
-    private static readonly string[] _arriving = ["prerouting", "input"];
-    private static readonly string[] _leaving = ["output", "postrouting"];
+    public static string[] Arriving { get; } = ["prerouting", "input"];
+
+    public static string[] Leaving { get; } = ["output", "postrouting"];
 
     /// <param name="tables">The tables of Kcore. Null while this node has no network.</param>
     public static IEnumerable<NeededPacket> Of(NftTables? tables, bool bridgedPasses, DesiredState? desired) =>
@@ -60,12 +71,12 @@ internal static class NeededPackets
         string name = string.Create(CultureInfo.InvariantCulture, $"(UDP {self.WireguardPort})");
         ProbePacket outer = new(null, null, "udp", self.WireguardPort, "new") { V6 = IPAddress.IsLoopback(self.HostAddress) };
         string? card = outer.V6 ? null : self.HostInterface;
-        yield return new($"packets of the mesh from other hosts {name}", _arriving, outer with { In = card });
-        yield return new($"packets of the mesh to other hosts {name}", _leaving, outer with { Out = card });
-        yield return new("packets that other nodes relay to this one", _arriving, outer with { In = Device, V6 = false });
+        yield return new($"packets of the mesh from other hosts {name}", Arriving, outer with { In = card });
+        yield return new($"packets of the mesh to other hosts {name}", Leaving, outer with { Out = card });
+        yield return new("packets that other nodes relay to this one", Arriving, outer with { In = Device, V6 = false });
         yield return new("packets that this node relays in the mesh", ["forward"], outer with { In = Device, Out = Device, V6 = false });
         yield return new(
-            "connections of other nodes through the mesh", _arriving, new(Device, null, "tcp", self.ClusterPorts?.Log, "new"));
+            "connections of other nodes through the mesh", Arriving, new(Device, null, "tcp", self.ClusterPorts?.Log, "new"));
     }
 
     /// <summary>The frames of bridge networks, whoever has created the bridge.</summary>
@@ -111,8 +122,9 @@ internal static class NeededPackets
         (string, string, ushort)[] kinds = [("gossip", "udp", gossip), ("gossip streams", "tcp", gossip), ("streams of the Raft log", "tcp", log)];
         foreach ((string traffic, string protocol, ushort port) in kinds)
         {
-            yield return new(
-                string.Create(CultureInfo.InvariantCulture, $"{traffic} from other nodes ({protocol.ToUpperInvariant()} {port})"), _arriving, new(desired.Node.Self.UnderlayInterface, null, protocol, port, "new") { From = nodes });
+            string name = $"{traffic} from other nodes ({new NodePort(protocol, port)})";
+            ProbePacket packet = new(desired.Node.Self.UnderlayInterface, null, protocol, port, "new") { From = nodes };
+            yield return new(name, Arriving, packet) { IsBetweenNodes = true };
         }
     }
 
@@ -125,8 +137,8 @@ internal static class NeededPackets
         if (!Elements(tables, NftSkeleton.Tunnels).IsEmpty)
         {
             ProbePacket tunnel = new(null, null, "udp", KernelFacts.VxlanPort, "untracked") { V6 = v6 };
-            yield return new("tunnel packets from other nodes (UDP 4789)", _arriving, tunnel with { In = device, From = outside });
-            yield return new("tunnel packets to other nodes (UDP 4789)", _leaving, tunnel with { Out = device, To = outside });
+            yield return Outer("tunnel packets from other nodes (UDP 4789)", Arriving, tunnel with { In = device, From = outside });
+            yield return Outer("tunnel packets to other nodes (UDP 4789)", Leaving, tunnel with { Out = device, To = outside });
         }
 
         if (!Elements(tables, NftSkeleton.SecretVnis).IsEmpty && desired?.Node.Self?.Mesh is null)
@@ -134,14 +146,18 @@ internal static class NeededPackets
             ushort port = desired?.Node.Self?.WireguardPort ?? MeshIntent.Port;
             string name = string.Create(CultureInfo.InvariantCulture, $"(UDP {port})");
             ProbePacket secret = new(null, null, "udp", port, "new") { V6 = v6 };
-            yield return new($"WireGuard packets from other nodes {name}", _arriving, secret with { In = device, From = outside });
-            yield return new($"WireGuard packets to other nodes {name}", _leaving, secret with { Out = device, To = outside });
+            yield return Outer($"WireGuard packets from other nodes {name}", Arriving, secret with { In = device, From = outside });
+            yield return Outer($"WireGuard packets to other nodes {name}", Leaving, secret with { Out = device, To = outside });
 
             // After decryption the packets pass the firewall again, with the addresses of the mesh.
             ProbePacket clear = new(null, null, "udp", KernelFacts.VxlanPort, "untracked");
-            yield return new("decrypted packets of encrypted networks from other nodes", _arriving, clear with { In = MeshIntent.Device, From = inside });
-            yield return new("packets of encrypted networks to other nodes", _leaving, clear with { Out = MeshIntent.Device, To = inside });
+            ProbePacket decrypted = clear with { In = MeshIntent.Device, From = inside };
+            yield return new("decrypted packets of encrypted networks from other nodes", Arriving, decrypted);
+            yield return new("packets of encrypted networks to other nodes", Leaving, clear with { Out = MeshIntent.Device, To = inside });
         }
+
+        static NeededPacket Outer(string traffic, string[] hooks, ProbePacket packet) =>
+            new(traffic, hooks, packet) { IsBetweenNodes = !packet.V6, IsTunnel = true };
     }
 
     private static IEnumerable<NeededPacket> Guests(NftTables tables, bool bridgedPasses, DesiredState? desired)

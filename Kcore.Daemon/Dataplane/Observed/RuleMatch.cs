@@ -21,6 +21,12 @@ internal sealed record ProbePacket(string? In, string? Out, string? Protocol, in
 
     /// <summary>True if the packet was sent to a published port, so its destination has been translated.</summary>
     public bool IsPublished { get; init; }
+
+    /// <summary>
+    /// True if a rule that may accept the packet counts only if it names its port. A rule for the device is often for other ports,
+    /// which the listing hides in an extension of iptables or in a set.
+    /// </summary>
+    public bool NeedsNamedPort { get; init; }
 }
 
 /// <summary>Determines whether a match expression of a foreign rule applies to a packet. The result is null if this is unknown.</summary>
@@ -48,7 +54,8 @@ internal static class RuleMatch
         };
 
         // IPv6 addresses are not compared. A rule that accepts some of them is most likely meant for packets like this one.
-        specific |= result is null ? IsIpv6Address(left) : result == true && op != "!=" && (field is Field.Device or Field.Port);
+        bool isDecisive = field == Field.Port || (field == Field.Device && !packet.NeedsNamedPort);
+        specific |= result is null ? IsIpv6Address(left) : result == true && op != "!=" && isDecisive;
         return result;
     }
 

@@ -72,9 +72,10 @@ public sealed class ForeignFirewallTests
         Assert.Contains(expected, blocks.Select(b => System.Text.RegularExpressions.Regex.Replace(b.ToString(), @"rule \d+", "rule N", System.Text.RegularExpressions.RegexOptions.NonBacktracking)));
         Assert.All(blocks, b => Assert.Equal(owner, b.Owner));
 
-        // What Kcore may run itself is the command that it suggests.
+        // What Kcore may run itself is the command that it suggests. NodePortTests has the narrower rules for ports.
+        Assert.All(blocks.Where(b => b.Traffic.Contains("4789", StringComparison.Ordinal)), b => Assert.Null(b.Permit));
         Assert.All(
-            blocks.Where(b => b.Family != "bridge"),
+            blocks.Where(b => b.Bridge is not null),
             b => Assert.StartsWith(b.Next!.Command, b.Permit!.ToString(), StringComparison.Ordinal));
     }
 

@@ -62,6 +62,21 @@ public sealed class DaemonOptionsTests : IDisposable
         Assert.Equal(("wan0", 3, true), (seen.Dataplane.GatewayInterface, seen.Dataplane.WireguardPort, seen.Dataplane.DisableVxlan));
     }
 
+    [Theory]
+    [InlineData(false, "", "report")]
+    [InlineData(false, "firewall: manage", "manage")]
+    [InlineData(true, "", "manage")]
+    [InlineData(true, "firewall: report", "report")]
+    public void The_marker_of_a_new_installation_changes_only_the_default_of_the_firewall(bool isNew, string setting, string expected)
+    {
+        if (isNew)
+        {
+            File.WriteAllText(Path.Combine(_directory.FullName, NodeOptions.FirewallMarker), "");
+        }
+
+        Assert.Equal(expected, Load($"node:\n  name: a\n  {setting}").Node.Firewall);
+    }
+
     [Fact]
     public void Directories_for_disks_have_names()
     {

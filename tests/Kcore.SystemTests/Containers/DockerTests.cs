@@ -90,9 +90,6 @@ public sealed class DockerTests(InstalledCluster cluster) : HostsTest(cluster), 
 
     private static async Task ConfigureAsync(SystemdHost host)
     {
-        // Docker drops the packets of others.
-        await host.RunAsync("sed", "-i", "s/^ *#firewall: report/  firewall: manage/", "/etc/kcore/kcored.yaml");
-        await host.RunAsync("systemctl", "restart", "kcored.service");
         await DockerOnHost.StartAsync(host);
         await DockerAsync(host, "network", "create", "-d", "kcore", "--ipam-driver", "kcore", "--subnet", "10.250.0.0/24", "private");
     }

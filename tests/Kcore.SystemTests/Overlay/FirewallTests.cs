@@ -41,7 +41,8 @@ public sealed class FirewallTests(ITestOutputHelper output)
             await Until.SeenAsync(Patience, "the guests reach each other", async () =>
                 await Command.RunAsync("ip", ["netns", "exec", a.Namespace, "ping", "-c", "1", "-W", "1", b.Address]) is { ExitCode: not 0 } lost ? lost.ToString() : null);
             await Until.SeenAsync(Patience, "nothing is blocked", async () => await lan.Nodes[0].KctlAsync("status") is { ExitCode: not 0 } bad ? bad.ToString() : null);
-            Assert.Contains("udp dport 4789 accept comment \"kcore: udp dport 4789\"", await RulesAsync(lan.Nodes[0]), StringComparison.Ordinal);
+            const string Tunnel = "iifname \"eth0\" ip saddr 10.77.0.0/24 udp dport 4789 accept";
+            Assert.Contains(Tunnel, await RulesAsync(lan.Nodes[0]), StringComparison.Ordinal);
 
             // Somebody loads his own rules again.
             await NftAsync(lan.Nodes[0], "delete table inet mine\n" + Closed);

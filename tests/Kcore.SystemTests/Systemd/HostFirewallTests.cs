@@ -7,7 +7,7 @@ namespace Kcore.SystemTests.Systemd;
 /// <summary>Hosts with ufw and firewalld, as their packages configure them. Kcore adds its rules through their own commands.</summary>
 public sealed class HostFirewallTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [SkippableFact]
     public async Task Guests_reach_each_other_through_ufw_and_firewalld_and_a_purge_restores_both()
@@ -31,8 +31,6 @@ public sealed class HostFirewallTests
         string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
         foreach (SystemdHost host in lan.Hosts)
         {
-            Directory.CreateDirectory(host.PathOf("/etc/systemd/system/kcored.service.d"));
-            await File.WriteAllTextAsync(host.PathOf("/etc/systemd/system/kcored.service.d/firewall.conf"), "[Service]\nEnvironment=KCORE_NODE__FIREWALL=manage\n");
             await InstalledCluster.InstallAsync(host, PackageFile.Find(), key);
         }
 
@@ -56,7 +54,7 @@ public sealed class HostFirewallTests
         Assert.Contains("# kcore", await RulesAsync(ufw), StringComparison.Ordinal);
         await firewalld.RunAsync("firewall-cmd", "--reload");
         await Until.SeenAsync(Patience, "the port is open again after a reload", async () =>
-            await RulesAsync(firewalld) is var now && now.Contains("4789/udp", StringComparison.Ordinal) ? null : now);
+            await RulesAsync(firewalld) is var now && now.Contains("port=\"4789\"", StringComparison.Ordinal) ? null : now);
 
         await Task.WhenAll(lan.Hosts.Select(async host =>
         {
@@ -69,5 +67,6 @@ public sealed class HostFirewallTests
     private static Task ScriptAsync(SystemdHost host, string script) => host.RunAsync("sh", "-euc", script);
 
     private static Task<string> RulesAsync(SystemdHost host) => host.RunAsync(
-        "sh", "-c", "if systemctl --quiet is-active firewalld; then firewall-cmd --list-all-zones | grep -E '^[a-z]|interfaces|ports'; else ufw status; fi");
+        "sh", "-c", "if systemctl --quiet is-active firewalld; then firewall-cmd --list-all-zones | grep -E '^[a-z]|interfaces|port'; "
+            + "else ufw status; fi");
 }

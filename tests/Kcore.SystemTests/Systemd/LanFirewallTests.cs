@@ -160,7 +160,7 @@ public sealed class LanFirewallTests
         await PassesAsync(host, $"{Ping}; kctl status");
         Assert.Equal($"-A {Rule}", (await ShellAsync(host, "iptables -S | grep vmbr0")).Trim());
 
-        await ShellAsync(host, "rm /etc/systemd/system/kcored.service.d/firewall.conf; systemctl daemon-reload; systemctl restart kcored");
+        await ShellAsync(host, "rm /etc/kcore/manage-firewall; systemctl restart kcored");
         await ShowsAsync(host, "kctl doctor", "guests of vmbr0 to their LAN", $"iptables -I {Rule}");
         await ShellAsync(host, $"! {Ping}");
         await ShellAsync(host, $"iptables -I {Rule}");
@@ -198,8 +198,6 @@ public sealed class LanFirewallTests
         Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
         await using SystemdLan lan = await SystemdLan.BootAsync(1);
         SystemdHost host = lan.Hosts[0];
-        string settings = Directory.CreateDirectory(host.PathOf("/etc/systemd/system/kcored.service.d")).FullName;
-        await File.WriteAllTextAsync(Path.Combine(settings, "firewall.conf"), "[Service]\nEnvironment=KCORE_NODE__FIREWALL=manage\n");
         await InstalledCluster.InstallAsync(host, PackageFile.Find(), Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n");
         await PassesAsync(host, "kctl wait network default --timeout 5s");
         await test(host);

@@ -27,8 +27,14 @@ public sealed partial class NeighbourTests
         string before = await LookAsync(host);
 
         string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
+
+        // The administrator of this host has set "firewall: report", and runs the suggested commands.
+        const string Report = "/etc/systemd/system/kcored.service.d/firewall.conf";
+        Directory.CreateDirectory(host.PathOf("/etc/systemd/system/kcored.service.d"));
+        await File.WriteAllTextAsync(host.PathOf(Report), "[Service]\nEnvironment=KCORE_NODE__FIREWALL=report\n");
         await Task.WhenAll(lan.Hosts.Select(h => InstalledCluster.InstallAsync(h, PackageFile.Find(), key)));
         await UseAsync(host, peer);
+        await host.RunAsync("rm", Report);
         CommandResult purged = await host.TryAsync(["dpkg", "--purge", "kcore"], TimeSpan.FromMinutes(1));
         Assert.True(purged.ExitCode == 0, purged.ToString());
         foreach (string rule in ((string[])["default", "plain", "secret", "inside"]).SelectMany(RulesOf))

@@ -15,7 +15,12 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
     private const string Vm = "db-01";
 
     /// <summary>Drops everything that comes from other hosts.</summary>
-    private const string Silence = "nft add table inet silence; nft add chain inet silence in '{ type filter hook prerouting priority -400; }'; nft add rule inet silence in iifname eth0 drop";
+    /// <summary>Kcore does not evaluate the length of a packet, so it does not open its ports in this chain.</summary>
+    private const string Silence = """
+        nft add table inet silence
+        nft add chain inet silence in '{ type filter hook prerouting priority -400; }'
+        nft add rule inet silence in iifname eth0 meta length gt 0 drop
+        """;
 
     /// <summary>Longer than a VM may run without an answer of the log.</summary>
     private static readonly TimeSpan _long = TimeSpan.FromSeconds(20);

@@ -160,6 +160,12 @@ public sealed class LanNode : IAsyncDisposable
 
         ImmutableDictionary<string, string> variables =
             Settings.LocksTables ? Settings.Variables : Settings.Variables.SetItem("KCORE_DATAPLANE__LOCKTABLES", "false");
+        if (!Settings.Extra.Contains("--config"))
+        {
+            // The daemon reads /etc/kcore of this machine, where an installed package may have changed the default.
+            variables = variables.SetItem("KCORE_NODE__FIREWALL", "report");
+        }
+
         _daemon = BackgroundProcess.Start("ip", ["netns", "exec", Namespace, .. command], LogPath, variables);
         _plannedExits = [];
     }
