@@ -7,6 +7,7 @@ import { networks, nodes, vms } from "../../api/cluster";
 import { useQuery } from "../../api/query";
 import { may } from "../../api/user";
 import { Button } from "../../kit/Button";
+import { Command } from "../../kit/Failure";
 import { count, listOf } from "../../kit/format";
 import { href } from "../../kit/route";
 import { editSchedule } from "../backups/EditSchedule";
@@ -89,6 +90,7 @@ export function Checklist({ steps, isNextOpen }: { steps: Step[]; isNextOpen?: b
           ))}
         </ol>
       </section>
+      <div class="buttons"><small>Finally, test your hardware in a shell on any node:</small><Command text="kctl cluster test" /></div>
       <div class="buttons"><small>You can do the steps in any order.</small><Button kind="link" onClick={hide}>Hide the checklist</Button></div>
     </div>
   );
