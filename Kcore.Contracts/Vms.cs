@@ -204,6 +204,7 @@ public sealed record VmDiskInfo(string Path, long SizeBytes, long UsedBytes, str
 /// <param name="Reason">Why the VM does not run, or why its node will not learn its address. Null otherwise.</param>
 public sealed record VmPing(string? Address, bool Answers, string State, string? Reason);
 
+/// <summary>Both amounts leave out the holes of a disk, so that they predict the remaining time.</summary>
 /// <param name="TotalBytes">Null if the sender does not report the total size.</param>
 public sealed record TransferProgress(string What, long DoneBytes, long? TotalBytes)
 {
@@ -212,6 +213,10 @@ public sealed record TransferProgress(string What, long DoneBytes, long? TotalBy
 
     /// <summary>The part of its processor time that a guest loses, so that it changes less of its memory during a move. Null if it loses none.</summary>
     public int? ThrottlePercent { get; init; }
+
+    /// <summary>Returns the progress towards a total that may be too small. Once it is exceeded, the total is not known.</summary>
+    public static TransferProgress Expecting(string what, long doneBytes, long? expectedBytes) =>
+        new(what, doneBytes, doneBytes <= expectedBytes ? expectedBytes : null);
 
     /// <summary>Returns a line for people, such as <c>memory: 7.1 of 8.0 GiB, pass 4, guest slowed by 30 %</c>.</summary>
     /// <param name="speed">Text that follows the amount.</param>

@@ -22,6 +22,7 @@ internal sealed class ProgressText(Surroundings surroundings) : IDisposable
     private readonly Queue<(long At, long Bytes)> _samples = new();
     private string? _transfer;
     private int? _pass;
+    private long _doneBytes;
     private long _transferBegan;
     private bool _isTold;
     private bool _isOpen;
@@ -38,13 +39,14 @@ internal sealed class ProgressText(Surroundings surroundings) : IDisposable
             _samples.Clear();
         }
 
-        if (transfer.Pass != _pass)
+        if (transfer.Pass != _pass || transfer.DoneBytes < _doneBytes)
         {
-            // The amount goes back with each pass, so earlier samples would give a wrong speed.
+            // The amount goes back with each pass of the memory and each round of a disk, so earlier samples would give a wrong speed.
             _pass = transfer.Pass;
             _samples.Clear();
         }
 
+        _doneBytes = transfer.DoneBytes;
         string speed = Speed(transfer.DoneBytes) is { } perSecond ? $", {ByteSize.Text(perSecond)}/s{Remaining(transfer, perSecond)}" : "";
         Write(transfer.Text(speed), isDue: !_isTold && IsNotable);
     }
@@ -110,7 +112,7 @@ internal sealed class ProgressText(Surroundings surroundings) : IDisposable
 
         (long since, long before) = _samples.Peek();
         double seconds = surroundings.Time.GetElapsedTime(since, now).TotalSeconds;
-        if (seconds < 0.5 || bytes < before)
+        if (seconds < 0.5)
         {
             return null;
         }

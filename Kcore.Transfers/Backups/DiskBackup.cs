@@ -41,8 +41,9 @@ internal sealed class DiskBackup(TransferContext context, string file, string? b
         using (LocalDisk old = LocalDisk.Read(context, basis))
         using (FileStream sums = PrivateFiles.Create(SumsOfBase))
         {
-            IEnumerable<SummedBlock> blocks = old.ReadBlocks(old.Nbd.DataBlocks(0, old.Nbd.Size))
-                .Watched(context, $"earlier {what}", old.Nbd.Size, pace: null)
+            IEnumerable<long> wanted = old.Nbd.DataBlocks(0, old.Nbd.Size);
+            IEnumerable<SummedBlock> blocks = old.ReadBlocks(wanted)
+                .Watched(context, $"earlier {what}", wanted, old.Nbd.Size, pace: null)
                 .SelectMany(piece => SumsOf(sum, piece.At, piece.Data));
             SumsFile.Write(sums, old.Nbd.Size, Key, blocks.Where(b => b.Sum != UInt128.Zero));
         }
@@ -54,10 +55,13 @@ internal sealed class DiskBackup(TransferContext context, string file, string? b
     public void Compare(Stream node)
     {
         SumsFile earlier = _earlier ?? throw new InvalidDataException("the node sent checksums that were not requested");
-        _changed = earlier.DifferenceFrom(SumStream.Read(node).Select(block =>
+
+        // The node does not say how much data it has. Most disks have about as much as in their last backup.
+        long expected = earlier.Count * BlockSum.BlockBytes;
+        _changed = earlier.DifferenceFrom(SumStream.Read(node).Select((block, index) =>
         {
             context.Token.ThrowIfCancellationRequested();
-            context.Report.Progress(new TransferProgress($"comparing {what}", Math.Min(block.Block * BlockSum.BlockBytes, earlier.Size), earlier.Size));
+            context.Report.Progress(TransferProgress.Expecting($"comparing {what}", (index + 1L) * BlockSum.BlockBytes, expected));
             return block;
         }));
     }
@@ -117,9 +121,11 @@ internal sealed class DiskBackup(TransferContext context, string file, string? b
         using IEnumerator<SummedBlock> old = (_earlier?.Blocks() ?? []).TakeWhile(b => b.At < source.Size).GetEnumerator();
         bool hasOld = old.MoveNext();
         using var sum = new BlockSum(Key);
+        IEnumerable<(long At, ReadOnlyMemory<byte> Data)> pieces =
+            source.ReadBlocks(wanted).Watched(context, what, wanted, source.Size, pace);
 
         // The empty piece at the end passes the remaining blocks of the base.
-        foreach ((long at, ReadOnlyMemory<byte> data) in source.ReadBlocks(wanted).Watched(context, what, source.Size, pace).Append((long.MaxValue, default)))
+        foreach ((long at, ReadOnlyMemory<byte> data) in pieces.Append((long.MaxValue, default)))
         {
             for (; hasOld && old.Current.At < at; hasOld = old.MoveNext())
             {

@@ -26,13 +26,19 @@ internal sealed class ServedContent(NbdClient disk) : IDiskContent
 
     public long DataBytes() => disk.Parts(0, disk.Size).Where(p => !p.IsZero).Sum(p => p.Length);
 
-    public void CopyTo(TransferContext context, string what, NbdClient empty, SendingPace? pace = null) =>
-        DiskPieces.WriteTo(empty, disk.ReadBlocks(disk.DataBlocks(0, Size)).Watched(context, what, Size, pace));
+    public void CopyTo(TransferContext context, string what, NbdClient empty, SendingPace? pace = null)
+    {
+        IEnumerable<long> blocks = disk.DataBlocks(0, Size);
+        DiskPieces.WriteTo(empty, disk.ReadBlocks(blocks).Watched(context, what, blocks, Size, pace));
+    }
 }
 
 /// <summary>Works with the pieces of <see cref="NbdClient.ReadBlocks"/>.</summary>
 internal static class DiskPieces
 {
+    /// <summary>Counting the blocks of a fragmented disk is slow, and the daemon ends a worker that reports nothing.</summary>
+    private const long CountedBetweenReports = ByteSize.GiB;
+
     /// <param name="limit">Bytes per second. Null is no limit.</param>
     public static SendingPace? PaceOf(this TransferContext context, long? limit) => limit is { } rate ? new SendingPace(rate, context.Time) : null;
 
@@ -62,16 +68,26 @@ internal static class DiskPieces
 
     /// <summary>Reports the progress, keeps the pace, and ends if the job is cancelled.</summary>
     /// <param name="what">The disk, for the progress.</param>
+    /// <param name="blocks">Those of the pieces. The progress counts only them, because holes and unchanged blocks take no time.</param>
+    /// <param name="size">The size of the disk.</param>
     /// <exception cref="OperationCanceledException">The job was cancelled.</exception>
     public static IEnumerable<(long At, ReadOnlyMemory<byte> Data)> Watched(
-        this IEnumerable<(long At, ReadOnlyMemory<byte> Data)> pieces, TransferContext context, string what, long size, SendingPace? pace)
+        this IEnumerable<(long At, ReadOnlyMemory<byte> Data)> pieces,
+        TransferContext context,
+        string what,
+        IEnumerable<long> blocks,
+        long size,
+        SendingPace? pace)
     {
+        long? total = CountBytes(context, what, blocks, size);
+        long done = 0;
         foreach ((long at, ReadOnlyMemory<byte> data) in pieces)
         {
             context.Token.ThrowIfCancellationRequested();
             yield return (at, data);
             pace?.WaitAsync(data.Length, context.Token).GetAwaiter().GetResult();
-            context.Report.Progress(new TransferProgress(what, at + data.Length, size));
+            done += data.Length;
+            context.Report.Progress(TransferProgress.Expecting(what, done, total));
         }
     }
 
@@ -87,5 +103,29 @@ internal static class DiskPieces
         }
 
         empty.Flush();
+    }
+
+    /// <returns>Null if the disk is damaged. Reading it then reports the damage.</returns>
+    private static long? CountBytes(TransferContext context, string what, IEnumerable<long> blocks, long size)
+    {
+        long bytes = 0;
+        try
+        {
+            foreach (long block in blocks)
+            {
+                context.Token.ThrowIfCancellationRequested();
+                bytes += Math.Min(BlockSum.BlockBytes, size - (block * BlockSum.BlockBytes));
+                if (bytes % CountedBetweenReports == 0)
+                {
+                    context.Report.Progress(new TransferProgress(what, 0, bytes));
+                }
+            }
+
+            return bytes;
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
     }
 }

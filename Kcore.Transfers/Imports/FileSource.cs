@@ -48,10 +48,11 @@ internal sealed class FileSource : IImportSource
         foreach ((int index, LocalDisk? content) in _contents.Index())
         {
             IEnumerable<(long At, ReadOnlyMemory<byte> Data)> pieces = content is null ? [] : PiecesOf(Vm.Disks[index].File, content);
+            IEnumerable<long> blocks = content?.Nbd.DataBlocks(0, Sizes[index]) ?? [];
             upload.Write(
                 ImportPlan.DiskName(index),
                 Sizes[index],
-                empty => DiskPieces.WriteTo(empty, pieces.Watched(_context, Vm.Disks[index].File.Key, Sizes[index], pace)));
+                empty => DiskPieces.WriteTo(empty, pieces.Watched(_context, Vm.Disks[index].File.Key, blocks, Sizes[index], pace)));
         }
 
         return _firmware;

@@ -39,7 +39,8 @@ internal sealed class ImportSources(TransferContext context, ImportChoices choic
             return _input.Head.Span switch
             {
                 [] => throw ProblemException.Invalid($"{name} is empty"),
-                var head when VmaReader.IsArchive(head) => new VmaSource(context, new VmaReader(_input), choices, isFile ? path : null),
+                var head when VmaReader.IsArchive(head) =>
+                    new VmaSource(context, new VmaReader(_input), choices, isFile ? (FileStream)_stream : null),
                 var head when IsArchiveOnly && !TarArchive.IsHeader(head) =>
                     throw ProblemException.Invalid("the file is neither a backup of Proxmox nor an OVA"),
                 var head when !TarArchive.IsHeader(head) => WithFiles(path, Describe(name, TextOf(_input)), archive: null),

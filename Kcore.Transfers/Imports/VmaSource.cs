@@ -14,12 +14,12 @@ internal sealed class VmaSource : IImportSource
 
     private readonly TransferContext _context;
     private readonly VmaReader _archive;
-    private readonly string? _path;
+    private readonly FileStream? _file;
 
-    /// <param name="path">The file of the backup. Null for a pipe.</param>
-    public VmaSource(TransferContext context, VmaReader archive, ImportChoices choices, string? path)
+    /// <param name="file">The file that the archive reads. Null for a pipe.</param>
+    public VmaSource(TransferContext context, VmaReader archive, ImportChoices choices, FileStream? file)
     {
-        (_context, _archive, _path) = (context, archive, path);
+        (_context, _archive, _file) = (context, archive, file);
         Vm = archive.Files.TryGetValue(Configuration, out ReadOnlyMemory<byte> text)
             ? ForeignVm.Read(Encoding.UTF8.GetString(text.Span).TrimEnd('\0'))
             : throw ProblemException.Invalid($"the backup has no {Configuration}");
@@ -32,15 +32,15 @@ internal sealed class VmaSource : IImportSource
         Vm.Lost.AddRange(
             archive.Files.Keys.Where(name => name != Configuration).Select(name => name == "qemu-server.fw" ? "the rules of the firewall" : name));
         Vm.Lost.AddRange(archive.Devices.Except(Vm.Files.Select(DeviceOf)).Select(unused => $"{unused!.Name} in the backup"));
-        choices.ApplyTo(Vm, isInBackup: file => DeviceOf(file) is not null);
+        choices.ApplyTo(Vm, isInBackup: named => DeviceOf(named) is not null);
         if (Vm.Disks is [var boot, ..] && DeviceOf(boot.File) is null)
         {
             throw ProblemException.Invalid($"the backup lacks {boot.File.Key}, from which the VM boots", null, "Proxmox leaves out disks with backup=0");
         }
 
-        foreach (ForeignFile file in Vm.Files.Where(f => DeviceOf(f) is null).ToArray())
+        foreach (ForeignFile missing in Vm.Files.Where(f => DeviceOf(f) is null).ToArray())
         {
-            Vm.LeaveOut(file, "it is not in the backup");
+            Vm.LeaveOut(missing, "it is not in the backup");
         }
 
         Sizes = [.. Vm.Disks.Select(disk => DeviceOf(disk.File)!.Bytes)];
@@ -55,12 +55,12 @@ internal sealed class VmaSource : IImportSource
     /// <summary>Reads the file up to the state of the TPM.</summary>
     public int? Inspect()
     {
-        if (_path is null || Vm.TpmState is null || Vm.Hardware.TpmVersion == "1.2")
+        if (_file is null || Vm.TpmState is null || Vm.Hardware.TpmVersion == "1.2")
         {
             return null;
         }
 
-        using FileStream file = File.OpenRead(_path);
+        using FileStream file = File.OpenRead(_file.Name);
         using ImportInput input = new ImportInput(file).Unpacked();
         var again = new VmaReader(input);
         foreach ((VmaDevice device, _, ReadOnlyMemory<byte> data) in again.Pieces())
@@ -106,7 +106,9 @@ internal sealed class VmaSource : IImportSource
 
     private void Distribute(ImmutableDictionary<VmaDevice, NbdClient> disks, Dictionary<VmaDevice, byte[]> volumes, SendingPace? pace, Action<int> checkTpm)
     {
-        long total = _archive.Devices.Sum(d => d.Bytes);
+        // The archive does not say how much data its disks have, so only the position in its file predicts the remaining time.
+        long? total = _file?.Length;
+        long copied = 0;
         foreach ((VmaDevice device, long at, ReadOnlyMemory<byte> data) in _archive.Pieces())
         {
             _context.Token.ThrowIfCancellationRequested();
@@ -117,14 +119,15 @@ internal sealed class VmaSource : IImportSource
             else if (volumes.TryGetValue(device, out byte[]? volume))
             {
                 data.CopyTo(volume.AsMemory((int)at));
-                if (_path is null && TpmVersionIn(device, data.Span) is { } version)
+                if (_file is null && TpmVersionIn(device, data.Span) is { } version)
                 {
                     checkTpm(version);
                 }
             }
 
             pace?.WaitAsync(data.Length, _context.Token).GetAwaiter().GetResult();
-            _context.Report.Progress(new TransferProgress("backup", _archive.BytesDone, total));
+            copied += data.Length;
+            _context.Report.Progress(TransferProgress.Expecting("backup", _file?.Position ?? copied, total));
         }
 
         foreach (NbdClient disk in disks.Values)

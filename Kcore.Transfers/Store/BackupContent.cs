@@ -53,7 +53,7 @@ internal static class BackupContent
         try
         {
             using var disk = new StoredDisk(context, file);
-            _ = disk.Read(Unchecked(file, disk.Sums, known)).Watched(context, Path.GetFileName(file), disk.Size, pace: null).Count();
+            _ = disk.ReadWatched(context, Path.GetFileName(file), Unchecked(file, disk.Sums, known)).Count();
             known.Verified.Add(file);
         }
         catch (InvalidDataException e)
@@ -113,7 +113,7 @@ internal static class BackupContent
 
             try
             {
-                DiskPieces.WriteTo(empty, disk.Read().Watched(context, what, Size, pace));
+                DiskPieces.WriteTo(empty, disk.ReadWatched(context, what, only: null, pace));
             }
             catch (InvalidDataException e) when (disk.DamagedBlock is { } block)
             {

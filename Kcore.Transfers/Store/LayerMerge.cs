@@ -124,7 +124,7 @@ internal static class LayerMerge
     private static void Check(TransferContext context, DiskLayer disk, BlockSet own, string file)
     {
         using var written = new StoredDisk(context, disk.Path, file);
-        _ = written.Read(own).Watched(context, $"check of {Path.GetFileName(disk.Path)}", disk.Bytes, pace: null).Count();
+        _ = written.ReadWatched(context, $"check of {Path.GetFileName(disk.Path)}", own).Count();
     }
 
     private static (DiskLayer Layer, BlockSet Own) ReadOwn(string disk)
@@ -143,7 +143,7 @@ internal static class LayerMerge
         // Own blocks without data hide that of the base.
         using IEnumerator<long> blocks = own.Blocks().TakeWhile(block => from.Base is not null && block * BlockSum.BlockBytes < from.Bytes).GetEnumerator();
         bool hasBlock = blocks.MoveNext();
-        foreach ((long at, ReadOnlyMemory<byte> data) in source.Read(own).Watched(context, $"rewrite of {Path.GetFileName(from.Path)}", from.Bytes, null))
+        foreach ((long at, ReadOnlyMemory<byte> data) in source.ReadWatched(context, $"rewrite of {Path.GetFileName(from.Path)}", own))
         {
             for (int i = 0; i < DiskPieces.BlockCount(data); i++)
             {
@@ -180,7 +180,7 @@ internal static class LayerMerge
             }
 
             target.Nbd.Flush();
-            foreach ((long at, ReadOnlyMemory<byte> data) in source.Read(own).Watched(context, $"merge of {Path.GetFileName(from.Path)}", from.Bytes, null))
+            foreach ((long at, ReadOnlyMemory<byte> data) in source.ReadWatched(context, $"merge of {Path.GetFileName(from.Path)}", own))
             {
                 files.ThrowIfLocksAreLost();
                 foreach ((int first, int count) in DiskPieces.Runs(data, i => DiskPieces.Blocks(data, i).ContainsAnyExcept((byte)0)))

@@ -39,11 +39,13 @@ internal sealed class StoredDisk : IDisposable
     /// <summary>Reads the blocks with data. The checksums say which these are, so a damaged table of the file cannot hide one.</summary>
     /// <param name="only">Null for all blocks.</param>
     /// <exception cref="InvalidDataException">A block is damaged.</exception>
-    public IEnumerable<(long At, ReadOnlyMemory<byte> Data)> Read(BlockSet? only = null)
-    {
-        IEnumerable<SummedBlock> all = Sums?.Blocks() ?? _disk.Nbd.DataBlocks(0, Size).Select(block => new SummedBlock(block, 0));
-        return Checked(all.Where(b => only?.Contains(b.Block) != false));
-    }
+    public IEnumerable<(long At, ReadOnlyMemory<byte> Data)> Read(BlockSet? only = null) => Checked(DataBlocks(only));
+
+    /// <summary>Reads as <see cref="Read"/> does, and reports the progress.</summary>
+    /// <inheritdoc cref="Read" path="/exception"/>
+    public IEnumerable<(long At, ReadOnlyMemory<byte> Data)> ReadWatched(
+        TransferContext context, string what, BlockSet? only, SendingPace? pace = null) =>
+        Read(only).Watched(context, what, DataBlocks(only).Select(b => b.Block), Size, pace);
 
     /// <summary>Reads any range inside the disk.</summary>
     /// <inheritdoc cref="Read" path="/exception"/>
@@ -65,6 +67,12 @@ internal sealed class StoredDisk : IDisposable
             long from = Math.Max(start, at), to = Math.Min(start + data.Length, at + into.Length);
             data.Span[(int)(from - start)..(int)(to - start)].CopyTo(into[(int)(from - at)..]);
         }
+    }
+
+    private IEnumerable<SummedBlock> DataBlocks(BlockSet? only)
+    {
+        IEnumerable<SummedBlock> all = Sums?.Blocks() ?? _disk.Nbd.DataBlocks(0, Size).Select(block => new SummedBlock(block, 0));
+        return all.Where(b => only?.Contains(b.Block) != false);
     }
 
     private IEnumerable<(long At, ReadOnlyMemory<byte> Data)> Checked(IEnumerable<SummedBlock> blocks)

@@ -53,6 +53,20 @@ public sealed class ProgressTextTests
         Assert.Equal("memory: 438 of 601 MiB, 38 MiB/s, 4s left, pass 2, guest slowed by 30 %", Screen());
     }
 
+    [Fact]
+    public void A_further_round_of_a_disk_shows_its_own_speed()
+    {
+        using ProgressText progress = Start(isTerminal: true);
+        Transfer(progress, "disk", 2);
+        foreach (long done in (long[])[1, 39])
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            progress.Show(new TransferProgress("disk", done * MiB, 115 * MiB));
+        }
+
+        Assert.Equal("disk: 39 of 115 MiB, 38 MiB/s, 2s left", Screen());
+    }
+
     private void Transfer(ProgressText progress, string what, int seconds)
     {
         for (int second = 0; second <= seconds; second++)

@@ -15,19 +15,23 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
     /// <summary>The other node computes the checksums of this many pieces in advance, so that both nodes work at the same time.</summary>
     private const int PiecesAhead = 8;
 
-    public static TransferProgress ProgressOf(Disk disk, long position, long bytes) => new(disk.IsBoot ? "disk" : $"disk {disk.Name}", position, bytes);
+    private const int PartsBetweenReports = 1024;
+
+    public static TransferProgress ProgressOf(Disk disk, long doneBytes, long totalBytes) =>
+        new(disk.IsBoot ? "disk" : $"disk {disk.Name}", doneBytes, totalBytes);
 
     /// <param name="parts">In ascending order.</param>
     /// <param name="compares">Whether the copy may have some of the data already. Only blocks whose checksums differ are sent then.</param>
     /// <returns>The number of bytes that were read.</returns>
     public async Task<long> SendAsync(IEnumerable<DiskPart> parts, bool compares, CancellationToken token)
     {
+        (List<DiskPart> listed, long total) = Measure(parts, token);
         Queue<(DiskPart Piece, AskedSums? Sums)> ahead = [];
         byte[] buffer = ArrayPool<byte>.Shared.Rent(NbdClient.PieceMax);
         UInt128 key = Uid.NewRandom();
         using var sum = new BlockSum(key);
         long bytes = 0;
-        foreach (DiskPart part in parts)
+        foreach (DiskPart part in listed)
         {
             ShortDisk.ThrowIfAny(disk);
             await to.WriteZeroesAsync(part.At, part.IsZero ? part.Length : 0, token);
@@ -53,10 +57,32 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
                 ShortDisk.ThrowIfAny(disk);
                 await WriteAsync(piece.At, data, sum, asked is null ? null : await to.SumsAsync(asked, token), token);
                 bytes += data.Length;
-                report(ProgressOf(disk, piece.At + piece.Length, to.Bytes));
+                report(ProgressOf(disk, bytes, total));
                 await (pace?.WaitAsync(data.Length, token) ?? Task.CompletedTask);
             }
         }
+    }
+
+    /// <summary>Lists the parts, and counts their data. This is slow on a fragmented disk, so reports prevent a timeout.</summary>
+    private (List<DiskPart> Parts, long DataBytes) Measure(IEnumerable<DiskPart> parts, CancellationToken token)
+    {
+        List<DiskPart> listed = [];
+        long bytes = 0;
+        foreach (DiskPart part in parts)
+        {
+            token.ThrowIfCancellationRequested();
+
+            // The lost end of a truncated file looks like a hole, and the file may be long again when the part is sent.
+            ShortDisk.ThrowIfAny(disk);
+            listed.Add(part);
+            bytes += part.IsZero ? 0 : part.Length;
+            if (listed.Count % PartsBetweenReports == 0)
+            {
+                report(ProgressOf(disk, 0, bytes));
+            }
+        }
+
+        return (listed, bytes);
     }
 
     /// <summary>Sends the blocks of a piece that the copy lacks. Neighbours of the same kind share a request.</summary>

@@ -90,13 +90,13 @@ internal sealed class GuestCopy(QmpMonitor guest, ImmutableArray<(DiskChanges Ch
     /// <inheritdoc cref="SwitchAsync"/>
     public async Task FillAsync(MirrorRelay[] relays, Action<TransferProgress> report, CancellationToken token)
     {
-        foreach ((int i, (DiskChanges changes, CopyClient to)) in disks.Index())
+        foreach ((int i, (DiskChanges changes, _)) in disks.Index())
         {
             await using HostFile file = Host.Files.Open(changes.Disk.Path, OpenMode.Read, followsLinks: true);
 
             // QEMU bypasses the page cache, so a page that was read during one of its writes can be stale.
             file.Uncache();
-            await relays[i].FillAsync(file, at => report(DiskSender.ProgressOf(changes.Disk, at, to.Bytes)), token);
+            await relays[i].FillAsync(file, (sent, total) => report(DiskSender.ProgressOf(changes.Disk, sent, total)), token);
             file.Uncache();
         }
     }

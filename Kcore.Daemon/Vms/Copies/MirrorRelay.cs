@@ -104,13 +104,14 @@ internal sealed class MirrorRelay : IAsyncDisposable
     /// Sends the ranges of <see cref="Expect"/>, except those that the guest has overwritten since. A guest that writes faster than the link shares the link
     /// with this call, so the call ends in any case.
     /// </summary>
-    /// <param name="report">Receives the position on the disk.</param>
+    /// <param name="report">Receives the bytes that were sent, and those that were missing at first.</param>
     /// <exception cref="IOException">There is no connection, it ends, or the other node is silent.</exception>
-    public Task FillAsync(HostFile disk, Action<long> report, CancellationToken token) => WatchAsync(
+    public Task FillAsync(HostFile disk, Action<long, long> report, CancellationToken token) => WatchAsync(
         async (link, ended) =>
         {
             Queue<Task> ahead = [];
             byte[] buffer = new byte[RequestReader.PieceBytes];
+            (long sent, long total) = (0, CountMissing());
             while (NextMissing() is { } range)
             {
                 Memory<byte> data = buffer.AsMemory(0, (int)range.Bytes);
@@ -121,7 +122,8 @@ internal sealed class MirrorRelay : IAsyncDisposable
 
                 ahead.Enqueue(await SendMissingAsync(link, range, data));
                 await (ahead.Count > FillsAhead ? ahead.Dequeue() : Task.CompletedTask);
-                report(range.To);
+                sent += range.Bytes;
+                report(sent, total);
             }
 
             await Task.WhenAll(ahead);
@@ -181,6 +183,14 @@ internal sealed class MirrorRelay : IAsyncDisposable
         finally
         {
             await ended.CancelAsync();
+        }
+    }
+
+    private long CountMissing()
+    {
+        lock (_turn)
+        {
+            return _missing.CountBytes();
         }
     }
 

@@ -15,6 +15,9 @@ internal sealed class RangeSet(IEnumerable<DiskRange> ranges)
     /// <summary>Ranges that overlap compare as equal, so a search finds any range that has a byte of the given one.</summary>
     private readonly SortedSet<DiskRange> _ranges = new(ranges.Where(r => r.Bytes > 0), ByPosition);
 
+    /// <summary>Returns the number of bytes in all ranges.</summary>
+    public long CountBytes() => _ranges.Sum(range => range.Bytes);
+
     /// <summary>Returns the beginning of the first range. Null if the set is empty.</summary>
     public DiskRange? First(int maxBytes) => _ranges is { Count: > 0, Min: var first } ? first with { To = Math.Min(first.To, first.From + maxBytes) } : null;
 

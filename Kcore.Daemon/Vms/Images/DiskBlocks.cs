@@ -22,7 +22,7 @@ internal static class DiskBlocks
         return file.DataRanges().Sum(range => range.To - range.From);
     }
 
-    /// <param name="report">Receives the position in the disk, and its size.</param>
+    /// <param name="report">Receives the bytes that were read, and those of the whole disk. Holes do not count.</param>
     /// <returns>The digest in hexadecimal digits.</returns>
     public static async Task<string> SendAsync(
         string disk, Stream target, Action<long, long>? report, CancellationToken token, SendingPace? pace = null)
@@ -30,8 +30,9 @@ internal static class DiskBlocks
         using HostFile file = Host.Files.Open(disk, OpenMode.Read, followsLinks: true);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         byte[] frame = new byte[Header + Block];
+        var data = new DataMap(file);
         long size = file.Length, at = 0;
-        foreach ((long from, long to) in file.DataRanges())
+        foreach ((long from, long to) in data.Ranges)
         {
             for (at = Math.Max(at, from / Block * Block); at < to; at += Block)
             {
@@ -46,7 +47,7 @@ internal static class DiskBlocks
                     await (pace?.WaitAsync(length, token) ?? Task.CompletedTask);
                 }
 
-                report?.Invoke(at + length, size);
+                report?.Invoke(data.BytesBefore(at + length), data.Bytes);
             }
         }
 
@@ -59,11 +60,12 @@ internal static class DiskBlocks
     }
 
     /// <summary>Writes a sparse file, and flushes it.</summary>
-    /// <param name="report">Receives the position in the disk.</param>
+    /// <param name="report">Receives the bytes that have arrived. Holes do not count.</param>
     public static async Task<string> ReceiveAsync(Stream source, long size, string path, Action<long> report, CancellationToken token)
     {
         using var file = new SparseFile(path);
         file.Clear();
+        long received = 0;
         string digest = await ReceiveAsync(source, size, Write, token);
         file.Flush();
         return digest;
@@ -72,7 +74,8 @@ internal static class DiskBlocks
         {
             file.Skip(at - file.Length);
             file.Write(block.Span);
-            report(file.Length);
+            received += block.Length;
+            report(received);
         }
     }
 

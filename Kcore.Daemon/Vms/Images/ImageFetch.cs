@@ -95,7 +95,7 @@ internal sealed class ImageFetch(ImageFolder folder, IImagePeers peers, bool isA
         void Report(long done)
         {
             silence.Restart();
-            progress(new TransferProgress(what, done, offer.Image.SizeBytes));
+            progress(new TransferProgress(what, Math.Min(done, offer.DataBytes), offer.DataBytes));
         }
 
         await peers.ReadAsync(

@@ -25,13 +25,15 @@ internal sealed class StorageMirror(QmpMonitor guest)
     public async Task CopyAsync(Disk disk, string file, long bytesPerSecond, Action<TransferProgress> report, CancellationToken token)
     {
         string name = disk.Own(Prefix);
+        var progress = new MirrorProgress(disk);
         await AddFileAsync(name, file, token);
         await guest.Mirrors.BeginAsync(name, disk, name, copiesAll: true, bytesPerSecond, token);
         await guest.Mirrors.UntilAsync(
             jobs =>
             {
                 MirrorJob job = Working(jobs, name);
-                report(new TransferProgress($"disk {disk.Name}", job.DoneBytes, job.TotalBytes));
+                (long done, long total) = progress.Of(job);
+                report(new TransferProgress($"disk {disk.Name}", done, total));
                 return job.IsReady;
             },
             token);

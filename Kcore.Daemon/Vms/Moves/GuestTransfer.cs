@@ -57,6 +57,7 @@ internal sealed class GuestTransfer(
             return;
         }
 
+        Dictionary<string, MirrorProgress> progress = disks.ToDictionary(disk => disk.Own(Copy), disk => new MirrorProgress(disk));
         foreach (Disk disk in disks)
         {
             // QEMU has connected when the command returns, so the next disk can use the same socket.
@@ -80,9 +81,11 @@ internal sealed class GuestTransfer(
 
         bool AreReady(MirrorJob[] copies)
         {
-            if (copies.Sum(j => j.TotalBytes) is > 0 and var total)
+            (long DoneBytes, long TotalBytes)[] amounts = [.. copies.Select(job => progress[job.Id].Of(job))];
+            long total = amounts.Sum(a => a.TotalBytes);
+            if (total > 0)
             {
-                report(ProgressOf(vm, copies.Sum(j => j.DoneBytes), total));
+                report(ProgressOf(vm, amounts.Sum(a => a.DoneBytes), total));
             }
 
             return copies.All(j => j.IsReady);

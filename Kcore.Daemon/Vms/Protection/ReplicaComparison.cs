@@ -88,7 +88,7 @@ internal sealed class ReplicaComparison(Disk disk, CopyClient replica, (DiskGrap
             await running.Graph.DrainAsync(disk, token);
             DiskRange[] wrong = [.. differing.Where(running.Relay.Lacks)];
             await KeepAsync(wrong, token);
-            await running.Relay.FillAsync(file, _ => { }, token);
+            await running.Relay.FillAsync(file, (_, _) => { }, token);
             return wrong.Length;
         }
 

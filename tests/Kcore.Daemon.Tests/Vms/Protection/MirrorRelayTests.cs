@@ -69,7 +69,7 @@ public sealed class MirrorRelayTests : IAsyncLifetime
         await _qemu.WriteZeroesAsync(300_000, 512, default);
         await _qemu.SettleAsync(default);
         await using HostFile disk = Host.Files.Open(path, OpenMode.Read);
-        await _relay.FillAsync(disk, _ => { }, default);
+        await _relay.FillAsync(disk, (_, _) => { }, default);
 
         byte[] found = await File.ReadAllBytesAsync(_copy.Path);
         Assert.True(content.AsSpan().SequenceEqual(found));
