@@ -74,7 +74,7 @@ internal static class DescribeCommands
             string wanted = parsed.GetValue(name)?.Trim() is { Length: > 0 } given
                 ? given
                 : session.Client.GetStatus().Value.NodeId;
-            session.Print(session.Client.GetNode(wanted), NodeText.WriteDetail, n => n.Summary.Name);
+            NodeViews.Describe(session, wanted);
         });
     }
 }

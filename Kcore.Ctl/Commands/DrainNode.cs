@@ -64,7 +64,7 @@ internal static class DrainNode
     /// <exception cref="ProblemException">Some VMs did not move, or the user has interrupted the command.</exception>
     private static void Follow(Session session, Reply<ChangeReceipt> drained, ChangeReceipt receipt, string task)
     {
-        Say(session, Receipts.TextOf(receipt));
+        Say(session, Receipts.TextFor(session.Out, receipt));
         List<JsonNode?> moved = [];
         Problem? left = null;
         try
@@ -78,7 +78,7 @@ internal static class DrainNode
                     Reply<VmReceipt> one = line.Member("vm", Replies.Json.VmReceipt);
                     moved.Add(JsonNode.Parse(one.Json));
                     progress.Clear();
-                    Say(session, VmText.TextOf(VmReceipts.Read(one)));
+                    Say(session, VmText.TextFor(session.Out, VmReceipts.Read(one)));
                     if (session.IsText)
                     {
                         VmReceipts.Warn(session, VmReceipts.Read(one));

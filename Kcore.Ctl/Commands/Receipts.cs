@@ -8,7 +8,8 @@ internal static class Receipts
 {
     public static void Write(TextWriter output, ChangeReceipt receipt)
     {
-        output.WriteLine(Printable.Of(TextOf(receipt with { Changes = receipt.Changes?.Select(FlagNames.Of).ToImmutableArray() })));
+        ChangeReceipt withFlags = receipt with { Changes = receipt.Changes?.Select(FlagNames.Of).ToImmutableArray() };
+        output.WriteLine(Printable.Of(TextFor(output, withFlags)));
         if (receipt.ConfirmWithinSeconds is { } seconds)
         {
             output.WriteLine($"The address of this host has moved to the bridge. It moves back in {seconds} s, unless you run: kctl confirm");
@@ -35,6 +36,15 @@ internal static class Receipts
             session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {receipt.Kind} '{receipt.Name}': '{name}' matches no guest yet"));
         }
     }
+
+    /// <summary>Returns the words of the web UI for a terminal, and otherwise the released text.</summary>
+    public static string TextFor(TextWriter output, ChangeReceipt receipt) => (output, receipt.Kind, receipt.Verb) switch
+    {
+        (TerminalWriter, "Node", "drained") => $"node '{receipt.Name}' is in maintenance mode",
+        (TerminalWriter, "Node", "undrained") => $"node '{receipt.Name}' has left maintenance mode",
+        (TerminalWriter, "Node", "left") => $"node '{receipt.Name}' has left the cluster",
+        _ => TextOf(receipt),
+    };
 
     public static string TextOf(ChangeReceipt receipt) => $"{receipt.Verb} {(receipt.Kind == "Backup" ? "Schedule" : receipt.Kind)} "
         + $"'{receipt.Name}'{(receipt.Kind == "Node" && receipt.Name == receipt.Node ? "" : $" on node {receipt.Node}")}"

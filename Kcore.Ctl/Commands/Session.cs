@@ -15,7 +15,7 @@ namespace Kcore.Ctl.Commands;
 internal sealed record Session(Surroundings Surroundings, OutputFormat Format, KcoreClient Client)
 {
     /// <summary>Standard output. On a terminal, tables are shortened to its width, except in the wide format.</summary>
-    public TextWriter Out => IsWide && Surroundings.Out is TerminalWriter terminal ? terminal.WithoutLimit() : Surroundings.Out;
+    public TextWriter Out => IsWide && Surroundings.Out is TerminalWriter terminal ? terminal.Wide() : Surroundings.Out;
 
     public bool IsWide => Format == OutputFormat.Wide;
 

@@ -29,12 +29,16 @@ internal static class DiskText
     public static void WriteMoved(TextWriter output, DiskInfo disk) => output.WriteLine(
         Printable.Of($"disk '{disk.Name}' of VM '{disk.Vm}' is in storage {disk.StorageName ?? StorageUsage.Default} on node {disk.Node}"));
 
-    private static string StateOf(DiskInfo disk) => disk switch
+    private static string StateOf(TextWriter output, DiskInfo disk)
     {
-        { ReadOnly: true } => $"{disk.State}, read-only",
-        { Backup: false } => $"{disk.State}, no backup",
-        _ => disk.State,
-    };
+        string state = output is TerminalWriter && disk.State == "Kept" ? "Detached" : disk.State;
+        return disk switch
+        {
+            { ReadOnly: true } => $"{state}, read-only",
+            { Backup: false } => $"{state}, no backup",
+            _ => state,
+        };
+    }
 
     /// <summary>Returns what is not done yet, or null.</summary>
     public static string? Remark(DiskInfo disk) => disk switch
@@ -57,7 +61,7 @@ internal static class DiskText
             output,
             [new("VM"), new("DISK"), new("SIZE", Right: true), new("USED", Right: true), new("STATE"), new("STORAGE"), new("NODE"), .. isWide ? [new("PATH")] : Array.Empty<Column>()],
             disks.Select(d => ImmutableArray.Create(
-                [d.Vm ?? "", d.Name, ByteSize.Text(d.SizeBytes), ByteSize.Text(d.UsedBytes), StateOf(d), d.StorageName ?? "", d.Node,
-                 .. isWide ? [d.Path] : Array.Empty<string>()])));
+                [d.Vm ?? "", d.Name, ByteSize.Text(d.SizeBytes), ByteSize.Text(d.UsedBytes), StateOf(output, d), d.StorageName ?? "",
+                 d.Node, .. isWide ? [d.Path] : Array.Empty<string>()])));
     }
 }

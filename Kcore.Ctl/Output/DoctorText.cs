@@ -12,15 +12,15 @@ internal static class DoctorText
         int width = checks.Select(c => (c.Name ?? "").Length).DefaultIfEmpty(0).Max();
         foreach (DoctorCheck check in checks)
         {
-            output.WriteLine($"{Printable.Of(check.Name).PadRight(width)}  {Highlight.Problem(output, Printable.Of(check.Result))}");
+            output.WriteLine($"{Printable.Of(check.Name).PadRight(width)}  {Highlight.State(output, Printable.Of(check.Result))}");
             foreach (string finding in check.Findings.OrEmpty().Append(check.Note).OfType<string>())
             {
-                output.WriteLine(Printable.Of($"  {finding}"));
+                Paragraph.Write(output, Printable.Of($"  {finding}"));
             }
 
             if (check.Next is { } next)
             {
-                output.WriteLine(Printable.Of($"  -> {Remedy.Run(next)}"));
+                Paragraph.Write(output, Printable.Of($"  -> {Remedy.Run(next)}"));
             }
         }
     }
@@ -47,17 +47,17 @@ internal static class DoctorText
 
     private static void WriteCheck(TextWriter output, string name, string result, string text)
     {
-        string word = Printable.Of(result), padding = new(' ', Math.Max(0, VmCheck.Warning.Length - word.Length));
-        output.WriteLine($"{Printable.Of(name),-7}  {Highlight.Problem(output, word)}{padding}  {Printable.Of(text)}");
+        string columns = $"{Printable.Of(name),-7}  {Highlight.State(output, Printable.Of(result).PadRight(VmCheck.Warning.Length))}  ";
+        Paragraph.Write(output, columns, Printable.Of(text));
     }
 
     private static void WriteVerdict(TextWriter output, string text, Remedy? next)
     {
         output.WriteLine();
-        output.WriteLine(Printable.Of($"Verdict: {text}"));
+        Paragraph.Write(output, "Verdict: ", Printable.Of(text));
         if (next is not null)
         {
-            output.WriteLine(Printable.Of(next.Line()));
+            NextLine.Write(output, next);
         }
     }
 }

@@ -30,7 +30,7 @@ internal static class FindingLines
                select $"{titles.Key}: {string.Join("; ", Limited([.. titles], FoldedMax))}",
         ];
 
-        string Count(string category) => all.Count(f => f.Category == category) is not 1 and var n ? $"{n} {category}s" : $"1 {category}";
+        string Count(string category) => Plural.Of(all.Count(f => f.Category == category), category);
     }
 
     /// <summary>The line <c>VMs</c> counts the VMs of a dead node as unknown. This one counts them as the web UI and alerts do.</summary>

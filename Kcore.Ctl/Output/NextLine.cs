@@ -9,7 +9,21 @@ internal static class NextLine
     {
         if (!string.IsNullOrEmpty(command))
         {
-            output.WriteLine(Printable.Of(Remedy.Run(command).Line()));
+            Write(output, Remedy.Run(command));
+        }
+    }
+
+    /// <summary>Only a condition is wrapped, because the user may copy the command.</summary>
+    public static void Write(TextWriter output, Remedy next)
+    {
+        string line = Printable.Of(next.Line());
+        if (next.Condition is null)
+        {
+            output.WriteLine(line);
+        }
+        else
+        {
+            Paragraph.Write(output, line);
         }
     }
 }

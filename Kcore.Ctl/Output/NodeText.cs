@@ -5,8 +5,13 @@ using Kcore.Contracts;
 
 namespace Kcore.Ctl.Output;
 
+/// <summary>What a node runs and uses. A member is null if it is not known.</summary>
+internal sealed record NodeLoad(IReadOnlyList<VmSummary>? Vms, NodeUsage? Usage, IReadOnlyList<StorageInfo>? Storages);
+
 internal static class NodeText
 {
+    private const string NotKnown = "not known";
+
     public static void WriteList(TextWriter output, ImmutableArray<NodeSummary> nodes, bool wide)
     {
         ImmutableArray<Column> columns =
@@ -19,15 +24,21 @@ internal static class NodeText
         Table.Write(
             output,
             wide ? [.. columns, new("VXLAN"), new("VERSION"), .. level, new("SITE"), .. path] : columns,
-            nodes.Select(n => Row(n, wide, levels).AddRange(hasMesh ? MeshPathText.Cells(n.MeshPath) : [])));
+            nodes.Select(n => Row(output, n, wide, levels).AddRange(hasMesh ? MeshPathText.Cells(n.MeshPath) : [])));
     }
 
-    public static void WriteDetail(TextWriter output, NodeDetail node)
+    /// <param name="load">Null for the released layout, on which scripts rely.</param>
+    public static void WriteDetail(TextWriter output, NodeDetail node, NodeLoad? load)
     {
         NodeSummary summary = node.Summary;
         string reason = node.AddressReason is null ? "" : $" ({node.AddressReason})";
-        Labels labels = new Labels()
-            .Add("Name", summary.Name)
+        Labels labels = new Labels().Add("Name", summary.Name);
+        if (load is not null)
+        {
+            AddLoad(labels.Add("Status", StatusOf(output, summary)), load);
+        }
+
+        labels
             .Add("ID", summary.Id)
             .Add("Address", summary.HostAddress is null ? summary.Address + reason : $"{summary.Address} (in the mesh)");
         if (summary.HostAddress is not null)
@@ -45,8 +56,12 @@ internal static class NodeText
             labels.Add("Mesh path", MeshPathText.Line(summary.MeshPath));
         }
 
+        if (load is null)
+        {
+            labels.Add("Status", StatusOf(output, summary));
+        }
+
         labels
-            .Add("Status", StatusOf(summary))
             .Add("Host", HostText(node.Host))
             .Add("Path", PathText(node.Path))
             .Add("Role", RoleOf(summary))
@@ -82,9 +97,12 @@ internal static class NodeText
                 .Add("Last handshake", node.LastHandshake is { } at ? at.ToString("yyyy-MM-dd HH:mm:ss'Z'", CultureInfo.InvariantCulture) : "-");
         }
 
+        if (output is not TerminalWriter { IsWide: false })
+        {
+            labels.Add("Epoch", $"{node.Epoch}").Add("Incarnation", $"{node.Incarnation}");
+        }
+
         labels
-            .Add("Epoch", $"{node.Epoch}")
-            .Add("Incarnation", $"{node.Incarnation}")
             .Add("Networks", $"{node.Networks.OrEmpty().Length}")
             .Indent(node.Networks.OrEmpty().Select(n => $"{n?.Network} {n?.State}{(n?.Reason is null ? "" : $": {n.Reason}")}"));
         ImmutableArray<string> warnings = node.Warnings.OrEmpty();
@@ -92,13 +110,42 @@ internal static class NodeText
         NextLine.Write(output, node.Next);
     }
 
+    private static void AddLoad(Labels labels, NodeLoad load)
+    {
+        VmCount[]? counts = load.Vms?.CountBy(vm => vm.State).Select(state => new VmCount(state.Key, state.Value)).ToArray();
+        labels.Add("VMs", counts is null ? NotKnown : VmText.Counts(counts));
+        foreach (IGrouping<string, VmSummary> vms in load.Vms?.GroupBy(vm => vm.State) ?? [])
+        {
+            labels.Indent($"{vms.Key}: {string.Join(", ", vms.Select(vm => vm.Name))}");
+        }
+
+        labels
+            .Add("Memory", load.Usage is null ? NotKnown : MemoryText(load.Usage))
+            .Add("Disks", load.Storages is null ? NotKnown : Plural.Of(load.Storages.Count, "storage"))
+            .Indent(load.Storages?.Select(SpaceText) ?? [])
+            .Add("CPUs", load.Usage is null ? NotKnown : CpuText(load.Usage));
+    }
+
+    private static string MemoryText(NodeUsage usage)
+    {
+        string given = usage.VmMemoryBytes > 0 ? $", {ByteSize.Text(usage.VmMemoryBytes.Value)} given to VMs" : "";
+        return $"{ByteSize.Text(usage.UsedMemoryBytes, usage.MemoryBytes)} used{given}";
+    }
+
+    private static string CpuText(NodeUsage usage) => $"{usage.Processors}, {UsageText.Percent(usage.Cpu, usage.Processors)} busy";
+
+    private static string SpaceText(StorageInfo storage) => storage.Space is null
+        ? $"{storage.Name}: cannot be read: {storage.Reason}"
+        : $"{storage.Name}: {ByteSize.Text(storage.Space.FreeBytes, storage.Space.SizeBytes)} free";
+
     private static string LinkText(NodeLink? link) =>
         $"{link?.Link}: {link?.State}, {link?.Address} on {link?.Device}{(link?.Problem is { } problem ? $"; {problem}" : "")}";
 
-    private static string StatusOf(NodeSummary node)
+    private static string StatusOf(TextWriter output, NodeSummary node)
     {
         string status = node.RebootingUntil is null ? node.Status ?? "" : "rebooting";
-        return node.Drained ? $"{status},drained" : status;
+        string maintenance = output is TerminalWriter ? "maintenance" : "drained";
+        return node.Drained ? $"{status},{maintenance}" : status;
     }
 
     private static string RoleOf(NodeSummary node) => node.Witness == true ? $"{node.Role},witness" : node.Role ?? "";
@@ -119,12 +166,12 @@ internal static class NodeText
         _ => path?.State ?? "-",
     };
 
-    private static ImmutableArray<string> Row(NodeSummary n, bool wide, bool levels)
+    private static ImmutableArray<string> Row(TextWriter output, NodeSummary n, bool wide, bool levels)
     {
         // The first eight digits are enough to distinguish nodes. The wide format shows the complete id for copying.
         string id = n.Id ?? "";
         ImmutableArray<string> row =
-            [wide || id.Length <= 8 ? id : id[..8], n.Name ?? "", n.Address ?? "", StatusOf(n), RoleOf(n), $"{n.Networks}"];
+            [wide || id.Length <= 8 ? id : id[..8], n.Name ?? "", n.Address ?? "", StatusOf(output, n), RoleOf(n), $"{n.Networks}"];
         ImmutableArray<string> level = levels ? [$"{n.FeatureLevel}"] : [];
         return wide ? [.. row, n.VxlanDisabled ? "disabled" : "enabled", n.Version ?? "", .. level, n.Site ?? "-"] : row;
     }

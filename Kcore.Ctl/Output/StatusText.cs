@@ -4,28 +4,20 @@ using Kcore.Contracts;
 
 namespace Kcore.Ctl.Output;
 
+/// <summary>Writes <c>kctl status</c>. A terminal gets a summary. Pipes and <c>-o wide</c> get the complete layout.</summary>
 internal static class StatusText
 {
     public static void Write(TextWriter output, StatusReport status, DateTimeOffset now, bool isWide)
     {
-        ConsensusStatus raft = status.Consensus;
-        DataplaneStatus kernel = status.Dataplane;
-        ImmutableArray<string> degraded = status.Degraded.OrEmpty();
-        ImmutableArray<MemberLine> members = [.. status.Members.OrEmpty().Where(m => m is not null)];
-        int width = members.Select(m => (m.Name ?? "").Length).DefaultIfEmpty(0).Max();
-        int drained = members.Count(m => m.Drained == true);
-
+        bool isSummary = output is TerminalWriter { IsWide: false };
         Labels lines = new Labels()
-            .Add("Health", degraded.IsEmpty ? "ok" : "degraded")
+            .Add("Health", status.Degraded.OrEmpty().IsEmpty ? "ok" : "degraded")
             .Indent(FindingLines.Of(status, isWide))
-            .Add("Node", $"{status.Node} ({status.NodeId}), kcored {status.Version}")
-            .Add("Members", $"{members.Length}, {members.Count(m => m.Status == "alive")} alive{(drained == 0 ? "" : $", {drained} in maintenance mode")}")
-            .Indent(members.Select(m => $"{(m.Name ?? "").PadRight(width)}  {m.Address,-15}  {StateOf(m)}"))
-            .Indent(Advice(members));
+            .Add("Node", $"{status.Node}{(isSummary ? "" : $" ({status.NodeId})")}, kcored {status.Version}");
+        AddMembers(lines, [.. status.Members.OrEmpty().Where(m => m is not null)]);
         if (status.Vms?.Where(v => v is not null).ToArray() is { } vms)
         {
-            lines.Add("VMs", string.Join(", ", vms.Select(v => $"{v.Count} {v.State?.ToLowerInvariant()}").Prepend($"{vms.Sum(v => (long)v.Count)}")));
-            lines.Indent(FindingLines.Fates(status));
+            lines.Add("VMs", VmText.Counts(vms)).Indent(FindingLines.Fates(status));
         }
 
         if (status.Schedules?.Where(s => s is not null).Select(s => AgesOf(s, now)).ToArray() is [var first, .. var others])
@@ -33,18 +25,74 @@ internal static class StatusText
             lines.Add("Backups", first).Indent(others);
         }
 
-        lines
-            .Add("Consensus", $"{raft.Role}, leader {raft.Leader ?? "unknown"}, quorum {(raft.Quorum ? "yes" : "NO")}{Margin(raft)}")
-            .Indent($"term {raft.Term}, commit {raft.Commit}, applied {raft.Applied}, voters {string.Join(", ", raft.Voters.OrEmpty())}")
-            .Add("Dataplane", $"{kernel.Networks} networks, {kernel.Nics} NICs, {kernel.Repairs} repairs{(kernel.DeletionsHeld ? ", deletions held" : "")}")
-            .Indent(kernel.LastPass is { } last ? $"last pass {EventText.Time(last)}, {kernel.LastPassMilliseconds:0.0} ms" : "no pass yet")
-            .Indent(kernel.Refusals.OrEmpty().Select(r => $"refused: {r}"))
-            .Add("Cluster", status.ClusterId is null ? status.Phase : $"{status.ClusterId} epoch {status.ClusterEpoch}, {status.Phase}")
-            .Add("Digest", status.Digest)
-            .Indent(status.DigestDiffers.OrEmpty())
-            .Write(output);
+        if (isSummary)
+        {
+            AddSummary(lines, status, now);
+        }
+        else
+        {
+            AddInternals(lines, status, isForScripts: output is not TerminalWriter);
+        }
+
+        lines.Write(output);
         NextLine.Write(output, status.Next);
     }
+
+    private static void AddMembers(Labels lines, ImmutableArray<MemberLine> members)
+    {
+        int width = members.Select(m => (m.Name ?? "").Length).DefaultIfEmpty(0).Max();
+        int drained = members.Count(m => m.Drained == true);
+        string maintenance = drained == 0 ? "" : $", {drained} in maintenance mode";
+        lines.Add("Members", $"{members.Length}, {members.Count(m => m.Status == "alive")} alive{maintenance}");
+        foreach (MemberLine member in members)
+        {
+            lines.Row($"{(member.Name ?? "").PadRight(width)}  {member.Address,-15}  ", StateOf(member));
+        }
+
+        lines.Indent(Advice(members));
+    }
+
+    private static void AddSummary(Labels lines, StatusReport status, DateTimeOffset now)
+    {
+        ConsensusStatus raft = status.Consensus;
+        DataplaneStatus kernel = status.Dataplane;
+        string margin = raft.Margin == 0 ? ", no voter may fail" : Margin(raft);
+        string quorum = raft.Quorum
+            ? $"yes, leader {raft.Leader ?? "unknown"}{margin}"
+            : $"NO{Missing(raft, since => $"for {TimeText.Age(now - since)}")}";
+        lines
+            .Add("Networks", $"{kernel.Networks}, with {Plural.Of(kernel.Nics, "NIC")} on this node{Held(kernel)}")
+            .Indent(Refusals(kernel))
+            .Add("Quorum", quorum);
+        if (status.Phase != "member")
+        {
+            lines.Add("Cluster", status.Phase);
+        }
+    }
+
+    /// <param name="isForScripts">Keeps the released text, in which each noun is a plural.</param>
+    private static void AddInternals(Labels lines, StatusReport status, bool isForScripts)
+    {
+        ConsensusStatus raft = status.Consensus;
+        DataplaneStatus kernel = status.Dataplane;
+        string quorum = raft.Quorum ? $"yes{Margin(raft)}" : $"NO{Missing(raft, since => $"since {EventText.Time(since)}")}";
+        string counts = $"{Count(kernel.Networks, "network")}, {Count(kernel.Nics, "NIC")}, {Count(kernel.Repairs, "repair")}";
+        lines
+            .Add("Consensus", $"{raft.Role}, leader {raft.Leader ?? "unknown"}, quorum {quorum}")
+            .Indent($"term {raft.Term}, commit {raft.Commit}, applied {raft.Applied}, voters {string.Join(", ", raft.Voters.OrEmpty())}")
+            .Add("Dataplane", counts + Held(kernel))
+            .Indent(kernel.LastPass is { } last ? $"last pass {EventText.Time(last)}, {kernel.LastPassMilliseconds:0.0} ms" : "no pass yet")
+            .Indent(Refusals(kernel))
+            .Add("Cluster", status.ClusterId is null ? status.Phase : $"{status.ClusterId} epoch {status.ClusterEpoch}, {status.Phase}")
+            .Add("Digest", status.Digest)
+            .Indent(status.DigestDiffers.OrEmpty());
+
+        string Count(long count, string noun) => isForScripts ? $"{count} {noun}s" : Plural.Of(count, noun);
+    }
+
+    private static string Held(DataplaneStatus kernel) => kernel.DeletionsHeld ? ", deletions held" : "";
+
+    private static IEnumerable<string> Refusals(DataplaneStatus kernel) => kernel.Refusals.OrEmpty().Select(r => $"refused: {r}");
 
     private static string AgesOf(ScheduleStatus schedule, DateTimeOffset now)
     {
@@ -71,8 +119,11 @@ internal static class StatusText
             ]
             : [];
 
-    private static string Margin(ConsensusStatus raft) =>
-        raft.Quorum ? $", {raft.Margin} more {(raft.Margin == 1 ? "voter" : "voters")} may fail"
-        : raft.Missing.OrEmpty() is { IsEmpty: false } missing ? $", missing {string.Join(", ", missing)}{(raft.Since is { } since ? $" since {EventText.Time(since)}" : "")}"
-        : "";
+    private static string Margin(ConsensusStatus raft) => $", {Plural.Of(raft.Margin, "more voter")} may fail";
+
+    private static string Missing(ConsensusStatus raft, Func<DateTimeOffset, string> describeTime)
+    {
+        string time = raft.Since is null ? "" : $" {describeTime(raft.Since.Value)}";
+        return raft.Missing.OrEmpty().IsEmpty ? "" : $", missing {string.Join(", ", raft.Missing)}{time}";
+    }
 }

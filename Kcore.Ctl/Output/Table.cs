@@ -23,7 +23,8 @@ internal static class Table
             .. rows.Select(row => row.Select(cell => cell.Length == 0 ? "-" : Printable.Of(cell)).ToImmutableArray()),
         ];
         int[] widths = [.. columns.Select((_, i) => all.Max(row => row[i].Length))];
-        int excess = output is TerminalWriter { Width: { } limit } ? widths.Sum() + (Gap * (widths.Length - 1)) - limit : 0;
+        int? limit = output is TerminalWriter { IsWide: false } terminal ? terminal.Width : null;
+        int excess = (widths.Sum() + (Gap * (widths.Length - 1)) - limit) ?? 0;
         for (; excess > 0 && widths.Max() > ShortestCell; excess--)
         {
             widths[Array.IndexOf(widths, widths.Max())]--;
@@ -35,7 +36,7 @@ internal static class Table
             output.WriteLine(string.Join(new string(' ', Gap), row.Select((cell, i) =>
             {
                 string shown = Shortened(cell, widths[i]), padding = new(' ', i == last && !columns[i].Right ? 0 : widths[i] - shown.Length);
-                string text = Highlight.Problem(output, shown);
+                string text = Highlight.State(output, shown);
                 return columns[i].Right ? padding + text : text + padding;
             })));
         }

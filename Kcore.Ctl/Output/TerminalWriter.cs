@@ -8,8 +8,11 @@ internal sealed class TerminalWriter(TextWriter terminal, bool hasColours, Func<
 {
     public bool HasColours => hasColours;
 
-    /// <summary>Tables are not wider than this. Null does not limit them.</summary>
+    /// <summary>The number of columns. Null if it is not known.</summary>
     public int? Width => width();
+
+    /// <summary>True for <c>-o wide</c>: tables keep their complete cells, and descriptions have their internal details.</summary>
+    public bool IsWide { get; private init; }
 
     public override Encoding Encoding => terminal.Encoding;
 
@@ -17,7 +20,7 @@ internal sealed class TerminalWriter(TextWriter terminal, bool hasColours, Func<
     /// <param name="text">Receives the text.</param>
     public TerminalWriter For(TextWriter text) => new(text, hasColours, width);
 
-    public TerminalWriter WithoutLimit() => new(terminal, hasColours, () => null);
+    public TerminalWriter Wide() => new(terminal, hasColours, width) { IsWide = true };
 
     public override void Write(char value) => terminal.Write(value);
 

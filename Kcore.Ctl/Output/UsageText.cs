@@ -72,7 +72,8 @@ internal static class UsageText
     private static string Gibibytes(long bytes) => ((double)bytes / ByteSize.GiB).ToString("0.0", CultureInfo.InvariantCulture) + " GiB";
 
     /// <summary>If all processors of a node or a guest are busy, this is 100%, as on the web page.</summary>
-    private static string Percent(double busy, int processors) => (busy * 100 / processors).ToString("0", CultureInfo.InvariantCulture) + "%";
+    public static string Percent(double busy, int processors) =>
+        (busy * 100 / processors).ToString("0", CultureInfo.InvariantCulture) + "%";
 
     private static string Rate(double bytes) => ByteSize.Text((long)bytes) + "/s";
 

@@ -81,7 +81,7 @@ internal static class VmText
 
     public static void WriteReceipt(TextWriter output, VmReceipt receipt)
     {
-        output.WriteLine(Printable.Of(TextOf(receipt with { Fields = [.. receipt.Fields.OrEmpty().Select(FlagNames.Of)] })));
+        output.WriteLine(Printable.Of(TextFor(output, receipt with { Fields = [.. receipt.Fields.OrEmpty().Select(FlagNames.Of)] })));
         if (receipt.KeptDisk is { } disk)
         {
             output.WriteLine(Printable.Of($"  Disk: {disk}"));
@@ -102,6 +102,16 @@ internal static class VmText
             output.WriteLine(Printable.Of($"  Disk as it was before: snapshot {receipt.Vm.Name}/{before}"));
         }
     }
+
+    /// <summary>Returns a line such as <c>5, 1 failed, 4 running</c>.</summary>
+    public static string Counts(IReadOnlyList<VmCount> vms) =>
+        string.Join(", ", vms.Select(v => $"{v.Count} {v.State?.ToLowerInvariant()}").Prepend($"{vms.Sum(v => (long)v.Count)}"));
+
+    /// <summary>Returns plain words for a terminal, and otherwise the released text. A move to another storage has fields.</summary>
+    public static string TextFor(TextWriter output, VmReceipt receipt) =>
+        output is TerminalWriter && receipt.Verb == "moved" && receipt.Fields.OrEmpty().IsEmpty
+            ? $"moved VM '{receipt.Vm.Name}' to node {receipt.Vm.Node}"
+            : TextOf(receipt);
 
     public static string TextOf(VmReceipt receipt) =>
         $"{receipt.Verb} VM '{receipt.Vm.Name}' on node {receipt.Vm.Node}{(receipt.Fields.OrEmpty() is { IsEmpty: false } fields ? $" (changed: {string.Join(", ", fields)})" : "")}";
