@@ -13,8 +13,11 @@ internal sealed class CleanUpGuard : IDisposable
 
     private readonly Process _process;
 
-    public CleanUpGuard(IEnumerable<string> command) =>
-        _process = ProgramPath.Start(new ProcessStartInfo("setsid", ["sh", "-c", Script, "sh", .. command]) { RedirectStandardInput = true });
+    public CleanUpGuard(IEnumerable<string> command)
+    {
+        var start = new ProcessStartInfo("setsid", ["sh", "-c", Script, "sh", .. command]) { RedirectStandardInput = true };
+        _process = ProgramPath.Start(start);
+    }
 
     public void Dismiss()
     {

@@ -99,7 +99,8 @@ internal sealed class ClusterTest(TransferContext context, TestObjects objects, 
     {
         HashSet<string> taken = [.. context.Client.ListNetworks(all: true).Value.Select(network => network.GatewayIp)];
         string gateway = Gateways.FirstOrDefault(address => !taken.Contains(address), Gateways[0]);
-        context.Client.CreateNetwork(new CreateNetworkRequest { Name = objects.Name, Type = "vxlan", GatewayIp = gateway, NoOutboundNat = true });
+        var request = new CreateNetworkRequest { Name = objects.Name, Type = "vxlan", GatewayIp = gateway, NoOutboundNat = true };
+        context.Client.CreateNetwork(request);
         return $"created an overlay with the gateway {gateway}";
     }
 
@@ -133,7 +134,7 @@ internal sealed class ClusterTest(TransferContext context, TestObjects objects, 
             Cpu = 1,
             MemoryBytes = MemoryBytes,
             StorageSizeBytes = Math.Max(_image?.SizeBytes ?? 0, 256 << 20),
-            Disks = [new VmDiskRequest { Image = _image?.Name }, new VmDiskRequest { Name = "data", SizeBytes = GuestScripts.DataDiskBytes }],
+            Disks = [new() { Image = _image?.Name }, new() { Name = "data", SizeBytes = GuestScripts.DataDiskBytes }],
             Nics = [new VmNicRequest { Network = objects.Name }],
             UserData = GuestShell.UserData,
             Restart = "never",

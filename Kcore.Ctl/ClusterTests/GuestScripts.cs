@@ -16,7 +16,7 @@ internal static partial class GuestScripts
 
     public const string Mtu = "echo mtu=$(cat /sys/class/net/e*/mtu)";
 
-    /// <summary>Accepts one TCP connection, and discards its data. Every image with cloud-init has Python, but not every one has nc.</summary>
+    /// <summary>Accepts one TCP connection, and discards its data. Every cloud image has Python, but not every one has nc.</summary>
     public const string Receive =
         "if command -v python3; then python3 -c 'import socket; c = socket.create_server((\"\", 5201)).accept()[0]; "
         + "all(iter(lambda: c.recv(1 << 20), b\"\"))' & else (tail -f /dev/null | nc -l -p 5201 >/dev/null) & fi; "

@@ -6,7 +6,7 @@ using Kcore.Transfers;
 
 namespace Kcore.Ctl.ClusterTests;
 
-/// <summary>Runs commands in a test VM, through a shell of root on its serial console. This works from every node, and without a network.</summary>
+/// <summary>Runs commands in a test VM, through a shell of root on its serial console. This works without a network.</summary>
 internal sealed class GuestShell(TransferContext context, string vm)
 {
     /// <summary>Makes cloud-init open that shell. Only users who may open the console of the VM can reach it.</summary>

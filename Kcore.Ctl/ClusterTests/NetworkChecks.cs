@@ -31,7 +31,8 @@ internal sealed class NetworkChecks(KcoreClient client, TestResults results)
         }
     }
 
-    private static bool Answers(TestGuest from, string script, TestGuest to) => GuestScripts.Value(from.Shell.Run(script), "from") == to.Address;
+    private static bool Answers(TestGuest from, string script, TestGuest to) =>
+        GuestScripts.Value(from.Shell.Run(script), "from") == to.Address;
 
     private static string Names(TestGuest first, TestGuest second)
     {

@@ -5,7 +5,7 @@ using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.ClusterTests;
 
-/// <summary>The outcome of <c>kctl cluster test</c>. It contains no key, token or URL of an image, so users can attach it to a bug report.</summary>
+/// <summary>The outcome of <c>kctl cluster test</c>. It has no secret, so users can attach it to a bug report.</summary>
 internal sealed record TestReport(ImmutableArray<NodeSummary> Nodes, IReadOnlyList<TestResult> Results)
 {
     public bool HasPassed => Count(TestResult.Failed) == 0;

@@ -19,7 +19,8 @@ internal sealed class TestResults(TestObjects objects, IReport report)
 
     public IReadOnlyList<TestResult> All => _all;
 
-    public static CommandFailure Failure(string cause, Remedy? next = null) => new(new Problem(ErrorCode.FailedPrecondition, cause, [], next));
+    public static CommandFailure Failure(string cause, Remedy? next = null) =>
+        new(new Problem(ErrorCode.FailedPrecondition, cause, [], next));
 
     /// <param name="run">Returns what it has found, or throws a <see cref="ProblemException"/>.</param>
     /// <returns>True if the check has passed.</returns>

@@ -9,7 +9,8 @@ namespace Kcore.Ctl.Commands;
 internal static class ClusterCommands
 {
     public static Command Build(Func<ParseResult, Session> open) =>
-        new("cluster", "Show and change settings, keys, join tokens and voters (the nodes that keep the Raft log), or test, upgrade and reboot all hosts.")
+        new("cluster", "Show and change settings, keys, join tokens and voters (the nodes that keep the Raft log), "
+            + "or test, upgrade and reboot all hosts.")
         {
             Status(open), Set(open), TransferLeader(open), RecoverFinalize(open), Keys(open), RotateKey(open), Token(open), Join(open),
             UpgradeCluster.Build(open), RebootCluster.Build(open), TestCluster.Build(open),

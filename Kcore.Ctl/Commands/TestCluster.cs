@@ -53,7 +53,8 @@ internal sealed class TestCluster
         if (!TestObjects.IsName(test))
         {
             throw ProblemException.Invalid(
-                $"'{test}' is not the name of a test", Remedy.Run("kctl get networks"), "a test has the name of its network, such as kctest-0a1b2c");
+                $"'{test}' is not the name of a test", Remedy.Run("kctl get networks"),
+                "a test has the name of its network, such as kctest-0a1b2c");
         }
 
         new TestObjects(test).Remove(session.Client, session.Surroundings.Time);
@@ -82,7 +83,8 @@ internal sealed class TestCluster
         {
             if (node.Status != "alive")
             {
-                results.Check("node", node.Name, () => throw TestResults.Failure($"the node is {node.Status}", Remedy.ShowNode(node.Name)));
+                CommandFailure failure = TestResults.Failure($"the node is {node.Status}", Remedy.ShowNode(node.Name));
+                results.Check("node", node.Name, () => throw failure);
             }
             else if (node.Drained || node.VxlanDisabled)
             {
@@ -103,7 +105,8 @@ internal sealed class TestCluster
         string? unknown = names.Except(servers.Select(node => node.Name), StringComparer.OrdinalIgnoreCase).FirstOrDefault();
         if (unknown is not null)
         {
-            throw new CommandFailure(new Problem(ErrorCode.NotFound, $"no server has the name '{unknown}'", [], Remedy.Run("kctl get nodes")));
+            throw new CommandFailure(
+                new Problem(ErrorCode.NotFound, $"no server has the name '{unknown}'", [], Remedy.Run("kctl get nodes")));
         }
 
         NodeSummary[] chosen = [.. servers.Where(node => names is [] || names.Contains(node.Name, StringComparer.OrdinalIgnoreCase))];

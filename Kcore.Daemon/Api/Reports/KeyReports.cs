@@ -170,7 +170,8 @@ internal sealed class KeyReports(
         }
     }
 
-    private static IEnumerable<string> Notes(KeyStatus status, ImmutableArray<Member> members, ImmutableDictionary<NodeId, KeyHolding> stated)
+    private static IEnumerable<string> Notes(
+        KeyStatus status, ImmutableArray<Member> members, ImmutableDictionary<NodeId, KeyHolding> stated)
     {
         if (status.Fault is { } fault)
         {

@@ -27,7 +27,7 @@ internal sealed class TimelineSender(
     /// <summary>The keepers that have got the events of other nodes, too.</summary>
     private readonly HashSet<NodeId> _complete = [];
 
-    /// <summary>The value of <see cref="TimelineStore.Written"/> at which a node had all events. Until it changes, no query is needed.</summary>
+    /// <summary>The value of <see cref="TimelineStore.Written"/> at which a node had all events. This saves a query.</summary>
     private readonly Dictionary<NodeId, object> _sentState = [];
 
     private long? _copied;
@@ -69,7 +69,8 @@ internal sealed class TimelineSender(
         }
     }
 
-    private bool IsUpToDate(NodeId keeper, object written) => _complete.Contains(keeper) && _sentState.GetValueOrDefault(keeper) == written;
+    private bool IsUpToDate(NodeId keeper, object written) =>
+        _complete.Contains(keeper) && _sentState.GetValueOrDefault(keeper) == written;
 
     private void CopyOwnEvents()
     {

@@ -39,7 +39,8 @@ internal static class ForeignSenders
     /// </summary>
     private static bool HasSeveralLans(HostReach host)
     {
-        (string Device, IPNetwork Subnet)[] all = [.. host.Subnets.Concat<(string Device, IPNetwork)>(host.Routes).Where(s => s.Device != Loopback)];
+        (string Device, IPNetwork Subnet)[] all = [.. host.Subnets, .. host.Routes];
+        all = Array.FindAll(all, s => s.Device != Loopback);
         IEnumerable<IPNetwork> lans = all.Select(s => s.Subnet).Where(s => s.PrefixLength < 32 && !_linkLocal.Contains(s.BaseAddress));
         IEnumerable<string> devices = all.Select(s => s.Device).Union(host.Ipv6Devices.Where(d => d != Loopback), StringComparer.Ordinal);
         return devices.Skip(1).Any() || lans.Distinct().Skip(1).Any();

@@ -5,7 +5,8 @@ namespace Kcore.Ctl.Tests.ClusterTests;
 public sealed class GuestScriptsTests
 {
     private const string IpUtils =
-        "200 packets transmitted, 197 received, 1.5% packet loss, time 4012ms\r\nrtt min/avg/max/mdev = 0.210/1.113/41.500/1.303 ms, pipe 3";
+        "200 packets transmitted, 197 received, 1.5% packet loss, time 4012ms\r\n"
+        + "rtt min/avg/max/mdev = 0.210/1.113/41.500/1.303 ms, pipe 3";
 
     private const string BusyBox =
         "200 packets transmitted, 197 packets received, 1% packet loss\r\nround-trip min/avg/max = 0.210/1.113/41.500 ms";
@@ -45,7 +46,9 @@ public sealed class GuestScriptsTests
 
             string output = new(text);
             double?[] numbers =
-                [GuestScripts.DowntimeMilliseconds(output), GuestScripts.MegabitsPerSecond(output), GuestScripts.FlushMilliseconds(output)];
+            [
+                GuestScripts.DowntimeMilliseconds(output), GuestScripts.MegabitsPerSecond(output), GuestScripts.FlushMilliseconds(output),
+            ];
             Assert.True(numbers.OfType<double>().All(double.IsFinite), output);
         }
     }

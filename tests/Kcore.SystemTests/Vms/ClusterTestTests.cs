@@ -26,7 +26,8 @@ public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : 
         JsonNode[] checks = [.. JsonNode.Parse(result.Stdout)!["checks"]!.AsArray().OfType<JsonNode>()];
         Assert.All(checks, check => Assert.Equal("ok", $"{check["result"]}"));
         Assert.Equal(
-            "image 1, network 1, vm 3, boot 3, kvm 3, packets 3, names 3, bandwidth 2, flush 3, migration 1, replica 1, backup 1, cleanup 1",
+            "image 1, network 1, vm 3, boot 3, kvm 3, packets 3, names 3, bandwidth 2, "
+                + "flush 3, migration 1, replica 1, backup 1, cleanup 1",
             string.Join(", ", checks.CountBy(check => $"{check["check"]}").Select(count => $"{count.Key} {count.Value}")));
         Assert.Equal(before, await InventoryAsync());
     }
@@ -52,7 +53,8 @@ public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : 
         Assert.True(result.ExitCode == 9, result.ToString());
         Assert.Matches($@"packets \({Nodes.B.Name}, {Nodes.C.Name}\): {cause}", result.Stdout);
         Assert.Matches("migration +skipped", result.Stdout);
-        bool isEmulated = !result.Stdout.Split('\n').Any(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is ["kvm", _, "ok", ..]);
+        string table = result.Stdout.Replace(" ", "", StringComparison.Ordinal);
+        bool isEmulated = !table.Contains($"kvm{Nodes.B.Name}ok", StringComparison.Ordinal);
         Assert.Equal(isEmulated, result.Stdout.Contains($"kvm ({Nodes.B.Name}): VMs run without KVM", StringComparison.Ordinal));
         Assert.Equal(before, await InventoryAsync());
     }
@@ -68,7 +70,8 @@ public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : 
             await Until.SeenAsync(Patience, "a VM of the test", async () =>
                 (await Nodes.B.VmsAsync()).Any(vm => vm.Name.StartsWith("kctest-", StringComparison.Ordinal)) ? null : "none");
             (await Command.RunAsync("kill", ["-KILL", $"{test.Pid}"])).OrThrow();
-            await Until.SeenAsync(Patience, "the cluster is as before", async () => await InventoryAsync() is var now && now == before ? null : now);
+            await Until.SeenAsync(Patience, "the cluster is as before", async () =>
+                await InventoryAsync() is var now && now == before ? null : now);
         }
     }
 
