@@ -15,7 +15,11 @@ internal sealed class CleanUpGuard : IDisposable
 
     public CleanUpGuard(IEnumerable<string> command)
     {
-        var start = new ProcessStartInfo("setsid", ["sh", "-c", Script, "sh", .. command]) { RedirectStandardInput = true };
+        var start = new ProcessStartInfo("setsid", ["sh", "-c", Script, "sh", .. command])
+        {
+            UseShellExecute = false,
+            RedirectStandardInput = true,
+        };
         _process = ProgramPath.Start(start);
     }
 

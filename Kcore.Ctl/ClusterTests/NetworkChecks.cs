@@ -40,8 +40,7 @@ internal sealed class NetworkChecks(KcoreClient client, TestResults results)
         {
             if (!Answers(from, GuestScripts.Ping(to.Name), to))
             {
-                throw TestResults.Failure(
-                    $"the VM on {from.Node} does not find the VM on {to.Node} by its name", Remedy.Run("kctl status"));
+                throw TestResults.Failure($"the VM on {from.Node} does not find the VM on {to.Node} by its name", Remedy.ShowStatus);
             }
         }
 

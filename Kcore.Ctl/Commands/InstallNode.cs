@@ -46,9 +46,8 @@ internal static class InstallNode
             "install",
             "Add this host, or another one by ssh, to a cluster.",
             "kctl node install --ssh root@node-b --package out/kcore.deb",
-            "kctl node install --ssh admin@node-b",
             "kctl node install --token kcore1-aaaaaab4xq --join 192.0.2.11",
-            "kctl node install --ssh root@node-c --witness") { token, join, disableVxlan, witness, site, ssh, package };
+            "kctl node install --ssh admin@node-c --witness") { token, join, disableVxlan, witness, site, ssh, package };
         return command.Does(open, (parsed, session) =>
         {
             string? hosts = ReadHosts(parsed.GetValue(join));

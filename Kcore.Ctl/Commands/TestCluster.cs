@@ -52,9 +52,9 @@ internal sealed class TestCluster
     {
         if (!TestObjects.IsName(test))
         {
-            throw ProblemException.Invalid(
-                $"'{test}' is not the name of a test", Remedy.Run("kctl get networks"),
-                "a test has the name of its network, such as kctest-0a1b2c");
+            throw new CommandFailure(new Problem(
+                ErrorCode.NotFound, $"no test has the network '{test}'", ["the network of a test has a name such as kctest-0a1b2c"],
+                Remedy.ListNetworks));
         }
 
         new TestObjects(test).Remove(session.Client, session.Surroundings.Time);
@@ -106,7 +106,7 @@ internal sealed class TestCluster
         if (unknown is not null)
         {
             throw new CommandFailure(
-                new Problem(ErrorCode.NotFound, $"no server has the name '{unknown}'", [], Remedy.Run("kctl get nodes")));
+                new Problem(ErrorCode.NotFound, $"no server has the name '{unknown}'", [], Remedy.ListNodes));
         }
 
         NodeSummary[] chosen = [.. servers.Where(node => names is [] || names.Contains(node.Name, StringComparer.OrdinalIgnoreCase))];
@@ -152,7 +152,7 @@ internal sealed class TestCluster
         ImmutableArray<NodeSummary> servers = Usable(chosen, results);
         if (servers.IsEmpty)
         {
-            throw TestResults.Failure("no server can take a VM now", Remedy.Run("kctl get nodes"));
+            throw TestResults.Failure("no server can take a VM now", Remedy.ListNodes);
         }
 
         string image = GivenText.Of(parsed.GetValue(_image)) ?? ClusterTest.DefaultImage;

@@ -47,7 +47,7 @@ public sealed partial class ContinuousPing : IAsyncDisposable
     /// <exception cref="NotInTimeException">No further request is answered.</exception>
     public static async Task<PingReport> ReportUntilNowAsync(string logPath)
     {
-        DateTimeOffset now = DateTimeOffset.UtcNow;
+        DateTimeOffset now = TimeProvider.System.GetUtcNow();
         string text = "";
         Match? next = null;
         await Until.SeenAsync("ping gets another answer", async () =>
