@@ -19,8 +19,11 @@ internal sealed class ClusterTest(TransferContext context, TestObjects objects, 
     private readonly VmChecks _vms = new(context, objects);
     private ImageInfo? _image;
 
-    /// <summary>An alias of the catalogue, the name of a cached image, or a path on the serving node.</summary>
+    /// <summary>An alias of the catalogue, the name of a cached image, or a path on <see cref="ImageNode"/>.</summary>
     public string Image { get; init; } = DefaultImage;
+
+    /// <summary>The node that pulls the image. Null means the serving node.</summary>
+    public string? ImageNode { get; init; }
 
     public bool AllowsEmulation { get; init; }
 
@@ -77,15 +80,17 @@ internal sealed class ClusterTest(TransferContext context, TestObjects objects, 
     /// <summary>A cached image is not pulled again, because that could replace the version that the user has chosen.</summary>
     private string FindImage()
     {
-        _image = context.Client.ListImages(all: true).Value.FirstOrDefault(image => image.Name == Image && image.State == "Ready");
+        string name = Path.GetFileName(Image);
+        _image = context.Client.ListImages(all: true).Value.FirstOrDefault(image => image.Name == name && image.State == "Ready");
         if (_image is not null)
         {
-            return $"{_image.Name} is in the cache of {_image.Node}, so no download was tried";
+            return $"{_image.Name} is in the cache of {_image.Node}, so it was not pulled again";
         }
 
         try
         {
-            _image = context.Client.PullImage(new PullImageRequest { Image = Image }, step => context.Report.Relay("image", step)).Value;
+            var request = new PullImageRequest { Image = Image, TargetNode = ImageNode };
+            _image = context.Client.PullImage(request, step => context.Report.Relay("image", step)).Value;
             return $"pulled {_image.Name}, which stays in the cache";
         }
         catch (ProblemException failure) when (failure.Kind == FailureKind.Request && Image == DefaultImage)

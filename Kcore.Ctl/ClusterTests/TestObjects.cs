@@ -46,7 +46,7 @@ internal sealed partial record TestObjects(string Name)
                 RemoveFromCluster(client);
                 return;
             }
-            catch (ProblemException failure) when (attempt < Attempts && MayPass(failure))
+            catch (ProblemException failure) when (attempt < Attempts && MayPass(failure) && !HasVmOnDeadNode(client))
             {
                 // The pause ignores Ctrl-C, because an interrupted run cleans up too.
                 Task.Delay(AttemptPause, time).GetAwaiter().GetResult();
@@ -68,6 +68,8 @@ internal sealed partial record TestObjects(string Name)
 
     private static bool MayPass(ProblemException failure) =>
         failure.Kind == FailureKind.Request && failure.Problem.Code is not (ErrorCode.PermissionDenied or ErrorCode.Unauthenticated);
+
+    private bool HasVmOnDeadNode(KcoreClient client) => client.ListVms().Value.Any(vm => Owns(vm) && vm.State == "Unknown");
 
     private void RemoveFromCluster(KcoreClient client)
     {

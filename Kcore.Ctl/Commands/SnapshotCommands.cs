@@ -8,6 +8,10 @@ namespace Kcore.Ctl.Commands;
 /// <summary>Commands for snapshots, whose full name is VM/SNAPSHOT.</summary>
 internal static class SnapshotCommands
 {
+    /// <summary>After the name of a VM, these words are more likely a misplaced verb than the name of a new snapshot.</summary>
+    private static readonly string[] Verbs =
+        ["list", "ls", "get", "show", "info", "describe", "help", "create", "delete", "rm", "remove", "restore", "revert", "rollback"];
+
     public static Command BuildCreate(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("the VM");
@@ -29,6 +33,12 @@ internal static class SnapshotCommands
             if (given is not null && flagged is not null)
             {
                 throw CommandFailure.Invalid($"the snapshot has two names: '{given}' and '{flagged}'", parsed.HelpCommand());
+            }
+
+            if (Verbs.Contains(given, StringComparer.OrdinalIgnoreCase))
+            {
+                throw CommandFailure.Invalid(
+                    $"'{given}' looks like a command", parsed.HelpCommand(), $"for a snapshot with this name, write --name {given}");
             }
 
             Reply<SnapshotInfo> body = LongRequest.Run(

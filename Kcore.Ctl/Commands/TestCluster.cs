@@ -129,7 +129,7 @@ internal sealed class TestCluster
 
         ImmutableArray<NodeSummary> nodes = [.. session.Client.ListNodes().Value.Where(node => node.Status != "left")];
         NodeSummary[] chosen = Chosen(nodes, parsed.GetValue(_nodes) ?? []);
-        var report = new TestReport(nodes, RunChecks(parsed, session, chosen, nodes.Length));
+        var report = new TestReport(nodes, RunChecks(parsed, session, chosen, nodes));
         if (session.IsText)
         {
             report.Write(session.Out);
@@ -142,7 +142,8 @@ internal sealed class TestCluster
         return report.HasPassed ? ExitCode.Done : ExitCode.Degraded;
     }
 
-    private IReadOnlyList<TestResult> RunChecks(ParseResult parsed, Session session, NodeSummary[] chosen, int nodes)
+    private IReadOnlyList<TestResult> RunChecks(
+        ParseResult parsed, Session session, NodeSummary[] chosen, ImmutableArray<NodeSummary> nodes)
     {
         // Standard output has only the report, as it has with JSON, and not the notes of the backup.
         using var progress = new ConsoleReport(session.Surroundings, OutputFormat.Json, LongRequest.ShowsProgress(session));
@@ -155,17 +156,21 @@ internal sealed class TestCluster
             throw TestResults.Failure("no server can take a VM now", Remedy.ListNodes);
         }
 
+        // A witness passes no images on.
+        string serving = session.Client.GetVersion().Value.Node;
+        bool isOnWitness = nodes.Any(node => node.Name == serving && node.Witness == true);
         string image = GivenText.Of(parsed.GetValue(_image)) ?? ClusterTest.DefaultImage;
         var test = new ClusterTest(context, objects, results, servers)
         {
             Image = File.Exists(image) ? Path.GetFullPath(image) : image,
+            ImageNode = isOnWitness ? servers[0].Name : null,
             AllowsEmulation = parsed.GetValue(_emulation),
-            HasQuorumForHa = nodes >= 3,
+            HasQuorumForHa = nodes.Length >= 3,
         };
 
         // The same words reach the same daemon.
-        string[] cleanUp = [Environment.ProcessPath ?? "kctl", .. parsed.Tokens.Select(token => token.Value), _clean.Name, objects.Name];
-        using var guard = new CleanUpGuard(cleanUp);
+        ImmutableArray<string> words = [.. parsed.Tokens.Select(token => token.Value)];
+        using var guard = new CleanUpGuard([Environment.ProcessPath ?? "kctl", .. words, _clean.Name, objects.Name]);
         try
         {
             test.Run();
@@ -175,7 +180,7 @@ internal sealed class TestCluster
             context.Report.Activity("interrupted; cleaning up");
             CleanUp(session, objects);
             guard.Dismiss();
-            throw ProblemException.Interrupted("the test was interrupted, and has left nothing", Remedy.Run("kctl cluster test"));
+            throw ProblemException.Interrupted("the test has left nothing", Remedy.Run(CommandText.Of(words)));
         }
 
         results.Check("cleanup", "", () => CleanUp(session, objects));

@@ -232,6 +232,8 @@ public sealed class HabitTests
     [InlineData("set vm web-01 --disk +", "is not a size")]
     [InlineData("set disk web-01 none --size +5G", "VM 'web-01' has no disk 'none'")]
     [InlineData("snapshot vm web-01 old --name new", "two names")]
+    [InlineData("snapshot web-01 list", "looks like a command")]
+    [InlineData("snapshot vm web-01 delete", "write --name delete")]
     [InlineData("rollback vm web-01/old new", "Next: kctl get snapshots web-01")]
     public void An_unclear_line_changes_nothing(string typed, string text)
     {

@@ -52,7 +52,7 @@ public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : 
 
         Assert.True(result.ExitCode == 9, result.ToString());
         Assert.Matches($@"packets \({Nodes.B.Name}, {Nodes.C.Name}\): {cause}", result.Stdout);
-        Assert.Matches("migration +skipped", result.Stdout);
+        Assert.Matches("migration +- +skipped", result.Stdout);
         string table = result.Stdout.Replace(" ", "", StringComparison.Ordinal);
         bool isEmulated = !table.Contains($"kvm{Nodes.B.Name}ok", StringComparison.Ordinal);
         Assert.Equal(isEmulated, result.Stdout.Contains($"kvm ({Nodes.B.Name}): VMs run without KVM", StringComparison.Ordinal));
