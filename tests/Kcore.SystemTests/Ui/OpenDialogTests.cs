@@ -25,8 +25,8 @@ public sealed partial class OpenDialogTests(ITestOutputHelper output)
         "DownloadImage", "Import", "RemoveNode", "Reserve", "TakeSnapshot", "useNewAccount",
 
         // They request one action, and no field shows a present setting.
-        "AttachDevice", "EnterCode", "FailOver", "LogIn", "Maintenance", "MoveDisk", "RenewToken", "Restore", "SecondFactor", "Trace",
-        "useNewPassword",
+        "AttachDevice", "EnterCode", "FailOver", "LogIn", "Maintenance", "MoveDisk", "RenewToken", "Restore", "SecondFactor", "SetUpTotp",
+        "Trace", "useNewPassword",
     ];
 
     /// <summary>Each case continues with the objects of the one before it. DIR is the directory of the test.</summary>

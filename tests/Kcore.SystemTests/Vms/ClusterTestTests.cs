@@ -12,6 +12,7 @@ public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : 
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(8);
 
+    /// <summary>A VM of the first node could not migrate, because the others lack its firmware.</summary>
     private string[] OnTwoNodes => ["--node", Nodes.B.Name, "--node", Nodes.C.Name];
 
     [SkippableFact]
@@ -20,14 +21,14 @@ public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : 
         await ReadyAsync();
         string before = await InventoryAsync();
 
-        KctlResult result = await TestAsync("--allow-emulation", "-o", "json");
+        KctlResult result = await TestAsync([.. OnTwoNodes, "--allow-emulation", "-o", "json"]);
 
         Assert.True(result.ExitCode == 0, result.ToString());
         JsonNode[] checks = [.. JsonNode.Parse(result.Stdout)!["checks"]!.AsArray().OfType<JsonNode>()];
         Assert.All(checks, check => Assert.Equal("ok", $"{check["result"]}"));
         Assert.Equal(
-            "image 1, network 1, vm 3, boot 3, kvm 3, packets 3, names 3, bandwidth 2, "
-                + "flush 3, migration 1, replica 1, backup 1, cleanup 1",
+            "image 1, network 1, vm 2, boot 2, kvm 2, packets 1, names 1, bandwidth 1, "
+                + "flush 2, migration 1, replica 1, backup 1, cleanup 1",
             string.Join(", ", checks.CountBy(check => $"{check["check"]}").Select(count => $"{count.Key} {count.Value}")));
         Assert.Equal(before, await InventoryAsync());
     }
