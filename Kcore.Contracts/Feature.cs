@@ -11,7 +11,8 @@ public enum KcoreRelease
     Build4 = 13,
     Version020 = 18,
     Version030 = 19,
-    Unreleased = 20,
+    Version040 = 20,
+    Unreleased = 21,
 }
 
 /// <summary>Something that nodes of earlier releases lack. Commands of the Raft log have their own levels, which are stored.</summary>
@@ -103,23 +104,23 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature DirectoryIds = new(Version030, "does not know the ids of backup directories");
     public static readonly Feature UnknownMembers = new(Version030, "refuses an answer with a member that it does not know");
 
-    public static readonly Feature IsolationReports = new(Unreleased, "does not report that it has lost the advertised network");
-    public static readonly Feature PublicAccess = new(Unreleased, "does not close networks to its public NICs");
-    public static readonly Feature AddressChanges = new(Unreleased, "cannot change the address of a VM");
-    public static readonly Feature RootMarks = new(Unreleased, "does not recognise a directory that two nodes share");
-    public static readonly Feature UserNames = new(Unreleased, "knows no user names with a dot or @");
-    public static readonly Feature RequiredTotp = new(Unreleased, "admits users without a second factor");
-    public static readonly Feature LinuxTuning = new(Unreleased, "has older hardware for Linux");
-    public static readonly Feature Mesh = new(Unreleased, "cannot reach other nodes through the mesh");
-    public static readonly Feature VmDoctor = new(Unreleased, "has no doctor for VMs");
-    public static readonly Feature Trace = new(Unreleased, "cannot send the probes of a trace");
-    public static readonly Feature StorageSpace = new(Unreleased, "does not report the space of its storages");
-    public static readonly Feature OmittedDisks = new(Unreleased, "cannot leave a disk out of backups");
-    public static readonly Feature DiskMoves = new(Unreleased, "cannot move a disk to another storage");
-    public static readonly Feature BackupsInPlace = new(Unreleased, "cannot read a backup in place");
-    public static readonly Feature Timeline = new(Unreleased, "does not keep the timeline");
-    public static readonly Feature NetworkReports = new(Unreleased, "needs a fact for each network of each node");
-    public static readonly Feature FailoverCauses = new(Unreleased, "accepts no automatic failover from an unreadable or missing disk");
+    public static readonly Feature IsolationReports = new(Version040, "does not report that it has lost the advertised network");
+    public static readonly Feature PublicAccess = new(Version040, "does not close networks to its public NICs");
+    public static readonly Feature AddressChanges = new(Version040, "cannot change the address of a VM");
+    public static readonly Feature RootMarks = new(Version040, "does not recognise a directory that two nodes share");
+    public static readonly Feature UserNames = new(Version040, "knows no user names with a dot or @");
+    public static readonly Feature RequiredTotp = new(Version040, "admits users without a second factor");
+    public static readonly Feature LinuxTuning = new(Version040, "has older hardware for Linux");
+    public static readonly Feature Mesh = new(Version040, "cannot reach other nodes through the mesh");
+    public static readonly Feature VmDoctor = new(Version040, "has no doctor for VMs");
+    public static readonly Feature Trace = new(Version040, "cannot send the probes of a trace");
+    public static readonly Feature StorageSpace = new(Version040, "does not report the space of its storages");
+    public static readonly Feature OmittedDisks = new(Version040, "cannot leave a disk out of backups");
+    public static readonly Feature DiskMoves = new(Version040, "cannot move a disk to another storage");
+    public static readonly Feature BackupsInPlace = new(Version040, "cannot read a backup in place");
+    public static readonly Feature Timeline = new(Version040, "does not keep the timeline");
+    public static readonly Feature NetworkReports = new(Version040, "needs a fact for each network of each node");
+    public static readonly Feature FailoverCauses = new(Version040, "accepts no automatic failover from an unreadable or missing disk");
 
     /// <summary>The lowest feature level of a node that has the feature.</summary>
     public int Level => (int)Since;

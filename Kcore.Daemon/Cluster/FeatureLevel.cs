@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Cluster;
 internal static class FeatureLevel
 {
     /// <summary>The highest <see cref="KcoreRelease"/>. The build of the package reads this line.</summary>
-    public const int Current = 20;
+    public const int Current = 21;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>

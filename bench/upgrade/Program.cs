@@ -13,7 +13,7 @@ const string Usage = """
 
 // The last version whose replicas do not get the flushes of the guest.
 const string WithoutFlushes = "18e2f6a";
-string[] releases = ["6859027", "ad5b5cc", "d4ee113", WithoutFlushes, "b4e8cc8", "d423c01"];
+string[] releases = ["6859027", "ad5b5cc", "d4ee113", WithoutFlushes, "b4e8cc8", "d423c01", "8febbfe"];
 string[] orders = ["leader-last", "leader-first"], ends = ["stop", "kill"], owners = ["first", "last"];
 string? old = null;
 bool isOnlyProtection = args is ["protection", ..];

@@ -55,7 +55,7 @@ public sealed class OlderNodesTests
     [Fact]
     public void All_work_since_the_last_release_shares_one_level()
     {
-        Assert.Equal([0, 2, 9, 13, 18, 19, 20], Enum.GetValues<KcoreRelease>().Select(r => (int)r));
+        Assert.Equal([0, 2, 9, 13, 18, 19, 20, 21], Enum.GetValues<KcoreRelease>().Select(r => (int)r));
         Assert.Equal(FeatureLevel.Current, (int)KcoreRelease.Unreleased);
     }
 

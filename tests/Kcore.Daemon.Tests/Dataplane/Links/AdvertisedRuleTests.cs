@@ -17,7 +17,7 @@ public sealed class AdvertisedRuleTests
     private readonly AdvertisedRule _rule = new(A);
     private AdvertisedFact? _own, _ofPeer;
     private MemberStatus _peerStatus = MemberStatus.Alive;
-    private KcoreRelease _peerRelease = KcoreRelease.Unreleased;
+    private KcoreRelease _peerRelease = KcoreRelease.Version040;
 
     [Fact]
     public void A_node_has_lost_the_network_after_30_seconds_and_until_it_has_worked_for_30()
@@ -75,7 +75,7 @@ public sealed class AdvertisedRuleTests
     }
 
     [Theory]
-    [InlineData(MemberStatus.Suspect, KcoreRelease.Unreleased)]
+    [InlineData(MemberStatus.Suspect, KcoreRelease.Version040)]
     [InlineData(MemberStatus.Alive, KcoreRelease.Version030)]
     public void A_peer_that_cannot_report_its_own_isolation_proves_nothing(MemberStatus status, KcoreRelease release)
     {
@@ -131,7 +131,7 @@ public sealed class AdvertisedRuleTests
 
     private CatalogSnapshot Facts()
     {
-        List<CatalogEntry> entries = [Linked(A, KcoreRelease.Unreleased), Linked(B, _peerRelease), CurrentNode(C)];
+        List<CatalogEntry> entries = [Linked(A, KcoreRelease.Version040), Linked(B, _peerRelease), CurrentNode(C)];
         if (_own is not null)
         {
             entries.Add(Entry(A, FactKeys.Advertised, FactKind.Advertised, FactCodec.Encode(_own)));

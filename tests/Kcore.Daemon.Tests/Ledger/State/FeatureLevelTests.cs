@@ -36,7 +36,7 @@ public sealed class FeatureLevelTests
     public void Released_commands_keep_their_levels() => Assert.Equal(
         [
             "0: 1 2 4 5 6 9 16 32 33 34 35 36 37 38 39 40 41 42 43 44 45 48 49 50 64 65 66 67",
-            "2: 51 52 53 54", "3: 55 56", "4: 68 69 70 71", "10: 72", "13: 73", "16: 74", "19: 80",
+            "2: 51 52 53 54", "3: 55 56", "4: 68 69 70 71", "10: 72", "13: 73", "16: 74", "19: 80", "20: 81 82",
         ],
         CommandLevels.Present.Rows.Where(
             r => r.Level < (int)KcoreRelease.Unreleased).GroupBy(r => r.Level, r => r.Kind).OrderBy(g => g.Key)

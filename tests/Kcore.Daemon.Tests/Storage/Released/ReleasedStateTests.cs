@@ -48,6 +48,7 @@ public sealed class ReleasedStateTests : IDisposable
         ["18e2f6a.tar.xz"] = (13, 4),
         ["b4e8cc8.tar.xz"] = (18, 4),
         ["d423c01.tar.xz"] = (19, 4),
+        ["8febbfe.tar.xz"] = (20, 4),
     };
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-released-");

@@ -18,6 +18,7 @@ public sealed class ReleasedBackupTests
     [InlineData("18e2f6a", 2)]
     [InlineData("b4e8cc8", 3)]
     [InlineData("d423c01", 3)]
+    [InlineData("8febbfe", 3)]
     public async Task A_new_cluster_checks_restores_and_continues_the_backups(string version, int count)
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -36,8 +36,8 @@ public sealed class SharedRootsTests : IAsyncLifetime
 
     public static TheoryData<string?, KcoreRelease> Cases => new()
     {
-        { "fast", KcoreRelease.Unreleased },
-        { null, KcoreRelease.Unreleased },
+        { "fast", KcoreRelease.Version040 },
+        { null, KcoreRelease.Version040 },
         { "fast", KcoreRelease.Version030 },
         { null, KcoreRelease.Version030 },
     };
@@ -88,7 +88,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     public async Task The_end_of_a_replica_leaves_the_files_in_a_shared_root(string? storage, bool hasWarrant)
     {
         await _node.CopyAsync("boot", "data1", "log");
-        string[] before = Share(storage, KcoreRelease.Unreleased);
+        string[] before = Share(storage, KcoreRelease.Version040);
 
         _node.Disposal.Discard(_node.Record, hasWarrant ? new DiskWarrant.Newer(_node.History) : null, "a test");
 
@@ -104,7 +104,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     {
         await _node.CopyAsync("boot", "data1", "log");
         await File.WriteAllTextAsync(Path.Combine(_node.Files.FolderOf(Vm.Name, storage), "attached-new.raw.part"), "in progress");
-        string[] before = Share(storage, KcoreRelease.Unreleased);
+        string[] before = Share(storage, KcoreRelease.Version040);
 
         new SnapshotDisks(_node.Directories).DeleteUnfinished(_node.Directories.Of(Vm.Name));
         new DiskLabels(_node.Directories).Write(_node.Record, DiskLabel.Of(Vm) with { Role = DiskRole.OutdatedCopy });
@@ -121,7 +121,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     [Fact]
     public async Task A_VM_without_a_disk_in_the_shared_storage_gets_its_replica()
     {
-        string[] before = Share("fast", KcoreRelease.Unreleased);
+        string[] before = Share("fast", KcoreRelease.Version040);
 
         await _node.AnnounceAsync(Vm with { Disks = [] });
 
@@ -132,7 +132,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     [Fact]
     public void A_shared_storage_takes_an_empty_disk_unless_the_VM_is_protected_or_has_the_name_of_another()
     {
-        Share("fast", KcoreRelease.Unreleased);
+        Share("fast", KcoreRelease.Version040);
         VmSet none = _node.Table.Current.Current;
 
         _node.Files.CheckStorageFor(Vm with { Name = "other", Protection = null }, "fast", none);
@@ -143,7 +143,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     [Fact]
     public void The_node_of_a_VM_still_detaches_its_disk_in_a_shared_storage()
     {
-        Share("fast", KcoreRelease.Unreleased);
+        Share("fast", KcoreRelease.Version040);
         _node.Table.Change(_ => Vm with { Phase = VmPhase.Deleting });
 
         _node.Disks.Remove(_node.Record);
@@ -162,7 +162,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
         Know(KcoreRelease.Version030, Epoch + 1);
         Assert.Throws<RefusedException>(() => _node.Ownership.Answer(Vm.Id));
 
-        Know(KcoreRelease.Unreleased, Epoch + 2);
+        Know(KcoreRelease.Version040, Epoch + 2);
         Assert.Equal(VmPhase.Ready, _node.Ownership.Answer(Vm.Id).Phase);
         Assert.Equal([new RootMark(_node.Id, 1)], RootMark.In(RootOf("fast")).ToArray());
     }
@@ -201,7 +201,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     [Fact]
     public void The_finding_says_what_to_do_reads_no_file_and_ends_with_the_next_start_of_the_other_node()
     {
-        Share("fast", KcoreRelease.Unreleased);
+        Share("fast", KcoreRelease.Version040);
         Roots.Inspect("fast");
         Directory.Delete(RootOf("fast"), recursive: true);
 
@@ -255,7 +255,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
         File.WriteAllText(disk, "of the guest");
         Know(release);
         _rootOfB = RootOf(storage);
-        if (release == KcoreRelease.Unreleased)
+        if (release == KcoreRelease.Version040)
         {
             new RootMark(TestFacts.B, Epoch).Write(RootOf(storage));
         }
@@ -274,9 +274,9 @@ public sealed class SharedRootsTests : IAsyncLifetime
 
     private string RootOf(string? storage) => _node.Files.RootOf(storage);
 
-    private void Know(KcoreRelease release = KcoreRelease.Unreleased, uint epoch = Epoch, MemberStatus status = MemberStatus.Alive)
+    private void Know(KcoreRelease release = KcoreRelease.Version040, uint epoch = Epoch, MemberStatus status = MemberStatus.Alive)
     {
-        CatalogEntry[] entries = [_node.RowOf(Vm), NodeAt(_node.Id, KcoreRelease.Unreleased), NodeAt(TestFacts.B, release)];
+        CatalogEntry[] entries = [_node.RowOf(Vm), NodeAt(_node.Id, KcoreRelease.Version040), NodeAt(TestFacts.B, release)];
         Member self = TestFacts.Member(TestFacts.A) with { Id = _node.Id };
         _node.Catalog.Current.Replace(TestFacts.Snapshot(entries, self, TestFacts.Member(TestFacts.B, status) with { Epoch = epoch }));
     }

@@ -50,7 +50,7 @@ public sealed class VmPlacementTests
     [Fact]
     public void A_node_that_would_drop_a_setting_does_not_get_the_VM()
     {
-        CatalogSnapshot now = Now([At(B, KcoreRelease.Version020), At(C, KcoreRelease.Unreleased)]);
+        CatalogSnapshot now = Now([At(B, KcoreRelease.Version020), At(C, KcoreRelease.Version040)]);
 
         Assert.Equal(2, VmPlacement.Of(Vm, A, UsageOf(Free), now).Nodes.Length);
         Assert.Equal([C], VmPlacement.Of(Vm.With(s => s with { ShutdownSeconds = 600 }), A, UsageOf(Free), now).Nodes.ToArray());
