@@ -122,6 +122,9 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature NetworkReports = new(Version040, "needs a fact for each network of each node");
     public static readonly Feature FailoverCauses = new(Version040, "accepts no automatic failover from an unreadable or missing disk");
 
+    public static readonly Feature InheritedGroups = new(Unreleased, "leaves copies of a VM without the limits of its firewall groups");
+    public static readonly Feature ForwardedPortRules = new(Unreleased, "does not apply firewall groups to forwarded ports");
+
     /// <summary>The lowest feature level of a node that has the feature.</summary>
     public int Level => (int)Since;
 
