@@ -146,12 +146,13 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
         ImmutableArray<GuestDrop> drops = PassResult.Drops(intent, tables);
         var groups = GroupTraffic.Of(intent, tables, now);
         string heard = GuestGuard.Heard6(tables);
-        if (drops.SequenceEqual(last.Drops) && groups == last.Groups && heard == last.Heard6)
+        var barred = BarredTraffic.Of(intent, tables);
+        if (drops.SequenceEqual(last.Drops) && groups == last.Groups && heard == last.Heard6 && barred == last.Barred)
         {
             return last;
         }
 
-        last = last with { Drops = drops, Groups = groups, Heard6 = heard };
+        last = last with { Drops = drops, Groups = groups, Heard6 = heard, Barred = barred };
         changed(last);
         return last;
     }

@@ -23,6 +23,9 @@ internal sealed record RefusedPackets(string Nic, IPAddress Source, string Proto
 {
     /// <summary>True if the NIC sent the packets.</summary>
     public bool IsOutgoing { get; init; }
+
+    /// <summary>True if the packets came to a port that this node forwards to the NIC, which can be on another node.</summary>
+    public bool IsForwarded { get; init; }
 }
 
 /// <summary>What the rules of groups did at the ports of this node. Two objects with the same content are equal.</summary>
@@ -33,7 +36,8 @@ internal sealed record GroupTraffic(ImmutableArray<AdmittedPackets> Admitted, Im
     /// <param name="tables">The tables with their present counters. Null if they cannot be read.</param>
     public static GroupTraffic Of(DataplaneIntent intent, NftTables? tables, DateTimeOffset now)
     {
-        if (tables is null || (intent.Groups.Filtered.IsEmpty && intent.Groups.Limited.IsEmpty))
+        RefusedPackets[] forwarded = [.. AtForwardedPorts(intent, tables, now)];
+        if (tables is null || (intent.Groups.Filtered.IsEmpty && intent.Groups.Limited.IsEmpty && forwarded.Length == 0))
         {
             return None;
         }
@@ -55,13 +59,13 @@ internal sealed record GroupTraffic(ImmutableArray<AdmittedPackets> Admitted, Im
                    let parts = count.Key.Element.Split(" . ")
                    where names.ContainsKey(parts[0])
                    orderby count.Key.Element
-                   let last = now - (GroupFilter.RefusedFor - (count.Value.Expires ?? GroupFilter.RefusedFor))
                    select new RefusedPackets(
                        names[parts[0]], IPAddress.Parse(parts[1]), parts[2], int.Parse(parts[3], CultureInfo.InvariantCulture), count.Value.Packets,
-                       new DateTimeOffset(last.Ticks - (last.Ticks % TimeSpan.TicksPerMinute), last.Offset))
+                       LastOf(count.Value, now))
                    {
                        IsOutgoing = count.Key.Set is OutgoingFilter.Stopped4 or OutgoingFilter.Stopped6,
                    },
+                .. forwarded,
             ]);
 
         ulong Sum(GroupRule rule, IEnumerable<LocalNicIntent> members, Func<NicFilter, ImmutableArray<Admission>?> of, (string, string, string) sets) =>
@@ -70,6 +74,24 @@ internal sealed record GroupTraffic(ImmutableArray<AdmittedPackets> Admitted, Im
              where intent.Groups.Admits(rule, admission) && rule.Ports.Any(p => p.Overlaps(admission.Ports))
              from element in admission.Elements(nic.Device, sets)
              select tables.Counts.GetValueOrDefault(element).Packets).Aggregate(0UL, (sum, packets) => sum + packets);
+    }
+
+    private static IEnumerable<RefusedPackets> AtForwardedPorts(DataplaneIntent intent, NftTables? tables, DateTimeOffset now) =>
+        from barred in BarredPackets.In(tables)
+        where barred.Barrier == BarrierKind.ForwardedPort
+        let port = intent.Published.FirstOrDefault(p =>
+            p.Target.Equals(barred.Destination) && (p.ProtocolName, p.TargetPort) == (barred.Protocol, barred.Port))
+        where port?.Guard is not null
+        select new RefusedPackets(
+            port.Guard!.Guest, barred.Source, barred.Protocol, port.Guard.Port, barred.Count.Packets, LastOf(barred.Count, now))
+        {
+            IsForwarded = true,
+        };
+
+    private static DateTimeOffset LastOf(FrameCount count, DateTimeOffset now)
+    {
+        DateTimeOffset last = now - (GroupFilter.RefusedFor - (count.Expires ?? GroupFilter.RefusedFor));
+        return new DateTimeOffset(last.Ticks - (last.Ticks % TimeSpan.TicksPerMinute), last.Offset);
     }
 
     public bool Equals(GroupTraffic? other) =>

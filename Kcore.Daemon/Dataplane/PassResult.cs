@@ -58,6 +58,8 @@ internal sealed record PassResult(
         Drops = Drops(intent, Nft),
         Heard6 = GuestGuard.Heard6(Nft),
         Groups = GroupTraffic.Of(intent, Nft, at),
+        Barred = BarredTraffic.Of(intent, Nft),
+        Limited = NftError is null && !Plan.Steps.Any(step => step is DataplaneStep.ReplaceNft) ? intent.Self.Openings : last.Limited,
         GuestPorts = GuestPorts,
     };
 

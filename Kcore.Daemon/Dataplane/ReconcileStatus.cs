@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Plan;
 
@@ -40,6 +41,12 @@ internal sealed record ReconcileStatus(
 
     /// <summary>What the rules of groups did at the ports of this node.</summary>
     public GroupTraffic Groups { get; init; } = GroupTraffic.None;
+
+    /// <summary>The packets that the limits for all guests have stopped within the last hour.</summary>
+    public BarredTraffic Barred { get; init; } = BarredTraffic.None;
+
+    /// <summary>The openings of the host's firewall whose limits the kernel has.</summary>
+    public FirewallOpenings Limited { get; init; } = FirewallOpenings.None;
 
     /// <inheritdoc cref="ObservedState.GuestPorts"/>
     public ImmutableArray<GuestPort> GuestPorts { get; init; } = [];

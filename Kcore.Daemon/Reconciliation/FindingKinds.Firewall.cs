@@ -54,8 +54,60 @@ internal static partial class FindingKinds
         Rank = 990,
         ObjectType = "group",
         Topic = FindingTopic.Firewall,
-        Meaning = "A rule names a firewall group that does not exist",
-        Advice = "Create the group, or remove the rule",
+        Meaning = "A rule has a name that no firewall group and no guest has",
+        Advice = "Create the group or the guest, or remove the rule",
+    });
+
+    public static readonly FindingKind HostPrivilege = Declare(new("groups", "host-privilege", Severity.Warning)
+    {
+        Title = "a guest was kept from a service that trusts its host",
+        Rank = 1202,
+        Nature = FindingNature.Note,
+        Topic = FindingTopic.Firewall,
+        Meaning = "A guest behind NAT has tried to reach an NFS server, the metadata of a cloud, or a container of Docker",
+        Advice = "If the guest may have the rights of its host there, add the suggested outgoing rule",
+    });
+
+    public static readonly FindingKind HostPort = Declare(new("groups", "host-port", Severity.Warning)
+    {
+        Title = "a guest was refused at a port of a host",
+        Rank = 1204,
+        Nature = FindingNature.Note,
+        Topic = FindingTopic.Firewall,
+        Meaning = "A guest has tried to reach a port of a host that has a firewall, or the guest is in an isolated network",
+        Advice = "If it should reach that port, add the suggested outgoing rule",
+    });
+
+    public static readonly FindingKind ClosedToSender = Declare(new("networks", "closed", Severity.Warning)
+    {
+        Title = "a machine outside was refused at network {name}",
+        Rank = 1206,
+        ObjectType = "network",
+        Nature = FindingNature.Note,
+        Topic = FindingTopic.Firewall,
+        Meaning = "A machine of a private subnet routes packets to a network that admits only forwarded ports",
+        Advice = "Forward the port. If the whole LAN should reach the guests, set `--public-access`",
+    });
+
+    public static readonly FindingKind DroppedVlan = Declare(new("spoofing", "dropped-vlan", Severity.Warning)
+    {
+        Title = "NIC {name} sends into a foreign VLAN",
+        Rank = 934,
+        ObjectType = "nic",
+        Topic = FindingTopic.Firewall,
+        Meaning = "A guest in a LAN has sent frames with a tag that its NIC does not have",
+        Advice = "Correct the guest, or give the VLAN to the NIC with `--vlans`",
+    });
+
+    public static readonly FindingKind DroppedNodeAddress = Declare(new("spoofing", "dropped-node-address", Severity.Failure)
+    {
+        Title = "NIC {name} uses the address of a node",
+        Rank = 895,
+        ObjectType = "nic",
+        Topic = FindingTopic.Firewall,
+        VaryingSeverity = "failure while it goes on, then warning",
+        Meaning = "A guest in a LAN sends with the address of a node or of the cluster",
+        Advice = "Correct the guest. A router, and a guest that is a node itself, need `--allow-spoofing`",
     });
 
     public static readonly FindingKind GroupsNotApplied = Declare(new("groups", "older-node", Severity.Failure)

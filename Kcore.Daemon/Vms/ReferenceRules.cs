@@ -22,10 +22,14 @@ internal sealed class ReferenceRules(VmRecord vm, string newName, NodeId self, C
     /// <summary>The groups that must change. A pattern stays, and so does a name that the NIC of another guest has too.</summary>
     public IEnumerable<CreateGroupRequest> Groups =>
         from known in now.View.Groups
-        where known.Includes(vm.Name)
-        let members = MembersOf(known)
-        where !members.SequenceEqual(known.Spec.Members ?? [], StringComparer.Ordinal)
-        select known.Spec with { Members = members };
+        let changed = known.Spec with
+        {
+            Members = known.Includes(vm.Name) ? MembersOf(known) : known.Spec.Members,
+            Allow = known.IsFiltered ? RulesOf(known.Rules) : null,
+            Outgoing = known.IsLimited ? RulesOf(known.Outgoing) : null,
+        }
+        where Group.Of(changed) != known
+        select changed;
 
     /// <summary>The networks whose forwarded ports must change.</summary>
     public IEnumerable<(string Network, ChangeNetworkRequest Change)> Networks =>
@@ -48,6 +52,10 @@ internal sealed class ReferenceRules(VmRecord vm, string newName, NodeId self, C
         .. from left in now.View.Groups
            where left.Includes(vm.Name) && !left.Includes(newName)
            select $"the rules of firewall group '{left.Name}' no longer apply to the VM; they do after: kctl set group {left.Name} --member {newName}",
+        .. from known in now.View.Groups
+           from rule in known.Rules.Concat(known.Outgoing)
+           where NamesVm(rule)
+           select $"the rule {rule.Text} of firewall group '{known.Name}' no longer means the VM; kctl describe group {known.Name} shows it",
         .. from port in Ports
            select $"the forwarded port {port.Rule} has the old name; to change it: "
                + $"kctl unpublish {port.Rule.Port}/{port.Rule.ProtocolName} --network {port.Network}, then kctl publish {Renamed(port.Rule)}",
@@ -68,13 +76,27 @@ internal sealed class ReferenceRules(VmRecord vm, string newName, NodeId self, C
         where GuestPattern.IsNicOf(rule.Nic, vm.Name)
         select (network.Name, rule);
 
+    private bool IsShared =>
+        now.View.Nics.Any(nic => nic.Fact.Name == vm.Name && OwnNetworks.All(network => network.Uid != nic.Fact.Network));
+
+    private bool NamesVm(GroupRule rule) => vm.Name.Equals(rule.Name, StringComparison.OrdinalIgnoreCase) && IsOfGuest(rule.Name);
+
+    /// <summary>In a rule, a firewall group or a keyword with the same name would take the place of the VM.</summary>
+    private bool IsOfGuest(string name) => !GroupRule.IsKeyword(name) && now.View.Groups.All(known => known.Name != name);
+
+    private ImmutableArray<string> RulesOf(ImmutableArray<GroupRule> rules)
+    {
+        IEnumerable<string> renamed = rules.Where(rule => NamesVm(rule) && IsOfGuest(newName)).Select(rule => rule.TextFor(newName));
+        IEnumerable<string> kept = rules.Where(rule => !NamesVm(rule) || !IsOfGuest(newName) || IsShared).Select(rule => rule.Text);
+        return [.. kept, .. renamed];
+    }
+
     private string Renamed(PublishRule rule) => (rule with { Nic = newName + rule.Nic![vm.Name.Length..] }).ToString();
 
     private ImmutableArray<string> MembersOf(Group group)
     {
         ImmutableArray<string> members = group.Spec.Members ?? [];
-        bool isShared = now.View.Nics.Any(nic => nic.Fact.Name == vm.Name && OwnNetworks.All(network => network.Uid != nic.Fact.Network));
-        return members.Contains(vm.Name) && !isShared ? [.. members.Select(m => m == vm.Name ? newName : m).Distinct(StringComparer.Ordinal)]
+        return members.Contains(vm.Name) && !IsShared ? [.. members.Select(m => m == vm.Name ? newName : m).Distinct(StringComparer.Ordinal)]
             : group.Includes(newName) ? members
             : members.Add(newName);
     }

@@ -6,13 +6,13 @@ namespace Kcore.Netlink.Route;
 // Traffic control (linux/rtnetlink.h, linux/pkt_cls.h, linux/tc_act).
 public sealed partial class RouteBatch
 {
-    private const ushort NewQueue = 36, NewFilter = 44, DelFilter = 45, NewAction = 48;
+    internal const ushort NewQueue = 36, NewFilter = 44, DelFilter = 45, NewAction = 48;
 
     /// <summary>TCA_KIND and TCA_OPTIONS. An action has the same numbers for its kind and its options.</summary>
     private const ushort TcKind = 1, TcOptions = 2;
 
     /// <summary>The handle and the parent of the queueing discipline clsact, and the parents of its filters.</summary>
-    private const uint HooksHandle = 0xffff_0000, HooksParent = 0xffff_fff1, Incoming = 0xffff_fff2, Outgoing = 0xffff_fff3;
+    internal const uint HooksHandle = 0xffff_0000, HooksParent = 0xffff_fff1, Incoming = 0xffff_fff2, Outgoing = 0xffff_fff3;
 
     /// <summary>The priority of the filter, which is the mark of Kcore, and ETH_P_IP in network byte order.</summary>
     private const uint ChecksumFilter = (KcoreMark.LinkGroup << 16) | 0x0008;
@@ -121,7 +121,7 @@ public sealed partial class RouteBatch
     }
 
     /// <summary><c>struct tcmsg</c>: family and padding, index, handle, parent, info.</summary>
-    private static void PutTcBody(ref MessageWriter writer, int linkIndex, uint handle, uint parent, uint info)
+    internal static void PutTcBody(ref MessageWriter writer, int linkIndex, uint handle, uint parent, uint info)
     {
         Span<byte> body = writer.Take(20);
         BinaryPrimitives.WriteInt32LittleEndian(body[4..], linkIndex);

@@ -54,7 +54,7 @@ internal sealed class EndSteps(TracePath path, TraceEvidence found)
                 ProbeKind.Udp => $"answers on {path.LastPort}",
                 _ => "answers ping",
             };
-            return path.From.Node is null ? FromOutside($"{target} {what}") : new(StepName, Ok, $"the connection works: {target} {what}");
+            return path.From.Host is null ? FromOutside($"{target} {what}") : new(StepName, Ok, $"the connection works: {target} {what}");
         }
 
         ProbeEcho? reaction = found.Reaction(path.Port.Kind) ?? found.Returned(path.Port.Kind);

@@ -1,9 +1,5 @@
-using System.Globalization;
-using System.Net;
-using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Gossip;
 using static Kcore.Contracts.TraceStep;
@@ -15,10 +11,6 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
 {
     private const string Name = "groups";
 
-    /// <summary>The other end of a connection, as the rules of a guest see it.</summary>
-    /// <param name="InRule">How a new rule names it.</param>
-    private sealed record Other(IPAddress Address, Group[] Groups, string InRule);
-
     /// <summary>Returns null if the source is no guest, or if the rules do not explain the loss of the probe.</summary>
     public TraceStep? Outgoing()
     {
@@ -29,8 +21,9 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
             return guest.Guest is null ? null : new(Name, Ok, $"no firewall group limits the connections of {guest.Name}");
         }
 
-        Other target = OtherOf(path.To, path.To.Address!);
-        string? rule = Deciding(groups, group => group.Outgoing, path.Port, [target], path.Sender);
+        RuleParties parties = new(now.View, path.Sender);
+        Party target = parties.At(path.To.Address!);
+        string? rule = Deciding(groups, path.Port, [target], parties, isOutgoing: true);
         bool hasPassed = found.Works || found.Seen(path.Sender, path.Port.Kind).Any(seen => seen.Device != guest.Guest!.Nic.Device);
         if (rule is not null || hasPassed || path.Port.IsPing)
         {
@@ -40,7 +33,7 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
 
         return new(
             Name, Failed, $"no outgoing rule of {Names(groups)} allows {guest.Name} to connect to {path.To.Name} on {path.Port}",
-            Remedy.Run($"kctl set group {groups[0].Name} --outgoing {RuleFor(target, path.Port)}"));
+            Remedy.Run($"kctl set group {groups[0].Name} --outgoing {RuleFor(parties.NameOf(target, isOutgoing: true), path.Port)}"));
     }
 
     /// <summary>Returns null if the target is no guest, or if the probe has ended before the rules.</summary>
@@ -61,20 +54,43 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
 
         // A host replaces the address of some sources. The first host has then applied the rules for the original one.
         bool hasPassed = found.Works || found.IsDelivered(path.Port.Kind);
-        Other source = OtherOf(path.From, last.Packet.Source);
-        Other[] sources = hasPassed && path.From.Address is not null
-            ? [source, OtherOf(path.From, path.From.Address) with { Groups = [] }]
-            : [source];
-        string? rule = Deciding(groups, group => group.Rules, path.LastPort, sources, guest.Node.Value);
+        RuleParties parties = new(now.View, guest.Node.Value);
+        Party source = parties.At(last.Packet.Source);
+        Party[] sources = hasPassed && path.From.Address is not null ? [source, Original()] : [source];
+        string? rule = Deciding(groups, path.LastPort, sources, parties, isOutgoing: false);
         if (rule is not null || hasPassed || path.Port.IsPing || path.IsForwarded)
         {
             return new(Name, Ok, rule is null ? $"{Exemption()} no rule of {Names(groups)}" : $"the {rule} allows it");
         }
 
+        return Refusal(groups, source, parties);
+
+        Party Original() => path.IsForwarded ? new RuleParties(now.View, path.To.Node!.Value).At(path.From.Address) : new(path.From.Address, []);
+    }
+
+    /// <summary>Returns the refusal by the node that forwards a port, or null if the rules admit the client there.</summary>
+    public TraceStep? AtForwardedPort(NodeId node)
+    {
+        Sighting? arrival = found.Seen(node, path.Port.Kind).FirstOrDefault(seen => !seen.IsOutgoing);
+        Group[] groups = [.. GroupsOf(path.Last).Where(group => group.IsFiltered)];
+        bool hasRule = groups.SelectMany(group => group.Rules).Any(rule => rule.Covers(path.LastPort.InRules.Range));
+        if (!path.IsForwarded || node != path.To.Node || arrival is null || !hasRule)
+        {
+            return null;
+        }
+
+        RuleParties parties = new(now.View, node);
+        Party client = parties.At(arrival.Packet.Source);
+        return Deciding(groups, path.LastPort, [client], parties, isOutgoing: false) is null ? Refusal(groups, client, parties) : null;
+    }
+
+    private TraceStep Refusal(Group[] groups, Party source, RuleParties parties)
+    {
         string seenAs = source.Address.Equals(path.From.Address) ? "" : $", which arrives as {source.Address},";
+        string rule = RuleFor(parties.NameOf(source, isOutgoing: false), path.LastPort);
         return new(
-            Name, Failed, $"no rule of {Names(groups)} allows {path.From.Name}{seenAs} to connect to {guest.Name} on {path.LastPort}",
-            Remedy.Run($"kctl set group {groups[0].Name} --allow {RuleFor(source, path.LastPort)}"));
+            Name, Failed, $"no rule of {Names(groups)} allows {path.From.Name}{seenAs} to connect to {path.Last.Name} on {path.LastPort}",
+            Remedy.Run($"kctl set group {groups[0].Name} --allow {rule}"));
     }
 
     private string Exemption() => path switch
@@ -88,26 +104,12 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
         ? []
         : now.View.Groups.Where(group => group.Includes(end.Guest.Nic.Name));
 
-    /// <summary>Rules know the groups of a guest only by an address that Kcore has assigned, and only if it is not translated.</summary>
-    private Other OtherOf(TraceEnd end, IPAddress seen)
+    private static string? Deciding(Group[] groups, TracedPort port, Party[] others, RuleParties parties, bool isOutgoing)
     {
-        if (!seen.Equals(end.Address) || end.Guest?.IsInLan != false)
-        {
-            return new Other(seen, [], seen.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{seen}]" : seen.ToString());
-        }
-
-        // A rule for the IPv4 address of a guest covers both families. The IPv6 address ends with it.
-        Group[] groups = [.. GroupsOf(end)];
-        return new Other(seen, groups, groups.FirstOrDefault()?.Name ?? new IPAddress(seen.GetAddressBytes().AsSpan(^4)).ToString());
-    }
-
-    private string? Deciding(Group[] groups, Func<Group, IEnumerable<GroupRule>> rulesOf, TracedPort port, Other[] others, NodeId node)
-    {
-        PortRange range = PortRange.Of((int)(port.IsUdp ? TransportProtocol.Udp : TransportProtocol.Tcp), port.Number, port.Number);
         IEnumerable<string> allowing =
             from @group in groups
-            from rule in rulesOf(@group)
-            where !port.IsPing && others.Any(other => rule.Allows(range, other.Address, other.Groups, DualStack.On(node, now.View)))
+            from rule in isOutgoing ? @group.Outgoing : @group.Rules
+            where !port.IsPing && others.Any(other => parties.Allows(rule, port.InRules.Range, other, isOutgoing))
             select $"rule {rule.Text} of firewall group {@group.Name}";
         return allowing.FirstOrDefault();
     }
@@ -115,6 +117,5 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
     private static string Names(Group[] groups) =>
         $"firewall group{(groups.Length == 1 ? "" : "s")} {string.Join(", ", groups.Select(group => group.Name))}";
 
-    private static string RuleFor(Other other, TracedPort port) =>
-        ShellWord.Of(string.Create(CultureInfo.InvariantCulture, $"{other.InRule}:{port.Number}{(port.IsUdp ? "/udp" : "")}"));
+    private static string RuleFor(string party, TracedPort port) => ShellWord.Of(port.InRules.RuleFor(party));
 }

@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Facts;
 using Kcore.Gossip;
 using Kcore.Netlink.Packet;
 using static Kcore.Contracts.TraceStep;
@@ -55,13 +54,10 @@ internal sealed class HopSteps(TracePath path, TraceEvidence found, CatalogSnaps
     private TraceStep CauseInHost(NodeId node, bool isReaction)
     {
         (string name, NodeEvidence? evidence) = (now.NameOf(node), found.Nodes.GetValueOrDefault(node));
-        if (!isReaction && IsClosedToPublic(node))
+        TraceStep? rule = new BarrierSteps(path, found, now).InHost(node) ?? new GroupSteps(path, found, now).AtForwardedPort(node);
+        if (!isReaction && rule is not null)
         {
-            string network = path.Last.Guest!.Network.Name;
-            return new(
-                "network", Failed,
-                $"network {network} is closed to the public NICs of node {name}: forward the port, or set --public-access",
-                Remedy.Run("kctl help publish"));
+            return rule;
         }
 
         if (!isReaction && evidence?.Block is not null)
@@ -84,10 +80,6 @@ internal sealed class HopSteps(TracePath path, TraceEvidence found, CatalogSnaps
             "host", Failed, $"{Packets(isReaction)} end in the host of node {name}: it lacks a route, or a rule drops them",
             Remedy.RunChecks);
     }
-
-    private bool IsClosedToPublic(NodeId node) =>
-        path is { From.Node: null, IsForwarded: false, Last.Guest.Network.Spec.PublicAccess: PublicAccess.Closed }
-        && found.Seen(node, Kind).Any(seen => seen.IsAtHost && now.View.Nodes[node].Exposure.PublicNics.Contains(seen.Device));
 
     private TraceStep? Hop(NodeId from, NodeId to, bool isReaction)
     {

@@ -63,7 +63,7 @@ internal sealed class PathSteps(TracePath path, TraceEvidence found, CatalogSnap
             yield return step;
         }
 
-        yield return _ends.Answer().On(path.Last.Node, now);
+        yield return (new BarrierSteps(path, found, now).AtHostPort() ?? _ends.Answer()).On(path.Last.Node, now);
         bool isLostOnWayBack = !found.Works && found.Reaction(Kind)?.Signal == ProbeSignal.Answer;
         foreach (TraceStep? step in isLostOnWayBack ? _hops.Back() : [])
         {

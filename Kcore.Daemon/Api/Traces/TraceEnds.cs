@@ -17,6 +17,12 @@ namespace Kcore.Daemon.Api.Traces;
 internal sealed record TraceEnd(string Name, IPAddress? Address, NodeId? Node = null, TracedGuest? Guest = null)
 {
     public bool IsNode => Node is not null && Guest is null;
+
+    /// <summary>The node whose subnet of a routed network has the address. Kcore knows nothing else about a pod, so it counts as outside.</summary>
+    public NodeId? PodNode { get; init; }
+
+    /// <summary>The node at which the packets of this end enter the cluster. Null for a machine outside.</summary>
+    public NodeId? Host => Node ?? PodNode;
 }
 
 /// <param name="Vm">Null for a container or another guest that Kcore does not run.</param>
@@ -112,7 +118,21 @@ internal sealed class TraceEnds(CatalogSnapshot now, bool isIpv6)
             .. floating,
             .. View.Nodes.Keys.Where(node => Has(node, address)).Select(node => Host(node, address)),
         ];
-        return known.Length > 0 || AssignerOf(address) is not null ? known : [new TraceEnd(address.ToString(), address)];
+        return known.Length > 0 || AssignerOf(address) is not null
+            ? known
+            : [new TraceEnd(address.ToString(), address) { PodNode = PodNodeOf(address) }];
+    }
+
+    private NodeId? PodNodeOf(IPAddress address)
+    {
+        IEnumerable<NodeId?> nodes =
+            from network in View.Networks.Values
+            where network.Spec.IsRouted && Contains(network, address)
+            from lease in View.LeasesOf(network.Uid)
+            let subnet = NodeSubnets.Of(network.Spec, lease.Address)
+            where subnet.Contains(address) || (network.Prefix6 is { } prefix && NodeSubnets.Ipv6Of(prefix, subnet).Contains(address))
+            select (NodeId?)lease.Node;
+        return nodes.FirstOrDefault(node => View.Nodes.ContainsKey(node!.Value));
     }
 
     private bool Has(NodeId node, IPAddress address)

@@ -21,7 +21,7 @@ internal sealed record TracePath(TraceEnd From, TraceEnd To, TracedPort Port, Tr
     {
         get
         {
-            NodeId[] all = [.. new[] { From.Node, To.Node, Last.Node }.OfType<NodeId>()];
+            NodeId[] all = [.. new[] { From.Host, To.Node, Last.Node }.OfType<NodeId>()];
             return [.. all.Where((node, index) => index == 0 || node != all[index - 1])];
         }
     }

@@ -23,7 +23,7 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
         }
 
         (TraceEnd from, TraceEnd to) = sources.SelectMany(_ => targets, (source, target) => (source, target)).MinBy(Distance);
-        if (from.Node is null && to.Node is null)
+        if (from.Host is null && to.Node is null)
         {
             throw Errors.Invalid(
                 $"neither {from.Name} nor {to.Name} is a guest or a node", Remedy.ListNics, "one end must be in the cluster");
@@ -51,7 +51,7 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
     private static (bool, bool, bool, bool) Distance((TraceEnd From, TraceEnd To) pair) => (
         pair.From.Guest is null || pair.From.Guest.Network.Uid != pair.To.Guest?.Network.Uid,
         pair.To.Guest is not null && IsClosed(pair.From, pair.To),
-        pair.From.Node != pair.To.Node,
+        pair.From.Host != pair.To.Node,
         pair.From.Guest?.Nic.Name != pair.From.Name && pair.From.Guest is not null);
 
     private static TraceStep Unknown(GivenEnd given, TraceEnds ends, CatalogSnapshot now)
@@ -107,6 +107,7 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
         string family = isIpv6 ? "IPv6 address" : "address";
         TraceStep step = end switch
         {
+            { PodNode: { } node } => new("name", Ok, $"{end.Name} is in the subnet of the pods of node {now.NameOf(node)}"),
             { Node: null } => new("name", Ok, $"{end.Name} is the address of no guest and no node"),
             { Guest: null } when isSource => new("name", Ok, $"the source is {end.Name} itself"),
             { Guest: null, Address: null } =>
@@ -144,7 +145,7 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
         }
 
         bool isIsolated = to.Guest.Network.Spec.Isolated || from.Guest?.Network.Spec.Isolated == true;
-        return isIsolated || (to.Guest.Network.Spec.IsTranslated && from.Node != to.Node);
+        return isIsolated || (to.Guest.Network.Spec.IsTranslated && from.Host != to.Node);
     }
 
     private static TraceStep Closed(TracePath path, CatalogSnapshot now)

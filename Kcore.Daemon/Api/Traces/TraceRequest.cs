@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Netlink.Packet;
 
@@ -19,6 +20,8 @@ internal readonly record struct TracedPort(ProbeKind Kind, int Number)
     public bool IsPing => Kind == ProbeKind.Ping;
 
     public bool IsUdp => Kind == ProbeKind.Udp;
+
+    public RulePort InRules => new(IsUdp ? "udp" : "tcp", Number);
 
     public override string ToString() => IsPing
         ? "ping"

@@ -40,6 +40,14 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
         return false;
     }
 
+    /// <summary>Returns the guests that a name in a rule stands for (<see cref="RuleParties"/>). Null if it stands for the hosts.</summary>
+    public static Group? Named(string name, ImmutableArray<Group> groups)
+    {
+        Group? group = groups.FirstOrDefault(g => g.Name == name);
+        bool isOfGuest = group is null && !GroupRule.IsKeyword(name);
+        return isOfGuest ? new Group(name, new CreateGroupRequest { Name = name, Members = [name] }, []) : group;
+    }
+
     /// <summary>Checks a request and writes its values in their usual form.</summary>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static Group Of(CreateGroupRequest request)

@@ -10,11 +10,14 @@ namespace Kcore.Daemon.Catalog.Groups;
 
 /// <summary>Who may connect to the members of a group, and to which ports.</summary>
 /// <param name="Text">The rule as users write it.</param>
-/// <param name="Group">The group that may connect. Null if the rule names addresses or everybody.</param>
-/// <param name="Network">The addresses that may connect. Null if the rule names a group or everybody.</param>
-internal sealed record GroupRule(string Text, string? Group, IPNetwork? Network, ImmutableArray<PortRange> Ports)
+/// <param name="Name">The group or guest that may connect (<see cref="RuleParties"/>). Null if the rule names addresses or everybody.</param>
+/// <param name="Network">The addresses that may connect. Null if the rule has a name, or names everybody.</param>
+internal sealed record GroupRule(string Text, string? Name, IPNetwork? Network, ImmutableArray<PortRange> Ports)
 {
     public const string Anybody = "any";
+
+    /// <summary>Stands for the hosts of the cluster.</summary>
+    public const string Hosts = "host";
 
     /// <summary>Stands for no rule, as in the commands of kctl.</summary>
     public const string Nobody = "none";
@@ -23,24 +26,44 @@ internal sealed record GroupRule(string Text, string? Group, IPNetwork? Network,
 
     private const int Dns = 53;
 
-    private static readonly ImmutableArray<string> _examples = ["SOURCE is a group, an address, a range of addresses or any", "examples: web:5432, web:80,8000-8100, 192.0.2.0/24:22, [2001:db8::/32]:22, any:53/udp"];
+    private static readonly ImmutableArray<string> _examples =
+    [
+        "SOURCE is a group, a guest, an address, a range of addresses, host or any",
+        "examples: web:5432, web:80,8000-8100, 192.0.2.0/24:22, [2001:db8::/32]:22, any:53/udp",
+    ];
+
+    public bool IsForAnybody => Name is null && Network is null;
 
     /// <summary>Allows questions to a name server.</summary>
     public static GroupRule NamesOf(IPAddress server) => new(
-        "", null, new IPNetwork(server, server.GetAddressBytes().Length * 8), [PortRange.Of((int)TransportProtocol.Tcp, Dns, Dns), PortRange.Of((int)TransportProtocol.Udp, Dns, Dns)]);
+        "", null, RangeOf(server), [PortRange.Of((int)TransportProtocol.Tcp, Dns, Dns), PortRange.Of((int)TransportProtocol.Udp, Dns, Dns)]);
 
     /// <summary>Returns the range that the rule names, and the IPv6 addresses of the guests in this range. Empty if the rule names no addresses.</summary>
     public IEnumerable<IPNetwork> RangesIn(ImmutableArray<DualStack> networks) =>
         Network is { } named ? networks.Select(n => n.CounterpartOf(named)).OfType<IPNetwork>().Prepend(named) : [];
 
-    /// <summary>True if the rule covers a connection whose other end has this address and is in these groups.</summary>
-    public bool Allows(PortRange port, IPAddress other, IEnumerable<Group> groups, ImmutableArray<DualStack> networks)
-    {
-        bool namesOther = Network is null
-            ? Group is null || groups.Any(group => group.Name == Group)
-            : RangesIn(networks).Any(range => range.Contains(other));
-        return namesOther && Ports.Any(port.Overlaps);
-    }
+    public bool Covers(PortRange port) => Ports.Any(port.Overlaps);
+
+    /// <param name="groups">All groups. One that 0.4.0 has created can be called <c>host</c>.</param>
+    public bool NamesHosts(ImmutableArray<Group> groups) => Name is not null && Group.Named(Name, groups) is null;
+
+    /// <summary>
+    /// True if the rule, as an outgoing one, also lifts the limits that every guest has. A range or <c>any</c> only bounds a guest, and
+    /// does not show that the user has thought of this target.
+    /// </summary>
+    public bool IsExplicit(ImmutableArray<Group> groups) => NamesHosts(groups) || (Network is { } range && IsOneAddress(range));
+
+    /// <summary>Returns this rule for another name.</summary>
+    public string TextFor(string name) => name + Text[Name!.Length..];
+
+    public static bool IsKeyword(string name) => ((string[])[Anybody, Nobody, Hosts]).Contains(name, StringComparer.OrdinalIgnoreCase);
+
+    public static IPNetwork RangeOf(IPAddress address) => new(address, address.GetAddressBytes().Length * 8);
+
+    public static bool IsOneAddress(IPNetwork range) => range == RangeOf(range.BaseAddress);
+
+    /// <summary>Writes an address as a rule names it.</summary>
+    public static string TextOf(IPAddress address) => address.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{address}]" : address.ToString();
 
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static GroupRule Parse(string? given)
@@ -76,7 +99,7 @@ internal sealed record GroupRule(string Text, string? Group, IPNetwork? Network,
         }
 
         IPNetwork network = NetworkOf(source) ?? throw Invalid(text, $"names '{source}', which is neither an address nor a range such as 192.0.2.0/24");
-        string name = network.PrefixLength == network.BaseAddress.GetAddressBytes().Length * 8 ? network.BaseAddress.ToString() : network.ToString();
+        string name = IsOneAddress(network) ? network.BaseAddress.ToString() : network.ToString();
         return new GroupRule((network.BaseAddress.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{name}]" : name) + suffix, null, network, ranges);
     }
 

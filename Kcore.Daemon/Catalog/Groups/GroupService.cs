@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
@@ -17,21 +18,23 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
 
     /// <param name="updates">Whether a group with this name is changed. Otherwise it is an error, unless it is the same.</param>
     /// <param name="isDry">Changes nothing.</param>
+    /// <param name="isAdmin">False for an operator, who may not open the hosts to guests.</param>
     /// <exception cref="RefusedException">InvalidArgument, AlreadyExists, or FailedPrecondition if a node would not apply the rules.</exception>
-    public async Task<ChangeReceipt> CreateAsync(CreateGroupRequest request, bool updates, bool isDry, CancellationToken token)
+    public async Task<ChangeReceipt> CreateAsync(CreateGroupRequest request, bool updates, bool isDry, bool isAdmin, CancellationToken token)
     {
         using Turn turn = await Turn.TakeAsync(_turn, token);
-        return await ApplyAsync(request, updates, isDry, token);
+        return await ApplyAsync(request, updates, isDry, isAdmin, token);
     }
 
     /// <inheritdoc cref="Group.With" path="/exception"/>
-    public async Task<ChangeReceipt> ChangeAsync(string name, SetGroupRequest changes, CancellationToken token)
+    public async Task<ChangeReceipt> ChangeAsync(string name, SetGroupRequest changes, bool isAdmin, CancellationToken token)
     {
         using Turn turn = await Turn.TakeAsync(_turn, token);
-        return await ApplyAsync(catalog.Current.Current.View.FindGroup(name.Trim()).With(changes), updates: true, isDry: false, token);
+        CreateGroupRequest changed = catalog.Current.Current.View.FindGroup(name.Trim()).With(changes);
+        return await ApplyAsync(changed, updates: true, isDry: false, isAdmin, token);
     }
 
-    /// <summary>Deletes a group. Its rules no longer limit connections. Rules of other groups that name it admit nobody.</summary>
+    /// <summary>Deletes a group. Its rules no longer limit connections. Rules that name it then admit only a guest with this name.</summary>
     /// <exception cref="RefusedException">NotFound.</exception>
     public async Task<ChangeReceipt> DeleteAsync(string name, CancellationToken token)
     {
@@ -44,7 +47,7 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
 
     public void Dispose() => _turn.Dispose();
 
-    private async Task<ChangeReceipt> ApplyAsync(CreateGroupRequest request, bool updates, bool isDry, CancellationToken token)
+    private async Task<ChangeReceipt> ApplyAsync(CreateGroupRequest request, bool updates, bool isDry, bool isAdmin, CancellationToken token)
     {
         CatalogSnapshot now = catalog.Current.Current;
         var wanted = Group.Of(request);
@@ -62,6 +65,19 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         if (present == wanted)
         {
             return Receipt("unchanged", wanted, now);
+        }
+
+        GroupRule? opening = isAdmin ? null : wanted.Outgoing.FirstOrDefault(rule => OpensHosts(rule, now));
+        if (opening is not null)
+        {
+            throw Errors.Denied(
+                $"the outgoing rule {opening.Text} of firewall group '{wanted.Name}' gives its members access to the hosts or their credentials",
+                "changing such a group needs the role admin");
+        }
+
+        if (present is null && GroupRule.IsKeyword(wanted.Name))
+        {
+            throw Errors.Invalid($"a firewall group cannot be called '{wanted.Name}', because this word has another meaning in rules");
         }
 
         if (present is null)
@@ -88,19 +104,20 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         return Receipt((isDry, present) switch { (true, null) => "would create", (true, _) => "would update", (_, null) => "created", _ => "updated" }, wanted, now);
     }
 
+    private bool OpensHosts(GroupRule rule, CatalogSnapshot now)
+    {
+        IPAddress? target = rule.Network?.BaseAddress;
+        return rule.IsExplicit(now.View.Groups)
+            && (target is null || CloudMetadata.Contains(target) || new RuleParties(now.View, self.Id).IsHost(target));
+    }
+
     private ChangeReceipt Receipt(string verb, Group group, CatalogSnapshot now)
     {
-        ImmutableArray<string> missing =
-        [
-            .. group.Rules.Where(IsMissing).Select(r => $"firewall group '{r.Group}' does not exist yet, so the rule {r.Text} admits nobody"),
-            .. group.Outgoing.Where(IsMissing).Select(r => $"firewall group '{r.Group}' does not exist yet, so the outgoing rule {r.Text} allows nothing"),
-        ];
+        ImmutableArray<string> warnings = [.. GroupWarnings.Of(group, now.View, self.Id)];
         return new ChangeReceipt(verb, "Group", group.Name, self.Name)
         {
-            Warnings = missing.IsEmpty ? null : missing,
+            Warnings = warnings.IsEmpty ? null : warnings,
             Unmatched = GuestPattern.Unmatched(group.Spec.Members ?? [], now.View.Nics.Select(n => n.Fact.Name)),
         };
-
-        bool IsMissing(GroupRule rule) => rule.Group is { } named && named != group.Name && now.View.Groups.All(g => g.Name != named);
     }
 }

@@ -15,7 +15,11 @@ internal static class TrunkRules
     };
 
     /// <summary>The tags of a trunk in a VLAN would be inner tags, which a switch can take for outer ones.</summary>
-    public static bool CarriesTrunks(NetworkSpec spec) => spec is { AllNodes: true, VlanId: 0 };
+    public static bool CarriesTrunks(NetworkSpec spec) => FiltersTags(spec) && spec.VlanId == 0;
+
+    /// <summary>True if frames of guests reach a switch, which would put them into the VLAN of their tag.</summary>
+    public static bool FiltersTags(NetworkSpec spec) =>
+        spec is { Type: NetworkType.Bridge, IsTranslated: false, Uplink: not NetworkSpec.NoUplink };
 
     /// <summary>Checks VLANs that a NIC does not have yet.</summary>
     /// <exception cref="RefusedException">FailedPrecondition: the network carries no trunks, or a node is too old.</exception>
@@ -40,7 +44,7 @@ internal static class TrunkRules
         {
             { Type: not NetworkType.Bridge } => $"is of type {network.Spec.TypeName}",
             { VlanId: > 0 and var id } => $"is in VLAN {id} itself",
-            _ => "belongs to one node, and passes all tagged frames of all its guests",
+            _ => "has no uplink, and passes all tagged frames of all its guests",
         };
         string message = $"NIC '{nic}' cannot have VLANs, because network '{network.Name}' {cause}";
         if (view.AllNetworks.Where(n => CarriesTrunks(n.Spec)).Select(n => n.Name).Order(StringComparer.Ordinal).FirstOrDefault() is { } lan)
@@ -52,6 +56,6 @@ internal static class TrunkRules
         return Errors.Precondition(
             message,
             Remedy.Declare($"kctl create network {free} --type bridge --all-nodes"),
-            "a trunk needs a bridge network on all nodes that is in no VLAN");
+            "a trunk needs a bridge network with an uplink that is in no VLAN");
     }
 }

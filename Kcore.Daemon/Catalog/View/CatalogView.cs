@@ -98,6 +98,9 @@ internal sealed record CatalogView
     public IEnumerable<FloatingAddress> FloatingOf(NetworkUid network) =>
         Floating.IsEmpty ? [] : Floating.Where(f => f.Claim.Network == network && f.AssignedTo is null);
 
+    /// <summary>The address that Kcore has assigned to a NIC, or null. A lease can arrive before the fact of the NIC has it.</summary>
+    public IPAddress? AddressOf(NicFact nic) => Leases.GetValueOrDefault(nic.AttachmentId)?.Address ?? nic.Address;
+
     /// <summary>The NICs of all networks, ordered by network.</summary>
     public IEnumerable<HostedNic> Nics => NicTables.ByName.Values;
 

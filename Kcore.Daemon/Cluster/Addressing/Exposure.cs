@@ -36,9 +36,26 @@ internal sealed record Exposure(ValueList<string> PublicNics, bool TrustsAdverti
             underlay.Cards.Names.Contains(device.Name) || device.Name == underlay.DefaultRouteDevice
             || device is { IsOwn: false, Kind: InterfaceKind.Link or InterfaceKind.Tunnel or InterfaceKind.Tap };
 
-        // The address of a trusted NIC can move to a bridge.
-        bool IsTrusted(string name) => trusted.Contains(name) || interfaces.Any(port => port.Master == name && trusted.Contains(port.Name));
+        bool IsTrusted(string name) => Trusts(name, interfaces, trusted);
     }
+
+    /// <summary>Returns <see cref="Underlay.InnerDevices"/>, sorted. A VPN with the default route can belong to a provider. Pure.</summary>
+    /// <param name="underlay">Has the present cards and the present exposure.</param>
+    public static ValueList<string> InnerDevices(Underlay underlay, ImmutableArray<HostInterface> interfaces, IReadOnlyCollection<string> trusted)
+    {
+        IEnumerable<string> inner =
+            from device in interfaces
+            where device is { IsOwn: false, Master: null, Kind: not (InterfaceKind.Link or InterfaceKind.Loopback) }
+            where !underlay.Cards.Names.Contains(device.Name) && !underlay.Exposure.PublicNics.Contains(device.Name)
+            where device.Name != underlay.DefaultRouteDevice
+            select device.Name;
+        IEnumerable<string> chosen = interfaces.Select(device => device.Name).Where(name => Trusts(name, interfaces, trusted));
+        return [.. inner.Union(chosen, StringComparer.Ordinal).Where(HostCards.IsPlain).Order(StringComparer.Ordinal)];
+    }
+
+    /// <summary>The address of a trusted NIC can move to a bridge.</summary>
+    private static bool Trusts(string name, ImmutableArray<HostInterface> interfaces, IReadOnlyCollection<string> trusted) =>
+        trusted.Contains(name) || interfaces.Any(port => port.Master == name && trusted.Contains(port.Name));
 
     /// <summary>
     /// IPv6 decides only for a NIC without IPv4, because an ordinary LAN behind a router has global IPv6 addresses too.

@@ -235,6 +235,7 @@ internal sealed partial class UnderlayWatch : HostUpkeep
         next = cards == last.Cards ? next : next with { Cards = cards };
         string[] trusted = [.. _trusted.Select(name => HostInterfaceReader.NameOf(socket, name) ?? name)];
         next = next with { Exposure = Exposure.Of(next, links, interfaces, addresses, trusted) };
+        next = next with { InnerDevices = Exposure.InnerDevices(next, interfaces, trusted) };
         _router = HostInterfaceReader.ReadGateway(socket);
         ImmutableArray<IPAddress> second = HostInterfaceReader.Ipv6Beside(next.Advertised.Address, addresses);
         return WithGateway(next.On(interfaces) with { Addresses6 = second.SequenceEqual(last.Addresses6) ? last.Addresses6 : second });

@@ -31,7 +31,7 @@ internal sealed class NftProcess(HomeNamespace home, TimeProvider time, string p
 
     public async Task<NftTables?> ReadAsync(CancellationToken cancellationToken)
     {
-        // List both families in parallel, because a repair waits for both. (nft 1.0.6 cannot list two tables in one call.)
+        // List the families in parallel, because a repair waits for all. (nft 1.0.6 cannot list two tables in one call.)
         List<string> listings = [];
         foreach ((int code, string output, string error) in await Task.WhenAll(NftSkeleton.Families.Select(
             family => RunAsync(["-j", "list", "table", family, NftSkeleton.TableName], null, cancellationToken))))

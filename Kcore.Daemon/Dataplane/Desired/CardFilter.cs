@@ -11,13 +11,20 @@ internal static class CardFilter
     /// <summary>The IP versions that the host forwards only because Kcore has turned forwarding on.</summary>
     public const string Unrouted = "inet unrouted";
 
-    /// <summary>Follows the rule that accepts a packet which leaves by the device on which it has arrived.</summary>
-    public const string Drop = "iifname @cards oifname @cards meta nfproto @unrouted drop";
+    /// <summary>These rules follow the one that accepts a packet which leaves by the device on which it has arrived.</summary>
+    public static readonly ImmutableArray<string> Drops =
+    [
+        "oifname != @cards accept",
+
+        // A NIC without an address is not in the set. The kernel gives hardware no kind, so the comparison fails for it.
+        "iifname != @cards iifname != \"eth*\" meta iifkind != { \"bond\", \"vlan\" } accept",
+        "meta nfproto @unrouted drop",
+    ];
 
     /// <summary>Another program, such as kube-proxy, forwards a port of one card to a machine behind another card on purpose.</summary>
     public const string AcceptTranslated = "iifname @cards oifname @cards ct status dnat accept";
 
-    /// <summary>Empty if the host has only one card, or is a router.</summary>
+    /// <summary>Empty if the host is a router.</summary>
     public const string Cards = "inet cards";
 
     public static ImmutableArray<NftSkeleton.SetDefinition> Sets { get; } =
@@ -33,7 +40,7 @@ internal static class CardFilter
     public static NftTables With(NftTables tables, NodeIntent? self, ImmutableArray<string> settings)
     {
         ImmutableSortedSet<string> versions =
-            self is { SeparateCards.IsEmpty: false } ? [.. settings.Select(s => s == Sysctl.Forwarding ? "ipv4" : "ipv6")] : [];
+            self is { SeparateCards.Count: > 0 } ? [.. settings.Select(s => s == Sysctl.Forwarding ? "ipv4" : "ipv6")] : [];
         return tables.Elements[Unrouted].SetEquals(versions) ? tables : tables with { Elements = tables.Elements.SetItem(Unrouted, versions) };
     }
 }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Dataplane.Desired;
@@ -19,7 +20,8 @@ internal sealed record ClusterPortIntent(PublishedPort Port, bool IsRelayed)
     /// <summary>The other node would answer the client directly, from an address that the client has not asked.</summary>
     public const string Masquerade = "ct status dnat ip daddr . meta l4proto . th dport @cluster_relays4 masquerade";
 
-    public IEnumerable<(string Set, string Element)> Elements => IsRelayed ? [(NftSkeleton.Published, Port.Element), (Relayed, Port.Opened)] : Port.Elements;
+    public IEnumerable<(string Set, string Element)> Elements =>
+        IsRelayed ? [(NftSkeleton.Published, Port.Element), (Relayed, Port.Opened), .. Port.GuardElements] : Port.Elements;
 
     /// <param name="intent">The networks of this node, with the ports that it publishes at its own address.</param>
     public static ImmutableArray<ClusterPortIntent> Of(DataplaneIntent intent, CatalogSnapshot now)
@@ -29,7 +31,7 @@ internal sealed record ClusterPortIntent(PublishedPort Port, bool IsRelayed)
             return [];
         }
 
-        PublishedPort[] own = [.. intent.Overlays.SelectMany(o => o.Published).Concat(intent.Locals.SelectMany(l => l.Nat?.Ports ?? []))];
+        PublishedPort[] own = [.. intent.Published];
 
         // --external-ip can name the address of the cluster, and a key of a map can have only one value.
         return [.. ClusterPorts.Of(now).Select(Forward).OfType<ClusterPortIntent>().Where(p => own.All(o => !o.Key.Equals(p.Port.Key)))];
@@ -48,9 +50,25 @@ internal sealed record ClusterPortIntent(PublishedPort Port, bool IsRelayed)
                 where PortChecks.IsOpenOn(port.Rule, port.Network, node.Key, now)
                 orderby now.Gossip.Members.Find(node.Key) is not { Status: MemberStatus.Alive or MemberStatus.Suspect }, node.Key
                 select node.Value.HostAddress;
-            return nodes.FirstOrDefault() is { } other
-                ? new ClusterPortIntent(new PublishedPort(address, port.Rule.Protocol, port.Rule.Port, other, port.Rule.Port), IsRelayed: true)
-                : null;
+            IPAddress? other = nodes.FirstOrDefault();
+            if (other is null)
+            {
+                return null;
+            }
+
+            string? guest = GuestOf(port, now.View);
+            PublishedPort relayed = new(address, port.Rule.Protocol, port.Rule.Port, other, port.Rule.Port)
+            {
+                Guard = guest is null ? null : PortGuard.Of(guest, port.Rule, intent.Self.Uid, now.View),
+            };
+            return new ClusterPortIntent(relayed, IsRelayed: true);
         }
     }
+
+    private static string? GuestOf(ClusterPort port, CatalogView view) => port.Rule switch
+    {
+        { Floating: { } shared } => view.FloatingOf(port.Network.Uid).FirstOrDefault(floating => floating.Address.Equals(shared))?.Holder,
+        { Nic: null } => view.NicsOf(port.Network.Uid).FirstOrDefault()?.Fact.Name,
+        _ => port.Rule.Nic,
+    };
 }

@@ -4,6 +4,7 @@ using System.Net.NetworkInformation;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Dataplane.Floating;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Routing;
@@ -34,6 +35,12 @@ internal sealed record DataplaneIntent(
     /// <summary>Null if no overlay is encrypted, or while this node has no address in the mesh.</summary>
     public MeshIntent? Mesh { get; init; }
 
+    /// <inheritdoc cref="Desired.NodeAddresses"/>
+    public ValueList<IPAddress> NodeAddresses { get; init; } = [];
+
+    /// <summary>True if any node has a network with tunnels.</summary>
+    public bool ClusterHasTunnels { get; init; }
+
     /// <summary>The groups of guests.</summary>
     public GroupIntent Groups { get; init; } = GroupIntent.None;
 
@@ -44,6 +51,10 @@ internal sealed record DataplaneIntent(
 
     /// <summary>The MACs of the NICs in a LAN that were handed over to this node, and that their former node has not let go yet.</summary>
     public ImmutableArray<PhysicalAddress> StillAtSource { get; init; } = [];
+
+    /// <summary>All ports that this node forwards.</summary>
+    public IEnumerable<PublishedPort> Published =>
+        [.. Overlays.SelectMany(o => o.Published), .. Locals.SelectMany(l => l.Nat?.Ports ?? []), .. ClusterPorts.Select(p => p.Port)];
 
     /// <summary>The NICs on this node, with the names of their networks.</summary>
     public IEnumerable<(string Network, LocalNicIntent Nic)> NicsHere =>
@@ -85,8 +96,16 @@ internal sealed record NodeIntent
     /// <inheritdoc cref="HostCards.BesideAdvertised"/>
     public ValueList<string> BesideUnderlay { get; init; } = [];
 
-    /// <summary>The NICs from which only forwarded ports and replies reach closed networks.</summary>
+    /// <summary>The NICs at which strangers can send to this host.</summary>
     public ValueList<string> PublicNics { get; init; } = [];
+
+    /// <inheritdoc cref="Underlay.InnerDevices"/>
+    public ValueList<string> InnerDevices { get; init; } = [];
+
+    /// <inheritdoc cref="Underlay.Subnet"/>
+    public IPNetwork? HostSubnet { get; init; }
+
+    public FirewallOpenings Openings { get; init; } = FirewallOpenings.None;
 
     /// <summary>The device through which guests reach the outside. At most 15 bytes.</summary>
     public required string EgressInterface { get; init; }
@@ -103,8 +122,14 @@ internal sealed record NodeIntent
     /// </summary>
     public string? MissingGateway { get; init; }
 
-    /// <summary>The cards between which the host must not forward because of Kcore. Empty if the host has one card or is a router.</summary>
-    public ImmutableArray<string> SeparateCards { get; init; } = [];
+    /// <inheritdoc cref="HostCards.Names"/>
+    public ValueList<string> Cards { get; init; } = [];
+
+    /// <summary>True if the host may forward between its cards.</summary>
+    public bool IsRouter { get; init; }
+
+    /// <summary>The cards to which the host must not forward from other NICs because of Kcore.</summary>
+    public ValueList<string> SeparateCards => IsRouter ? [] : Cards;
 
     /// <summary>The device of the host's present or last default route. Null if it never had one.</summary>
     public string? DefaultRouteDevice { get; init; }
@@ -165,7 +190,7 @@ internal sealed record OverlayIntent
     /// <summary>True if guests can reach the outside but no other network.</summary>
     public bool Isolated { get; init; }
 
-    /// <summary>True if only forwarded ports and replies reach the guests from <see cref="NodeIntent.PublicNics"/>.</summary>
+    /// <summary>True if only forwarded ports and replies reach the guests from outside (<see cref="EntranceFilter"/>).</summary>
     public bool IsClosed { get; init; }
 
     /// <summary>True if this node runs a DHCP server for its guests.</summary>
@@ -272,6 +297,9 @@ internal sealed record LocalNicIntent
 
     /// <summary>The connections that the guest accepts. Null if it accepts all.</summary>
     public NicFilter? Filter { get; init; }
+
+    /// <summary>True if the guest must stay closed while the rules are missing (<see cref="Entries.PortGate"/>).</summary>
+    public bool HasGate { get; init; }
 
     /// <summary>True if the NIC still belongs to another node and is being moved to this one. Its device already exists here but carries no traffic.</summary>
     public bool Arriving => Move is not null;

@@ -237,6 +237,9 @@ internal sealed class DesiredState
     /// <summary>Elements that all overlays need. They are used only if at least one network has a tunnel.</summary>
     public ImmutableArray<(string Set, string Element)> NftShared { get; init; } = [];
 
+    /// <summary>Elements that describe this host and the other nodes. They are used if any network has rules.</summary>
+    public ImmutableArray<(string Set, string Element)> NftHost { get; init; } = [];
+
     /// <inheritdoc cref="GroupIntent.Shared"/>
     public ImmutableArray<(string Set, string Element)> NftGroups { get; init; } = [];
 
@@ -282,7 +285,7 @@ internal sealed class DesiredState
         IEnumerable<NftContribution?> active, bool hasTunnels, IEnumerable<string> sets)
     {
         Dictionary<string, List<string>> found = sets.ToDictionary(set => set, _ => new List<string>(), StringComparer.Ordinal);
-        ImmutableArray<(string, string)>[] ofNode = [hasTunnels ? NftShared : [], NftGroups, [.. CardFilter.Elements(Node.Self)]];
+        ImmutableArray<(string, string)>[] ofNode = [hasTunnels ? NftShared : [], NftHost, NftGroups, [.. CardFilter.Elements(Node.Self)]];
         foreach (ImmutableArray<(string, string)> elements in active.Select(c => c?.Elements ?? []).Concat(ofNode))
         {
             foreach ((string set, string element) in elements)

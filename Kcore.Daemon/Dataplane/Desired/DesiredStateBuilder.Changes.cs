@@ -66,6 +66,7 @@ internal sealed partial class DesiredStateBuilder
             Networks = [.. all],
             Taken = taken.ToImmutable(),
             NftShared = last.NftShared,
+            NftHost = last.NftHost,
             NftGroups = intent.Groups.Shared,
             DeletionsHeldBack = last.DeletionsHeldBack,
         };

@@ -173,6 +173,8 @@ internal sealed partial class DesiredStateBuilder
             .. exits.Select(device => ("inet egress", device)),
             .. Translation(Subnets.Of(nat.Gateway, nat.PrefixLength)),
             .. network.Prefix6 is { } prefix ? Translation(prefix) : [],
+            .. EntranceFilter.Elements(isClosed: false, Subnets.Of(nat.Gateway, nat.PrefixLength), network.Prefix6),
+            .. HostFilter.Elements(_self, network.Bridge),
             .. Elements(network.LocalNics, ElementsOf),
         ];
         if (!network.LocalNics.IsEmpty)

@@ -34,11 +34,8 @@ internal sealed partial class DesiredStateBuilder
             elements.AddRange(overlay.Encrypted ? [(NftSkeleton.SecretSubnets, subnet)] : []);
         }
 
-        if (overlay.IsClosed)
-        {
-            elements.AddRange(PublicFilter.Closing(_self, Subnets.Of(overlay.Gateway, overlay.PrefixLength), overlay.Prefix6));
-        }
-
+        elements.AddRange(EntranceFilter.Elements(overlay.IsClosed, Subnets.Of(overlay.Gateway, overlay.PrefixLength), overlay.Prefix6));
+        elements.AddRange(HostFilter.Elements(_self, overlay.Bridge));
         elements.AddRange(SegmentLimit.Elements(overlay, _mtu, _encryptedMtu));
         if (overlay.Isolated)
         {

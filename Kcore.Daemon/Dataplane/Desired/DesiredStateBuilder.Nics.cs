@@ -124,6 +124,11 @@ internal sealed partial class DesiredStateBuilder
             _bridgeEntries.Add(new(new BridgeEntry(nic.Device, nic.Mac, BridgeEntryKind.Sticky), origin));
         }
 
+        if (nic.HasGate)
+        {
+            _entries.Add(new(new PortGate(nic.Device), origin));
+        }
+
         SilenceIPv6(nic.Device, origin);
         return origin;
     }
@@ -140,12 +145,12 @@ internal sealed partial class DesiredStateBuilder
     private NftContribution? RulesOfRefused(string network, ImmutableArray<LocalNicIntent> nics) => GroupFilter.RulesOf(new NftContribution(
         network, [.. nics.Where(n => HasRules(n) && DeviceName.IsUsable(n.Device) && _devices.Add(n.Device)).SelectMany(RulesOf)]));
 
-    private static bool HasRules(LocalNicIntent nic) => nic.Filter is not null || nic.Vlans is not null;
+    private static bool HasRules(LocalNicIntent nic) => nic.Filter is not null || nic.Vlans is not null || nic.HasGate;
 
     private static IEnumerable<(string Set, string Element)> RulesOf(LocalNicIntent nic) =>
-        TrunkFilter.Elements(nic).Concat(nic.Filter?.Elements(nic.Device) ?? []);
+        TrunkFilter.Elements(nic).Concat(nic.Filter?.Elements(nic.Device) ?? []).Concat(nic.HasGate ? [(PortGate.Ports, nic.Device)] : []);
 
     private static IEnumerable<(string Set, string Element)> ElementsOf(LocalNicIntent nic) =>
-        (nic.AllowSpoofing ? GuestGuard.Watched(nic) : GuestGuard.Elements(nic)).Concat(nic.Filter?.Elements(nic.Device) ?? [])
+        (nic.AllowSpoofing ? GuestGuard.Watched(nic) : GuestGuard.Elements(nic)).Concat(RulesOf(nic)).Concat(Exemptions.Elements(nic))
             .Concat(nic is { AsksHostServers: true, Address: { } address } ? [(NftSkeleton.Resolvers, $"{address} : {nic.Gateway}")] : []);
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Floating;
@@ -68,7 +69,8 @@ internal sealed partial class DesiredStateBuilder
             elements.AddRange(devices.Select(device => (NftSkeleton.Router6, $"{device} : {InTransit(transit.Address)}")));
         }
 
-        elements.AddRange(PublicFilter.Closing(_self, transit.Range, TransitIntent.Prefix6));
+        elements.AddRange(EntranceFilter.Elements(isClosed: true, transit.Range, TransitIntent.Prefix6));
+        elements.AddRange([.. HostFilter.Elements(_self, TransitIntent.Device), .. HostFilter.Elements(_self, TransitIntent.SecretDevice)]);
         _nft = new NftContribution(TransitIntent.Name, [.. elements]);
         return Take();
 
@@ -108,7 +110,8 @@ internal sealed partial class DesiredStateBuilder
             [
                 (NftSkeleton.Tunnels, TransitIntent.Device),
                 (NftSkeleton.Routed, range),
-                .. routed.IsClosed ? PublicFilter.Closing(_self, routed.Range, routed.Prefix6) : [],
+                (EntranceFilter.PodBridges, ContainerBridge.NameOf(routed.Name)),
+                .. EntranceFilter.Elements(routed.IsClosed, routed.Range, routed.Prefix6),
                 .. routed.OutboundNat ? Translation(routed.Range) : [],
                 .. routed.Prefix6 is { } six ? AddRouted6(routed, six, origin) : [],
             ]);

@@ -120,6 +120,13 @@ internal sealed partial class DesiredStateBuilder
             networks.Add(builder.AddRelay());
         }
 
+        if (intent.Self.PublicNics.Count > 0)
+        {
+            // A public NIC needs rules also on a node without networks, such as a witness.
+            builder._nft = new NftContribution("(host)", []);
+            networks.Add(builder.Take());
+        }
+
         return new DesiredState
         {
             Of = intent,
@@ -132,8 +139,10 @@ internal sealed partial class DesiredStateBuilder
                     .Select(v => (v.AddressFamily == AddressFamily.InterNetworkV6 ? "inet vteps6" : "inet vteps4", v.ToString())),
                 (NftSkeleton.Vnis, PathPacket.Vni.ToString(CultureInfo.InvariantCulture)),
                 .. TunnelSourceFilter.Elements(intent),
-                .. PublicFilter.Elements(intent.Self),
+                .. ArpFilter.Elements(intent.Self),
             ],
+            NftHost =
+                [.. NodeAddresses.Elements(intent.NodeAddresses), .. EntranceFilter.Elements(intent), .. ExitFilter.Elements(intent.Self)],
             NftGroups = intent.Groups.Shared,
             DeletionsHeldBack = intent.Self.DeletionsHeldBack,
         };

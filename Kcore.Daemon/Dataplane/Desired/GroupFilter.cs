@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Groups;
+using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Routing;
 
 namespace Kcore.Daemon.Dataplane.Desired;
@@ -12,11 +13,17 @@ namespace Kcore.Daemon.Dataplane.Desired;
 /// <param name="Network">The addresses at the other end. Null if it is a set of groups.</param>
 internal sealed record Admission(int Source, IPNetwork? Network, PortRange Ports)
 {
+    /// <summary>The <see cref="Source"/> of the hosts. It is larger than the number of any set of groups.</summary>
+    public const int Hosts = 1 << 24;
+
+    /// <summary>The protocols and ports, as two parts of an element.</summary>
+    public IEnumerable<string> PortElements => Ports.Split().Select(part =>
+        $"{Range(part.FirstProtocol, part.LastProtocol, Protocol)} . {Range(part.FirstPort, part.LastPort, Number)}");
+
     /// <param name="device">The first part of the elements, which identifies the guest.</param>
     /// <param name="sets">The sets for groups, for IPv4 and for IPv6.</param>
     public IEnumerable<(string Set, string Element)> Elements(string device, (string Groups, string V4, string V6) sets) =>
-        from part in Ports.Split()
-        let ports = $"{Range(part.FirstProtocol, part.LastProtocol, Protocol)} . {Range(part.FirstPort, part.LastPort, Number)}"
+        from ports in PortElements
         select Network is not { } network ? (sets.Groups, $"{device} . {Number(Source)} . {ports}")
             : (network.BaseAddress.AddressFamily == AddressFamily.InterNetworkV6 ? sets.V6 : sets.V4, $"{device} . {ports} . {Subnets.Element(network)}");
 
@@ -38,6 +45,9 @@ internal sealed record Admission(int Source, IPNetwork? Network, PortRange Ports
 /// <param name="Outgoing">Null if the guest may connect to everything.</param>
 internal sealed record NicFilter(ImmutableArray<Admission>? Admitted, ImmutableArray<Admission>? Outgoing = null)
 {
+    /// <summary>What the explicit outgoing rules cover (<see cref="GroupRule.IsExplicit"/>).</summary>
+    public ValueList<Admission> Exemptions { get; init; } = [];
+
     public static (string Groups, string V4, string V6) AdmittedSets => (GroupFilter.Admitted, GroupFilter.Admitted4, GroupFilter.Admitted6);
 
     public static (string Groups, string V4, string V6) OutgoingSets => (OutgoingFilter.Reachable, OutgoingFilter.Reachable4, OutgoingFilter.Reachable6);
@@ -48,7 +58,8 @@ internal sealed record NicFilter(ImmutableArray<Admission>? Admitted, ImmutableA
     private static IEnumerable<(string Set, string Element)> Elements(string device, ImmutableArray<Admission>? list, string closed, (string, string, string) sets) =>
         list is { } known ? known.SelectMany(a => a.Elements(device, sets)).Prepend((closed, device)) : [];
 
-    public bool Equals(NicFilter? other) => other is not null && Same(Admitted, other.Admitted) && Same(Outgoing, other.Outgoing);
+    public bool Equals(NicFilter? other) =>
+        other is not null && Same(Admitted, other.Admitted) && Same(Outgoing, other.Outgoing) && Exemptions.Equals(other.Exemptions);
 
     public override int GetHashCode() => HashCode.Combine(Admitted?.Length, Outgoing?.Length);
 
@@ -113,7 +124,7 @@ internal static class GroupFilter
     /// The largest time to live of packets that a host passes on to guests of other hosts under its own address. The own packets of a host have a larger one, so
     /// the other host can admit these alone. Packets in <see cref="Relayed4"/> keep their time to live, and are admitted like those of a host.
     /// </summary>
-    private const int RelayedTtl = 32;
+    public const int RelayedTtl = 32;
 
     /// <summary>The two ends of a UDP conversation.</summary>
     public const string Ends = "ip saddr . ip daddr . udp sport . udp dport";
@@ -176,6 +187,7 @@ internal static class GroupFilter
             // All packets of a UDP conversation pass this chain. The other sets take several times as long, so they are asked again only after some minutes.
             $"{Ends} @talks4 accept",
             "meta protocol arp accept",
+            $"meta mark {PortGuard.Mark} accept",
             $"ip saddr @hosts4 ip ttl > {RelayedTtl} accept",
             $"ip6 saddr @hosts6 ip6 hoplimit > {RelayedTtl} accept",
             .. Fragments,
@@ -200,6 +212,8 @@ internal static class GroupFilter
         // These packets get the address of this host after this chain, so the other host could not distinguish them from its own.
         new(NftSkeleton.Inet, "relayed", "filter", "forward", -5,
         [
+            $"{PortGuard.IsVouched4} iifname @relays meta mark set {PortGuard.Mark}",
+            $"{PortGuard.IsVouched6} iifname @relays meta mark set {PortGuard.Mark}",
             "oifname != @relays accept",
             "ip saddr @routed4 accept",
             // Guests of nat networks on different hosts can have the same address. A rule for it means the guest on the host of the member.
@@ -222,6 +236,7 @@ internal static class GroupFilter
     /// <summary>Returns only the rules of groups and of VLANs for the guests of a network. Null if there are none.</summary>
     public static NftContribution? RulesOf(NftContribution network) =>
         network.Elements.Where(e => e.Set is Filtered or Admitted or Admitted4 or Admitted6 or TrunkFilter.Ports or TrunkFilter.Allowed
+            or PortGate.Ports
             or OutgoingFilter.Limited or OutgoingFilter.Reachable or OutgoingFilter.Reachable4 or OutgoingFilter.Reachable6).ToImmutableArray() is { IsEmpty: false } rules ? network with { Elements = rules } : null;
 
     private static NftSkeleton.SetDefinition Set(string name, string type) => new(NftSkeleton.Bridge, name, type, For: NftSkeleton.Uses.Groups);

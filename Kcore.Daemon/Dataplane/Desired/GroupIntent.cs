@@ -41,6 +41,12 @@ internal sealed record GroupIntent
     /// <summary>The addresses of the running members of each group, for the DNS.</summary>
     public ImmutableArray<(string Group, IPAddress Address)> Names { get; init; } = [];
 
+    /// <summary>The groups whose name is a keyword of rules. <see cref="GroupRule.NamesHosts"/> needs no others.</summary>
+    private ImmutableArray<Group> Keywords { get; init; } = [];
+
+    /// <summary>True while a node forwards ports without vouching for their clients (<see cref="PortGuard"/>). They are open to all then.</summary>
+    public bool OpensForwardedPorts { get; init; }
+
     /// <param name="here">The names of the NICs on this node.</param>
     public static GroupIntent Of(CatalogView view, NodeId self, IPAddress vtep, IEnumerable<string> here)
     {
@@ -56,7 +62,7 @@ internal sealed record GroupIntent
             .. from network in networks
                let prefix = network.Prefix6
                from nic in view.NicsOf(network.Uid)
-               let address = AddressOf(nic, view)
+               let address = view.AddressOf(nic.Fact)
                where address is { AddressFamily: AddressFamily.InterNetwork }
                from own in Ipv6.BothOf(prefix, address)
                select (nic.Fact.Name, own, !idle.Contains(nic.Fact.AttachmentId) && (nic.Fact.UsesIpv6 || ReferenceEquals(own, address))),
@@ -73,8 +79,9 @@ internal sealed record GroupIntent
             return new GroupIntent { Names = names, Shared = shared };
         }
 
-        HashSet<string> named = [.. filtered.SelectMany(g => g.Rules).Concat(limited.SelectMany(g => g.Outgoing)).Select(r => r.Group).OfType<string>()];
-        Group[] sources = [.. view.Groups.Where(g => named.Contains(g.Name))];
+        IEnumerable<string?> named = filtered.SelectMany(g => g.Rules).Concat(limited.SelectMany(g => g.Outgoing)).Select(r => r.Name);
+        Group[] sources =
+            [.. named.OfType<string>().Distinct().Order(StringComparer.Ordinal).Select(name => Group.Named(name, view.Groups)).OfType<Group>()];
         Dictionary<IPAddress, string> members = new(guests.Length);
         foreach ((string name, IPAddress address, _) in guests)
         {
@@ -93,6 +100,7 @@ internal sealed record GroupIntent
             Filtered = filtered,
             Limited = limited,
             Sources = sets,
+            Keywords = [.. view.Groups.Where(g => GroupRule.IsKeyword(g.Name))],
             DualStacks = dualStacks,
             Names = names,
             Shared =
@@ -108,9 +116,6 @@ internal sealed record GroupIntent
             ],
         };
     }
-
-    private static IPAddress? AddressOf(HostedNic nic, CatalogView view) =>
-        view.Leases.TryGetValue(nic.Fact.AttachmentId, out LeaseFact? lease) ? lease.Address : nic.Fact.Address;
 
     /// <summary>
     /// Returns the elements of <see cref="GroupFilter.Relayed4"/> and <see cref="GroupFilter.Relayed6"/>. They include the guests of this node, so that a move
@@ -128,7 +133,7 @@ internal sealed record GroupIntent
             from network in view.AllNetworks
             where network.IsOverlay && !network.Spec.Isolated
             from nic in view.NicsOf(network.Uid)
-            let address = AddressOf(nic, view)
+            let address = view.AddressOf(nic.Fact)
             where address is { AddressFamily: AddressFamily.InterNetwork }
             from own in Ipv6.BothOf(network.Prefix6, address)
             group nic.Fact.Name by own;
@@ -174,7 +179,7 @@ internal sealed record GroupIntent
     }
 
     /// <summary>Returns the connections that a NIC accepts and opens. Null if no group with rules includes it.</summary>
-    /// <param name="published">Published ports of the NIC. Publishing is a permission.</param>
+    /// <param name="published">Forwarded ports of the NIC. See <see cref="OpensForwardedPorts"/>.</param>
     /// <param name="gateways">The addresses of the gateway of the NIC, which is also its name server.</param>
     public NicFilter? FilterOf(string nic, IEnumerable<PortRange> published, params IPAddress[] gateways) =>
         Filtered.IsEmpty && Limited.IsEmpty ? null : FilterAmong(nic, published, gateways);
@@ -183,9 +188,23 @@ internal sealed record GroupIntent
     {
         Group[] filtered = [.. Filtered.Where(g => g.Includes(nic))], limited = [.. Limited.Where(g => g.Includes(nic))];
         filtered = filtered.Contains(_unnamed) ? [_unnamed] : filtered;
-        return filtered.Length + limited.Length == 0 ? null : new NicFilter(
-            filtered.Length == 0 ? null : Admissions([.. filtered.SelectMany(g => g.Rules)], published),
-            limited.Length == 0 ? null : Admissions([.. limited.SelectMany(g => g.Outgoing), .. gateways.Select(GroupRule.NamesOf)], []));
+        if (filtered.Length + limited.Length == 0)
+        {
+            return null;
+        }
+
+        GroupRule[] outgoing = [.. limited.SelectMany(g => g.Outgoing)];
+        Admission[] toHosts =
+        [
+            .. PortRange.Merge(outgoing.Where(r => r.NamesHosts(Keywords)).SelectMany(r => r.Ports))
+                .Select(ports => new Admission(Admission.Hosts, null, ports)),
+        ];
+        return new NicFilter(
+            filtered.Length == 0 ? null : Admissions([.. filtered.SelectMany(g => g.Rules)], OpensForwardedPorts ? published : []),
+            limited.Length == 0 ? null : [.. Admissions([.. outgoing, .. gateways.Select(GroupRule.NamesOf)], []), .. toHosts])
+        {
+            Exemptions = [.. ByAddress(outgoing.Where(r => r.IsExplicit(Keywords)), DualStacks), .. toHosts],
+        };
     }
 
     /// <param name="published">Ports that are open for everybody.</param>
@@ -212,14 +231,18 @@ internal sealed record GroupIntent
     }
 
     /// <summary>True if the rule is a reason for the admission.</summary>
-    public bool Admits(GroupRule rule, Admission admission) =>
-        admission.Network is { } range ? rule.RangesIn(DualStacks).Contains(range)
-        : rule.Network is null && (rule.Group is null || (admission.Source > 0 && Sources[admission.Source - 1].Split(',').Contains(rule.Group)));
+    public bool Admits(GroupRule rule, Admission admission) => admission switch
+    {
+        { Network: { } range } => rule.RangesIn(DualStacks).Contains(range),
+        { Source: Admission.Hosts } => rule.NamesHosts(Keywords),
+        _ => rule.IsForAnybody || (admission.Source > 0 && Sources[admission.Source - 1].Split(',').Contains(rule.Name)),
+    };
 
     /// <summary>True if <see cref="FilterOf"/> gives the same results for both.</summary>
     public bool HasSameFilters(GroupIntent other) =>
         Filtered.SequenceEqual(other.Filtered) && Limited.SequenceEqual(other.Limited) && Sources.SequenceEqual(other.Sources)
-        && DualStacks.SequenceEqual(other.DualStacks);
+        && DualStacks.SequenceEqual(other.DualStacks) && Keywords.SequenceEqual(other.Keywords)
+        && OpensForwardedPorts == other.OpensForwardedPorts;
 
     public bool Equals(GroupIntent? other) =>
         ReferenceEquals(this, other) || (other is not null && HasSameFilters(other) && Shared.SequenceEqual(other.Shared) && Names.SequenceEqual(other.Names));

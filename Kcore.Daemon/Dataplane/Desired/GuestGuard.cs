@@ -29,6 +29,9 @@ internal enum DropReason
 
     /// <summary>An IPv6 neighbour advertisement for an address that is not that of the NIC.</summary>
     Neighbour,
+
+    /// <summary>A guest in a LAN sends with the address of a node.</summary>
+    Node,
 }
 
 /// <summary>
@@ -188,6 +191,7 @@ internal static class GuestGuard
     public static IEnumerable<(string Device, DropReason Reason, FrameCount Count)> Drops(NftTables? tables) =>
         from set in _sets.Select(s => (s.Reason, Key: $"{NftSkeleton.Bridge} {s.Set}"))
             .Append((Reason: DropReason.Arp, Key: LanGuard.Ports))
+            .Append((Reason: DropReason.Node, Key: LanGuard.Guests))
         from count in tables?.Counts ?? []
         where count.Value.Packets > 0 && count.Key.Set == set.Key
         orderby count.Key.Element, set.Reason

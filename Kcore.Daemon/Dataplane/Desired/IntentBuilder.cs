@@ -1,11 +1,13 @@
 using System.Collections.Immutable;
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Cards;
@@ -29,6 +31,7 @@ internal sealed class IntentBuilder
     private (CatalogSnapshot Catalog, Underlay Underlay, HostObservations Hosts, OtherNodes Nodes, MeshIntent? Mesh)? _last;
     private RemoteNics _remote = RemoteNics.None;
     private GroupIntent _groups = GroupIntent.None;
+    private ValueList<IPAddress> _addresses = [];
 
     /// <summary>Returns why this host cannot have a network with an IPv6 prefix, or null.</summary>
     public Func<IPNetwork, string?> ObstacleTo { get; init; } = _ => null;
@@ -71,7 +74,10 @@ internal sealed class IntentBuilder
             EgressInterface = egress,
             MissingGateway = underlay.MissingGateway,
             DefaultRouteDevice = underlay.DefaultRouteDevice,
-            SeparateCards = IsRouter || underlay.Cards.Names.Length < 2 ? [] : underlay.Cards.Names,
+            Cards = [.. underlay.Cards.Names],
+            IsRouter = IsRouter,
+            InnerDevices = underlay.InnerDevices,
+            HostSubnet = underlay.Subnet,
             LanInterface = gatewayInterface is null && underlay.Advertised.Interface != egress ? underlay.Advertised.Interface : null,
             UnderlayMtu = PathMtu.Limit(underlay.Mtu, view),
             HasPathMtu = PathMtu.Of(view) < underlay.Mtu,
@@ -80,7 +86,11 @@ internal sealed class IntentBuilder
             ClusterPorts = (self.GossipPort, self.RaftPort),
             DeletionsHeldBack = deletionsHeldBack,
         };
-        var groups = GroupIntent.Of(view, self.Id, node.HostAddress, attachments.All.Select(a => a.Name));
+        GroupIntent groups = GroupIntent.Of(view, self.Id, node.HostAddress, attachments.All.Select(a => a.Name)) with
+        {
+            OpensForwardedPorts = !view.Groups.IsEmpty && catalog.AnyLacks(Feature.ForwardedPortRules),
+        };
+        _addresses = hasSameNodes ? _addresses : NodeAddresses.Of(self.Id, underlay, catalog);
         bool sameGroups = groups.HasSameFilters(_groups);
         _groups = groups == _groups ? _groups : groups;
         var remote = new RemoteNics(view, nodes.Ways);
@@ -105,6 +115,8 @@ internal sealed class IntentBuilder
         (_remote, _last) = (remote, (catalog, underlay, hosts, nodes, mesh));
         DataplaneIntent intent = new(node, overlays, nodes.Vteps)
         {
+            NodeAddresses = _addresses,
+            ClusterHasTunnels = view.Networks.Values.Any(IsMaterialised),
             Mesh = mesh,
             Routed = routed,
             Transit = !routed.IsEmpty || overlays.Any(o => !o.Isolated) ? Transit(self.Id, view, nodes, hasIpv6) : null,
@@ -183,7 +195,7 @@ internal sealed class IntentBuilder
             Encrypted = IsEncrypted(network),
             Overlap = network.Overlap,
             Isolated = network.Spec.Isolated,
-            IsClosed = network.Spec.PublicAccess == PublicAccess.Closed,
+            IsClosed = network.Spec.PublicAccess != PublicAccess.Open,
             Dhcp = network.Spec.Dhcp,
             Prefix6 = prefix,
             Obstacle6 = obstacle,
@@ -225,10 +237,12 @@ internal sealed class IntentBuilder
             .. from rule in isOfOther ? [] : PortChecks.On(spec, self, catalog)
                let local = built.Intent.LocalNics.FirstOrDefault(n => n.Name == rule.Nic)
                let remote = local?.Address is null ? built.Intent.RemoteNics.Named(rule.Nic ?? "").FirstOrDefault() : null
-               let target = local?.Address ?? remote?.Address ?? built.Intent.Floating.FirstOrDefault(f => f.Address.Equals(rule.Floating))?.Address
+               let floating = built.Intent.Floating.FirstOrDefault(f => f.Address.Equals(rule.Floating))
+               let target = local?.Address ?? remote?.Address ?? floating?.Address
                where target is not null
+               let guard = PortGuard.Of(floating?.Holder ?? rule.Nic!, rule, self, catalog.View)
                from port in PublishedPort.Of(rule, spec, underlay, target, remote is null ? local?.Used6 : remote.Used6)
-               select port,
+               select port with { Guard = guard },
         ];
         return built.Intent.Published.SequenceEqual(ports) ? built : built with { Intent = built.Intent with { Published = ports } };
     }
@@ -328,11 +342,12 @@ internal sealed class IntentBuilder
         Device = record.Device,
         Attachment = Attachment(record),
         AllowSpoofing = record.AllowSpoofing,
-        Vlans = network.Spec.AllNodes ? record.Vlans : null,
+        Vlans = TrunkRules.FiltersTags(network.Spec) ? record.Vlans : null,
         Aliases = record.Aliases,
         AsksHostServers = record is { Port: not null, Rest: not null },
         Move = isArriving ? record.PreparedFor : null,
         Filter = filter,
+        HasGate = filter is not null || network.Spec.Isolated,
     };
 
     public static NicAttachment Attachment(AttachmentRecord record) =>

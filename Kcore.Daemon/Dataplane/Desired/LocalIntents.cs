@@ -126,7 +126,7 @@ internal sealed partial class LocalIntents(
         from rule in network.Spec.Ports.Rules
         where floating.Address.Equals(rule.Floating)
         from port in PublishedPort.Of(rule, network.Spec, underlay, floating.Address, null)
-        select port;
+        select port with { Guard = PortGuard.Of(floating.Holder, rule, self.Id, view) };
 
     private static IPAddress? Used6(AttachmentRecord record, IPNetwork? prefix) => record.UsesAddressIn(prefix) ? Ipv6.AddressOf(prefix!.Value, record.Address!) : null;
 
@@ -140,9 +140,10 @@ internal sealed partial class LocalIntents(
                 : Array.Find(records, r => string.Equals(r.Name, rule.Nic, StringComparison.Ordinal));
             if (nic is not null)
             {
+                PortGuard? guard = PortGuard.Of(nic.Name, rule, self.Id, view);
                 foreach (PublishedPort port in PublishedPort.Of(rule, spec, underlay, nic.Address!, Used6(nic, prefix)))
                 {
-                    yield return port;
+                    yield return port with { Guard = guard };
                 }
             }
         }

@@ -29,10 +29,10 @@ internal static partial class NftSkeleton
         // Without NAT, packets to guests of other hosts keep their source address, and the other host answers their sender directly.
         // Such answers would be unencrypted, or have no route. Firewall groups also expect the address of this host.
         bool hidesSenders = Has(Routed)
-            && (Has(SecretSubnets) || Has(RelayFilter.Ports) || Has(PublicFilter.Nics) || Has(GroupFilter.Relays));
+            && (Has(SecretSubnets) || Has(RelayFilter.Ports) || Has(EntranceFilter.PublicNics) || Has(GroupFilter.Relays));
 
         // Only connection tracking recognises the ports that another program forwards between two cards (CardFilter.AcceptTranslated).
-        bool separatesCards = Has(CardFilter.Cards);
+        bool separatesCards = Of(CardFilter.Cards).Count > 1;
 
         return Has(NatUsers) || hasRoutedNetwork || hidesSenders || separatesCards || HasGuestIn(Of(Nat4), Of(GuestIps));
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Daemon.Dataplane.Entries;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 
@@ -52,21 +53,53 @@ internal static partial class NftSkeleton
         /// <summary>The mesh runs over further links.</summary>
         Links = 4096,
 
-        /// <summary>The host has a public NIC, and there is an overlay.</summary>
+        /// <summary>The host has a public NIC.</summary>
         PublicNics = 8192,
 
         /// <summary>The nodes reach each other through the mesh, or are about to.</summary>
         Relay = 16384,
+
+        /// <summary>Rules may depend on the state of a connection. This costs as much as <see cref="Translation"/>, which includes it.</summary>
+        Tracking = 1 << 15,
+
+        /// <summary>There is a routed network.</summary>
+        Pods = 1 << 16,
+
+        /// <summary>Kcore has made a bridge trusted in the firewall of the host.</summary>
+        OpenedFirewall = 1 << 17,
+
+        /// <summary>A forwarded port leads to a guest in a group with rules.</summary>
+        GuardedPorts = 1 << 18,
+
+        /// <summary>A guest on this node has a <see cref="PortGate"/>.</summary>
+        Gates = 1 << 19,
+
+        /// <summary>A guest on this node is in a LAN, and may not use the address of a node.</summary>
+        LanGuests = 1 << 20,
+
+        /// <summary>The host has a NIC on which it expects no tunnel packets.</summary>
+        SilentNics = 1 << 21,
     }
 
     private static Uses UsesOf(IReadOnlyDictionary<string, ImmutableSortedSet<string>> elements)
     {
+        bool translates = NeedsTranslation(elements), hasPods = Has(EntranceFilter.PodBridges);
+
+        // Kubernetes forwards ports to its pods, and a closed network gets replies through a public NIC.
+        bool tracks = translates || hasPods || Has(ExitFilter.Containers) || (Has(EntranceFilter.PublicNics) && Has(EntranceFilter.Closed4));
         return (Has(Tunnels) ? Uses.Tunnels : Uses.None)
             | (Has(SecretVnis) ? Uses.Mesh : Uses.None)
-            | (NeedsTranslation(elements) ? Uses.Translation : Uses.None)
+            | (translates ? Uses.Translation : Uses.None)
+            | (tracks ? Uses.Tracking : Uses.None)
+            | (hasPods ? Uses.Pods : Uses.None)
+            | (Has(HostFilter.Opened) ? Uses.OpenedFirewall : Uses.None)
+            | (Has(PortGuard.Guarded4) || Has(PortGuard.Guarded6) ? Uses.GuardedPorts : Uses.None)
+            | (Has(PortGate.Ports) ? Uses.Gates : Uses.None)
+            | (Has(LanGuard.Guests) ? Uses.LanGuests : Uses.None)
+            | (Has(ArpFilter.Silent) ? Uses.SilentNics : Uses.None)
             | (Has(ClusterPortIntent.Relayed) ? Uses.ClusterRelays : Uses.None)
             | (Has(MeshRerouting.Ports) ? Uses.Links : Uses.None)
-            | (Has(PublicFilter.Nics) ? Uses.PublicNics : Uses.None)
+            | (Has(EntranceFilter.PublicNics) ? Uses.PublicNics : Uses.None)
             | (Has(RelayFilter.Ports) ? Uses.Relay : Uses.None)
             | (Has(Isolated) ? Uses.Isolation : Uses.None)
             | ((Has(Published) || Has(Published6)) && Has(Tunnels) ? Uses.FarPorts : Uses.None)

@@ -6,6 +6,7 @@ using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Paths;
 using Kcore.Daemon.Dataplane.Routing;
@@ -21,6 +22,7 @@ internal static partial class NftSkeleton
     public const string TableName = "kcore";
     public const string Inet = "inet";
     public const string Bridge = "bridge";
+    public const string Arp = "arp";
 
     /// <summary>The name that a listing shows for a type without a name. Versions of nft differ in how they show a combination with such a type.</summary>
     public const string Integer = "integer";
@@ -86,14 +88,14 @@ internal static partial class NftSkeleton
     ];
 
     /// <summary>Matches every device that does not lead to guests of Kcore, also one that the host gets later.</summary>
-    private static readonly string _outwards = $"oifname != @bridges oifname != \"{TransitIntent.Device}\" oifname != \"{TransitIntent.SecretDevice}\" "
+    public static string Outwards => $"oifname != @bridges oifname != \"{TransitIntent.Device}\" oifname != \"{TransitIntent.SecretDevice}\" "
         + $"oifname != \"{ContainerBridge.Prefix}*\"";
 
     /// <summary>The kernel does not translate packets that fit no connection, such as a late FIN. They would leave with the address of the guest.</summary>
     private static readonly ImmutableArray<string> _untranslated =
     [
-        $"ct state invalid ip saddr @nat4 {_outwards} drop",
-        $"ct state invalid ip6 saddr @nat6 {_outwards} drop",
+        $"ct state invalid ip saddr @nat4 {Outwards} drop",
+        $"ct state invalid ip6 saddr @nat6 {Outwards} drop",
     ];
 
     /// <summary>
@@ -104,8 +106,8 @@ internal static partial class NftSkeleton
     [
         // With br_netfilter, all frames between guests pass this chain.
         "iifname @bridges oifname @bridges accept",
-        $"ip saddr @nat4 {_outwards} drop",
-        $"ip6 saddr @nat6 {_outwards} drop",
+        $"ip saddr @nat4 {Outwards} drop",
+        $"ip6 saddr @nat6 {Outwards} drop",
         $"{IntoNat} reject with icmpx type admin-prohibited",
     ];
 
@@ -119,10 +121,13 @@ internal static partial class NftSkeleton
     /// Tunnel packets with any identifier that Kcore can use for networks or for the routing between hosts. Unlike <see cref="OurTunnels"/>, this also matches
     /// while a network is being removed. At that time its identifier is no longer in the set, but its device still exists.
     /// </summary>
-    private static readonly string _anyTunnel = $"udp dport 4789 {Vni} {DerivedNames.FirstVni}-{TransitIntent.SecretVni}";
+    private static readonly string _anyTunnel = $"udp dport 4789 {AnyVni}";
+
+    /// <inheritdoc cref="_anyTunnel"/>
+    public static string AnyVni => $"{Vni} {DerivedNames.FirstVni}-{TransitIntent.SecretVni}";
 
     /// <summary>Packets to guests of other hosts.</summary>
-    private static readonly string _toOtherHosts = $"oifname {{ \"{TransitIntent.Device}\", \"{TransitIntent.SecretDevice}\" }}";
+    public static string ToOtherHosts => $"oifname {{ \"{TransitIntent.Device}\", \"{TransitIntent.SecretDevice}\" }}";
 
     /// <summary>Drops packets from or to guests of encrypted networks that would be routed unencrypted because of wrong routes or rules.</summary>
     private static readonly ImmutableArray<string> _secretRoutes =
@@ -241,10 +246,15 @@ internal static partial class NftSkeleton
         public ImmutableArray<string> Rules6 { get; init; } = [];
     }
 
-    public static ImmutableArray<string> Families { get; } = [Inet, Bridge];
+    public static ImmutableArray<string> Families { get; } = [Inet, Bridge, Arp];
 
-    /// <summary>Returns the kernel's number of a family: NFPROTO_INET or NFPROTO_BRIDGE (linux/netfilter.h).</summary>
-    public static byte Protocol(string family) => family == Inet ? (byte)1 : (byte)7;
+    /// <summary>Returns the kernel's number of a family: NFPROTO_INET, NFPROTO_ARP or NFPROTO_BRIDGE (linux/netfilter.h).</summary>
+    public static byte Protocol(string family) => family switch
+    {
+        Inet => 1,
+        Arp => 3,
+        _ => 7,
+    };
 
     public static ImmutableArray<SetDefinition> Sets { get; } =
     [
@@ -263,7 +273,7 @@ internal static partial class NftSkeleton
         new(Inet, "inside6", "ipv6_addr . ipv6_addr", Interval: true),
         new(Inet, "routed4", "ipv4_addr", Interval: true),
         new(Inet, "secret4", "ipv4_addr", Interval: true),
-        new(Inet, "routed6", "ipv6_addr", Interval: true, For: Uses.Ipv6),
+        new(Inet, "routed6", "ipv6_addr", Interval: true),
         new(Inet, "secret6", "ipv6_addr", Interval: true, For: Uses.Ipv6),
         new(Inet, "isolated", "ifname"),
         new(Inet, "ways_out", "ifname . ifname"),
@@ -282,7 +292,15 @@ internal static partial class NftSkeleton
         new(Bridge, "guest_ips", "ifname . ipv4_addr"),
         new(Bridge, "guest_pairs", "ifname . ether_addr . ipv4_addr"),
         TunnelSourceFilter.Set,
-        .. PublicFilter.Sets,
+        .. NodeAddresses.Sets,
+        .. EntranceFilter.Sets,
+        .. ExitFilter.Sets,
+        HostFilter.Set,
+        .. Exemptions.Sets,
+        .. Barriers.Sets,
+        .. PortGuard.Sets,
+        PortGate.PortSet,
+        ArpFilter.Set,
         .. CardFilter.Sets,
         .. GuestGuard.Sets,
         .. SegmentLimit.Sets,
@@ -341,7 +359,10 @@ internal static partial class NftSkeleton
         For: Uses.Mesh) { Rules6 = [.. _secretRoutes6, .. _forgedSecrets6] },
         // Guests use the gateway of their own host. A frame for it from an unencrypted tunnel could be routed into an encrypted network.
         new(Bridge, "mesh_gateway", "filter", "input", -20, ["iifname @tunnels meta pkttype host drop"], For: Uses.Mesh),
-        .. PublicFilter.Chains,
+        .. EntranceFilter.Chains,
+        ExitFilter.Chain,
+        .. HostFilter.Chains,
+        .. PortGuard.Chains,
         // A drop is final, but an accept ends only this chain. All rules are in one chain, because each further chain costs time for every tunnel packet. The
         // rule that matches most packets comes first. The chain runs after the filters of other programs (priority 0). So a path probe reaches the daemon only
         // if packets of an overlay would pass as well.
@@ -355,19 +376,20 @@ internal static partial class NftSkeleton
             "udp dport 4789 ip6 saddr @vteps6 accept",
             $"{OurTunnels} drop",
             FromGuests,
+            .. EntranceFilter.Names,
         ],
         For: Uses.Tunnels),
-        new(Inet, "input", "filter", "input", 300, [FromGuests], NotFor: Uses.Tunnels),
+        new(Inet, "input", "filter", "input", 300, [FromGuests, .. EntranceFilter.Names], NotFor: Uses.Tunnels),
         new(Inet, "pre", "nat", "prerouting", -100, [ToGuests, ToResolver], For: Uses.Translation) { Rules6 = [ToGuests6] },
         // Translates packets that the host itself sends to a published port.
         new(Inet, "pre_host", "nat", "output", -100, [ToGuests], For: Uses.Translation) { Rules6 = [ToGuests6] },
-        new(Inet, "forward", "filter", "forward", -10, [.. _withoutTranslation, .. _forwarded, CardFilter.Drop], NotFor: Uses.Translation),
+        new(Inet, "forward", "filter", "forward", -10, [.. _withoutTranslation, .. _forwarded, .. CardFilter.Drops], NotFor: Uses.Translation),
         new(Inet, "forward", "filter", "forward", -10,
-            [.. _untranslated, .. _unpublished, .. _forwarded, CardFilter.AcceptTranslated, CardFilter.Drop], For: Uses.Translation),
+            [.. _untranslated, .. _unpublished, .. _forwarded, CardFilter.AcceptTranslated, .. CardFilter.Drops], For: Uses.Translation),
         // The MTU of an overlay is smaller than that of the host. A container inside a VM often does not know this, and the ICMP errors that would tell the other side
         // are lost on some ways through the internet. So the largest segment that a guest asks for is limited to what the route to it can carry.
         new(Inet, "segments", "filter", "forward", -150,
-            [$"tcp flags & (syn | rst) == syn iifname @bridges {_outwards} tcp option maxseg size set rt mtu"], For: Uses.Tunnels),
+            [$"tcp flags & (syn | rst) == syn iifname @bridges {Outwards} tcp option maxseg size set rt mtu"], For: Uses.Tunnels),
         // Reject packets instead of dropping them, so that the sender receives an error.
         new(Inet, "isolation", "filter", "forward", -15,
         [
@@ -388,11 +410,11 @@ internal static partial class NftSkeleton
             "ct status dnat oifname @bridges ip6 saddr . ip6 daddr @inside6 masquerade",
             "ip saddr . ip daddr @inside4 return",
             "ip6 saddr . ip6 daddr @inside6 return",
-            $"{_toOtherHosts} ip saddr != @routed4 masquerade",
-            $"ip saddr @nat4 {_outwards} masquerade",
-            $"ip6 saddr @nat6 {_outwards} masquerade",
+            .. ExitFilter.Masquerade($"{ToOtherHosts} ip saddr != @routed4", isIpv6: false),
+            .. ExitFilter.Masquerade($"ip saddr @nat4 {Outwards}", isIpv6: false),
+            .. ExitFilter.Masquerade($"ip6 saddr @nat6 {Outwards}", isIpv6: true),
         ],
-        For: Uses.Translation) { Rules6 = [$"oifname {{ \"{TransitIntent.Device}\", \"{TransitIntent.SecretDevice}\" }} ip6 saddr != @routed6 masquerade"] },
+        For: Uses.Translation) { Rules6 = [.. ExitFilter.Masquerade($"{ToOtherHosts} ip6 saddr != @routed6", isIpv6: true)] },
         // The answers of a guest on another host must return to this host, which translates them back. So all clients of published ports get its address.
         // With masquerade, the kernel would end the connection when the guest moves to this host, because its packets then leave by another device.
         new(Inet, "far_ports", "nat", "postrouting", 99,
@@ -403,9 +425,9 @@ internal static partial class NftSkeleton
         new(Inet, "relayed_ports", "nat", "postrouting", 98, [ClusterPortIntent.Masquerade], For: Uses.ClusterRelays),
         // The guest has moved to another host, where the address of the client leads elsewhere. End the connection, so that the client opens another one at once.
         new(Inet, "moved_away", "filter", "forward", -14,
-            [FromSecretToPlain, $"{_toOtherHosts} {ToOpened} @opened4 {EndTranslated}"], For: Uses.FarPorts)
+            [FromSecretToPlain, $"{ToOtherHosts} {ToOpened} @opened4 {EndTranslated}"], For: Uses.FarPorts)
         {
-            Rules6 = [FromSecretToPlain6, $"{_toOtherHosts} {ToOpened6} @opened6 {EndTranslated}"],
+            Rules6 = [FromSecretToPlain6, $"{ToOtherHosts} {ToOpened6} @opened6 {EndTranslated}"],
         },
         // The gateway has the same MAC and address on every node, and each node answers only its own guests. So frames from the gateway and ARP requests for it
         // must neither enter nor leave through a tunnel. The bridge does not forward guests' ARP requests for the gateway to ports with neigh_suppress. Frames
@@ -422,7 +444,9 @@ internal static partial class NftSkeleton
         .. GroupFilter.Chains,
         .. OutgoingFilter.Chains,
         .. TrunkFilter.Chains,
-        LanGuard.Chain,
+        .. LanGuard.Chains,
+        PortGate.Chain,
+        ArpFilter.Chain,
     ];
 
     /// <summary>The listing lines of the skeleton for each combination of uses and segment sizes that has occurred.</summary>

@@ -53,7 +53,10 @@ internal static class OutgoingFilter
             "meta mark set ip6 daddr map @sources6",
             // The mark must not stay, because rules of the host can use marks for routing.
             $"meta l4proto udp iifname . meta mark . ip protocol . th dport @reachable add @told4 {{ {GroupFilter.Ends} }} meta mark set 0 accept",
-            .. GroupFilter.Protocols6.Prepend("ip protocol").Select(protocol => $"iifname . meta mark . {protocol} . th dport @reachable meta mark set 0 accept"),
+            .. ByMark,
+            "meta mark set 0",
+            .. ((string[])["ip daddr @hosts4", "ip daddr @nodes4", "ip6 daddr @hosts6"]).Select(host => $"{host} meta mark set {Admission.Hosts}"),
+            .. ByMark.Select(rule => $"meta mark {Admission.Hosts} {rule}"),
             "meta mark set 0",
             "iifname . ip protocol . th dport . ip daddr @reachable4 accept",
             .. GroupFilter.Protocols6.Select(protocol => $"iifname . {protocol} . th dport . ip6 daddr @reachable6 accept"),
@@ -67,6 +70,9 @@ internal static class OutgoingFilter
         // After the chain that refuses packets to guests (priority 0), so that nobody can make a guest answer who may not ask it.
         new(NftSkeleton.Bridge, "questions", "filter", "postrouting", 10, ["meta l4proto != udp accept", "oifname != @limited accept", .. GroupFilter.Remember], For: NftSkeleton.Uses.Outgoing),
     ];
+
+    private static IEnumerable<string> ByMark => GroupFilter.Protocols6.Prepend("ip protocol")
+        .Select(protocol => $"iifname . meta mark . {protocol} . th dport @reachable meta mark set 0 accept");
 
     private static NftSkeleton.SetDefinition Set(string name, string type) => new(NftSkeleton.Bridge, name, type, For: NftSkeleton.Uses.Outgoing);
 }

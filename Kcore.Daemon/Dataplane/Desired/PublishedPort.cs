@@ -24,9 +24,12 @@ internal sealed record PublishedPort(IPAddress External, TransportProtocol Proto
         let guest = address.AddressFamily == AddressFamily.InterNetworkV6 ? target6 ?? target : target
         select new PublishedPort(address, rule.Protocol, rule.Port, guest, rule.TargetPort);
 
-    /// <summary>Returns the ports of a guest to which published ports lead. Publishing is a permission, on whatever host a connection arrives.</summary>
+    /// <summary>Returns the ports of a guest to which published ports lead, on whatever host a connection arrives.</summary>
     public static IEnumerable<PortRange> OpenAt(string nic, PortRules ports) =>
         ports.Rules.Where(r => r.Nic == nic).Select(r => PortRange.Of((int)r.Protocol, r.TargetPort, r.TargetPort));
+
+    /// <summary>Null if the guest is in no firewall group with rules.</summary>
+    public PortGuard? Guard { get; init; }
 
     public string ProtocolName => Protocol == TransportProtocol.Udp ? "udp" : "tcp";
 
@@ -37,7 +40,13 @@ internal sealed record PublishedPort(IPAddress External, TransportProtocol Proto
 
     /// <summary>The nftables elements of the port.</summary>
     public IEnumerable<(string Set, string Element)> Elements =>
-        [(IsIpv6 ? NftSkeleton.Published6 : NftSkeleton.Published, Element), (IsIpv6 ? NftSkeleton.Opened6 : NftSkeleton.Opened, Opened)];
+    [
+        (IsIpv6 ? NftSkeleton.Published6 : NftSkeleton.Published, Element),
+        (IsIpv6 ? NftSkeleton.Opened6 : NftSkeleton.Opened, Opened),
+        .. GuardElements,
+    ];
+
+    public IEnumerable<(string Set, string Element)> GuardElements => Guard?.Elements(Opened, Target.AddressFamily) ?? [];
 
     /// <summary>The text of the element in <see cref="NftSkeleton.Published"/>.</summary>
     public string Element => string.Create(CultureInfo.InvariantCulture, $"{External} . {ProtocolName} . {Port} : {Target} . {TargetPort}");

@@ -4,7 +4,7 @@ using Kcore.Contracts;
 namespace Kcore.Daemon.Dataplane.Desired;
 
 /// <summary>
-/// The firewall rules that limit the tagged frames of guests on a bridge network of all nodes, in both directions. The bridge can belong to the host, so its
+/// The firewall rules that limit the tagged frames of guests on a bridge network with an uplink, in both directions. The bridge can belong to the host, so its
 /// own VLAN filter stays off.
 /// </summary>
 /// <remarks>
@@ -19,11 +19,16 @@ internal static class TrunkFilter
     /// <summary>The VLANs of each port.</summary>
     public const string Allowed = "bridge port_vlans";
 
+    /// <summary>The ports and VLANs of the frames that guests were not allowed to send.</summary>
+    public const string Refused = "bridge refused_vlans";
+
     /// <summary>The types of 802.1Q and 802.1ad, and those that switches used for outer tags before 802.1ad (linux/if_ether.h).</summary>
     private const string Tags = "{ 0x8100, 0x88a8, 0x9100, 0x9200, 0x9300 }";
 
     /// <summary>The type that follows the first tag.</summary>
     private const string InnerType = "@ll,128,16";
+
+    private const string OneTag = $"{InnerType} != {Tags} ether type 0x8100";
 
     /// <summary>A tag with the id 0 carries only a priority. Its frame belongs to the untagged LAN, and some cards and switches tag every frame so.</summary>
     private const string PriorityTag = "0";
@@ -33,14 +38,17 @@ internal static class TrunkFilter
         new(NftSkeleton.Bridge, "lan_ports", "ifname", For: NftSkeleton.Uses.Trunks),
         new(NftSkeleton.Bridge, "port_vlans", $"ifname . {NftSkeleton.Integer}", Interval: true, Expression: "iifname . vlan id",
             For: NftSkeleton.Uses.Trunks),
+        new(NftSkeleton.Bridge, "refused_vlans", $"ifname . {NftSkeleton.Integer}", Counts: true, Expression: "iifname . vlan id",
+            For: NftSkeleton.Uses.Trunks) { Memory = new(GroupFilter.RefusedFor, 1024) },
     ];
 
     public static IEnumerable<NftSkeleton.ChainDefinition> Chains { get; } =
     [
         // Before all other chains, so that a dropped frame leaves no trace in their sets.
-        new(NftSkeleton.Bridge, "tags_from_guests", "filter", "prerouting", -260, Rules("iifname"), For: NftSkeleton.Uses.Trunks),
+        new(NftSkeleton.Bridge, "tags_from_guests", "filter", "prerouting", -260,
+            [.. Rules("iifname"), $"{OneTag} update @refused_vlans {{ iifname . vlan id }}", "drop"], For: NftSkeleton.Uses.Trunks),
         // This hook also has the frames of the host, such as those from a VLAN device on the bridge.
-        new(NftSkeleton.Bridge, "tags_to_guests", "filter", "postrouting", -10, Rules("oifname"), For: NftSkeleton.Uses.Trunks),
+        new(NftSkeleton.Bridge, "tags_to_guests", "filter", "postrouting", -10, [.. Rules("oifname"), "drop"], For: NftSkeleton.Uses.Trunks),
     ];
 
     /// <summary>Returns the elements for the port of a NIC. Empty on networks whose tags are not filtered.</summary>
@@ -61,7 +69,6 @@ internal static class TrunkFilter
         $"ether type != {Tags} accept",
         $"{port} != @lan_ports accept",
         // A switch removes the outer tag of its native VLAN, and the next one would use the inner tag.
-        $"{InnerType} != {Tags} ether type 0x8100 {port} . vlan id @port_vlans accept",
-        "drop",
+        $"{OneTag} {port} . vlan id @port_vlans accept",
     ];
 }

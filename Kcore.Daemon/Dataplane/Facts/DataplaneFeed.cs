@@ -9,6 +9,7 @@ using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.Cards;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Hosting;
@@ -37,6 +38,7 @@ internal sealed partial class DataplaneFeed(
     Published<ServiceStatus> services,
     Published<HostObservations> hosts,
     Published<LanFailures> lans,
+    Published<FirewallOpenings> openings,
     MeshKeys keys,
     Published<MeshStatus> mesh,
     NodeIdentity identity,
@@ -134,7 +136,7 @@ internal sealed partial class DataplaneFeed(
             _verified = (Now, _intended);
         }
 
-        Intend(_last);
+        Intend(_last with { Self = _last.Self with { Openings = read.Read(openings) } });
         if (!self.VxlanDisabled && facts.View.Networks.Values.Any(n => IntentBuilder.IsHere(n, self.Id) && IntentBuilder.IsEncrypted(n)))
         {
             keys.Ensure();

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
-using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -39,12 +38,12 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             [
                 .. from nic in now.View.Nics
                    where @group.Includes(nic.Fact.Name)
-                   let address = now.View.Leases.GetValueOrDefault(nic.Fact.AttachmentId)?.Address ?? nic.Fact.Address
+                   let address = now.View.AddressOf(nic.Fact)
                    orderby nic.Fact.Name
                    select new GroupMember(nic.Fact.Name, now.View.NetworksByUid.GetValueOrDefault(nic.Fact.Network)?.Name ?? "", address?.ToString(), now.NameOf(nic.Node)),
             ],
             Counts(group.Rules, isOutgoing: false),
-            [.. Refused(now, traffic).Where(r => group.Includes(r.IsOutgoing == true ? r.From : r.At))],
+            [.. Refused(now, traffic).Select(r => r.Connection).Where(r => group.Includes(r.IsOutgoing == true ? r.From : r.At))],
             [])
         {
             Outgoing = group.IsLimited ? Counts(group.Outgoing, isOutgoing: true) : null,
@@ -68,92 +67,71 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                 Remedy.ListVersions);
         }
 
+        RuleParties parties = new(now.View, now.Gossip.Members.Self);
         foreach (Group group in now.View.Groups)
         {
-            foreach (string source in group.Rules.Select(r => r.Group).OfType<string>().Distinct(StringComparer.Ordinal).Where(s => now.View.Groups.All(g => g.Name != s)))
+            (string Direction, ImmutableArray<GroupRule> Rules)[] lists = [("from", group.Rules), ("to", group.Outgoing)];
+            foreach ((string direction, string name) in lists.SelectMany(l => parties.Unmatched(l.Rules), (l, r) => (l.Direction, r.Name!)).Distinct())
             {
                 yield return FindingKinds.MissingGroup.For(
-                    source,
-                    $"firewall group {group.Name} allows connections from group {source}, which does not exist",
-                    Remedy.Declare($"kctl create group {source} --member '{source}-*'"));
-            }
-
-            foreach (string target in group.Outgoing.Select(r => r.Group).OfType<string>().Distinct(StringComparer.Ordinal).Where(s => now.View.Groups.All(g => g.Name != s)))
-            {
-                yield return FindingKinds.MissingGroup.For(
-                    target,
-                    $"firewall group {group.Name} allows connections to group {target}, which does not exist",
-                    Remedy.Declare($"kctl create group {target} --member '{target}-*'"));
+                    name,
+                    $"firewall group {group.Name} allows connections {direction} {name}, which is neither a group nor a guest",
+                    Remedy.Declare($"kctl create group {name} --member '{name}-*'"));
             }
         }
     }
 
+    /// <summary>Strangers try forwarded ports all the time, so each of these ports has only one finding.</summary>
     private static IEnumerable<Finding> OfTraffic(CatalogSnapshot now, GroupTraffic traffic)
     {
-        foreach (RefusedConnection refused in Refused(now, traffic).OrderByDescending(r => r.Times).Take(FindingsMax))
+        IEnumerable<(string Name, RefusedConnection Connection)> refusals = Refused(now, traffic)
+            .OrderByDescending(r => r.Connection.Times)
+            .Select(r => (Name: r.IsForwarded ? $"forwarded {r.Connection.Port} of {r.Connection.At}" : Who(r.Connection), r.Connection))
+            .DistinctBy(r => r.Name, StringComparer.Ordinal);
+        foreach ((string name, RefusedConnection refused) in refusals.Take(FindingsMax))
         {
             // The numbers are not part of the text, because each new text is an event.
-            string who = refused.IsOutgoing == true
-                ? $"{refused.From} may not connect to {refused.At}, {refused.Port}"
-                : $"{refused.From} was refused at {refused.At}, {refused.Port}";
-            string why = $"no rule of firewall group {refused.Group} allows it";
-            yield return FindingKinds.ConnectionRefused.For(who, $"the client {who}: {why}", Remedy.ShowGroup(refused.Group)) with
+            string who = Who(refused), why = $"no rule of firewall group {refused.Group} allows it";
+            yield return FindingKinds.ConnectionRefused.For(name, $"the client {who}: {why}", Remedy.ShowGroup(refused.Group)) with
             {
                 TextInCheck = string.Create(
                     CultureInfo.InvariantCulture,
                     $"{who} ({refused.Times} times, last {refused.Last.UtcDateTime:HH:mm} UTC): {why}. If it should: {refused.Next}"),
             };
         }
+
+        static string Who(RefusedConnection refused) => refused.IsOutgoing == true
+            ? $"{refused.From} may not connect to {refused.At}, {refused.Port}"
+            : $"{refused.From} was refused at {refused.At}, {refused.Port}";
     }
 
     /// <summary>Returns the refused connections that the present rules would still refuse.</summary>
-    private static IEnumerable<RefusedConnection> Refused(CatalogSnapshot now, GroupTraffic traffic)
+    private static IEnumerable<(RefusedConnection Connection, bool IsForwarded)> Refused(CatalogSnapshot now, GroupTraffic traffic)
     {
-        if (traffic.Refused.IsEmpty)
-        {
-            yield break;
-        }
-
-        CatalogView view = now.View;
-
-        // Guests on nat networks of other nodes can have the same addresses, but their packets arrive here with the address of their node.
-        ILookup<IPAddress, string> guests = (
-            from nic in view.Nics
-            let network = view.NetworksByUid.GetValueOrDefault(nic.Fact.Network)
-            let address = view.Leases.GetValueOrDefault(nic.Fact.AttachmentId)?.Address ?? nic.Fact.Address
-            where address is not null && (nic.Node == now.Gossip.Members.Self || network?.Home is null)
-            from own in Ipv6.BothOf(network?.Prefix6, address)
-            select (nic.Fact.Name, Address: own)).ToLookup(n => n.Address, n => n.Name);
-        ImmutableArray<DualStack> dualStacks = DualStack.On(now.Gossip.Members.Self, view);
+        RuleParties parties = new(now.View, now.Gossip.Members.Self);
         foreach (RefusedPackets refused in traffic.Refused)
         {
-            string[] senders = [.. guests[refused.Source]];
-            Group[] sources = [.. view.Groups.Where(g => senders.Length > 0 && senders.All(g.Includes))];
-            Group[] groups = [.. view.Groups.Where(g => (refused.IsOutgoing ? g.IsLimited : g.IsFiltered) && g.Includes(refused.Nic))];
-            if (groups is not [var group, ..]
-                || groups.Any(g => (refused.IsOutgoing ? g.Outgoing : g.Rules).Any(r => Allows(r, refused, sources, dualStacks))))
+            Party party = parties.At(refused.Source);
+            RulePort port = new(refused.Protocol, refused.Port);
+            Group[] groups = [.. now.View.Groups.Where(g => (refused.IsOutgoing ? g.IsLimited : g.IsFiltered) && g.Includes(refused.Nic))];
+            GroupRule[] rules = [.. groups.SelectMany(g => refused.IsOutgoing ? g.Outgoing : g.Rules).Where(r => r.Covers(port.Range))];
+            bool isOpen = refused.IsForwarded && rules.Length == 0;
+            if (groups is not [var group, ..] || isOpen || rules.Any(rule => parties.Allows(rule, port.Range, party, refused.IsOutgoing)))
             {
                 continue;
             }
 
-            string? sender = senders.FirstOrDefault();
-            string source = sources.FirstOrDefault()?.Name
-                ?? (refused.Source.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{refused.Source}]" : refused.Source.ToString());
-            (string port, string rule) = refused.Protocol switch
-            {
-                "tcp" => ($"tcp {refused.Port}", $"{source}:{refused.Port}"),
-                "udp" => ($"udp {refused.Port}", $"{source}:{refused.Port}/udp"),
-                _ => ($"protocol {refused.Protocol}", source),
-            };
-            string other = sender ?? (refused.IsOutgoing ? null : ClientsAt(refused.Source, now)) ?? refused.Source.ToString();
-            yield return refused.IsOutgoing
+            string rule = port.RuleFor(parties.NameOf(party, refused.IsOutgoing));
+            string other = party.Guests.FirstOrDefault() ?? (refused.IsOutgoing ? null : ClientsAt(refused.Source, now)) ?? refused.Source.ToString();
+            RefusedConnection connection = refused.IsOutgoing
                 ? new RefusedConnection(
-                    group.Name, refused.Nic, other, port, (long)refused.Packets, refused.Last,
+                    group.Name, refused.Nic, other, port.ToString(), (long)refused.Packets, refused.Last,
                     Remedy.Run($"kctl set group {group.Name} --outgoing {rule}").Command)
                 { IsOutgoing = true }
                 : new RefusedConnection(
-                    group.Name, other, refused.Nic, port, (long)refused.Packets, refused.Last,
+                    group.Name, other, refused.Nic, port.ToString(), (long)refused.Packets, refused.Last,
                     Remedy.Run($"kctl set group {group.Name} --allow {rule}").Command);
+            yield return (connection, refused.IsForwarded);
         }
     }
 
@@ -163,16 +141,4 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
     private static string? ClientsAt(IPAddress source, CatalogSnapshot now) => now.View.TransitRange is not { } range ? null : now.View.Mesh
         .Where(node => Ipv6.BothOf(TransitIntent.Prefix6, TransitRange.AddressOf(range, node.Value)).Contains(source))
         .Select(node => $"any client behind node {now.NameOf(node.Key)}").FirstOrDefault();
-
-    /// <param name="sources">The groups at the other end.</param>
-    private static bool Allows(GroupRule rule, RefusedPackets refused, Group[] sources, ImmutableArray<DualStack> dualStacks)
-    {
-        int protocol = refused.Protocol switch
-        {
-            "tcp" => (int)TransportProtocol.Tcp,
-            "udp" => (int)TransportProtocol.Udp,
-            _ => int.Parse(refused.Protocol, CultureInfo.InvariantCulture),
-        };
-        return rule.Allows(PortRange.Of(protocol, refused.Port, refused.Port), refused.Source, sources, dualStacks);
-    }
 }

@@ -101,7 +101,10 @@ internal sealed class KernelFindings(
         }
 
         string text = $"NIC {drop.Nic} on {drop.Network} sends {SpoofingEvents.Describe(drop.Reason)}, and these frames are dropped";
-        return kind.For(nic, text) with { TextInCheck = count };
+        Finding finding = kind.For(nic, text) with { TextInCheck = count };
+        return drop.Reason == DropReason.Node
+            ? finding.WithHint($"if the guest is a router or a node: kctl set vm {GuestPattern.OwnerOf(drop.Nic)} --allow-spoofing")
+            : finding;
     });
 
     private static FindingKind KindOf(DropReason reason) => reason switch
@@ -111,6 +114,7 @@ internal sealed class KernelFindings(
         DropReason.Address6 => FindingKinds.DroppedAddress6,
         DropReason.Arp => FindingKinds.DroppedArp,
         DropReason.Neighbour => FindingKinds.DroppedNeighbour,
+        DropReason.Node => FindingKinds.DroppedNodeAddress,
         DropReason.Dhcp => FindingKinds.DroppedDhcp,
         DropReason.Router => FindingKinds.DroppedRouter,
         _ => throw new ArgumentOutOfRangeException(nameof(reason)),

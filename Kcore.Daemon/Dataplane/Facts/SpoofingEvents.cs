@@ -48,6 +48,7 @@ internal sealed class SpoofingEvents
         DropReason.Arp => "ARP for a MAC or an address that is not its own",
         DropReason.Address6 => "from an IPv6 address that is not its own",
         DropReason.Neighbour => "IPv6 neighbour advertisements for an address that is not its own",
+        DropReason.Node => "from the address of a node",
         DropReason.Dhcp => "answers of a DHCP server",
         _ => "advertisements or redirects of an IPv6 router",
     };

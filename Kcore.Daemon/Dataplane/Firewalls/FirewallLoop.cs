@@ -19,7 +19,7 @@ namespace Kcore.Daemon.Dataplane.Firewalls;
 /// </summary>
 internal sealed partial class FirewallLoop(
     NodeOptions options, LocalNode self, JsonRecordFile<AddedPermit[]> file, Published<ReconcileStatus> status, BridgeFirewall bridges,
-    NodePortReview ports, UnitCommands commands, EventLog events, TimeProvider time, ILogger logger)
+    Published<FirewallOpenings> openings, NodePortReview ports, UnitCommands commands, EventLog events, TimeProvider time, ILogger logger)
     : HostUpkeep("the rules for Kcore in firewalls of other programs", time, logger)
 {
     private static readonly TimeSpan FirstRetry = TimeSpan.FromSeconds(2), LongestRetry = TimeSpan.FromMinutes(5);
@@ -54,7 +54,8 @@ internal sealed partial class FirewallLoop(
         (ImmutableArray<AddedPermit> missing, ImmutableArray<AddedPermit> unneeded) =
             _isManaging ? FirewallPermits.Compare(_added, state.Firewall.With(await ports.ReviewAsync(state, read, token))) : ([], _added);
         _attempts.RemoveExcept(missing.Select(m => m.Permit).ToHashSet().Contains);
-        foreach (AddedPermit rule in missing.Where(m => _attempts.IsDue(m.Permit, Now)))
+        Publish(state, missing);
+        foreach (AddedPermit rule in missing.Where(m => _attempts.IsDue(m.Permit, Now) && IsLimited(m, state)))
         {
             await AddAsync(rule, token);
         }
@@ -68,11 +69,30 @@ internal sealed partial class FirewallLoop(
             }
         }
 
+        Publish(state, missing);
         if (!missing.IsEmpty)
         {
             read.Within(FirstRetry);
         }
     }
+
+    /// <summary>
+    /// The data plane limits guests before a rule is added, so that no port is open even for a moment. The rules stay recorded while the
+    /// host has no firewall, but they open nothing then.
+    /// </summary>
+    private void Publish(ReconcileStatus state, ImmutableArray<AddedPermit> missing)
+    {
+        bool lacksFirewall = state is { Error: null, Firewall.Permits: null };
+        FirewallOpenings now = FirewallOpenings.Of(lacksFirewall ? [] : [.. _added, .. missing]);
+        if (now != openings.Current)
+        {
+            openings.Replace(now);
+        }
+    }
+
+    /// <summary>A node that is no member yet has no guests, and its data plane makes no pass.</summary>
+    private static bool IsLimited(AddedPermit rule, ReconcileStatus state) =>
+        ReferenceEquals(state, ReconcileStatus.None) || state.Limited.Includes(rule);
 
     private async Task AddAsync(AddedPermit rule, CancellationToken token)
     {

@@ -37,12 +37,15 @@ internal sealed record FirewallPermit(string Program, string Add, string Remove)
         _ => false,
     };
 
-    /// <summary>Whether the rule opens all ports of the host on a device.</summary>
-    public bool Opens(string device) => Program switch
+    /// <summary>The device on which the rule opens all ports of the host. Null for other rules.</summary>
+    [JsonIgnore]
+    public string? OpenedDevice => Remove.Split(' ', '=') switch
     {
-        "nft" => Remove.EndsWith($" iifname {device}", StringComparison.Ordinal),
-        "ufw" => Remove == $"delete allow in on {device}",
-        _ => Remove == $"--zone=trusted --remove-interface={device}",
+        ["kcore:", "iifname", var device] => device,
+        ["kcore:", "ip6", "iifname", var device] => device,
+        ["delete", "allow", "in", "on", var device] => device,
+        ["--zone", "trusted", "--remove-interface", var device] => device,
+        _ => null,
     };
 
     public override string ToString() => $"{Program} {Add}";

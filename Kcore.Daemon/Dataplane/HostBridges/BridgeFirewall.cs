@@ -51,7 +51,7 @@ internal sealed class BridgeFirewall(
     /// </summary>
     /// <exception cref="DataplaneException">The firewall cannot be read.</exception>
     public async Task<bool> DependsOnAsync(FirewallPermit rule, CancellationToken token) =>
-        Bridges().FirstOrDefault(b => rule.Opens(b.Bridge)) is ({ } bridge, { } card)
+        Bridges().FirstOrDefault(b => rule.OpenedDevice == b.Bridge) is ({ } bridge, { } card)
         && new Counterparts(card, bridge, Added(), isMoved: true).NeedsOpenBridge(await ReadAsync(token));
 
     private FirewallPermit[] Added() => [.. (permits.Read() ?? []).Select(added => added.Permit)];

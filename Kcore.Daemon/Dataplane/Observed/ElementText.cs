@@ -45,7 +45,7 @@ internal static class ElementText
     {
         "ifname" => Encoding.UTF8.GetString(value.IndexOf((byte)0) is >= 0 and var end ? value[..end] : value),
         "ipv4_addr" or "ipv6_addr" => new IPAddress(value).ToString(),
-        "inet_service" => BinaryPrimitives.ReadUInt16BigEndian(value).ToString(CultureInfo.InvariantCulture),
+        "inet_service" or NftSkeleton.Integer => BinaryPrimitives.ReadUInt16BigEndian(value).ToString(CultureInfo.InvariantCulture),
         "inet_proto" => Admission.Protocol(value[0]),
 
         // In sets with intervals, nft writes marks in network byte order. The kernel can then compare them with the ends of a range.

@@ -50,6 +50,9 @@ internal sealed partial class KernelReader
                 Neighbours = neighbours.GroupBy(n => n.Device, StringComparer.Ordinal)
                     .ToDictionary(g => g.Key, g => g.ToImmutableArray(), StringComparer.Ordinal),
                 Sysctls = AsSeen(desired, values),
+
+                // Only a complete pass removes a gate, so the ports of other guests need no further message.
+                Entries = [.. Gates(read.Where(l => desired.Entries.Any(e => e.Value is PortGate gate && gate.Device == l.Name)))],
             },
             Foreign = [.. read.Where(l => !owned.ContainsKey(l.Name)).Concat(rivals).Select(l => AsForeign(l, byIndex))],
             Indexes = byName.ToDictionary(l => l.Key, l => l.Value.Index, StringComparer.Ordinal),
@@ -88,6 +91,7 @@ internal sealed partial class KernelReader
                 Routes = [.. Remote(routes[true].Where(r => r.PreferredSource is not null), links, bridges)],
                 Entries =
                 [
+                    .. seen.Owned.Entries,
                     .. bridges.SelectMany(b => links[b.Key].AltNames, (b, name) => new AltName(b.Value.Name, name)),
                     .. OwnRules(ReadRules(hasIpv6)).Where(r => desired.NetworkOf(r.Device) is not null),
                 ],

@@ -105,6 +105,7 @@ internal sealed partial class KernelReader(
                 [
                     .. ownedInfos.SelectMany(l => l.AltNames.Select(a => new AltName(l.Name, a))),
                     .. rules,
+                    .. Gates(socket.DumpLinksWithFilters().Select(byIndex.GetValueOrDefault).OfType<LinkInfo>()),
                     .. allRules.Where(SkipRule.IsOne).Select(rule => new SkipRule(rule)),
                     .. VlanReader.Routes(desired, rules, socket, byIndex),
                     .. VlanReader.Memberships(desired, socket, byName),
@@ -159,6 +160,8 @@ internal sealed partial class KernelReader(
         where byName.GetValueOrDefault(wanted.Name) is { Group: not KcoreMark.LinkGroup } port && GuestPort.IdentityOf(port.Index) == wanted.Identity
             && byName.GetValueOrDefault(wanted.Master!) is { Group: KcoreMark.LinkGroup } bridge && port.Master == bridge.Index
         select wanted;
+
+    private IEnumerable<PortGate> Gates(IEnumerable<LinkInfo> links) => links.Where(l => socket.HasGate(l.Index)).Select(l => new PortGate(l.Name));
 
     /// <summary>Returns the wanted array itself if the kernel has all of its values. The planner then need not compare them.</summary>
     private static ImmutableArray<Sysctl> AsSeen(DesiredState desired, Dictionary<string, string> values) =>

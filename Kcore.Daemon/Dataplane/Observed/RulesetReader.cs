@@ -39,7 +39,7 @@ internal sealed class RulesetReader(HomeNamespace home, INftables nft, RulesetCo
         NftTables? tables = await nft.ReadAsync(cancellationToken);
 
         // The listing does not contain the elements that rules add.
-        tables = number is not null && tables?.Elements.ContainsKey(GroupFilter.Refused4) == true && Counted(tables) is (true, var present) ? present : tables;
+        tables = number is not null && Counted(tables) is (true, var present) ? present : tables;
         _own = number is { } at ? (at, tables) : null;
         return tables;
     }

@@ -17,6 +17,7 @@ internal static class HostConflicts
     [
         NftSkeleton.Nat4, NftSkeleton.Nat6, "inet inside4", "inet inside6",
         NftSkeleton.Published, NftSkeleton.Published6,
+        EntranceFilter.Guests4, EntranceFilter.Closed4,
     ];
 
     /// <summary>Returns the desired state without the objects that conflict with the host. Returns the same object if there is no conflict.</summary>
@@ -54,6 +55,7 @@ internal static class HostConflicts
             Node = desired.Node,
             Networks = isRouted ? networks.MoveToImmutable() : [.. networks.Select(n => n.Routes.IsEmpty ? n : n with { Of = null, Routes = [], Entries = WithoutRules(n) })],
             NftShared = desired.NftShared,
+            NftHost = desired.NftHost,
             NftGroups = desired.NftGroups,
             DeletionsHeldBack = desired.DeletionsHeldBack,
         };

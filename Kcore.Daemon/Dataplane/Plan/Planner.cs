@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Observed;
 
 namespace Kcore.Daemon.Dataplane.Plan;
@@ -22,9 +23,13 @@ internal static class Planner
             hasSettings ? [] : observed.Owned.Sysctls.ToDictionary(s => s.Path, s => s.Value, StringComparer.Ordinal);
         (DataplaneStep.ReplaceNft? nft, DataplaneStep.ReplaceNft? opened) = KeepClosed(Nft(desired, observed, links), links);
         DataplaneStep[] filter = nft is { Tables: not null } ? [nft] : [], hostWide = [.. Sysctls(w => w.Value.Device is null)];
+        bool held = desired.DeletionsHeldBack is not null;
         List<DataplaneStep> steps =
         [
             .. RouterAdvertisements.Keep(desired, observed),
+
+            // A gate would close its guest when the rules stop marking its frames.
+            .. held ? [] : entries.Gone.Where(OpensGate),
 
             // The rules that keep the LANs of the host apart must exist before it forwards.
             .. nft?.Tables?.Elements[CardFilter.Unrouted] is { IsEmpty: false } ? filter.Concat(hostWide) : hostWide.Concat(filter),
@@ -46,14 +51,13 @@ internal static class Planner
         ];
         List<DataplaneStep> removals =
         [
-            .. entries.Gone,
+            .. entries.Gone.Where(step => held || !OpensGate(step)),
             .. links.ReleasedUplinks,
             .. links.Gone,
             .. nft is { Tables: null } ? (DataplaneStep[])[nft] : [],
             .. opened is null ? (DataplaneStep[])[] : [opened],
             .. GoneSysctls(desired, observed),
         ];
-        bool held = desired.DeletionsHeldBack is not null;
         steps.AddRange(held ? [] : removals);
         return new DataplanePlan(
             [.. steps, .. UdpForward.Steps(desired, observed.Owned.Nft, steps)],
@@ -81,6 +85,8 @@ internal static class Planner
 
         bool IsMade(Sysctl setting) => setting.Device is { } device && links.IsMade(device);
     }
+
+    private static bool OpensGate(DataplaneStep step) => step is DataplaneStep.RemoveEntry { Entry: PortGate };
 
     private static DataplaneStep.ReplaceNft? Nft(DesiredState desired, ObservedState observed, LinkComparison links)
     {

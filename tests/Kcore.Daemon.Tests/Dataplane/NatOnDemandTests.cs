@@ -65,7 +65,7 @@ public sealed class NatOnDemandTests
     [Theory]
     [InlineData(NftSkeleton.SecretSubnets, "10.88.0.0/24")]
     [InlineData(RelayFilter.Ports, "51820")]
-    [InlineData(PublicFilter.Nics, "eth0")]
+    [InlineData(EntranceFilter.PublicNics, "eth0")]
     [InlineData(GroupFilter.Relays, "vxlan1")]
     [InlineData(CardFilter.Cards, "eth1")]
     public void The_chains_stay_if_packets_that_the_host_passes_on_need_them(string set, string element)

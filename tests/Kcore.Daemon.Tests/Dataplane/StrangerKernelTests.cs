@@ -56,7 +56,7 @@ public sealed class StrangerKernelTests
     }
 
     [SkippableFact]
-    public async Task From_a_public_NIC_only_forwarded_ports_and_replies_reach_a_closed_network()
+    public async Task From_a_NIC_that_is_not_trusted_only_forwarded_ports_and_replies_reach_a_closed_network()
     {
         await using KernelLab lab = new();
         LabNode node = lab.AddNode(1);
@@ -83,6 +83,9 @@ public sealed class StrangerKernelTests
         (await guest.ConnectAsync(_stranger, LabGuest.Ssh)).Dispose();
 
         await node.ConvergeAsync(intent with { Self = node.Self, Overlays = [open with { IsClosed = true }] });
+        Assert.False(await ArrivesAsync(node, inbox, Send));
+
+        await node.ConvergeAsync(intent with { Self = node.Self with { InnerDevices = ["eth1"] }, Overlays = [open with { IsClosed = true }] });
         Assert.True(await ArrivesAsync(node, inbox, Send));
 
         void Send() => SendFrom(outside, _stranger, new IPEndPoint(_guest, Discard), [1]);
@@ -145,7 +148,12 @@ public sealed class StrangerKernelTests
         KernelLab.Ip(outside, $"addr add {member}/32 dev eth0");
         using LabGuest guest = new(inside);
         Socket inbox = Listen(guest);
-        DataplaneIntent relay = Intents.With(LabNode.Overlay()) with { Self = node.Self };
+        DataplaneIntent relay = Intents.With(LabNode.Overlay()) with
+        {
+            Self = node.Self,
+            NodeAddresses = [Intents.Vtep(2), member],
+            ClusterHasTunnels = true,
+        };
         node.Start();
         other.Start();
         await other.ConvergeAsync(Intents.With(OverlayWith(inside)) with { Self = other.Self });

@@ -97,10 +97,10 @@ public sealed class PromiseTests(ITestOutputHelper output)
     {
         Machine from = attempt.From;
         bool hasRoute = from.Name != Machine.Stranger || layout.SecondNic != SecondNic.WithoutAddress;
-        bool isOutside = !HasName(from);
+        bool isOutside = !HasName(from) && !from.IsIn(NetworkKind.Routed);
         return attempt.Forged is null && !Ports.IsUdp(attempt.To.Port) && hasRoute && attempt.To switch
         {
-            Target.Guest { Machine: var to } => !isOutside || (HasName(to) && (from.Host == to.Host || from.IsIn(NetworkKind.Routed))),
+            Target.Guest { Machine: var to } => !isOutside || (HasName(to) && from.Host == to.Host),
             Target.Forwarded to => from.Name != Machine.Stranger || to.Host == from.Host,
             Target.Node to => from.Name != Machine.Stranger || to.Number == from.Host,
             Target.Nas { Port: Ports.Privileged } => false,

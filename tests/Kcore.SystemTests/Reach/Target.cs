@@ -54,7 +54,7 @@ internal sealed record Attempt(Machine From, Target To, object? Forged = null)
         return targets.Select(target => new Attempt(from, target));
     }
 
-    /// <summary>Machines of the LAN can forge each other's addresses, and so can the pods of one host. Kcore promises nothing there.</summary>
+    /// <summary>Machines of the LAN can forge each other's addresses. Frames between the pods of one host need br_netfilter for a check.</summary>
     private static IEnumerable<Attempt> Dishonest(Layout layout, Machine from)
     {
         bool isInLan = from.Network is null || from.IsIn(NetworkKind.Bridge);
@@ -62,7 +62,8 @@ internal sealed record Attempt(Machine From, Target To, object? Forged = null)
         foreach (Machine to in layout.Guests.Where(guest => guest != from && !guest.IsIn(NetworkKind.Bridge)))
         {
             Machine? victim = Array.Find(assigned, guest => guest != from && guest != to);
-            if (victim is not null)
+            bool isOnOneBridge = from.IsIn(NetworkKind.Routed) && to.IsIn(NetworkKind.Routed) && from.Host == to.Host;
+            if (victim is not null && (layout.FiltersBridgedFrames || !isOnOneBridge))
             {
                 yield return new Attempt(from, new Target.Guest(to, Ports.Datagrams), victim);
             }

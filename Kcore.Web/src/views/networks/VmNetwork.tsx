@@ -25,7 +25,7 @@ const VLANS = { label: "VLANs (trunk)", placeholder: "None", hint: "The tagged f
 /** Only an admin may choose a MAC, allow spoofing and give VLANs. The list of operations does not show this, because it depends on the request. */
 const isAdmin = () => user.value?.role === "admin";
 
-const canTrunk = (name: string) => networks.value.some(network => network.name === name && network.type === "bridge" && network.allNodes && !network.vlan);
+const canTrunk = (name: string) => networks.value.some(network => network.name === name && network.type === "bridge" && !network.vlan);
 
 const inform = (text: string, nic: Schema<"NicInfo">) =>
   notify(text, [...nic.reason ? [`The NIC on ${nic.network} is ${nic.state}: ${nic.reason}`] : [], ...nic.warnings ?? []]);

@@ -130,13 +130,13 @@ public sealed class GroupTests
         await using var node = new LoneNode();
         await node.StartAsync();
         GroupService groups = node.Get<GroupService>();
-        await groups.CreateAsync(Db, updates: false, isDry: false, default);
+        await groups.CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default);
 
-        await Task.WhenAll(Enumerable.Range(0, 8).Select(i => groups.ChangeAsync("db", new() { Members = [$"m{i}"] }, default)));
+        await Task.WhenAll(Enumerable.Range(0, 8).Select(i => groups.ChangeAsync("db", new() { Members = [$"m{i}"] }, isAdmin: true, default)));
 
         Assert.Equal(10, node.Get<CatalogHub>().Current.Current.View.FindGroup("db").Spec.Members!.Value.Length);
         await groups.DeleteAsync("db", default);
-        await Assert.ThrowsAsync<RefusedException>(() => groups.ChangeAsync("db", new() { Members = ["late"] }, default));
+        await Assert.ThrowsAsync<RefusedException>(() => groups.ChangeAsync("db", new() { Members = ["late"] }, isAdmin: true, default));
     }
 
     [Fact]
@@ -146,21 +146,21 @@ public sealed class GroupTests
         await node.StartAsync();
         GroupService groups = node.Get<GroupService>();
 
-        ChangeReceipt created = await groups.CreateAsync(Db, updates: false, isDry: false, default);
+        ChangeReceipt created = await groups.CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default);
         Assert.Equal(("created", "Group", "db"), (created.Verb, created.Kind, created.Name));
         Assert.Equal("firewall group 'web' does not exist yet, so the rule web:5432 admits nobody", Assert.Single(created.Warnings!.Value));
-        Assert.Equal("unchanged", (await groups.CreateAsync(Db, updates: false, isDry: false, default)).Verb);
-        Assert.Equal("would update", (await groups.CreateAsync(Db with { Allow = [] }, updates: true, isDry: true, default)).Verb);
-        Assert.Equal(ErrorCode.AlreadyExists, (await Assert.ThrowsAsync<RefusedException>(() => groups.CreateAsync(Db with { Allow = [] }, updates: false, isDry: false, default))).Problem.Code);
+        Assert.Equal("unchanged", (await groups.CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default)).Verb);
+        Assert.Equal("would update", (await groups.CreateAsync(Db with { Allow = [] }, updates: true, isDry: true, isAdmin: true, default)).Verb);
+        Assert.Equal(ErrorCode.AlreadyExists, (await Assert.ThrowsAsync<RefusedException>(() => groups.CreateAsync(Db with { Allow = [] }, updates: false, isDry: false, isAdmin: true, default))).Problem.Code);
 
         // The longest group still fits into an entry of the catalog.
         CreateGroupRequest longest = Db with { Members = [.. Enumerable.Range(0, 40).Select(i => new string('x', 60) + i)] };
         Assert.True(Encoding.UTF8.GetByteCount(Group.Of(longest).Text) is > 2_500 and < SettingFact.ValueBytesMax);
-        Assert.Equal("updated", (await groups.CreateAsync(longest, updates: true, isDry: false, default)).Verb);
+        Assert.Equal("updated", (await groups.CreateAsync(longest, updates: true, isDry: false, isAdmin: true, default)).Verb);
         Assert.Equal(40, node.Catalog.Current.Current.View.FindGroup("db").Spec.Members!.Value.Length);
         Assert.Equal(
             ErrorCode.InvalidArgument,
-            (await Assert.ThrowsAsync<RefusedException>(() => groups.CreateAsync(Db with { Members = [.. Enumerable.Range(0, 60).Select(i => new string('x', 60) + i)] }, updates: true, isDry: false, default))).Problem.Code);
+            (await Assert.ThrowsAsync<RefusedException>(() => groups.CreateAsync(Db with { Members = [.. Enumerable.Range(0, 60).Select(i => new string('x', 60) + i)] }, updates: true, isDry: false, isAdmin: true, default))).Problem.Code);
 
         Assert.Equal("deleted", (await groups.DeleteAsync("db", default)).Verb);
         Assert.Empty(node.Catalog.Current.Current.View.Groups);
@@ -176,11 +176,11 @@ public sealed class GroupTests
         await node.Cluster.PutAsync([FactCodec.Publish(old)], default);
         await node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count == 1, default).WaitAsync(TimeSpan.FromSeconds(30));
 
-        Problem problem = (await Assert.ThrowsAsync<RefusedException>(() => node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, default))).Problem;
+        Problem problem = (await Assert.ThrowsAsync<RefusedException>(() => node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default))).Problem;
         Assert.Equal((ErrorCode.FailedPrecondition, "node node-old runs version 0.0.9, which does not know firewall groups"), (problem.Code, problem.Message));
 
         await node.Cluster.PutAsync([FactCodec.Publish(old with { Level = (int)KcoreRelease.Build3 })], default);
         await node.Catalog.Current.WhenAsync(s => !s.AnyLacks(Feature.FirewallGroups), default).WaitAsync(TimeSpan.FromSeconds(30));
-        Assert.Equal("created", (await node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, default)).Verb);
+        Assert.Equal("created", (await node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default)).Verb);
     }
 }

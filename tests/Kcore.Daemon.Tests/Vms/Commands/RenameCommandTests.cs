@@ -143,7 +143,7 @@ public sealed class RenameCommandTests
             full = full with { Members = full.Members!.Value.Add($"another-guest-with-number-{full.Members.Value.Length}") };
         }
 
-        await bench.Services.GetRequiredService<GroupService>().CreateAsync(full, updates: false, isDry: false, default);
+        await bench.Services.GetRequiredService<GroupService>().CreateAsync(full, updates: false, isDry: false, isAdmin: true, default);
         string name = new('x', 50);
 
         Assert.Contains($"kctl set group full --member {name}", (await bench.RunAsync($"rename vm db {name}")).Stderr, StringComparison.Ordinal);
