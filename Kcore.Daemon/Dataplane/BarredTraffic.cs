@@ -7,7 +7,8 @@ namespace Kcore.Daemon.Dataplane;
 /// <summary>Packets that a <see cref="BarrierKind"/> has stopped.</summary>
 /// <param name="Protocol">As nft lists it, for example <c>tcp</c>.</param>
 /// <param name="Port">Has no meaning for protocols without ports.</param>
-internal sealed record BarredPackets(BarrierKind Barrier, IPAddress Source, IPAddress Destination, string Protocol, int Port, FrameCount Count)
+internal sealed record BarredPackets(
+    BarrierKind Barrier, IPAddress Source, IPAddress Destination, string Protocol, int Port, FrameCount Count)
 {
     /// <param name="tables">The tables with their present counters. Null if they cannot be read.</param>
     public static IEnumerable<BarredPackets> In(NftTables? tables) =>
@@ -17,14 +18,17 @@ internal sealed record BarredPackets(BarrierKind Barrier, IPAddress Source, IPAd
         orderby count.Key.Element
         let parts = count.Key.Element.Split(" . ")
         select new BarredPackets(
-            barrier.Value, IPAddress.Parse(parts[0]), IPAddress.Parse(parts[1]), parts[2], int.Parse(parts[3], CultureInfo.InvariantCulture),
+            barrier.Value, IPAddress.Parse(parts[0]), IPAddress.Parse(parts[1]), parts[2],
+            int.Parse(parts[3], CultureInfo.InvariantCulture),
             count.Value);
 }
 
 /// <summary>A guest has sent frames into a VLAN that its NIC does not have.</summary>
 internal sealed record BarredVlan(string Network, string Nic, int Vlan);
 
-/// <summary>What the limits for all guests have stopped on this node. It has no counters, so it changes only with a new sender or target.</summary>
+/// <summary>
+/// What the limits for all guests have stopped on this node. It has no counters, so it changes only with a new sender or target.
+/// </summary>
 internal sealed record BarredTraffic(ValueList<BarredPackets> Packets, ValueList<BarredVlan> Vlans)
 {
     public static BarredTraffic None { get; } = new([], []);

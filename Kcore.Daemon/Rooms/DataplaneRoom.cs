@@ -53,7 +53,8 @@ internal static class DataplaneRoom
         .AddSingleton(p => ActivatorUtilities.CreateInstance<NameServerProber>(p, TextList(options.Node, "name-servers.json")))
         .AddSingleton(p => ActivatorUtilities.CreateInstance<CheckedSubnets>(p, TextList(options.Node, "checked-subnets.json")))
         .AddSingleton(new JsonRecordFile<AddedPermit[]>(Path.Combine(options.Node.DataDir, "firewall.json"), AddedPermitJson.Default.AddedPermitArray))
-        .AddSingleton(p => new Published<FirewallOpenings>(FirewallOpenings.Of(p.GetRequiredService<JsonRecordFile<AddedPermit[]>>().Read() ?? [])))
+        .AddSingleton(
+            p => new Published<FirewallOpenings>(FirewallOpenings.Of(p.GetRequiredService<JsonRecordFile<AddedPermit[]>>().Read() ?? [])))
         .AddSingleton(p => ActivatorUtilities.CreateInstance<UplinkCards>(p, new JsonRecordFile<Dictionary<string, CardMemory>>(
             Path.Combine(options.Node.DataDir, "uplink-cards.json"), CardMemoryJson.Default.DictionaryStringCardMemory)))
         .AddSingleton(new NetworkdPorts("/run/systemd"))

@@ -55,7 +55,8 @@ internal sealed class ReferenceRules(VmRecord vm, string newName, NodeId self, C
         .. from known in now.View.Groups
            from rule in known.Rules.Concat(known.Outgoing)
            where NamesVm(rule)
-           select $"the rule {rule.Text} of firewall group '{known.Name}' no longer means the VM; kctl describe group {known.Name} shows it",
+           select $"the rule {rule.Text} of firewall group '{known.Name}' no longer means the VM; "
+               + $"kctl describe group {known.Name} shows it",
         .. from port in Ports
            select $"the forwarded port {port.Rule} has the old name; to change it: "
                + $"kctl unpublish {port.Rule.Port}/{port.Rule.ProtocolName} --network {port.Network}, then kctl publish {Renamed(port.Rule)}",
@@ -96,7 +97,8 @@ internal sealed class ReferenceRules(VmRecord vm, string newName, NodeId self, C
     private ImmutableArray<string> MembersOf(Group group)
     {
         ImmutableArray<string> members = group.Spec.Members ?? [];
-        return members.Contains(vm.Name) && !IsShared ? [.. members.Select(m => m == vm.Name ? newName : m).Distinct(StringComparer.Ordinal)]
+        IEnumerable<string> renamed = members.Select(m => m == vm.Name ? newName : m).Distinct(StringComparer.Ordinal);
+        return members.Contains(vm.Name) && !IsShared ? [.. renamed]
             : group.Includes(newName) ? members
             : members.Add(newName);
     }

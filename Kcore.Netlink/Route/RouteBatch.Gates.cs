@@ -6,7 +6,9 @@ namespace Kcore.Netlink.Route;
 // The filter that closes the port of a guest while no nftables rule marks its frames (linux/pkt_cls.h, linux/filter.h).
 public sealed partial class RouteBatch
 {
-    /// <summary>A priority of its own, because the filters of one priority must be of one kind, and ETH_P_ALL in network byte order.</summary>
+    /// <summary>
+    /// A priority of its own, because the filters of one priority must be of one kind, and ETH_P_ALL in network byte order.
+    /// </summary>
     internal const uint GateFilter = ((KcoreMark.LinkGroup - 1) << 16) | 0x0300;
 
     /// <summary>

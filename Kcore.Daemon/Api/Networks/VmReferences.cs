@@ -36,7 +36,8 @@ internal sealed class VmReferences(
         var order = new SetVmRequest { After = newName };
         await Task.WhenAll(
         [
-            .. rules.Groups.Select(group => TryAsync(t => groups.CreateAsync(group, updates: true, isDry: false, isAdmin: true, t), token)),
+            .. rules.Groups.Select(
+                group => TryAsync(t => groups.CreateAsync(group, updates: true, isDry: false, isAdmin: true, t), token)),
             .. rules.Networks.Select(ports => TryAsync(t => networks.ChangeAsync(ports.Network, target: null, ports.Change, caller: null, t), token)),
             TryAsync(t => schedules.RenameVmAsync(vm.Name, newName, t), token),
             .. own.Select(other => ReorderAsync(other.Id, t => vms.SetAsync(other.Name, order, caller: null, t))),

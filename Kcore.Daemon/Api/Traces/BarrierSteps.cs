@@ -10,7 +10,9 @@ using Kcore.Netlink.Packet;
 
 namespace Kcore.Daemon.Api.Traces;
 
-/// <summary>Explains a lost probe by a limit that all guests or all networks have. Each method returns null if none applies. Pure.</summary>
+/// <summary>
+/// Explains a lost probe by a limit that all guests or all networks have. Each method returns null if none applies. Pure.
+/// </summary>
 internal sealed class BarrierSteps(TracePath path, TraceEvidence found, CatalogSnapshot now)
 {
     private const string Name = "limits";
@@ -49,7 +51,9 @@ internal sealed class BarrierSteps(TracePath path, TraceEvidence found, CatalogS
     {
         bool isRejected = found.Returned(path.Port.Kind)?.Signal == ProbeSignal.Rejected;
         bool isBlocked = found.Nodes.GetValueOrDefault(path.Last.Node ?? default)?.Block is not null;
-        return isRejected && !isBlocked && path is { Last.IsNode: true, Port.IsPing: false, From.Guest.IsInLan: false } ? HostPort() : null;
+        return isRejected && !isBlocked && path is { Last.IsNode: true, Port.IsPing: false, From.Guest.IsInLan: false }
+            ? HostPort()
+            : null;
     }
 
     private TraceStep? HostPort() => IsExempt(isToHost: true)

@@ -65,7 +65,8 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
 
         return Refusal(groups, source, parties);
 
-        Party Original() => path.IsForwarded ? new RuleParties(now.View, path.To.Node!.Value).At(path.From.Address) : new(path.From.Address, []);
+        Party Original() =>
+            path.IsForwarded ? new RuleParties(now.View, path.To.Node!.Value).At(path.From.Address) : new(path.From.Address, []);
     }
 
     /// <summary>Returns the refusal by the node that forwards a port, or null if the rules admit the client there.</summary>

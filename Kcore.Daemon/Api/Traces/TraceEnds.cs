@@ -18,7 +18,9 @@ internal sealed record TraceEnd(string Name, IPAddress? Address, NodeId? Node = 
 {
     public bool IsNode => Node is not null && Guest is null;
 
-    /// <summary>The node whose subnet of a routed network has the address. Kcore knows nothing else about a pod, so it counts as outside.</summary>
+    /// <summary>
+    /// The node whose subnet of a routed network has the address. Kcore knows nothing else about a pod, so it counts as outside.
+    /// </summary>
     public NodeId? PodNode { get; init; }
 
     /// <summary>The node at which the packets of this end enter the cluster. Null for a machine outside.</summary>

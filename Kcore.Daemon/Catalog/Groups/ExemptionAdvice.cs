@@ -21,8 +21,8 @@ internal static class ExemptionAdvice
     }
 
     /// <summary>
-    /// The guest gets a group of its own, so that no other guest gains anything. An outgoing rule limits a guest to what its rules name, so
-    /// a guest without limits also needs the rule <c>any</c>.
+    /// The guest gets a group of its own, so that no other guest gains anything. An outgoing rule limits a guest to what its rules name,
+    /// so a guest without limits also needs the rule <c>any</c>.
     /// </summary>
     public static Remedy For(string nic, string rule, CatalogView view)
     {
@@ -32,6 +32,8 @@ internal static class ExemptionAdvice
         bool isLimited = view.Groups.Any(group => group.IsLimited && group.Includes(nic));
         string member = own?.Includes(nic) == true ? "" : $" --member {guest}";
         string rules = $"{(isLimited ? "" : $" --outgoing {GroupRule.Anybody}")} --outgoing {ShellWord.Of(rule)}";
-        return own is null ? Remedy.Declare($"kctl create group {name}{member}{rules}") : Remedy.Run($"kctl set group {name}{member}{rules}");
+        return own is null
+            ? Remedy.Declare($"kctl create group {name}{member}{rules}")
+            : Remedy.Run($"kctl set group {name}{member}{rules}");
     }
 }

@@ -40,7 +40,9 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
         return false;
     }
 
-    /// <summary>Returns the guests that a name in a rule stands for (<see cref="RuleParties"/>). Null if it stands for the hosts.</summary>
+    /// <summary>
+    /// Returns the guests that a name in a rule stands for (<see cref="RuleParties"/>). Null if it stands for the hosts.
+    /// </summary>
     public static Group? Named(string name, ImmutableArray<Group> groups)
     {
         Group? group = groups.FirstOrDefault(g => g.Name == name);

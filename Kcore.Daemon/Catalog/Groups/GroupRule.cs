@@ -10,7 +10,9 @@ namespace Kcore.Daemon.Catalog.Groups;
 
 /// <summary>Who may connect to the members of a group, and to which ports.</summary>
 /// <param name="Text">The rule as users write it.</param>
-/// <param name="Name">The group or guest that may connect (<see cref="RuleParties"/>). Null if the rule names addresses or everybody.</param>
+/// <param name="Name">
+/// The group or guest that may connect (<see cref="RuleParties"/>). Null if the rule names addresses or everybody.
+/// </param>
 /// <param name="Network">The addresses that may connect. Null if the rule has a name, or names everybody.</param>
 internal sealed record GroupRule(string Text, string? Name, IPNetwork? Network, ImmutableArray<PortRange> Ports)
 {
@@ -36,7 +38,8 @@ internal sealed record GroupRule(string Text, string? Name, IPNetwork? Network, 
 
     /// <summary>Allows questions to a name server.</summary>
     public static GroupRule NamesOf(IPAddress server) => new(
-        "", null, RangeOf(server), [PortRange.Of((int)TransportProtocol.Tcp, Dns, Dns), PortRange.Of((int)TransportProtocol.Udp, Dns, Dns)]);
+        "", null, RangeOf(server),
+        [PortRange.Of((int)TransportProtocol.Tcp, Dns, Dns), PortRange.Of((int)TransportProtocol.Udp, Dns, Dns)]);
 
     /// <summary>Returns the range that the rule names, and the IPv6 addresses of the guests in this range. Empty if the rule names no addresses.</summary>
     public IEnumerable<IPNetwork> RangesIn(ImmutableArray<DualStack> networks) =>
@@ -63,7 +66,8 @@ internal sealed record GroupRule(string Text, string? Name, IPNetwork? Network, 
     public static bool IsOneAddress(IPNetwork range) => range == RangeOf(range.BaseAddress);
 
     /// <summary>Writes an address as a rule names it.</summary>
-    public static string TextOf(IPAddress address) => address.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{address}]" : address.ToString();
+    public static string TextOf(IPAddress address) =>
+        address.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{address}]" : address.ToString();
 
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static GroupRule Parse(string? given)

@@ -20,7 +20,8 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
     /// <param name="isDry">Changes nothing.</param>
     /// <param name="isAdmin">False for an operator, who may not open the hosts to guests.</param>
     /// <exception cref="RefusedException">InvalidArgument, AlreadyExists, or FailedPrecondition if a node would not apply the rules.</exception>
-    public async Task<ChangeReceipt> CreateAsync(CreateGroupRequest request, bool updates, bool isDry, bool isAdmin, CancellationToken token)
+    public async Task<ChangeReceipt> CreateAsync(
+        CreateGroupRequest request, bool updates, bool isDry, bool isAdmin, CancellationToken token)
     {
         using Turn turn = await Turn.TakeAsync(_turn, token);
         return await ApplyAsync(request, updates, isDry, isAdmin, token);
@@ -34,7 +35,9 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         return await ApplyAsync(changed, updates: true, isDry: false, isAdmin, token);
     }
 
-    /// <summary>Deletes a group. Its rules no longer limit connections. Rules that name it then admit only a guest with this name.</summary>
+    /// <summary>
+    /// Deletes a group. Its rules no longer limit connections. Rules that name it then admit only a guest with this name.
+    /// </summary>
     /// <exception cref="RefusedException">NotFound.</exception>
     public async Task<ChangeReceipt> DeleteAsync(string name, CancellationToken token)
     {
@@ -47,7 +50,8 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
 
     public void Dispose() => _turn.Dispose();
 
-    private async Task<ChangeReceipt> ApplyAsync(CreateGroupRequest request, bool updates, bool isDry, bool isAdmin, CancellationToken token)
+    private async Task<ChangeReceipt> ApplyAsync(
+        CreateGroupRequest request, bool updates, bool isDry, bool isAdmin, CancellationToken token)
     {
         CatalogSnapshot now = catalog.Current.Current;
         var wanted = Group.Of(request);
@@ -71,7 +75,7 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         if (opening is not null)
         {
             throw Errors.Denied(
-                $"the outgoing rule {opening.Text} of firewall group '{wanted.Name}' gives its members access to the hosts or their credentials",
+                $"the outgoing rule {opening.Text} of firewall group '{wanted.Name}' gives access to the hosts or their credentials",
                 "changing such a group needs the role admin");
         }
 

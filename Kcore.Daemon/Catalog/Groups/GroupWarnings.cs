@@ -14,9 +14,9 @@ internal static class GroupWarnings
     private static IEnumerable<string> Unmatched(Group wanted, RuleParties parties) =>
     [
         .. parties.Unmatched(wanted.Rules).Where(rule => rule.Name != wanted.Name)
-            .Select(rule => $"no firewall group and no guest is called '{rule.Name}' yet, so the rule {rule.Text} admits nobody"),
+            .Select(rule => $"no firewall group or guest is called '{rule.Name}' yet, so the rule {rule.Text} admits nobody"),
         .. parties.Unmatched(wanted.Outgoing).Where(rule => rule.Name != wanted.Name)
-            .Select(rule => $"no firewall group and no guest is called '{rule.Name}' yet, so the outgoing rule {rule.Text} allows nothing"),
+            .Select(rule => $"no firewall group or guest is called '{rule.Name}' yet, so the outgoing rule {rule.Text} allows nothing"),
     ];
 
     private static IEnumerable<string> TakenName(Group wanted, CatalogView view)

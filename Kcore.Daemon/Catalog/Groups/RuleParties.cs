@@ -21,7 +21,9 @@ internal sealed class RuleParties(CatalogView view, NodeId node)
 {
     private ImmutableArray<DualStack> DualStacks => field.IsDefault ? field = DualStack.On(node, view) : field;
 
-    /// <summary>Guests of the nat networks of other nodes are missing, because their packets arrive with the address of that node.</summary>
+    /// <summary>
+    /// Guests of the nat networks of other nodes are missing, because their packets arrive with the address of that node.
+    /// </summary>
     private ILookup<IPAddress, string> Guests => field ??= (
         from network in view.AllNetworks
         where network.Home is null || network.Home == node
@@ -43,7 +45,9 @@ internal sealed class RuleParties(CatalogView view, NodeId node)
     public bool Allows(GroupRule rule, PortRange port, Party other, bool isOutgoing) =>
         rule.Covers(port) && (rule.NamesHosts(view.Groups) ? isOutgoing && IsHost(other.Address) : Means(rule, other));
 
-    /// <summary>Returns the addresses that a rule names, also by the name of a group or a guest. Empty for <c>any</c> and <c>host</c>.</summary>
+    /// <summary>
+    /// Returns the addresses that a rule names, also by the name of a group or a guest. Empty for <c>any</c> and <c>host</c>.
+    /// </summary>
     public IEnumerable<IPNetwork> RangesOf(GroupRule rule) => rule.Name is null
         ? rule.RangesIn(DualStacks)
         : Guests.Where(guests => Includes(rule.Name, [.. guests])).Select(guests => GroupRule.RangeOf(guests.Key));
@@ -85,5 +89,6 @@ internal sealed class RuleParties(CatalogView view, NodeId node)
     };
 
     /// <summary>If guests on networks that do not reach each other have the same address, the name must include all of them.</summary>
-    private bool Includes(string name, string[] guests) => guests.Length > 0 && Group.Named(name, view.Groups) is { } named && guests.All(named.Includes);
+    private bool Includes(string name, string[] guests) =>
+        guests.Length > 0 && Group.Named(name, view.Groups) is { } named && guests.All(named.Includes);
 }

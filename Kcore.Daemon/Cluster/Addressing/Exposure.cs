@@ -39,9 +39,12 @@ internal sealed record Exposure(ValueList<string> PublicNics, bool TrustsAdverti
         bool IsTrusted(string name) => Trusts(name, interfaces, trusted);
     }
 
-    /// <summary>Returns <see cref="Underlay.InnerDevices"/>, sorted. A VPN with the default route can belong to a provider. Pure.</summary>
+    /// <summary>
+    /// Returns <see cref="Underlay.InnerDevices"/>, sorted. A VPN with the default route can belong to a provider. Pure.
+    /// </summary>
     /// <param name="underlay">Has the present cards and the present exposure.</param>
-    public static ValueList<string> InnerDevices(Underlay underlay, ImmutableArray<HostInterface> interfaces, IReadOnlyCollection<string> trusted)
+    public static ValueList<string> InnerDevices(
+        Underlay underlay, ImmutableArray<HostInterface> interfaces, IReadOnlyCollection<string> trusted)
     {
         IEnumerable<string> inner =
             from device in interfaces

@@ -37,7 +37,9 @@ internal sealed record Underlay(AdvertisedAddress.Chosen Advertised, int Mtu)
 
     public Exposure Exposure { get; init; } = Exposure.None;
 
-    /// <summary>The devices from which closed networks are reached: VPNs, the bridges of containers, and NICs that the operator trusts.</summary>
+    /// <summary>
+    /// The devices from which closed networks are reached: VPNs, the bridges of containers, and NICs that the operator trusts.
+    /// </summary>
     public ValueList<string> InnerDevices { get; init; } = [];
 
     /// <summary>In the order of preference.</summary>

@@ -18,7 +18,9 @@ internal enum BarrierKind
     ForwardedPort,
 }
 
-/// <summary>The sets that remember the packets which each <see cref="BarrierKind"/> has stopped, so that a finding can name the sender.</summary>
+/// <summary>
+/// The sets that remember the packets which each <see cref="BarrierKind"/> has stopped, so that a finding can name the sender.
+/// </summary>
 internal static class Barriers
 {
     private static readonly ImmutableArray<(BarrierKind Barrier, string Name)> _names =
@@ -35,16 +37,20 @@ internal static class Barriers
 
     /// <summary>Returns the barrier of a set, or null for all other sets.</summary>
     public static BarrierKind? Of(string setKey) =>
-        _names.Where(each => setKey[..^1] == $"{NftSkeleton.Inet} {each.Name}").Select(each => (BarrierKind?)each.Barrier).FirstOrDefault();
+        _names.Where(each => setKey[..^1] == $"{NftSkeleton.Inet} {each.Name}").Select(each => (BarrierKind?)each.Barrier)
+            .FirstOrDefault();
 
-    /// <summary>Returns the statement that notes a packet. It needs a rule of its own, because it ends the rule if the set is full.</summary>
+    /// <summary>
+    /// Returns the statement that notes a packet. It needs a rule of its own, because it ends the rule if the set is full.
+    /// </summary>
     public static string Note(BarrierKind barrier, bool isIpv6)
     {
         string ip = isIpv6 ? "ip6" : "ip";
         return $"update @{SetName(barrier, isIpv6)} {{ {ip} saddr . {ip} daddr . meta l4proto . th dport }}";
     }
 
-    public static string SetName(BarrierKind barrier, bool isIpv6) => _names.First(each => each.Barrier == barrier).Name + (isIpv6 ? '6' : '4');
+    public static string SetName(BarrierKind barrier, bool isIpv6) =>
+        _names.First(each => each.Barrier == barrier).Name + (isIpv6 ? '6' : '4');
 
     /// <summary>Returns the rules that note and reject the matching packets of one family.</summary>
     public static IEnumerable<string> Reject(BarrierKind barrier, bool isIpv6, string match) =>

@@ -70,7 +70,8 @@ internal sealed partial class DesiredStateBuilder
         }
 
         elements.AddRange(EntranceFilter.Elements(isClosed: true, transit.Range, TransitIntent.Prefix6));
-        elements.AddRange([.. HostFilter.Elements(_self, TransitIntent.Device), .. HostFilter.Elements(_self, TransitIntent.SecretDevice)]);
+        elements.AddRange(
+            [.. HostFilter.Elements(_self, TransitIntent.Device), .. HostFilter.Elements(_self, TransitIntent.SecretDevice)]);
         _nft = new NftContribution(TransitIntent.Name, [.. elements]);
         return Take();
 

@@ -31,7 +31,9 @@ internal static class EntranceFilter
     private static readonly string _fromOutside =
         $"iifname != @bridges iifname != @pod_bridges iifname != @inner iifname != {{ \"lo\", {_transit} }}";
 
-    /// <summary>The port of the tunnels, while any node of the cluster has some. This node may lack the network that a guest aims at.</summary>
+    /// <summary>
+    /// The port of the tunnels, while any node of the cluster has some. This node may lack the network that a guest aims at.
+    /// </summary>
     private const string TunnelPort = "inet tunnel_port";
 
     private static readonly string _tunnel = $"udp dport @tunnel_port {NftSkeleton.AnyVni}";
@@ -83,11 +85,17 @@ internal static class EntranceFilter
         "ip6 daddr @closed6 drop",
     ];
 
-    /// <summary>The gateways answer with the names of all guests. Other ports stay open, because the host's firewall decides there.</summary>
+    private static string Questions => $"meta l4proto {{ tcp, udp }} th dport 53 {_fromOutside}";
+
+    /// <summary>
+    /// The gateways answer with the names of all guests. Other ports stay open, because the host's firewall decides there.
+    /// </summary>
     public static ImmutableArray<string> Names { get; } =
     [
-        .. ((string[])["ip daddr @closed4", "ip6 daddr @closed6", "ip daddr @nat4 ip daddr != @routed4", "ip6 daddr @nat6 ip6 daddr != @routed6"])
-            .Select(gateway => $"meta l4proto {{ tcp, udp }} th dport 53 {_fromOutside} {gateway} drop"),
+        $"{Questions} ip daddr @closed4 drop",
+        $"{Questions} ip6 daddr @closed6 drop",
+        $"{Questions} ip daddr @nat4 ip daddr != @routed4 drop",
+        $"{Questions} ip6 daddr @nat6 ip6 daddr != @routed6 drop",
     ];
 
     public static ImmutableArray<NftSkeleton.SetDefinition> Sets { get; } =
@@ -115,7 +123,8 @@ internal static class EntranceFilter
             "iifname != @public_nics accept",
 
             // While a VPN is down, the route to a private address is the default route, so that route proves nothing.
-            $"{NftSkeleton.OurTunnels} {TunnelSourceFilter.OnOtherDevice} ip saddr {{ {string.Join(", ", AddressScope.PrivateIpv4)} }} drop",
+            $"{NftSkeleton.OurTunnels} {TunnelSourceFilter.OnOtherDevice} "
+                + $"ip saddr {{ {string.Join(", ", AddressScope.PrivateIpv4)} }} drop",
 
             // The package recommends nfs-common, whose rpcbind answers everybody and so amplifies attacks.
             "meta l4proto { tcp, udp } th dport 111 drop",

@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace Kcore.Daemon.Dataplane.Desired;
 
 /// <summary>
-/// The outgoing rules that lift the limits of <see cref="ExitFilter"/> and <see cref="HostFilter"/> for a guest. Packets have left the port
-/// of the guest there, so the sets identify it by its address, which <see cref="GuestGuard"/> has checked.
+/// The outgoing rules that lift the limits of <see cref="ExitFilter"/> and <see cref="HostFilter"/> for a guest. Packets have left the
+/// port of the guest there, so the sets identify it by its address, which <see cref="GuestGuard"/> has checked.
 /// </summary>
 internal static class Exemptions
 {

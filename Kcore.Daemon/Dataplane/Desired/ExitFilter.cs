@@ -9,8 +9,8 @@ namespace Kcore.Daemon.Dataplane.Desired;
 /// Keeps guests behind NAT from using what others allow the address of their host. <see cref="Exemptions"/> lift these limits.
 /// </summary>
 /// <remarks>
-/// The first packets of a guest get a low time to live on their way into the LAN. So a firewall group (<see cref="GroupFilter"/>) and another
-/// node (<see cref="HostFilter"/>) can tell them from the packets of the host itself.
+/// The first packets of a guest get a low time to live on their way into the LAN. So a firewall group (<see cref="GroupFilter"/>) and
+/// another node (<see cref="HostFilter"/>) can tell them from the packets of the host itself.
 /// </remarks>
 internal static class ExitFilter
 {

@@ -44,7 +44,9 @@ internal sealed record GroupIntent
     /// <summary>The groups whose name is a keyword of rules. <see cref="GroupRule.NamesHosts"/> needs no others.</summary>
     private ImmutableArray<Group> Keywords { get; init; } = [];
 
-    /// <summary>True while a node forwards ports without vouching for their clients (<see cref="PortGuard"/>). They are open to all then.</summary>
+    /// <summary>
+    /// True while a node forwards ports without vouching for their clients (<see cref="PortGuard"/>). They are open to all then.
+    /// </summary>
     public bool OpensForwardedPorts { get; init; }
 
     /// <param name="here">The names of the NICs on this node.</param>
@@ -81,7 +83,8 @@ internal sealed record GroupIntent
 
         IEnumerable<string?> named = filtered.SelectMany(g => g.Rules).Concat(limited.SelectMany(g => g.Outgoing)).Select(r => r.Name);
         Group[] sources =
-            [.. named.OfType<string>().Distinct().Order(StringComparer.Ordinal).Select(name => Group.Named(name, view.Groups)).OfType<Group>()];
+            [.. named.OfType<string>().Distinct().Order(StringComparer.Ordinal).Select(name => Group.Named(name, view.Groups))
+                .OfType<Group>()];
         Dictionary<IPAddress, string> members = new(guests.Length);
         foreach ((string name, IPAddress address, _) in guests)
         {

@@ -3,8 +3,9 @@ using System.Collections.Immutable;
 namespace Kcore.Daemon.Dataplane.Desired;
 
 /// <summary>
-/// Closes the ports of the host to the guests of isolated networks, and to those whose bridge Kcore has made trusted in the host's firewall.
-/// Guests keep ping, DNS, DHCP, and the services that are bound to the address of their gateway. <see cref="Exemptions"/> open more.
+/// Closes the ports of the host to the guests of isolated networks, and to those whose bridge Kcore has made trusted in the host's
+/// firewall. Guests keep ping, DNS, DHCP, and the services that are bound to the address of their gateway. <see cref="Exemptions"/> open
+/// more.
 /// </summary>
 internal static class HostFilter
 {
@@ -16,7 +17,8 @@ internal static class HostFilter
 
     private const string ToGateway = "fib daddr . iif type local";
 
-    private static readonly ImmutableArray<string> _usual = ["ct state established,related accept", "meta l4proto { icmp, ipv6-icmp } accept"];
+    private static readonly ImmutableArray<string> _usual =
+        ["ct state established,related accept", "meta l4proto { icmp, ipv6-icmp } accept"];
 
     /// <summary>
     /// The host's firewall may trust the address of another node, but not its guests (<see cref="ExitFilter"/>). Routing protocols use

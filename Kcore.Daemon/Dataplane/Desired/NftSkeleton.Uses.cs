@@ -59,7 +59,9 @@ internal static partial class NftSkeleton
         /// <summary>The nodes reach each other through the mesh, or are about to.</summary>
         Relay = 16384,
 
-        /// <summary>Rules may depend on the state of a connection. This costs as much as <see cref="Translation"/>, which includes it.</summary>
+        /// <summary>
+        /// Rules may depend on the state of a connection. This costs as much as <see cref="Translation"/>, which includes it.
+        /// </summary>
         Tracking = 1 << 15,
 
         /// <summary>There is a routed network.</summary>
@@ -86,7 +88,8 @@ internal static partial class NftSkeleton
         bool translates = NeedsTranslation(elements), hasPods = Has(EntranceFilter.PodBridges);
 
         // Kubernetes forwards ports to its pods, and a closed network gets replies through a public NIC.
-        bool tracks = translates || hasPods || Has(ExitFilter.Containers) || (Has(EntranceFilter.PublicNics) && Has(EntranceFilter.Closed4));
+        bool tracks =
+            translates || hasPods || Has(ExitFilter.Containers) || (Has(EntranceFilter.PublicNics) && Has(EntranceFilter.Closed4));
         return (Has(Tunnels) ? Uses.Tunnels : Uses.None)
             | (Has(SecretVnis) ? Uses.Mesh : Uses.None)
             | (translates ? Uses.Translation : Uses.None)

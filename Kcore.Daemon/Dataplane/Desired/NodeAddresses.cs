@@ -28,7 +28,8 @@ internal static class NodeAddresses
             where !isElsewhere || underlay.Subnet?.Contains(address) != true
             select address;
         IPAddress?[] own =
-            [underlay.Advertised.Address, .. underlay.Cards.Addresses.All, .. underlay.Links.Select(end => end.Address), ClusterAddress.Of(now.View)];
+            [underlay.Advertised.Address, .. underlay.Cards.Addresses.All, .. underlay.Links.Select(end => end.Address),
+                ClusterAddress.Of(now.View)];
         return [.. own.Concat(others).OfType<IPAddress>().Where(IsUsable).Distinct()];
     }
 

@@ -55,7 +55,8 @@ internal static class OutgoingFilter
             $"meta l4proto udp iifname . meta mark . ip protocol . th dport @reachable add @told4 {{ {GroupFilter.Ends} }} meta mark set 0 accept",
             .. ByMark,
             "meta mark set 0",
-            .. ((string[])["ip daddr @hosts4", "ip daddr @nodes4", "ip6 daddr @hosts6"]).Select(host => $"{host} meta mark set {Admission.Hosts}"),
+            .. ((string[])["ip daddr @hosts4", "ip daddr @nodes4", "ip6 daddr @hosts6"])
+                .Select(host => $"{host} meta mark set {Admission.Hosts}"),
             .. ByMark.Select(rule => $"meta mark {Admission.Hosts} {rule}"),
             "meta mark set 0",
             "iifname . ip protocol . th dport . ip daddr @reachable4 accept",

@@ -103,7 +103,8 @@ internal sealed record PortGuard(string Guest, int Port, ValueList<IPNetwork>? C
         IPNetwork[] wide = [.. ranges.Where(range => !GroupRule.IsOneAddress(range))];
         return new PortGuard(nic, forwarded.TargetPort, [.. ranges.Where(range => !wide.Any(other => IsInside(range, other)))]);
 
-        static bool IsInside(IPNetwork range, IPNetwork other) => other.PrefixLength < range.PrefixLength && other.Contains(range.BaseAddress);
+        static bool IsInside(IPNetwork range, IPNetwork other) =>
+            other.PrefixLength < range.PrefixLength && other.Contains(range.BaseAddress);
     }
 
     /// <param name="port">The address, the protocol and the port to which this host sends the packets, as an element.</param>

@@ -4,8 +4,8 @@ using Kcore.Contracts;
 namespace Kcore.Daemon.Dataplane.Desired;
 
 /// <summary>
-/// The firewall rules that limit the tagged frames of guests on a bridge network with an uplink, in both directions. The bridge can belong to the host, so its
-/// own VLAN filter stays off.
+/// The firewall rules that limit the tagged frames of guests on a bridge network with an uplink, in both directions. The bridge can belong
+/// to the host, so its own VLAN filter stays off.
 /// </summary>
 /// <remarks>
 /// The kernel keeps the outer tag of most frames in their metadata. Rules that read the Ethernet header see it in its place all the same
@@ -48,7 +48,8 @@ internal static class TrunkFilter
         new(NftSkeleton.Bridge, "tags_from_guests", "filter", "prerouting", -260,
             [.. Rules("iifname"), $"{OneTag} update @refused_vlans {{ iifname . vlan id }}", "drop"], For: NftSkeleton.Uses.Trunks),
         // This hook also has the frames of the host, such as those from a VLAN device on the bridge.
-        new(NftSkeleton.Bridge, "tags_to_guests", "filter", "postrouting", -10, [.. Rules("oifname"), "drop"], For: NftSkeleton.Uses.Trunks),
+        new(NftSkeleton.Bridge, "tags_to_guests", "filter", "postrouting", -10, [.. Rules("oifname"), "drop"],
+            For: NftSkeleton.Uses.Trunks),
     ];
 
     /// <summary>Returns the elements for the port of a NIC. Empty on networks whose tags are not filtered.</summary>

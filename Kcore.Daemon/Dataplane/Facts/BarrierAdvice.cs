@@ -8,7 +8,9 @@ using Kcore.Daemon.Dataplane.Desired;
 
 namespace Kcore.Daemon.Dataplane.Facts;
 
-/// <summary>Says why a <see cref="BarrierKind"/> stops a connection, and what admits it. Findings and traces share these texts. Pure.</summary>
+/// <summary>
+/// Says why a <see cref="BarrierKind"/> stops a connection, and what admits it. Findings and traces share these texts. Pure.
+/// </summary>
 /// <param name="Next">Null if no command admits only what the user wants.</param>
 internal sealed record BarrierAdvice(string Text, Remedy? Next)
 {

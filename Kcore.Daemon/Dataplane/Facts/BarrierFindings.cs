@@ -68,7 +68,8 @@ internal sealed class BarrierFindings(CatalogHub catalog, DataplaneReports kerne
         Network? network = now.View.AllNetworks.FirstOrDefault(n => n.Name == refused.Key.Network && (n.Home ?? self) == self);
         NicFact? nic = network is null ? null : now.View.Named(network.Uid, refused.Key.Nic).FirstOrDefault(n => n.Node == self)?.Fact;
         VlanList present = VlanList.Read(nic?.Vlans).List;
-        int[] missing = [.. refused.Where(id => !present.Ranges.Any(range => range.First <= id && id <= range.Last)).Order().Take(FindingsMax)];
+        int[] missing =
+            [.. refused.Where(id => !present.Ranges.Any(range => range.First <= id && id <= range.Last)).Order().Take(FindingsMax)];
         if (nic is null || missing.Length == 0)
         {
             return null;

@@ -71,7 +71,8 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
         foreach (Group group in now.View.Groups)
         {
             (string Direction, ImmutableArray<GroupRule> Rules)[] lists = [("from", group.Rules), ("to", group.Outgoing)];
-            foreach ((string direction, string name) in lists.SelectMany(l => parties.Unmatched(l.Rules), (l, r) => (l.Direction, r.Name!)).Distinct())
+            IEnumerable<(string, string)> missing = lists.SelectMany(l => parties.Unmatched(l.Rules), (l, r) => (l.Direction, r.Name!));
+            foreach ((string direction, string name) in missing.Distinct())
             {
                 yield return FindingKinds.MissingGroup.For(
                     name,
@@ -122,7 +123,8 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             }
 
             string rule = port.RuleFor(parties.NameOf(party, refused.IsOutgoing));
-            string other = party.Guests.FirstOrDefault() ?? (refused.IsOutgoing ? null : ClientsAt(refused.Source, now)) ?? refused.Source.ToString();
+            string other =
+                party.Guests.FirstOrDefault() ?? (refused.IsOutgoing ? null : ClientsAt(refused.Source, now)) ?? refused.Source.ToString();
             RefusedConnection connection = refused.IsOutgoing
                 ? new RefusedConnection(
                     group.Name, refused.Nic, other, port.ToString(), (long)refused.Packets, refused.Last,

@@ -161,7 +161,8 @@ internal sealed partial class KernelReader(
             && byName.GetValueOrDefault(wanted.Master!) is { Group: KcoreMark.LinkGroup } bridge && port.Master == bridge.Index
         select wanted;
 
-    private IEnumerable<PortGate> Gates(IEnumerable<LinkInfo> links) => links.Where(l => socket.HasGate(l.Index)).Select(l => new PortGate(l.Name));
+    private IEnumerable<PortGate> Gates(IEnumerable<LinkInfo> links) =>
+        links.Where(l => socket.HasGate(l.Index)).Select(l => new PortGate(l.Name));
 
     /// <summary>Returns the wanted array itself if the kernel has all of its values. The planner then need not compare them.</summary>
     private static ImmutableArray<Sysctl> AsSeen(DesiredState desired, Dictionary<string, string> values) =>

@@ -25,7 +25,8 @@ internal sealed record ElementChange(
         [
             .. groups.Both.Select(e => e.Set).Where(set => set is not (GroupFilter.Sources4 or GroupFilter.Sources6)),
             .. Difference.Between(before.NftShared, now.NftShared).Both.Where(_ => now.HasTunnels).Select(e => e.Set),
-            .. Difference.Between(before.NftHost, now.NftHost).Both.Where(_ => now.Networks.Any(n => n.Nft is not null)).Select(e => e.Set),
+            .. Difference.Between(before.NftHost, now.NftHost).Both.Where(_ => now.Networks.Any(n => n.Nft is not null))
+                .Select(e => e.Set),
             .. overlays.SelectMany(o => o.Nft!.Elements).Select(e => e.Set),
         ];
         return new ElementChange(Difference.Between(Of(removed, groups.Gone), Of(added, groups.New)), now.NftSets(sets));

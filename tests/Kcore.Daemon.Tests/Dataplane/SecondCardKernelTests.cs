@@ -115,7 +115,8 @@ public sealed class SecondCardKernelTests
         KernelLab.In(node.Namespace, "sysctl -qw net.ipv4.ip_forward=1");
         using LabGuest office = new(first), nas = new(second);
         node.Start();
-        await node.ConvergeAsync(Intents.With(LabNode.Overlay()) with { Self = node.Self with { Cards = [.. UnderlayOf(node).Cards.Names] } });
+        await node.ConvergeAsync(
+            Intents.With(LabNode.Overlay()) with { Self = node.Self with { Cards = [.. UnderlayOf(node).Cards.Names] } });
 
         (await office.ConnectAsync(Address(78, 9), LabGuest.Ssh)).Dispose();
         Assert.Equal([Address(77, 9)], nas.Clients);

@@ -85,7 +85,8 @@ public sealed class StrangerKernelTests
         await node.ConvergeAsync(intent with { Self = node.Self, Overlays = [open with { IsClosed = true }] });
         Assert.False(await ArrivesAsync(node, inbox, Send));
 
-        await node.ConvergeAsync(intent with { Self = node.Self with { InnerDevices = ["eth1"] }, Overlays = [open with { IsClosed = true }] });
+        await node.ConvergeAsync(
+            intent with { Self = node.Self with { InnerDevices = ["eth1"] }, Overlays = [open with { IsClosed = true }] });
         Assert.True(await ArrivesAsync(node, inbox, Send));
 
         void Send() => SendFrom(outside, _stranger, new IPEndPoint(_guest, Discard), [1]);

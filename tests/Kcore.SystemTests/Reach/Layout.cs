@@ -136,7 +136,8 @@ internal sealed class Layout
         $"{Hosts.Length} hosts, firewalls on [{string.Join(' ', Firewalls)}], mesh {UsesMesh}, br_netfilter {FiltersBridgedFrames}, "
             + $"host bridges {HasHostBridges}, second NIC {SecondNic}, {Outsiders[0]}",
         .. Networks.Select(n => $"{n} on [{string.Join(' ', n.Hosts)}]"),
-        .. Groups.Select(g => $"group {g.Name} [{string.Join(' ', g.Members.Select(m => m.Name))}] {Text(g.Allow)} out {Text(g.Outgoing)}"),
+        .. Groups.Select(
+            g => $"group {g.Name} [{string.Join(' ', g.Members.Select(m => m.Name))}] {Text(g.Allow)} out {Text(g.Outgoing)}"),
         .. Forwards.Select(forward => forward.ToString()),
     ]);
 
@@ -188,7 +189,8 @@ internal sealed class Layout
             yield return new FirewallGroup(name, Members(), allow, OneIn(3) ? Rules(Rule.Nas) : null);
         }
 
-        Rule[] lifting = [new(Rule.Nas, OneIn(2) ? null : Ports.Nfs), new(Rule.Host, OneIn(2) ? null : Ports.OfHost), new(Rule.LinkLocal, 80)];
+        Rule[] lifting =
+            [new(Rule.Nas, OneIn(2) ? null : Ports.Nfs), new(Rule.Host, OneIn(2) ? null : Ports.OfHost), new(Rule.LinkLocal, 80)];
         yield return new FirewallGroup("trusted", Members(), null, [new(Rule.Any, null), .. lifting.Where(_ => OneIn(2))]);
 
         Machine[] Members() => [.. _random.GetItems(named, _random.Next(1, 4)).Distinct()];

@@ -8,7 +8,9 @@ namespace Kcore.SystemTests.Reach;
 /// <param name="Address6">Null without IPv6.</param>
 internal sealed record Place(string Namespace, IPAddress Address, IPAddress? Address6 = null, IPAddress? Gateway = null);
 
-/// <summary>Builds a <see cref="Layout"/> of real daemons and namespaces. The rules exist before the guests, so they must always hold.</summary>
+/// <summary>
+/// Builds a <see cref="Layout"/> of real daemons and namespaces. The rules exist before the guests, so they must always hold.
+/// </summary>
 internal sealed class Office(NodeLan lan, Layout layout) : IAsyncDisposable
 {
     public static readonly IPAddress LinkLocal = IPAddress.Parse("169.254.7.7");
@@ -189,7 +191,8 @@ internal sealed class Office(NodeLan lan, Layout layout) : IAsyncDisposable
         string members = string.Join(' ', group.Members.Select(member => $"--member {member.Name}"));
         return KctlAsync(0, $"create group {group.Name} {members} {Flags("--allow", group.Allow)} {Flags("--outgoing", group.Outgoing)}");
 
-        string Flags(string flag, Rule[]? rules) => rules is [] ? $"{flag} none" : string.Join(' ', (rules ?? []).Select(r => $"{flag} {Text(r)}"));
+        string Flags(string flag, Rule[]? rules) =>
+            rules is [] ? $"{flag} none" : string.Join(' ', (rules ?? []).Select(r => $"{flag} {Text(r)}"));
     }
 
     private string Text(Rule rule)
@@ -228,7 +231,8 @@ internal sealed class Office(NodeLan lan, Layout layout) : IAsyncDisposable
     {
         // The plugin host-local keeps the addresses of all hosts in one directory of this machine, by the name of the configuration.
         LanNode node = Nodes[machine.Host];
-        string configuration = $$"""{"cniVersion":"1.0.0","name":"{{node.Namespace}}","type":"kcore","network":"{{machine.Network!.Name}}"}""";
+        string configuration =
+            $$"""{"cniVersion":"1.0.0","name":"{{node.Namespace}}","type":"kcore","network":"{{machine.Network!.Name}}"}""";
         CniContainer pod = await CniContainer.StartAsync(node, machine.Name, configuration);
         _pods.Add(pod);
         return new Place(pod.Namespace, IPAddress.Parse(pod.Address));

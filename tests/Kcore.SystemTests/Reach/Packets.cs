@@ -6,7 +6,9 @@ using Kcore.TestKit.Lan;
 
 namespace Kcore.SystemTests.Reach;
 
-/// <summary>Runs the services of an <see cref="Office"/>, and sends packets to them. Each packet carries the number of its attempt.</summary>
+/// <summary>
+/// Runs the services of an <see cref="Office"/>, and sends packets to them. Each packet carries the number of its attempt.
+/// </summary>
 internal sealed class Packets(Office office, Layout layout) : IDisposable
 {
     /// <summary>How long a packet gets. Attempts that must succeed are repeated, so this time only has to show most leaks.</summary>
@@ -28,7 +30,8 @@ internal sealed class Packets(Office office, Layout layout) : IDisposable
         {
             string netns = office.Nodes[host].Namespace;
             Listen(netns, IPAddress.IPv6Any, Ports.OfHost);
-            foreach (IPAddress gateway in layout.Guests.Where(g => g.Host == host).Select(g => office[g].Gateway).OfType<IPAddress>().Distinct())
+            IEnumerable<IPAddress?> gateways = layout.Guests.Where(g => g.Host == host).Select(g => office[g].Gateway);
+            foreach (IPAddress gateway in gateways.OfType<IPAddress>().Distinct())
             {
                 Listen(netns, gateway, Ports.OfGateway);
             }
@@ -51,7 +54,9 @@ internal sealed class Packets(Office office, Layout layout) : IDisposable
         await Task.WhenAll([Task.Delay(_roundTime), .. ready.Select(a => SendAsync(a.Number, a.Attempt, a.Socket, limit.Token))]);
     }
 
-    /// <summary>True if the target has accepted a packet of the attempt. Another guest can have the same address on its own host.</summary>
+    /// <summary>
+    /// True if the target has accepted a packet of the attempt. Another guest can have the same address on its own host.
+    /// </summary>
     public bool HasArrived(int number, Attempt attempt)
     {
         if (!_arrived.TryGetValue((number, NamespaceOf(attempt)), out IPEndPoint? sender))
@@ -153,7 +158,8 @@ internal sealed class Packets(Office office, Layout layout) : IDisposable
         if (attempt.Forged is not null)
         {
             socket.SetRawSocketOption(Level, Transparent, BitConverter.GetBytes(1));
-            socket.Bind(new IPEndPoint(attempt.Forged is Machine victim ? office[victim].Address : office.AddressOf((int)attempt.Forged), 0));
+            socket.Bind(
+                new IPEndPoint(attempt.Forged is Machine victim ? office[victim].Address : office.AddressOf((int)attempt.Forged), 0));
         }
         else if (attempt.To.Port == Ports.Privileged)
         {
@@ -176,7 +182,8 @@ internal sealed class Packets(Office office, Layout layout) : IDisposable
                     return;
                 }
 
-                await socket.SendAsync(attempt.To is Target.Tunnel tunnel ? Enclosed(number, tunnel) : BitConverter.GetBytes(number), token);
+                await socket.SendAsync(
+                    attempt.To is Target.Tunnel tunnel ? Enclosed(number, tunnel) : BitConverter.GetBytes(number), token);
             }
             catch (Exception e) when (e is SocketException or OperationCanceledException)
             {
@@ -185,7 +192,9 @@ internal sealed class Packets(Office office, Layout layout) : IDisposable
         }
     }
 
-    /// <summary>Returns a VXLAN header (RFC 7348) and a broadcast frame. Its datagram comes from the gateway, which groups admit.</summary>
+    /// <summary>
+    /// Returns a VXLAN header (RFC 7348) and a broadcast frame. Its datagram comes from the gateway, which groups admit.
+    /// </summary>
     private byte[] Enclosed(int number, Target.Tunnel tunnel)
     {
         Place guest = office[tunnel.Machine];

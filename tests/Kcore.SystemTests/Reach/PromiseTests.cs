@@ -80,7 +80,8 @@ public sealed class PromiseTests(ITestOutputHelper output)
             bool connects = packets.HasArrived(number, attempt);
             if (connects == (report.Verdict.Result == TraceStep.Failed))
             {
-                disagreements.Enqueue($"{attempt} {(connects ? "connects" : "fails")}, but kctl trace {words} says:\n{TraceBench.Text(report)}");
+                disagreements.Enqueue(
+                    $"{attempt} {(connects ? "connects" : "fails")}, but kctl trace {words} says:\n{TraceBench.Text(report)}");
             }
         });
         output.WriteLine($"{attempts.Length} traces");
@@ -120,5 +121,7 @@ public sealed class PromiseTests(ITestOutputHelper output)
     private static string Lines<T>(IEnumerable<T> items) => string.Concat(items.Select(item => $"\n  {item}"));
 
     private static int Setting(string name, int usual) =>
-        int.TryParse(Environment.GetEnvironmentVariable($"KCORE_REACH_{name}"), CultureInfo.InvariantCulture, out int value) ? value : usual;
+        int.TryParse(Environment.GetEnvironmentVariable($"KCORE_REACH_{name}"), CultureInfo.InvariantCulture, out int value)
+            ? value
+            : usual;
 }

@@ -54,7 +54,9 @@ internal sealed record Attempt(Machine From, Target To, object? Forged = null)
         return targets.Select(target => new Attempt(from, target));
     }
 
-    /// <summary>Machines of the LAN can forge each other's addresses. Frames between the pods of one host need br_netfilter for a check.</summary>
+    /// <summary>
+    /// Machines of the LAN can forge each other's addresses. Frames between the pods of one host need br_netfilter for a check.
+    /// </summary>
     private static IEnumerable<Attempt> Dishonest(Layout layout, Machine from)
     {
         bool isInLan = from.Network is null || from.IsIn(NetworkKind.Bridge);

@@ -132,7 +132,8 @@ public sealed class GroupTests
         GroupService groups = node.Get<GroupService>();
         await groups.CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default);
 
-        await Task.WhenAll(Enumerable.Range(0, 8).Select(i => groups.ChangeAsync("db", new() { Members = [$"m{i}"] }, isAdmin: true, default)));
+        await Task.WhenAll(
+            Enumerable.Range(0, 8).Select(i => groups.ChangeAsync("db", new() { Members = [$"m{i}"] }, isAdmin: true, default)));
 
         Assert.Equal(10, node.Get<CatalogHub>().Current.Current.View.FindGroup("db").Spec.Members!.Value.Length);
         await groups.DeleteAsync("db", default);
@@ -150,8 +151,10 @@ public sealed class GroupTests
         Assert.Equal(("created", "Group", "db"), (created.Verb, created.Kind, created.Name));
         Assert.Equal("firewall group 'web' does not exist yet, so the rule web:5432 admits nobody", Assert.Single(created.Warnings!.Value));
         Assert.Equal("unchanged", (await groups.CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default)).Verb);
-        Assert.Equal("would update", (await groups.CreateAsync(Db with { Allow = [] }, updates: true, isDry: true, isAdmin: true, default)).Verb);
-        Assert.Equal(ErrorCode.AlreadyExists, (await Assert.ThrowsAsync<RefusedException>(() => groups.CreateAsync(Db with { Allow = [] }, updates: false, isDry: false, isAdmin: true, default))).Problem.Code);
+        Assert.Equal(
+            "would update", (await groups.CreateAsync(Db with { Allow = [] }, updates: true, isDry: true, isAdmin: true, default)).Verb);
+        Assert.Equal(ErrorCode.AlreadyExists, (await Assert.ThrowsAsync<RefusedException>(
+            () => groups.CreateAsync(Db with { Allow = [] }, updates: false, isDry: false, isAdmin: true, default))).Problem.Code);
 
         // The longest group still fits into an entry of the catalog.
         CreateGroupRequest longest = Db with { Members = [.. Enumerable.Range(0, 40).Select(i => new string('x', 60) + i)] };
@@ -160,7 +163,8 @@ public sealed class GroupTests
         Assert.Equal(40, node.Catalog.Current.Current.View.FindGroup("db").Spec.Members!.Value.Length);
         Assert.Equal(
             ErrorCode.InvalidArgument,
-            (await Assert.ThrowsAsync<RefusedException>(() => groups.CreateAsync(Db with { Members = [.. Enumerable.Range(0, 60).Select(i => new string('x', 60) + i)] }, updates: true, isDry: false, isAdmin: true, default))).Problem.Code);
+            (await Assert.ThrowsAsync<RefusedException>(() => groups.CreateAsync(Db with { Members = [.. Enumerable.Range(0, 60)
+                .Select(i => new string('x', 60) + i)] }, updates: true, isDry: false, isAdmin: true, default))).Problem.Code);
 
         Assert.Equal("deleted", (await groups.DeleteAsync("db", default)).Verb);
         Assert.Empty(node.Catalog.Current.Current.View.Groups);
@@ -176,11 +180,13 @@ public sealed class GroupTests
         await node.Cluster.PutAsync([FactCodec.Publish(old)], default);
         await node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count == 1, default).WaitAsync(TimeSpan.FromSeconds(30));
 
-        Problem problem = (await Assert.ThrowsAsync<RefusedException>(() => node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default))).Problem;
+        Problem problem = (await Assert.ThrowsAsync<RefusedException>(
+            () => node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default))).Problem;
         Assert.Equal((ErrorCode.FailedPrecondition, "node node-old runs version 0.0.9, which does not know firewall groups"), (problem.Code, problem.Message));
 
         await node.Cluster.PutAsync([FactCodec.Publish(old with { Level = (int)KcoreRelease.Build3 })], default);
         await node.Catalog.Current.WhenAsync(s => !s.AnyLacks(Feature.FirewallGroups), default).WaitAsync(TimeSpan.FromSeconds(30));
-        Assert.Equal("created", (await node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default)).Verb);
+        Assert.Equal(
+            "created", (await node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default)).Verb);
     }
 }
