@@ -32,7 +32,10 @@ public sealed record TokenClient(string SocketPath, string? Token = null)
         using var limit = new CancellationTokenSource(Until.Patience);
         using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         await socket.ConnectAsync(new UnixDomainSocketEndPoint(SocketPath), limit.Token);
-        using var client = new HttpClient(new SocketsHttpHandler { UseProxy = false, ConnectCallback = (_, _) => new(new NetworkStream(socket)) });
+
+        // HttpClient cancels a read by disposing the stream, which ends the read only if it also closes the socket.
+        await using var stream = new NetworkStream(socket, ownsSocket: true);
+        using var client = new HttpClient(new SocketsHttpHandler { UseProxy = false, ConnectCallback = (_, _) => new(stream) });
         string[] parts = line.Split(' ', 3);
         using var request = new HttpRequestMessage(new HttpMethod(parts[0]), "http://kcore" + parts[1]);
         request.Content = parts is [_, _, var body] ? new StringContent(body.Replace('\'', '"'), Encoding.UTF8, "application/json") : null;
