@@ -52,7 +52,9 @@ public sealed partial class KcoreClient
 
     public Reply<AccountReceipt> CreateUser(CreateAccountRequest request) => Post(Routes.Users, Body(request, Json.CreateAccountRequest), Json.AccountReceipt);
 
-    public Reply<ChangeReceipt> DeleteUser(string name, bool tokens) => Delete(Paths.Named(Routes.Users, name).With("tokens", tokens));
+    /// <summary>Always says what becomes of the tokens, because version 0.4.0 keeps them by default.</summary>
+    public Reply<ChangeReceipt> DeleteUser(string name, bool keepsTokens) =>
+        Delete(Paths.Named(Routes.Users, name).With(keepsTokens ? "keepTokens" : "tokens", true));
 
     public Reply<ChangeReceipt> SetUser(string name, SetUserRequest request) =>
         Patch(Paths.Named(Routes.Users, name), Body(request, Json.SetUserRequest), Json.ChangeReceipt);

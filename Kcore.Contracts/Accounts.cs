@@ -32,8 +32,9 @@ public sealed record SetUserRequest
     public bool? ResetTotp { get; init; }
 }
 
-/// <summary>A user or a token, without its secrets.</summary>
-/// <param name="Vms">Null means all VMs.</param>
+/// <summary>A user or a token, without its secrets. The rights and the end of a token are those that its user leaves it now.</summary>
+/// <param name="Vms">Null means all VMs. Empty if a token has no VM in common with its user.</param>
+/// <param name="ExpiresAt">The beginning of 1970 for a token whose user was deleted.</param>
 public sealed record AccountInfo(string Name, string Role, ImmutableArray<string>? Vms, DateTimeOffset? ExpiresAt)
 {
     /// <summary>The ids of the operations that the caller may use. Only <c>whoami</c> has them.</summary>
@@ -54,7 +55,7 @@ public sealed record AccountInfo(string Name, string Role, ImmutableArray<string
     /// <summary>The creator of a token: a user, a token, or a Unix user such as <c>root@node-a</c>. Null if it is not known.</summary>
     public string? CreatedBy { get; init; }
 
-    /// <summary>The user who has created a token, directly or with other tokens. Null if there is none.</summary>
+    /// <summary>The user who has created a token, directly or with other tokens. Null if the token belongs to no user.</summary>
     public string? User { get; init; }
 }
 

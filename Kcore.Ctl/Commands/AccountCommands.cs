@@ -112,19 +112,32 @@ internal sealed class AccountCommands(
     public Command BuildDelete(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create($"the {kind}");
-        var command = new CommandWithExamples(kind, $"Delete a {kind}, and end its open connections.", $"kctl delete {kind} {example}") { name };
+        string description = this == Tokens
+            ? "Delete a token, and end its open connections."
+            : "Delete a user with the tokens of this user, and end their open connections.";
+        var command = new CommandWithExamples(kind, description, $"kctl delete {kind} {example}") { name };
         if (this == Tokens)
         {
             return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.DeleteToken(parsed.Required(name))));
         }
 
-        var tokens = new Option<bool>("--tokens")
+        var tokens = new Option<bool?>("--tokens") { Description = "also delete the tokens of this user (default)" };
+        var keep = new Option<bool?>("--keep-tokens")
         {
-            Description = "also delete the tokens of this user, even if the user is gone already",
+            Description = "keep the tokens of this user with their present rights. They then belong to no user",
         };
         command.Add(tokens);
+        command.Add(keep);
         return command.Does(open, (parsed, session) =>
-            session.PrintReceipt(session.Client.DeleteUser(parsed.Required(name), parsed.GetValue(tokens))));
+        {
+            bool keeps = parsed.GetValue(keep) ?? parsed.GetValue(tokens) == false;
+            if (parsed.GetValue(tokens) == keeps)
+            {
+                throw CommandFailure.Invalid("--tokens and --keep-tokens exclude each other", Remedy.Run("kctl delete user --help"));
+            }
+
+            session.PrintReceipt(session.Client.DeleteUser(parsed.Required(name), keeps));
+        });
     }
 
     /// <summary>Creates the user <c>admin</c> and prints its link, unless the cluster has a user with this role.</summary>
@@ -178,7 +191,7 @@ internal sealed class AccountCommands(
         Table.Write(output, [.. titles.Select(title => new Column(title))], accounts.Select(a => ImmutableArray.Create(
             a.Name,
             a.Role,
-            a.Vms is { } vms ? string.Join(',', vms) : "*",
+            a.Vms is [] ? "none" : string.Join(',', a.Vms ?? ["*"]),
             a.ExpiresAt is not { } end ? "never" : end <= times.Now ? "expired" : times.In(end),
             this == Users ? a.HasTotp == true ? "yes" : "no"
                 : a.User is null || a.User == a.CreatedBy ? a.CreatedBy ?? "unknown" : $"{a.User} via {a.CreatedBy}")));

@@ -31,6 +31,16 @@ internal static partial class FindingKinds
         Advice = "`kctl set token --expires`, or delete the token",
     });
 
+    public static readonly FindingKind TokenWithoutUser = Declare(new("tokens", "without-user", Severity.Warning)
+    {
+        Title = "token {name} has lost its user",
+        Rank = 845,
+        ObjectType = "token",
+        Topic = FindingTopic.Monitoring,
+        Meaning = "The user of a token was deleted by an older version, or while the cluster was split. The token no longer works",
+        Advice = "Delete the token. If programs need it: `kctl delete user NAME --keep-tokens`",
+    });
+
     public static readonly FindingKind TokenExpired = Declare(new("tokens", "expired", Severity.Warning)
     {
         Title = "token {name} has expired",

@@ -23,9 +23,12 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
 {
     private static readonly TimeSpan LinkLife = TimeSpan.FromDays(1), TokenLife = TimeSpan.FromDays(90);
 
+    private static readonly Feature TokensOfUsers = new(KcoreRelease.Unreleased, "does not limit tokens to the rights of their users");
+
     private StoredAccounts Stored => store.Stored;
 
-    public ImmutableArray<AccountInfo> List(AccountKind kind) => [.. Stored.All.Where(a => KindOf(a) == kind).Select(Describe)];
+    public ImmutableArray<AccountInfo> List(AccountKind kind) =>
+        [.. Stored.All.Where(a => KindOf(a) == kind).Select(Stored.InEffect).Select(Describe)];
 
     /// <summary>Describes the caller of a request.</summary>
     public AccountInfo Describe(Grant grant) => Describe(grant.Account) with
@@ -54,23 +57,32 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
     public Task<ChangeReceipt> SetUserAsync(string name, SetUserRequest request, ApiCaller? caller, CancellationToken token) =>
         store.InTurnAsync(() => ChangeAsync(Find(AccountKind.User, name), request, caller), token);
 
-    /// <summary>Deletes a user, and names the tokens of this user.</summary>
-    /// <param name="withTokens">Deletes these tokens too, also if the user was deleted before.</param>
+    /// <summary>Deletes a user with the tokens of this user. Also works for the tokens of a user that is gone already.</summary>
+    /// <param name="keepsTokens">The tokens stay with their present rights, and then belong to no user.</param>
     /// <exception cref="RefusedException">NotFound.</exception>
-    public Task<ChangeReceipt> DeleteUserAsync(string name, bool withTokens, CancellationToken token) =>
-        store.InTurnAsync(() => RemoveUserAsync(name.Trim(), withTokens), token);
+    public Task<ChangeReceipt> DeleteUserAsync(string name, bool keepsTokens, CancellationToken token) =>
+        store.InTurnAsync(() => RemoveUserAsync(name.Trim(), keepsTokens), token);
 
     /// <summary>Gives a token another end, also after it has expired.</summary>
-    /// <exception cref="RefusedException">NotFound, InvalidArgument or PermissionDenied.</exception>
+    /// <exception cref="RefusedException">NotFound, InvalidArgument, PermissionDenied or FailedPrecondition.</exception>
     public Task<ChangeReceipt> RenewAsync(
         string name, RenewTokenRequest request, ApiCaller? caller, CancellationToken token) => store.InTurnAsync(
         async () =>
         {
             Account account = Find(AccountKind.Token, name);
             CheckCreation(account, caller);
-            DateTimeOffset end = Account.EndOf(request.ExpiresAfterSeconds, time.GetUtcNow()) ?? time.GetUtcNow() + TokenLife;
-            await store.SetAsync(account with { ExpiresAt = end });
+            if (Stored.HasLostUser(account))
+            {
+                ImmutableArray<string> rescue = TokenExpiry.RescueOf(account, Stored) is { } hint ? [hint] : [];
+                throw Errors.Precondition(TokenExpiry.LossOf(account, Stored), Remedy.ListTokens, rescue);
+            }
+
+            DateTimeOffset wanted = Account.EndOf(request.ExpiresAfterSeconds, time.GetUtcNow()) ?? time.GetUtcNow() + TokenLife;
+            Account? user = Stored.UserOf(account);
+            DateTimeOffset end = user?.Within(wanted) ?? wanted;
+            await store.SetAsync(account.BoundTo(user) with { ExpiresAt = end });
             string text = string.Create(CultureInfo.InvariantCulture, $"token '{account.Name}' works until {end.UtcDateTime:u}");
+            text += end < wanted ? ", when its user expires" : "";
             events.Add(EventTypes.TokenRenewed, text, self.Id.ToString());
             return new ChangeReceipt("renewed", nameof(AccountKind.Token), account.Name, self.Name) { Warnings = [text] };
         },
@@ -96,16 +108,16 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
                     cause, Remedy.ListUsers, "kctl set user changes the role", "a user gets another link if the command has no options");
     }
 
-    private static IEnumerable<string> Listed(string text, IEnumerable<Account> tokens, string end = "") =>
-        string.Join(", ", tokens.Select(t => t.Name)) is { Length: > 0 } names ? [$"{text}: {names}{end}"] : [];
+    private static IEnumerable<string> Listed(string text, IEnumerable<Account> tokens) =>
+        string.Join(", ", tokens.Select(t => t.Name)) is { Length: > 0 } names ? [$"{text}: {names}"] : [];
 
     private AccountInfo Describe(Account account) => Stored.OriginOf(account) is { } origin
         ? account.Describe() with { CreatedBy = origin.CreatedBy, User = origin.User }
         : KindOf(account) == AccountKind.Token ? account.Describe()
         : account.Describe() with { HasPassword = Stored.PasswordOf(account) is not null, HasTotp = account.Totp is not null };
 
-    private TokenOrigin OriginFor(string hash, ApiCaller? caller) => caller?.Grant?.Account is { } creator
-        ? new TokenOrigin(hash, creator.Name, KindOf(creator) == AccountKind.User ? creator.Name : Stored.OriginOf(creator)?.User)
+    private TokenOrigin OriginFor(string hash, ApiCaller? caller) => caller?.Grant is { } creator
+        ? new TokenOrigin(hash, creator.Account.Name, creator.User?.Name)
         : new TokenOrigin(hash, $"{SystemUser.NameOf(caller?.UserId ?? ApiCaller.Nobody)}@{self.Name}", null);
 
     private async Task<AccountReceipt> StoreAsync(AccountKind kind, CreateAccountRequest request, ApiCaller? caller)
@@ -123,18 +135,23 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
         AccountReceipt receipt;
         if (kind == AccountKind.Token)
         {
-            receipt = new AccountReceipt("created", account.Name, null, secret, account.ExpiresAt ?? now + TokenLife);
-            account = account with { TokenHash = hash, ExpiresAt = receipt.ExpiresAt };
+            // The user comes from the request, because the caller may have been deleted while this change waited for its turn.
+            Account? user = caller?.Grant?.User;
+            DateTimeOffset wanted = account.ExpiresAt ?? now + TokenLife;
+            receipt = new AccountReceipt("created", account.Name, null, secret, user?.Within(wanted) ?? wanted);
+            account = account.BoundTo(user) with { TokenHash = hash, ExpiresAt = receipt.ExpiresAt };
 
             // The origin comes first, so that a crash leaves no token without one.
-            string origin = JsonSerializer.Serialize(OriginFor(hash, caller), AccountJson.Default.TokenOrigin);
-            await store.SetAsync(StoredAccounts.OriginSettingOf(account), origin);
+            await SetOriginAsync(account, OriginFor(hash, caller));
         }
         else
         {
             DateTimeOffset end = account.Within(now + LinkLife);
             receipt = new AccountReceipt(present is null ? "created" : "updated", account.Name, $"{LoginPage()}#{secret}", null, end);
             account = account.WithLink(hash, end, self.Id.ToString());
+
+            // A token of version 0.4.0 knows only the name of its user, so it would work again for a new user with this name.
+            await RemoveAsync(present is null ? [.. Stored.TokensOf(account.Name)] : []);
         }
 
         await store.SetAsync(account);
@@ -167,14 +184,19 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
         }
 
         events.Add(EventTypes.RoleChanged, $"user '{user.Name}' is now {user.Rights()}, and was {before.Rights()}", self.Id.ToString());
+        Account[] tokens = [.. Stored.TokensOf(user.Name)];
         ImmutableArray<string> warnings =
         [
-            .. Listed("the tokens of this user keep their roles", Stored.TokensOf(user.Name)),
+            .. Listed("the tokens of this user have at most these rights", tokens),
             .. store.StillAccepting("the former role"),
-            .. catalog.Current.Current.Lacking(Feature.RoleChanges).Select(n => Feature.RoleChanges.LackOf(n.Value.Name, n.Value.Version)),
+            .. Lacking(Feature.RoleChanges),
+            .. tokens is [] ? [] : Lacking(TokensOfUsers),
         ];
         return receipt with { Warnings = warnings.IsEmpty ? null : warnings };
     }
+
+    private IEnumerable<string> Lacking(Feature feature) =>
+        catalog.Current.Current.Lacking(feature).Select(node => feature.LackOf(node.Value.Name, node.Value.Version));
 
     private void CheckCreation(Account account, ApiCaller? caller)
     {
@@ -200,37 +222,59 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
         Stored.Find(name.Trim()) is { } found && KindOf(found) == kind ? found : throw Errors.NotFound(
         $"{Word(kind)} '{name}' does not exist", kind == AccountKind.User ? Remedy.ListUsers : Remedy.ListTokens);
 
-    private async Task<ChangeReceipt> RemoveUserAsync(string name, bool withTokens)
+    private async Task<ChangeReceipt> RemoveUserAsync(string name, bool keepsTokens)
     {
-        Account[] tokens = [.. Stored.TokensOf(name)], ending = withTokens ? tokens : [];
-        Account? user = ending.Length > 0 && Stored.Find(name) is not { TokenHash: null } ? null : Find(AccountKind.User, name);
-        foreach (Account account in user is null ? ending : ending.Prepend(user))
+        Account[] tokens = [.. Stored.TokensOf(name)];
+        Account? user = tokens.Length > 0 && Stored.Find(name) is not { TokenHash: null } ? null : Find(AccountKind.User, name);
+
+        // The tokens of an earlier user with this name must not return with those of the present one.
+        Account[] kept = [.. tokens.Where(token => keepsTokens && (user is null || !Stored.HasLostUser(token)))];
+        Account[] ending = [.. tokens.ExceptBy(kept.Select(token => token.Name), token => token.Name)];
+        foreach (Account token in kept)
         {
-            await RemoveAsync(account);
+            await KeepAsync(token, user);
         }
+
+        await RemoveAsync(user is null ? ending : [.. ending, user]);
 
         // Only admins can create tokens.
         IEnumerable<Account> unknown =
             Stored.All.Where(a => user?.Role == Role.Admin && a.TokenHash is not null && Stored.OriginOf(a) is null);
         return Deleted(AccountKind.User, user?.Name ?? name,
         [
-            .. withTokens
-                ? Listed("the tokens of this user were deleted too", tokens)
-                : Listed("the tokens of this user stay", tokens, $". To end them: kctl delete user {name} --tokens"),
+            .. Listed("the tokens of this user were deleted too", ending),
+            .. Listed("these tokens stay, and now belong to no user", kept),
             .. Listed("these tokens stay, and their creator is not known", unknown),
         ]);
     }
 
-    private async Task RemoveAsync(Account account)
+    /// <summary>Separates a token from its user. The rights come first, so that a crash cannot leave it with more of them.</summary>
+    private async Task KeepAsync(Account token, Account? user)
     {
-        AccountKind kind = KindOf(account);
-        foreach (string setting in Stored.SettingsOf(account))
+        TokenOrigin? origin = Stored.OriginOf(token);
+        await store.SetAsync((user is null ? token : token.WithinRightsOf(user)).BoundTo(null));
+        if (origin is not null)
         {
-            await store.SetAsync(setting, "");
+            await SetOriginAsync(token, origin with { User = null });
         }
+    }
 
-        EventType deleted = kind == AccountKind.User ? EventTypes.UserDeleted : EventTypes.TokenDeleted;
-        events.Add(deleted, $"{Word(kind)} '{account.Name}' deleted", self.Id.ToString());
+    private Task SetOriginAsync(Account token, TokenOrigin origin) =>
+        store.SetAsync(StoredAccounts.OriginSettingOf(token), JsonSerializer.Serialize(origin, AccountJson.Default.TokenOrigin));
+
+    private async Task RemoveAsync(params Account[] accounts)
+    {
+        foreach (Account account in accounts)
+        {
+            foreach (string setting in Stored.SettingsOf(account))
+            {
+                await store.SetAsync(setting, "");
+            }
+
+            AccountKind kind = KindOf(account);
+            EventType deleted = kind == AccountKind.User ? EventTypes.UserDeleted : EventTypes.TokenDeleted;
+            events.Add(deleted, $"{Word(kind)} '{account.Name}' deleted", self.Id.ToString());
+        }
     }
 
     private ChangeReceipt Deleted(AccountKind kind, string name, IEnumerable<string> notes)

@@ -17,7 +17,7 @@ internal enum Role
 /// <summary>A user or a token. The names of all properties in this file are stored.</summary>
 /// <param name="Vms">Patterns in lower case. Null means all VMs.</param>
 /// <param name="TokenHash">Null for a user.</param>
-/// <param name="Links">The first and the latest login links of a user, oldest first.</param>
+/// <param name="Links">The first and the latest login links of a user, oldest first. For a token, see <see cref="BoundTo"/>.</param>
 internal sealed record Account(
     string Name, Role Role, ImmutableArray<string>? Vms, DateTimeOffset? ExpiresAt, string? TokenHash, ImmutableArray<LoginLink> Links)
 {
@@ -61,6 +61,19 @@ internal sealed record Account(
     public string? Identity() => Links is [var first, ..] ? first.Hash : null;
 
     /// <summary>
+    /// Gives a token the <see cref="Identity"/> of its user, as a link that has expired. So no merge can separate the two, and released
+    /// nodes still read the token.
+    /// </summary>
+    /// <param name="user">Null if the token belongs to no user.</param>
+    public Account BoundTo(Account? user) => this with
+    {
+        Links = user?.Identity() is { } identity ? [new LoginLink(NoSlot, identity, DateTimeOffset.UnixEpoch, "")] : [],
+    };
+
+    /// <summary>Returns a token with only those of its rights that a user has too.</summary>
+    public Account WithinRightsOf(Account user) => this with { Role = Role < user.Role ? Role : user.Role, Vms = Common(Vms, user.Vms) };
+
+    /// <summary>
     /// Adds a link, and lets the others expire, so that older nodes refuse them too. The first one stays as the <see cref="Identity"/>,
     /// also when it loses its slot.
     /// </summary>
@@ -86,7 +99,12 @@ internal sealed record Account(
     }
 
     /// <summary>Equal rights have equal texts.</summary>
-    public string Rights() => NameOf(Role) + (Vms is { } vms ? $" of the VMs {string.Join(", ", vms)}" : "");
+    public string Rights() => Vms switch
+    {
+        null => NameOf(Role),
+        [] => $"{NameOf(Role)} of no VM",
+        { } vms => $"{NameOf(Role)} of the VMs {string.Join(", ", vms)}",
+    };
 
     /// <summary>Returns the earlier one of a time and the end of the account.</summary>
     public DateTimeOffset Within(DateTimeOffset end) => ExpiresAt is { } last && last < end ? last : end;
@@ -94,6 +112,20 @@ internal sealed record Account(
     public bool Covers(string? vm) => Vms is not { } patterns || (vm is not null && patterns.Any(p => GuestPattern.Matches(p, vm)));
 
     public AccountInfo Describe() => new(Name, NameOf(Role), Vms, ExpiresAt);
+
+    /// <summary>Two patterns either match no common name, or one of them includes the other.</summary>
+    private static ImmutableArray<string>? Common(ImmutableArray<string>? one, ImmutableArray<string>? other)
+    {
+        if (one is not { } first || other is not { } second)
+        {
+            return one ?? other;
+        }
+
+        return [.. Included(first, second).Union(Included(second, first), StringComparer.Ordinal).Order(StringComparer.Ordinal)];
+
+        static IEnumerable<string> Included(ImmutableArray<string> patterns, ImmutableArray<string> wider) =>
+            patterns.Where(pattern => wider.Any(wide => GuestPattern.Matches(wide, pattern)));
+    }
 
     private static Role RoleOf(string? text) => text?.Trim().ToLowerInvariant() switch
     {
@@ -153,7 +185,7 @@ internal sealed record CodeAttempt(string User, long? Step);
 /// <summary>Who has created a token. It is stored apart from the token, because older nodes refuse an account with more members.</summary>
 /// <param name="TokenHash">Tells the token from a later one with the same name, which an older node may create.</param>
 /// <param name="CreatedBy">See <see cref="AccountInfo.CreatedBy"/>.</param>
-/// <param name="User">See <see cref="AccountInfo.User"/>. A name, because the token can outlast the user.</param>
+/// <param name="User">See <see cref="AccountInfo.User"/>. Null after <c>--keep-tokens</c>.</param>
 internal sealed record TokenOrigin(string TokenHash, string CreatedBy, string? User);
 
 /// <summary>Unknown members are refused, because they may be limits that a newer version has added.</summary>

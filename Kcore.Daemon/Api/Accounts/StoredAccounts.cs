@@ -8,9 +8,13 @@ using Kcore.Daemon.Catalog.View;
 namespace Kcore.Daemon.Api.Accounts;
 
 /// <summary>What a valid token proves.</summary>
+/// <param name="Account">With the rights that are in effect.</param>
 /// <param name="Login">Null if the account is a token.</param>
 internal sealed record Grant(Account Account, DateTimeOffset ExpiresAt, UserLogin? Login)
 {
+    /// <summary>The user of the login or the token. Null for a token that belongs to no user.</summary>
+    public Account? User { get; init; }
+
     /// <summary>The cluster requires a second factor, and this user has none.</summary>
     public bool MustAddTotp { get; init; }
 }
@@ -77,16 +81,48 @@ internal sealed class StoredAccounts(CatalogView view)
         string hash = HashOf(token);
         if (account.TokenHash == hash && account.ExpiresAt is { } end)
         {
-            return new Grant(account, end, null);
+            return new Grant(account, end, null) { User = UserOf(account) };
         }
 
         UserLogin? login = LoginsOf(account).FirstOrDefault(l => l.TokenHash == hash && now < l.ExpiresAt);
-        return login is null ? null : new Grant(account, login.ExpiresAt, login) { MustAddTotp = RequiresTotp && account.Totp is null };
+        return login is null
+            ? null
+            : new Grant(account, login.ExpiresAt, login) { User = account, MustAddTotp = RequiresTotp && account.Totp is null };
     }
 
-    /// <returns>Null if the account is unknown or has expired.</returns>
-    public Account? FindValid(string name, DateTimeOffset now) =>
-        Find(name) is { } account && (account.ExpiresAt is null || now < account.ExpiresAt) ? account : null;
+    /// <returns>The account as it is <see cref="InEffect"/>. Null if it is unknown or has expired.</returns>
+    public Account? FindValid(string name, DateTimeOffset now)
+    {
+        Account? account = Find(name) is { } stored ? InEffect(stored) : null;
+        return account?.ExpiresAt <= now ? null : account;
+    }
+
+    /// <summary>
+    /// Limits a token to the present rights and the end of its user. Without that user, it has expired. Each node derives this for each
+    /// request, so it does not depend on the order in which changes arrive. Other accounts stay as they are.
+    /// </summary>
+    public Account InEffect(Account account)
+    {
+        if (UserOf(account) is { } user)
+        {
+            return account.WithinRightsOf(user) with { ExpiresAt = user.Within(account.ExpiresAt ?? DateTimeOffset.UnixEpoch) };
+        }
+
+        return HasLostUser(account) ? account with { ExpiresAt = DateTimeOffset.UnixEpoch } : account;
+    }
+
+    /// <summary>Returns the user of a token. For a token of version 0.4.0, only the name of this user is known.</summary>
+    /// <returns>Null if the token belongs to no user, or if that user was deleted.</returns>
+    public Account? UserOf(Account token)
+    {
+        Account? named = OriginOf(token)?.User is { } name ? Find(name) : null;
+        bool isSame = token.Identity() is null || token.Identity() == named?.Identity();
+        return named is { TokenHash: null } && isSame ? named : null;
+    }
+
+    /// <summary>Whether an account is a token whose user was deleted: by an older version, or while the cluster was split.</summary>
+    public bool HasLostUser(Account account) =>
+        account.TokenHash is not null && (account.Identity() ?? OriginOf(account)?.User) is not null && UserOf(account) is null;
 
     /// <summary>Returns the names of all settings that an account has. The first one is the account itself.</summary>
     public IEnumerable<string> SettingsOf(Account account)

@@ -44,9 +44,9 @@ internal sealed class AccountEndpoints(AccountService accounts, LoginService log
             .Answers((call, request) => accounts.CreateAsync(AccountKind.User, request, call.Caller, call.Token)),
         Patch<SetUserRequest, ChangeReceipt>(Admin, "/v1/users/{name}", "setUser", "Changes a user's role, or resets the second factor.")
             .Answers((call, request) => accounts.SetUserAsync(call.Name, request, call.Caller, call.Token)) with { Revokes = true },
-        Delete<ChangeReceipt>(Admin, "/v1/users/{name}?tokens!", "deleteUser",
-            "Deletes a user with all links and logins. `tokens` also deletes the tokens of this user, even if the user is gone already.")
-            .Answers(call => accounts.DeleteUserAsync(call.Name, call.Flag("tokens"), call.Token)) with { Revokes = true },
+        Delete<ChangeReceipt>(Admin, "/v1/users/{name}?tokens!&keepTokens!", "deleteUser",
+            "Deletes a user with all links, logins and tokens. With `keepTokens` or `tokens=false`, the tokens stay and belong to no user.")
+            .Answers(call => accounts.DeleteUserAsync(call.Name, KeepsTokens(call), call.Token)) with { Revokes = true },
         Get<ImmutableArray<AccountInfo>>(Admin, "/v1/tokens", "listTokens", "Lists the tokens, without their secrets.")
             .Answers(_ => accounts.List(AccountKind.Token)),
         Post<CreateAccountRequest, AccountReceipt>(Admin, "/v1/tokens", "createToken", "Creates a token.")
@@ -56,6 +56,14 @@ internal sealed class AccountEndpoints(AccountService accounts, LoginService log
         Delete<ChangeReceipt>(Admin, "/v1/tokens/{name}", "deleteToken", "Revokes a token.")
             .Answers(call => accounts.DeleteTokenAsync(call.Name, call.Token)) with { Revokes = true },
     ];
+
+    private static bool KeepsTokens(ApiCall call)
+    {
+        bool keeps = call.Flag("keepTokens", usual: !call.Flag("tokens", usual: true));
+        return keeps == call.Flag("tokens", usual: !keeps)
+            ? throw Errors.Invalid("the tokens cannot be both kept and deleted", Remedy.Run("kctl delete user --help"))
+            : keeps;
+    }
 
     private static Grant GrantOf(ApiCall call) =>
         call.Caller?.Grant ?? throw Errors.Precondition("the request has no token to revoke");

@@ -79,8 +79,10 @@ public sealed class PageTests : PageTest
         Page.AssertNoErrors();
     }
 
-    [SkippableFact]
-    public async Task The_deletion_of_a_user_offers_to_end_the_tokens_of_this_user()
+    [SkippableTheory]
+    [InlineData(false, "DELETE /v1/users/tom ")]
+    [InlineData(true, "DELETE /v1/users/tom?keepTokens=true ")]
+    public async Task The_deletion_of_a_user_ends_the_tokens_of_this_user_unless_they_are_kept(bool keeps, string request)
     {
         await OpenAsync("tokens", cluster =>
         {
@@ -91,10 +93,14 @@ public sealed class PageTests : PageTest
         await Page.SeesAsync("tom via laptop", "#tokens");
         await Page.GoAsync("users");
         await Page.PressAsync("Delete tom");
-        await Page.SeesAsync("tokens of this user: ci Otherwise", "dialog");
-        await Page.FillAsync(("tokens", "on"));
+        await Page.SeesAsync("all programs that use the tokens of this user: ci", "dialog");
+        if (keeps)
+        {
+            await Page.FillAsync(("keepTokens", "on"));
+        }
+
         await Page.FinishAsync("Delete");
-        Assert.Equal("DELETE /v1/users/tom?tokens=true ", Assert.Single(Cluster.Changes));
+        Assert.Equal(request, Assert.Single(Cluster.Changes));
     }
 
     [SkippableFact]

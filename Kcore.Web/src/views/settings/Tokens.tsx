@@ -1,6 +1,7 @@
 import { KeyRound, Plus } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { call } from "../../api/client";
+import { isHttps } from "../../api/connection";
 import { useQuery } from "../../api/query";
 import type { Schema } from "../../api/types";
 import { Button } from "../../kit/Button";
@@ -35,6 +36,7 @@ function CreateToken({ tokens }: { tokens: Account[] }) {
     <Dialog title="Create a token" submit="Create token" command={line} outcome="The token is shown once."
       onSubmit={async () => { setReceipt(await call("createToken", {}, request)); return STAY_OPEN; }}>
       {fields}
+      {isHttps && <p>The token belongs to your user. It never has more rights than this user, and ends with it.</p>}
     </Dialog>
   );
 }

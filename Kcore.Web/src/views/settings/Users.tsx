@@ -50,7 +50,7 @@ function ChangeUser({ account }: { account: Account }) {
   ];
   return (
     <Dialog title={`Change the user ${name}`} submit="Save" disabled={!isChanged} command={command("kctl", "set", "user", name, ...flags)}
-      outcome="New rights count at once, and end open consoles."
+      outcome="New rights count at once, also for the tokens of this user, and end open consoles."
       onSubmit={async () => notify(`The user ${name} was changed`, (await call("setUser", { name }, changes)).warnings)}>
       <Rights role={field("role")} vms={field("vms")} />
       {account.hasTotp && (
@@ -64,15 +64,19 @@ function ChangeUser({ account }: { account: Account }) {
 
 function DeleteUser({ name }: { name: string }) {
   const own = useQuery("listTokens", {}).value?.filter(token => token.user?.toLowerCase() === name.toLowerCase()) ?? [];
-  const { values: { tokens }, field } = useForm({ tokens: false });
+  const { values: { keepTokens }, field } = useForm({ keepTokens: false });
+  const losses = ["the password, the login links and all logins of this user. Open consoles end, and VMs stay"];
+  if (own.length > 0 && !keepTokens) {
+    losses.push(`the access of all programs that use the tokens of this user: ${listOf(own.map(token => token.name), Infinity)}`);
+  }
+
   return (
-    <ConfirmLoss title={`Delete the user ${name}?`} submit="Delete"
-      command={command("kctl", "delete", "user", name, ...tokens ? ["--tokens"] : [])}
-      losses={["the password, the login links and all logins of this user. Open consoles end, and VMs stay"]}
-      onSubmit={async () => notify(`The user ${name} was deleted`, (await call("deleteUser", { name, tokens })).warnings)}>
+    <ConfirmLoss title={`Delete the user ${name}?`} submit="Delete" losses={losses}
+      command={command("kctl", "delete", "user", name, ...keepTokens ? ["--keep-tokens"] : [])}
+      onSubmit={async () => notify(`The user ${name} was deleted`, (await call("deleteUser", { name, keepTokens })).warnings)}>
       {own.length > 0 && (
-        <Checkbox label={`Also delete the tokens of this user: ${listOf(own.map(token => token.name), Infinity)}`} {...field("tokens")}
-          hint="Otherwise they keep working, also for this user. Programs that use a deleted token need a new one." />
+        <Checkbox label="Keep the tokens" {...field("keepTokens")}
+          hint={`They keep their present rights, also for ${name} if this person still has them.`} />
       )}
       {isHttps && name === user.value?.name && <Warning>This is your own user. You will be logged out, and cannot log in again.</Warning>}
     </ConfirmLoss>

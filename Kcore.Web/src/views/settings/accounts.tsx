@@ -66,7 +66,7 @@ function End({ of }: { of: Account }) {
 export const COLUMNS: Column<Account>[] = [
   { title: "Name", value: account => account.name },
   { title: "Role", value: account => ROLES.find(role => role.value === account.role)?.label ?? account.role },
-  { title: "VMs", kind: "text", value: account => account.vms?.join(", ") ?? "All" },
+  { title: "VMs", kind: "text", value: ({ vms = ["All"] }) => vms.join(", ") || "None" },
   { title: "Expires", cell: account => <End of={account} /> },
 ];
 

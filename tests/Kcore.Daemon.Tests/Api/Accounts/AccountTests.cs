@@ -48,9 +48,9 @@ public sealed class AccountTests
     }
 
     [SkippableTheory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task The_tokens_of_a_deleted_user_are_named_and_can_be_ended(bool atOnce)
+    [InlineData("")]
+    [InlineData("--tokens")]
+    public async Task The_tokens_of_a_deleted_user_are_named_and_end(string flag)
     {
         await using VmBench bench = await VmBench.StartAsync();
         await PasswordTests.SetAsync(bench, "https", "8443");
@@ -69,14 +69,8 @@ public sealed class AccountTests
         await bench.RestartAsync();
         Assert.Equal(["CREATOR", "Anna via between", "Anna", "unknown", "root@node-a"], await CreatorsAsync());
 
-        string said = (await bench.RunAsync(atOnce ? "delete user anna --tokens" : "delete user anna")).Stdout;
+        string said = (await bench.RunAsync($"delete user anna {flag}")).Stdout;
         Assert.All([": ci, laptop", "not known: old\n"], text => Assert.Contains(text, said, StringComparison.Ordinal));
-        if (!atOnce)
-        {
-            Assert.Equal(200, (await ci.SendAsync(WhoAmI)).Status);
-            await bench.RunAsync(said.Split("kctl ")[1].Split('\n')[0]);
-        }
-
         Assert.All(await Task.WhenAll(new[] { anna, laptop, ci }.Select(c => c.SendAsync(WhoAmI))), a => Assert.Equal(401, a.Status));
         Assert.Equal(["CREATOR", "unknown", "root@node-a"], await CreatorsAsync());
         Assert.Equal(404, (await root.SendAsync("DELETE /v1/users/anna?tokens=true")).Status);

@@ -120,7 +120,7 @@ public sealed class UserTests
         TokenClient anna = await CreateAsync("anna --role admin");
         await anna.CreateAsync("laptop", "admin");
         await Assert.ThrowsAsync<HttpRequestException>(() => anna.SendAsync(Follow, async () => Assert.Contains(
-            "roles: laptop", (await bench.RunAsync("set user anna --role Operator --vms shop-*")).Stdout, StringComparison.Ordinal)));
+            "rights: laptop", (await bench.RunAsync("set user anna --role Operator --vms shop-*")).Stdout, StringComparison.Ordinal)));
         await AnswersAsync(403, anna, "PATCH /v1/users/anna {'role':'admin'}");
 
         Assert.Equal("viewer shop-*", await RightsAsync("--role viewer"));

@@ -22,7 +22,7 @@ public sealed class FindingDataTests
     {
         var token = new Account("ci", Role.Viewer, null, DateTimeOffset.UnixEpoch.AddDays(daysLeft), "", []);
 
-        Assert.Equal(kind, TokenExpiry.Of([token], DateTimeOffset.UnixEpoch).SingleOrDefault()?.Key.Kind);
+        Assert.Equal(kind, TokenExpiry.Of([(token, null)], DateTimeOffset.UnixEpoch).SingleOrDefault()?.Key.Kind);
     }
 
     [SkippableFact]
