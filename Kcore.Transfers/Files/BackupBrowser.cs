@@ -15,6 +15,7 @@ public sealed class BackupBrowser : IDisposable
     private readonly List<StoredDiskServer> _servers = [];
     private readonly DirectoryInfo _directory;
     private readonly GuestFileSystems _fileSystems;
+    private readonly VisitUser? _user = VisitUser.Choose();
     private GuestFish? _shell;
 
     /// <param name="vm">Its <see cref="VmIdentity.Instance"/> finds the backups of a renamed VM.</param>
@@ -100,7 +101,7 @@ public sealed class BackupBrowser : IDisposable
     /// <summary>Inside some VMs, /dev/kvm exists but cannot run a guest. libguestfs then fails, or waits without a limit.</summary>
     private GuestFileSystems? TryStart(TransferContext context, string[] sockets)
     {
-        _shell = new GuestFish(context, _directory.FullName, isEmulated: false);
+        _shell = new GuestFish(context, _directory.FullName, _user, isEmulated: false);
         try
         {
             return GuestFileSystems.Start(_shell, sockets, StartLimit);
@@ -117,7 +118,7 @@ public sealed class BackupBrowser : IDisposable
     {
         context.Token.ThrowIfCancellationRequested();
         context.Report.Activity("starting libguestfs again, without KVM");
-        _shell = new GuestFish(context, _directory.FullName, isEmulated: true);
+        _shell = new GuestFish(context, _directory.FullName, _user, isEmulated: true);
         try
         {
             return GuestFileSystems.Start(_shell, sockets, EmulatedStartLimit);

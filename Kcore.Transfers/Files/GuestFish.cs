@@ -16,7 +16,7 @@ internal sealed class GuestFishException(string message) : Exception(message);
 /// </summary>
 internal sealed class GuestFish : IDisposable
 {
-    private const string Program = "guestfish", User = "nobody", Group = "nogroup", ErrorMark = "libguestfs: error: ";
+    private const string Program = "guestfish", ErrorMark = "libguestfs: error: ";
 
     private static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(5);
 
@@ -28,15 +28,16 @@ internal sealed class GuestFish : IDisposable
     private readonly TimeProvider _time;
 
     /// <param name="directory">Has the sockets of the disks. It is given to the user of the program, for its temporary files.</param>
+    /// <param name="user">Null keeps the user of this process.</param>
     /// <param name="isEmulated">True keeps libguestfs from using KVM.</param>
-    public GuestFish(TransferContext context, string directory, bool isEmulated)
+    public GuestFish(TransferContext context, string directory, VisitUser? user, bool isEmulated)
     {
         List<string> identity = [];
-        if (Environment.IsPrivilegedProcess)
+        if (user is not null)
         {
-            ChildProgram.Run(context, "chown", "--recursive", "--no-dereference", $"{User}:{Group}", directory);
+            ChildProgram.Run(context, "chown", "--recursive", "--no-dereference", $"{user}:{user}", directory);
             bool hasKvmGroup = File.ReadLines("/etc/group").Any(line => line.StartsWith("kvm:", StringComparison.Ordinal));
-            identity = [$"--reuid={User}", $"--regid={Group}", hasKvmGroup ? "--groups=kvm" : "--clear-groups"];
+            identity = [$"--reuid={user}", $"--regid={user}", hasKvmGroup ? "--groups=kvm" : "--clear-groups"];
         }
 
         // While its VM hangs, the program does not read its input. The signal ends it even then, if this process is killed.
@@ -49,7 +50,9 @@ internal sealed class GuestFish : IDisposable
             WorkingDirectory = directory,
         };
         start.Environment["LIBGUESTFS_BACKEND"] = "direct";
-        start.Environment["LIBGUESTFS_CACHEDIR"] = "/var/tmp";
+
+        // The cache has the system of the VM. If visits shared it, one of them could prepare it for the next.
+        start.Environment["LIBGUESTFS_CACHEDIR"] = user is null ? "/var/tmp" : directory;
         if (isEmulated)
         {
             start.Environment["LIBGUESTFS_BACKEND_SETTINGS"] = "force_tcg";
@@ -80,6 +83,9 @@ internal sealed class GuestFish : IDisposable
         try
         {
             Run("run");
+
+            // The VM has opened the cache of this visit. Without its name, these 400 MiB are freed even if this process is killed.
+            Run("!rm -rf .guestfs-*");
         }
         catch (GuestFishException) when (timeout.IsCancellationRequested)
         {
