@@ -94,8 +94,8 @@ public sealed record NetworkField(string Member, string? Flag, NetworkFieldKind 
         new("externalIp", "--external-ip", Word, Nat | Bridge | Vxlan, Changeable)
         {
             Placeholder = "IPV4",
-            Help = "address of the host that outgoing connections of guests use",
-            ChangeHelp = "address of the host that outgoing connections of guests use",
+            Help = "the only address of the host at which ports are forwarded; nat with --vlan-id: the host's address in the VLAN",
+            ChangeHelp = "the only address of the host at which ports are forwarded; nat with a VLAN: the host's address in the VLAN",
         },
         new("vlanId", "--vlan-id", Count, Nat | Bridge, Fixed)
         {

@@ -98,6 +98,7 @@ public sealed record CreateNetworkRequest
 
     /// <summary>
     /// <c>--dhcp</c>: every node runs a DHCP server for its own guests, which gives them the addresses that the cluster assigned. Only for <c>vxlan</c>.
+    /// A <c>nat</c> network and a <c>bridge</c> network with outbound NAT always have a DHCP server, and refuse false.
     /// </summary>
     public bool? Dhcp { get; init; }
 

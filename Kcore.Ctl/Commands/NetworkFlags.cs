@@ -21,8 +21,7 @@ internal sealed class NetworkFlags
 
             Option option = row.Kind switch
             {
-                NetworkFieldKind.Switch when isChange => new Option<bool?>(row.Flag),
-                NetworkFieldKind.Switch => new Option<bool>(row.Flag),
+                NetworkFieldKind.Switch => new Option<bool?>(row.Flag),
                 NetworkFieldKind.Count => new Option<int?>(row.Flag),
                 NetworkFieldKind.Words => new Option<string[]>(row.Flag),
                 _ => new Option<string?>(row.Flag),
@@ -35,19 +34,25 @@ internal sealed class NetworkFlags
 
     public IEnumerable<Option> Options => _options.Values;
 
-    /// <summary>A switch that is off is left out of the request.</summary>
     public static NetworkFlags ForCreation() => new(isChange: false);
 
-    /// <summary>A switch that is off is sent as false.</summary>
     public static NetworkFlags ForChange() => new(isChange: true);
 
-    public T AddTo<T>(T request, ParseResult parsed) => NetworkField.With(request, row => _options.GetValueOrDefault(row.Member) switch
+    /// <summary>A switch that the user has turned off is sent as false, so that the daemon can obey or refuse it.</summary>
+    public T AddTo<T>(T request, ParseResult parsed) => NetworkField.With(request, row =>
     {
-        Option<bool> flag when parsed.GetValue(flag) => JsonValue.Create(true),
+        // In the request for a new network, enableOutboundNat is also false if nobody has given it. So another member turns NAT off.
+        bool turnsNatOff = request is CreateNetworkRequest && row.Member == "noOutboundNat"
+            && ValueOf(_options["enableOutboundNat"], parsed)?.GetValue<bool>() == false;
+        return turnsNatOff ? JsonValue.Create(true) : ValueOf(_options.GetValueOrDefault(row.Member), parsed);
+    });
+
+    private static JsonNode? ValueOf(Option? option, ParseResult parsed) => option switch
+    {
         Option<bool?> flag => JsonValue.Create(parsed.GetValue(flag)),
         Option<int?> count => JsonValue.Create(parsed.GetValue(count)),
         Option<string?> word => JsonValue.Create(parsed.GetValue(word)),
         Option<string[]> list when parsed.GetValue(list) is [_, ..] words => new JsonArray([.. words.Select(word => (JsonNode?)word)]),
-        _ => (JsonNode?)null,
-    });
+        _ => null,
+    };
 }

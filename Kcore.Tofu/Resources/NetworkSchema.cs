@@ -55,6 +55,7 @@ internal static class NetworkSchema
             "encryption" => With("`vxlan`: `none` or `wireguard`.").Chosen().IgnoringCase(),
             "address_reuse" => With("`vxlan`: `never` or `quarantine`.").Or("never").IgnoringCase(),
             "emergency_reserve" => With("`vxlan`: how many addresses each node can assign without a quorum.").Or(0),
+            "dhcp" => With("`vxlan`: assigns addresses by DHCP. A `nat` network always does, and refuses `false`.").Checked(DhcpFault),
             "adopt" => With("`vxlan`: which devices of other programs become NICs: `any`, `reserved` or `off`.").Or("any").IgnoringCase(),
             "ipv6" => With("Gives guests an IPv6 address in addition. `ipv6_prefix` implies it.")
                 .Or("ipv6_prefix", prefix => !prefix.IsNull),
@@ -63,6 +64,20 @@ internal static class NetworkSchema
         };
 
         Field With(string description) => Spec.Attribute(name, description);
+    }
+
+    /// <summary>The daemon cannot refuse this, because false is the default of the attribute, and so is not sent.</summary>
+    private static string? DhcpFault(Value dhcp, Value network)
+    {
+        bool hasServer = !network["type"].IsUnknown && TypeOf(network["type"].AsText?.Trim() ?? "") switch
+        {
+            "" or "nat" => true,
+            "bridge" => network["enable_outbound_nat"] is Value.Flag { Content: true },
+            _ => false,
+        };
+        return hasServer && dhcp is Value.Flag { Content: false }
+            ? "cannot be false, because this network always has a DHCP server: remove the attribute, or use the type vxlan"
+            : null;
     }
 
     private static string TypeOf(string word) => word.Equals("overlay", StringComparison.OrdinalIgnoreCase) ? "vxlan" : word.ToLowerInvariant();

@@ -57,7 +57,8 @@ internal sealed record Field(string Name, Shape Shape, string Description)
     public ChangeTest? BecomesUnknown { get; private init; }
 
     /// <summary>Returns what is wrong with a configured value, as the end of a sentence, or null. Only for mistakes that the daemon would accept.</summary>
-    public Func<Value, string?> Fault { get; private init; } = _ => null;
+    /// <remarks>The second argument is the object that has the attribute.</remarks>
+    public Func<Value, Value, string?> Fault { get; private init; } = (_, _) => null;
 
     /// <summary>Null unless the attribute is a list of objects.</summary>
     public Block? Element => (Shape as Shape.List)?.Element as Block;
@@ -92,7 +93,9 @@ internal sealed record Field(string Name, Shape Shape, string Description)
 
     public Field Replacing(ChangeTest? condition = null) => this with { ForcesReplacement = condition ?? ((_, _) => true) };
 
-    public Field Checked(Func<Value, string?> fault) => this with { Fault = fault };
+    public Field Checked(Func<Value, string?> fault) => Checked((value, _) => fault(value));
+
+    public Field Checked(Func<Value, Value, string?> fault) => this with { Fault = fault };
 
     /// <summary>Refuses an empty list, which the daemon would treat as a missing one.</summary>
     public Field NotEmpty() => Checked(value => value is Value.List { Items.IsEmpty: true } ? "has no entries: add one, or remove the attribute" : null);

@@ -8,11 +8,11 @@ internal static class Validation
     /// <summary>Returns a sentence for each mistake, with the top-level attribute that has it.</summary>
     public static IEnumerable<(string Attribute, string Fault)> Faults(Block schema, Value config) =>
         from field in schema.Fields
-        from fault in Faults(field, config[field.Name], field.Name)
+        from fault in Faults(field, config, field.Name)
         select (field.Name, fault);
 
-    private static IEnumerable<string> Faults(Field field, Value value, string path) =>
-        field.Fault(value) is { } fault ? [$"{path} {fault}"] : Faults(field.Shape, value, path);
+    private static IEnumerable<string> Faults(Field field, Value owner, string path) =>
+        field.Fault(owner[field.Name], owner) is { } fault ? [$"{path} {fault}"] : Faults(field.Shape, owner[field.Name], path);
 
     private static IEnumerable<string> Faults(Shape shape, Value value, string path) => (shape, value) switch
     {
@@ -22,7 +22,7 @@ internal static class Validation
             [$"{path} {wrong.Problem}; a valid one is \"{wrong.Better}\""],
         (Shape.List list, _) => value.Items.SelectMany((item, index) => ElementFaults(list.Element, item, $"{path}[{index}]")),
         (Shape.Map map, Value.Map all) => all.Entries.SelectMany(entry => ElementFaults(map.Element, entry.Value, $"{path}[\"{entry.Key}\"]")),
-        (Block block, _) => block.Fields.SelectMany(field => Faults(field, value[field.Name], $"{path}.{field.Name}")),
+        (Block block, _) => block.Fields.SelectMany(field => Faults(field, value, $"{path}.{field.Name}")),
         _ => [],
     };
 

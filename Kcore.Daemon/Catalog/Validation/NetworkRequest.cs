@@ -30,6 +30,14 @@ internal static class NetworkRequest
         }
 
         LanRequest.Check(request);
+        if (request.EnableOutboundNat && request.NoOutboundNat)
+        {
+            throw Invalid(
+                "--enable-outbound-nat and --no-outbound-nat exclude each other",
+                "outbound NAT is on unless the type is bridge",
+                KctlCommand.Of(request with { EnableOutboundNat = false, NoOutboundNat = false }));
+        }
+
         if (string.Equals(request.Type?.Trim(), NetworkSpec.RoutedName, StringComparison.OrdinalIgnoreCase))
         {
             return (name, RoutedRequest.Check(name, request));
@@ -37,11 +45,6 @@ internal static class NetworkRequest
 
         NetworkType type = Type(request.Type);
         CheckFieldsOf(NetworkSetting.TypeOf(type), request);
-        if (request.EnableOutboundNat && request.NoOutboundNat)
-        {
-            throw Invalid("--enable-outbound-nat and --no-outbound-nat exclude each other", "outbound NAT is on unless the type is bridge", KctlCommand.Of(request with { EnableOutboundNat = false, NoOutboundNat = false }));
-        }
-
         bool hasGateway = !string.IsNullOrWhiteSpace(request.GatewayIp);
         if (!hasGateway && request.AllNodes != true)
         {
@@ -190,6 +193,14 @@ internal static class NetworkRequest
                 "a nat network always has outbound NAT",
                 "a vxlan or bridge network can be without it",
                 KctlCommand.Of(request with { Type = "vxlan" }));
+        }
+
+        if (spec.IsTranslated && request.Dhcp == false)
+        {
+            throw Invalid(
+                $"a {(spec.Type == NetworkType.Nat ? "nat network" : "bridge network with outbound NAT")} always has a DHCP server",
+                "a vxlan network can be without one",
+                KctlCommand.Of(NetworkField.Restricted(request with { Type = "vxlan" }, NetworkTypes.Vxlan)));
         }
     }
 

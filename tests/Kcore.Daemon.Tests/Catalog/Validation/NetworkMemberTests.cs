@@ -206,6 +206,62 @@ public sealed class NetworkMemberTests
     public void A_value_that_asks_for_nothing_is_accepted(string members) =>
         Assert.Equal(SpecOf(RequestOf(Bridge)), SpecOf(RequestOf($"{Bridge}, {members}")));
 
+    [Theory]
+    [InlineData(Nat)]
+    [InlineData(Vlan)]
+    [InlineData($"{Bridge}, 'uplink': 'none', 'enableOutboundNat': true")]
+    public void A_network_that_always_has_DHCP_refuses_to_be_without_it_in_each_client(string network)
+    {
+        CreateNetworkRequest present = RequestOf(network);
+        JsonObject manifest = ManifestList.Manifest("Network", new() { ["name"] = "lab" }, JsonOf(Described(present)));
+        manifest["spec"]!["dhcp"] = false;
+        CreateNetworkRequest[] requests =
+        [
+            Parsed(NetworkFlags.ForCreation(), present, "--dhcp false"),
+            NetworkRequest.Changed(Described(present), Parsed(NetworkFlags.ForChange(), new ChangeNetworkRequest(), "--dhcp false")),
+            ((Manifest.Network)ManifestFile.Parse("test", manifest.ToJsonString())[0]).Request,
+        ];
+
+        Assert.All(requests, request =>
+        {
+            Problem refusal = Assert.Throws<RefusedException>(() => SpecOf(request)).Problem;
+            Assert.Contains("DHCP", refusal.Message, StringComparison.Ordinal);
+            Assert.False(SpecOf(RequestIn(refusal.Remedy!)).HasDhcpServer);
+        });
+
+        Value config = Schema.WithoutDefaults(StateOf(present));
+        Assert.Empty(Tofu.Schemas.Validation.Faults(Schema, config));
+        Assert.Equal("dhcp", Assert.Single(Tofu.Schemas.Validation.Faults(Schema, config.With("dhcp", false))).Attribute);
+    }
+
+    [Theory]
+    [InlineData(Vxlan)]
+    [InlineData(Lan)]
+    [InlineData(Routed)]
+    public void Other_networks_can_be_without_DHCP(string network)
+    {
+        Assert.False(SpecOf(Parsed(NetworkFlags.ForCreation(), RequestOf(network), "--dhcp false")).HasDhcpServer);
+        Assert.Empty(Tofu.Schemas.Validation.Faults(Schema, StateOf(RequestOf(network))));
+    }
+
+    [Fact]
+    public void Outbound_NAT_that_is_switched_off_at_the_creation_is_obeyed_or_refused()
+    {
+        Assert.False(Created(Vxlan, "--enable-outbound-nat false").OutboundNat);
+        Assert.False(Created(Routed, "--enable-outbound-nat false").OutboundNat);
+        Assert.True(Created(Vxlan, "--no-outbound-nat false").OutboundNat);
+        Assert.Throws<RefusedException>(() => Created(Nat, "--enable-outbound-nat false"));
+    }
+
+    [Theory]
+    [InlineData(Routed, "--enable-outbound-nat --no-outbound-nat")]
+    [InlineData(Vxlan, "--ipv6 false --ipv6-prefix 2001:db8:5:1::/64")]
+    public void Flags_that_contradict_each_other_are_refused(string network, string flags) => Assert.Contains(
+        "exclude each other", Assert.Throws<RefusedException>(() => Created(network, flags)).Message, StringComparison.Ordinal);
+
+    private static NetworkSpec Created(string network, string flags) =>
+        SpecOf(Parsed(NetworkFlags.ForCreation(), RequestOf(network), flags));
+
     private static void AssertSurvives(Func<CreateNetworkRequest, CreateNetworkRequest> convert) =>
         Assert.All(Examples, example => Assert.Equal(SpecOf(example.After), SpecOf(convert(example.After))));
 
