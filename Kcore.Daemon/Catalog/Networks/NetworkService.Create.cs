@@ -203,6 +203,7 @@ internal sealed partial class NetworkService
         };
         spec = spec.AllNodes ? CompletedLan(spec, request, existing?.Spec, now) : spec;
         FloatingPorts.Check(name, spec, existing, now);
+        KubernetesPorts.Check(spec, existing, now);
         if (!Equals(existing?.Spec.Prefix6, spec.Prefix6))
         {
             CheckPrefix(name, home, spec, now);

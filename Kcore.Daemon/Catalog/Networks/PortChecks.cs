@@ -160,8 +160,12 @@ internal static class PortChecks
         code,
         message,
         [rule.ToString(), "another port or --external-ip is possible"],
-        Enumerable.Range(rule.Port + 1, OtherPorts).Select(Func<CreateNetworkRequest, CreateNetworkRequest> (port) =>
-            r => r with { Publish = [.. (r.Publish ?? []).Select(text => Moved(text, rule, port))] }));
+        OtherPortsFor(rule, rule.Port + 1));
+
+    /// <summary>Returns changes of a request that give one of its rules another port, beginning with <paramref name="first"/>.</summary>
+    public static IEnumerable<Func<CreateNetworkRequest, CreateNetworkRequest>> OtherPortsFor(PublishRule rule, int first) =>
+        Enumerable.Range(first, OtherPorts).Select(Func<CreateNetworkRequest, CreateNetworkRequest> (port) =>
+            r => r with { Publish = [.. (r.Publish ?? []).Select(text => Moved(text, rule, port))] });
 
     /// <summary>Replaces the port in the text of a rule, if this is the rule.</summary>
     private static string Moved(string text, PublishRule rule, int port)
