@@ -78,6 +78,7 @@ internal static class DataplaneRoom
         .AddUpkeep<DhcpLoop>()
         .AddUpkeep<NameServerProber>()
         .AddUpkeep<CheckedSubnets>()
+        .AddSingleton(new Published<ServedHttps>(new ServedHttps(IsKnown: false, Port: null)))
         .AddSingleton<NodePortReview>()
         .AddUpkeep<FirewallLoop>()
         .AddUpkeep<ReloadCheck>()

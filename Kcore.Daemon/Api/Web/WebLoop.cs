@@ -8,6 +8,7 @@ using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
@@ -35,7 +36,7 @@ internal sealed record WebStatus(int? Port, WebCertificate? Certificate, string?
 /// </summary>
 internal sealed class WebLoop(
     DaemonOptions options, LocalNode self, CatalogHub catalog, OwnKeys keys, Published<Underlay> underlay, IProgramSupervisor supervisor,
-    WebRequests requests, CheckedClock time, ILogger logger) : HostUpkeep("HTTPS", time, logger)
+    WebRequests requests, Published<ServedHttps> served, CheckedClock time, ILogger logger) : HostUpkeep("HTTPS", time, logger)
 {
     private const UnixFileMode GroupReads = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
 
@@ -87,6 +88,7 @@ internal sealed class WebLoop(
             obstacle = e.Message;
         }
 
+        served.Replace(new ServedHttps(IsKnown: true, _serving?.Port));
         Status.Replace(new WebStatus(wanted, _serving?.Certificate, obstacle) { Url = url, SharedCertificate = stored });
         if (_serving is not null)
         {

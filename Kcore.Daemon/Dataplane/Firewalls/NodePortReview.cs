@@ -1,5 +1,6 @@
 using System.Net;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
@@ -16,10 +17,11 @@ using Kcore.Netlink.Route;
 
 namespace Kcore.Daemon.Dataplane.Firewalls;
 
-/// <summary>Compares the host's firewall with the ports between nodes (<see cref="NodePorts"/>). Not thread-safe.</summary>
+/// <summary>Compares the host's firewall with the ports of this node (<see cref="NodePorts"/>). Not thread-safe.</summary>
 internal sealed class NodePortReview(
     DaemonOptions options, LocalNode self, NodeIdentity identity, ClusterLoop cluster, ICatalog catalog, Published<Underlay> underlay,
-    MeshSeeds seeds, Published<MeshTask> mesh, BridgeFirewall bridges, HomeNamespace home, TimeProvider time)
+    MeshSeeds seeds, Published<MeshTask> mesh, Published<ServedHttps> https, BridgeFirewall bridges, HomeNamespace home,
+    TimeProvider time)
 {
     /// <summary>How often a node without a cluster reads the firewall.</summary>
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(5);
@@ -49,13 +51,15 @@ internal sealed class NodePortReview(
             return FirewallReview.None;
         }
 
-        NodePorts ports = PortsNow(status, isSeeking, read);
+        ServedHttps served = read.Read(https);
+        NodePorts ports = PortsNow(status, isSeeking, read) with { HttpsPort = served.Port };
         if (_last is null || _last.Ruleset != ruleset || _last.Ports != ports || time.GetElapsedTime(_last.At) > _lifetime)
         {
             _last = new(ruleset, ports, time.GetTimestamp(), Review(ruleset, ports));
         }
 
-        return _last.Review;
+        // Without the list of needed rules, none is removed. So a restart of the daemon does not close the port for HTTPS.
+        return served.IsKnown ? _last.Review : _last.Review with { Permits = null };
     }
 
     private NodePorts PortsNow(ReconcileStatus status, bool isSeeking, Watch read)
@@ -80,6 +84,7 @@ internal sealed class NodePortReview(
             UsesMdns = options.Cluster.Discovery == "mdns",
             MeshPort = isListening && (isSeeking || cluster.IsMoving || isPublic) ? self.WireguardPort : null,
             Bridges = [.. bridges.Bridges()],
+            ClusterAddress = ClusterAddress.Of(now.View),
         };
     }
 

@@ -15,7 +15,7 @@ internal sealed record NodePort(string Protocol, int Number)
 }
 
 /// <summary>
-/// Determines on which devices and for which addresses the host's firewall must open the ports between nodes. Pure.
+/// Determines on which devices and for which addresses the host's firewall must open the ports between nodes and for HTTPS. Pure.
 /// A private NIC admits its subnet, because a new node is unknown until it has joined. A public NIC admits only known hosts.
 /// </summary>
 /// <param name="ClusterPorts">The ports of gossip and of the Raft log.</param>
@@ -40,6 +40,12 @@ internal sealed record NodePorts(Underlay Underlay, ValueList<NodePort> ClusterP
     /// <summary>The NICs whose address moves to a bridge at each boot. Both devices get the same rules.</summary>
     public ValueList<(string Bridge, string Card)> Bridges { get; init; } = [];
 
+    /// <summary>See <see cref="ServedHttps.Port"/>.</summary>
+    public int? HttpsPort { get; init; }
+
+    /// <summary>The address of the cluster, which this node may get at any time.</summary>
+    public IPAddress? ClusterAddress { get; init; }
+
     private sealed record Opening(string Device, IPNetwork Peers, NodePort Port);
 
     /// <param name="deviceTo">Returns the device of the route to an address, or null.</param>
@@ -47,7 +53,39 @@ internal sealed record NodePorts(Underlay Underlay, ValueList<NodePort> ClusterP
     {
         (string Device, IPNetwork Subnet)[] lans = [.. Lans(interfaces)];
         IEnumerable<Opening> openings = Openings(lans, deviceTo).SelectMany(WithCounterpart).Distinct();
-        return [.. openings.SelectMany(opening => (NeededPacket[])[Arriving(opening), Leaving(opening)]), .. OfMesh()];
+        return
+        [
+            .. openings.SelectMany(opening => (NeededPacket[])[Arriving(opening), Leaving(opening)]),
+            .. OfMesh(),
+            .. OfHttps(interfaces).SelectMany(WithCounterpart).Distinct().Select(Arriving),
+        ];
+    }
+
+    /// <summary>
+    /// A private NIC admits only its subnets, because a router may forward the internet to its address. The rules name no destination, so
+    /// they also cover the address of the cluster.
+    /// </summary>
+    private IEnumerable<Opening> OfHttps(IReadOnlyList<HostInterface> interfaces)
+    {
+        if (HttpsPort is not { } port)
+        {
+            return [];
+        }
+
+        return
+            from device in interfaces
+            where device.Kind != InterfaceKind.Loopback && !Underlay.Exposure.PublicNics.Contains(device.Name)
+            from subnet in device.Subnets
+            where LeadsToUsers(device, subnet) && !HostCards.IsLinkLocal(subnet.BaseAddress)
+            select new Opening(device.Name, subnet, new NodePort("tcp", port));
+    }
+
+    /// <summary>The VLAN device of a nat network is a card too, but Kcore has created it only for guests.</summary>
+    private bool LeadsToUsers(HostInterface device, IPNetwork subnet)
+    {
+        bool mayGetAddress = ClusterAddress is not null && subnet.Contains(ClusterAddress);
+        bool isCard = Underlay.Cards.Names.Contains(device.Name);
+        return device.Name == Underlay.Advertised.Interface || (!device.IsOwn && (isCard || mayGetAddress));
     }
 
     /// <summary>A node that is alone follows the first other one into any of its networks, so it opens all private ones.</summary>

@@ -59,6 +59,34 @@ public sealed class NodePortTests
             Opened(ports));
     }
 
+    [Fact]
+    public void HTTPS_is_open_for_the_subnets_of_private_NICs_and_of_the_address_of_the_cluster()
+    {
+        HostInterface[] devices =
+        [
+            .. _devices, Nic("macvlan0", "10.3.0.1"), Nic("docker0", "172.17.0.1"), Nic("eth3", "169.254.0.1"),
+            Nic("eth1.7", "10.7.0.1") with { IsOwn = true },
+        ];
+        NodePorts ports = _public with
+        {
+            Underlay = _public.Underlay with { Cards = new HostCards(["eth0", "eth1", "eth2", "eth3", "eth1.7"], AddressList.Empty) },
+            Members = [Member("192.0.2.2")],
+            Bridges = [("kbr-lan", "eth1")],
+            HttpsPort = 8443,
+        };
+        string[] usual = ["10.1.0.0/24 on eth1", "10.1.0.0/24 on kbr-lan", "10.2.0.0/24 on eth2"];
+
+        Assert.Equal(usual, Https(ports));
+        Assert.Equal(usual, Https(ports with { ClusterAddress = IPAddress.Parse("192.0.2.50") }));
+        Assert.Equal([.. usual, "10.3.0.0/24 on macvlan0"], Https(ports with { ClusterAddress = IPAddress.Parse("10.3.0.50") }));
+        Assert.Empty(Https(ports with { HttpsPort = null }));
+
+        string[] Https(NodePorts of) =>
+        [
+            .. of.Packets(devices, _ => "eth0").Where(p => p.Packet.DestinationPort == 8443).Select(p => $"{p.Peers} on {p.Packet.In}"),
+        ];
+    }
+
     [Theory]
     [InlineData("filter", "ufw-input", "ufw allow in on eth1 from 10.1.0.0/24 to any port 7946 proto tcp comment kcore")]
     [InlineData(

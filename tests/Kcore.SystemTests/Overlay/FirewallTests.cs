@@ -61,6 +61,54 @@ public sealed class FirewallTests(ITestOutputHelper output)
         Assert.Contains("FirewallRuleRemoved", events, StringComparison.Ordinal);
     });
 
+    [SkippableFact]
+    public Task The_port_for_HTTPS_is_open_while_the_node_serves_it() => OwnLan.OnAsync(2, output, async lan =>
+    {
+        const string ClusterAddress = "10.77.0.200";
+        (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);
+        foreach (LanNode node in lan.Nodes)
+        {
+            await NftAsync(node, Closed);
+            node.Start(new DaemonSettings { Extra = ["--firewall", "manage"] });
+        }
+
+        string before = await RulesAsync(a);
+        await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
+        (await a.KctlAsync(["set", "cluster", "--https", "8443", "--address", ClusterAddress], Patience)).OrThrow();
+        foreach ((LanNode client, LanNode server) in new[] { (a, b), (b, a) })
+        {
+            await AnswersAsync(client, $"{server.Address}:8443");
+            await AnswersAsync(client, $"{ClusterAddress}:8443");
+        }
+
+        // Another program has the new port on one host. Its firewall must not open for that program.
+        await using (BackgroundProcess.Start(
+            "ip", ["netns", "exec", b.Namespace, "socat", "TCP-LISTEN:9443,fork", "/dev/null"], Path.Combine(lan.Directory, "socat.log")))
+        {
+            await Until.SeenAsync("the other program listens", async () =>
+                await Command.OutputAsync("ip", "netns", "exec", b.Namespace, "ss", "-Hltn", "sport = 9443") == "" ? "not yet" : null);
+            (await a.KctlAsync(["set", "cluster", "--https", "9443"], Patience)).OrThrow();
+            await AnswersAsync(b, $"{a.Address}:9443");
+            await IsAsBeforeAsync(b);
+        }
+
+        (await a.KctlAsync(["set", "cluster", "--https", "off"], Patience)).OrThrow();
+        await IsAsBeforeAsync(a);
+
+        Task IsAsBeforeAsync(LanNode node) => Until.SeenAsync($"the firewall of {node.Name} is as before", async () =>
+        {
+            string rules = await RulesAsync(node);
+            return rules == before ? null : rules;
+        });
+    });
+
+    private static Task AnswersAsync(LanNode client, string server) => Until.SeenAsync($"{server} answers {client.Name}", async () =>
+    {
+        CommandResult asked = await Command.RunAsync(
+            "ip", ["netns", "exec", client.Namespace, "curl", "-fsSk", "--noproxy", "*", "-m", "3", $"https://{server}/"]);
+        return asked.ExitCode == 0 ? null : asked.ToString();
+    });
+
     private static async Task NftAsync(LanNode node, string commands) =>
         (await Command.RunAsync("ip", ["netns", "exec", node.Namespace, "nft", "-f", "-"], input: commands)).OrThrow();
 
