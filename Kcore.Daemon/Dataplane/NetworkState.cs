@@ -85,7 +85,20 @@ internal abstract record Link(string Name, int Mtu, bool Up, string? Alias, stri
     /// <summary>An 802.1Q device.</summary>
     public sealed record Vlan(string Name, int Mtu, bool Up, string? Alias, string? Parent, int Id, string? Master) : Link(Name, Mtu, Up, Alias, Master);
 
-    public sealed record Tap(string Name, int Mtu, bool Up, string? Alias, string? Master, bool IsMultiQueue = false) : Link(Name, Mtu, Up, Alias, Master);
+    public sealed record Tap(string Name, int Mtu, bool Up, string? Alias, string? Master, bool IsMultiQueue = false)
+        : Link(Name, Mtu, Up, Alias, Master)
+    {
+        public const uint Root = 0;
+
+        /// <summary>
+        /// The user who may open the device. A wanted device without one keeps its present owner, because the start of a VM gives it to
+        /// the hypervisor. If it has none, it gets <see cref="Root"/>.
+        /// </summary>
+        public uint? Owner { get; init; }
+
+        /// <summary>Only observed: a program has the device open. The kernel lets nobody else change its owner meanwhile.</summary>
+        public bool IsOpen { get; init; }
+    }
 
     /// <summary>
     /// A device that another program has added to a bridge of Kcore. Kcore configures it as a port, but never creates, renames or deletes it.

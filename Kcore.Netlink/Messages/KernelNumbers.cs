@@ -88,7 +88,10 @@ internal static class Ifla
     internal const ushort BridgeFlags = 0;
     internal const ushort BridgeVlan = 2;
 
+    internal const ushort TunOwner = 1;
     internal const ushort TunMultiQueue = 7;
+    internal const ushort TunQueues = 8;
+    internal const ushort TunDisabledQueues = 9;
     internal const ushort VlanId = 1;
     internal const ushort VlanProtocol = 5;
 

@@ -71,11 +71,12 @@ internal static class LinkDecoder
             }
         }
 
+        var flags = (LinkFlags)BinaryPrimitives.ReadUInt32LittleEndian(body[8..]);
         return new LinkInfo
         {
             Index = BinaryPrimitives.ReadInt32LittleEndian(body[4..]),
             HardwareType = BinaryPrimitives.ReadUInt16LittleEndian(body[2..]),
-            Flags = (LinkFlags)BinaryPrimitives.ReadUInt32LittleEndian(body[8..]),
+            Flags = flags,
             Name = name,
             Mac = mac,
             Mtu = mtu,
@@ -88,7 +89,9 @@ internal static class LinkDecoder
             AltNames = altNames,
             Settings = settings,
             Kind = details.Kind,
-            IsMultiQueue = details.IsMultiQueue,
+            IsMultiQueue = details.Tun.IsMultiQueue,
+            TapOwner = details.Tun.Owner,
+            IsTapOpen = details.Kind == "tun" && (details.Tun.HasQueues || flags.HasFlag(LinkFlags.LowerUp)),
             Bridge = details.Bridge,
             Vxlan = details.Vxlan,
             Vlan = details.Vlan,
@@ -97,7 +100,11 @@ internal static class LinkDecoder
     }
 
     /// <summary>The content of the attribute IFLA_LINKINFO.</summary>
-    private readonly record struct LinkDetails(string? Kind, BridgeInfo? Bridge, VxlanInfo? Vxlan, VlanInfo? Vlan, BridgePortInfo? Port, bool IsMultiQueue);
+    private readonly record struct LinkDetails(
+        string? Kind, BridgeInfo? Bridge, VxlanInfo? Vxlan, VlanInfo? Vlan, BridgePortInfo? Port, TunDetails Tun);
+
+    /// <param name="HasQueues">The kernel reports the open queues only of a device that can have several.</param>
+    private readonly record struct TunDetails(bool IsMultiQueue, uint? Owner, bool HasQueues);
 
     /// <summary>
     /// Decodes IFLA_AF_SPEC, which contains the complete settings arrays of IPv4 and IPv6. The positions are defined in linux/ip.h (counted from 1) and
@@ -179,20 +186,24 @@ internal static class LinkDecoder
             kind == "vxlan" ? Vxlan(data) : null,
             kind == "vlan" ? Vlan(data) : null,
             portKind == "bridge" ? Port(portData) : null,
-            kind == "tun" && IsMultiQueue(data));
+            kind == "tun" ? Tun(data) : default);
     }
 
-    private static bool IsMultiQueue(AttributeReader data)
+    private static TunDetails Tun(AttributeReader data)
     {
+        TunDetails tun = default;
         while (data.TryRead(out NetlinkAttribute attribute))
         {
-            if (attribute.Type == Ifla.TunMultiQueue)
+            tun = attribute.Type switch
             {
-                return attribute.AsByte() != 0;
-            }
+                Ifla.TunOwner => tun with { Owner = attribute.AsUInt32() },
+                Ifla.TunMultiQueue => tun with { IsMultiQueue = attribute.AsByte() != 0 },
+                Ifla.TunQueues or Ifla.TunDisabledQueues when attribute.AsUInt32() > 0 => tun with { HasQueues = true },
+                _ => tun,
+            };
         }
 
-        return false;
+        return tun;
     }
 
     private static BridgeInfo Bridge(AttributeReader data)

@@ -39,6 +39,15 @@ public sealed record LinkInfo
     /// <summary>Whether the link is a TAP or TUN device with several queues (IFLA_TUN_MULTI_QUEUE).</summary>
     public bool IsMultiQueue { get; init; }
 
+    /// <summary>The user who may open a TAP or TUN device (IFLA_TUN_OWNER). Null if it has no owner.</summary>
+    public uint? TapOwner { get; init; }
+
+    /// <summary>
+    /// Whether a program has a TAP or TUN device open. For a device with one queue, the kernel tells this only by the carrier, and so only
+    /// while the device is up.
+    /// </summary>
+    public bool IsTapOpen { get; init; }
+
     public PhysicalAddress? Mac { get; init; }
 
     /// <summary>In bytes.</summary>

@@ -24,18 +24,20 @@ public static unsafe class TapDevice
     private const nuint TUNSETOWNER = 0x400454cc;
 
     /// <summary>
-    /// Creates a persistent TAP device, which continues to exist while no program has it open. Idempotent: an existing device with matching settings stays
-    /// unchanged.
+    /// Creates a persistent TAP device, which continues to exist while no program has it open.
+    /// Idempotent: an existing device with matching settings only gets the owner.
     /// </summary>
     /// <param name="name">Name of the device. See <see cref="LinkName"/> for valid names.</param>
+    /// <param name="owner">As for <see cref="SetOwner"/>. Before Linux 7.3, every user can attach to a device without an owner.</param>
     /// <param name="multiQueue">Whether the device supports several queues. A VM cannot change this later.</param>
     /// <exception cref="NetlinkException">
     /// EBUSY if a VM has the device open. EINVAL if a device with this name is not a TAP or has a different queue setting. ENOENT or ENXIO if the tun driver is
     /// missing.
     /// </exception>
-    public static void Create(string name, bool multiQueue = false)
+    public static void Create(string name, uint owner, bool multiQueue = false)
     {
         using SafeFileHandle device = Attach(name, multiQueue);
+        Control(device, TUNSETOWNER, owner, $"set the owner of the TAP {name}");
         Control(device, TUNSETPERSIST, 1, $"keep the TAP {name}");
     }
 

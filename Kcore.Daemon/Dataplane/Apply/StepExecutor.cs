@@ -45,6 +45,7 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
                     or DataplaneStep.Enslave or DataplaneStep.RaiseCard or DataplaneStep.ReleaseUplink
                     or DataplaneStep.ConfigureGuest or DataplaneStep.CreateLink { Link: Link.Tap or Link.Veth }
                     or DataplaneStep.ChangeLink { From: null }:
+                case DataplaneStep.ChangeLink { From: Link.Tap from, To: Link.Tap to } when from.Owner != to.Owner:
                     Flush(pending, results);
                     results.Add(new StepResult(step, await ApplyAloneAsync(step, pending, cancellationToken)));
                     unwritten = step is DataplaneStep.ReplaceNft nft ? (results[^1].Error is null ? null : nft.Tables) : unwritten;
@@ -190,15 +191,22 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
     /// </summary>
     private string? MarkTap(Link.Tap tap, RouteMessages names)
     {
+        uint owner = tap.Owner ?? Link.Tap.Root;
         home.Run(() =>
         {
-            ForkLock.Hold(() => TapDevice.Create(tap.Name, tap.IsMultiQueue));
+            ForkLock.Hold(() => TapDevice.Create(tap.Name, owner, tap.IsMultiQueue));
             return true;
         });
         LinkInfo? made = socket.FindLink(tap.Name);
         if (made is null)
         {
             return $"the TAP {tap.Name} was deleted while it was being created";
+        }
+
+        // A device with several queues admits further programs in the moment before it has its owner.
+        if (made.TapOwner != owner || (made.IsMultiQueue && made.IsTapOpen))
+        {
+            return $"another program has opened the TAP {tap.Name}, so it is not connected";
         }
 
         names.Learn(tap.Name, made.Index);

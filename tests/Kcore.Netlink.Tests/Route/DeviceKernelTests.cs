@@ -13,7 +13,7 @@ public sealed class DeviceKernelTests
     public void A_network_of_devices_is_made_in_one_send_and_reads_back_as_asked()
     {
         using KernelSandbox box = KernelSandbox.Open();
-        box.Namespace.Run(() => TapDevice.Create("tap-00000001"));
+        box.Namespace.Run(() => TapDevice.Create("tap-00000001", owner: 0));
         int tap = box.Socket.FindLink("tap-00000001")!.Index;
         using NetworkNamespace guest = NetworkNamespace.CreateAnonymous();
         box.Do(batch =>

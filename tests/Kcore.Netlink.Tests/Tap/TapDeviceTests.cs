@@ -13,17 +13,23 @@ public sealed class TapDeviceTests
     public void A_TAP_reports_whether_it_has_several_queues_and_gets_an_owner_either_way(bool multiQueue)
     {
         using KernelSandbox box = KernelSandbox.Open();
-        Change(box, () => TapDevice.Create("tap-1", multiQueue));
+        Change(box, () => TapDevice.Create("tap-1", owner: 0, multiQueue));
+        Assert.Equal(0u, box.Socket.FindLink("tap-1")!.TapOwner);
         Change(box, () => TapDevice.SetOwner("tap-1", 1000));
-        Assert.Equal(multiQueue, box.Socket.FindLink("tap-1")!.IsMultiQueue);
+        LinkInfo tap = box.Socket.FindLink("tap-1")!;
+        box.Do(batch => batch.ChangeLink(tap.Index, new LinkChange { Up = true }));
+        Assert.Equal((multiQueue, 1000u, false), (tap.IsMultiQueue, tap.TapOwner, box.Socket.FindLink("tap-1")!.IsTapOpen));
+
+        using SafeFileHandle vm = box.Namespace.Run(() => TapDevice.Attach("tap-1", multiQueue));
+        Assert.True(box.Socket.FindLink("tap-1")!.IsTapOpen);
     }
 
     [SkippableFact]
     public void A_TAP_persists_until_deleted_and_both_may_be_repeated()
     {
         using KernelSandbox box = KernelSandbox.Open();
-        Change(box, () => TapDevice.Create("tap-1"));
-        Change(box, () => TapDevice.Create("tap-1"));
+        Change(box, () => TapDevice.Create("tap-1", owner: 0));
+        Change(box, () => TapDevice.Create("tap-1", owner: 0));
         Change(box, () => TapDevice.SetOwner("tap-1", 1000));
         Change(box, () => TapDevice.SetOwner("tap-2", 1000));
         Assert.Null(box.Socket.FindLink("tap-2"));
@@ -50,13 +56,13 @@ public sealed class TapDeviceTests
     {
         using KernelSandbox box = KernelSandbox.Open();
         box.Do(batch => batch.CreateBridge(new BridgeSpec { Name = "tap-1" }));
-        NetlinkException e = Assert.Throws<NetlinkException>(() => box.Namespace.Run(() => TapDevice.Create("tap-1")));
+        NetlinkException e = Assert.Throws<NetlinkException>(() => box.Namespace.Run(() => TapDevice.Create("tap-1", owner: 0)));
         Assert.Equal(Errno.EINVAL, e.Errno);
     }
 
     [Fact]
     public void A_name_with_a_pattern_is_refused() =>
-        Assert.Throws<ArgumentException>(() => TapDevice.Create("tap%d"));
+        Assert.Throws<ArgumentException>(() => TapDevice.Create("tap%d", owner: 0));
 
     private static void Change(KernelSandbox box, Action change) => box.Namespace.Run(() => ForkLock.Hold(change));
 }
