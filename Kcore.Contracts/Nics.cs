@@ -40,6 +40,9 @@ public sealed record AttachNicRequest
     /// </summary>
     public int? ReuseAfterSeconds { get; init; }
 
+    /// <summary><c>--owner</c>: the user of the host who may open the TAP device, as a name or an id. Null means root.</summary>
+    public string? TapOwner { get; init; }
+
     /// <summary>A label by which the caller finds the NIC again.</summary>
     public string? Owner { get; init; }
 
@@ -54,11 +57,14 @@ public sealed record AttachNicRequest
     public ImmutableArray<string>? Aliases { get; init; }
 }
 
-/// <summary>Request of <c>kctl set nic</c>. Any node can serve it.</summary>
+/// <summary>Request of <c>kctl set nic</c>. Any node can serve it. Null means no change.</summary>
 public sealed record SetNicRequest
 {
     /// <summary>Replaces <see cref="AttachNicRequest.Vlans"/>. <c>none</c> removes all.</summary>
-    public required string Vlans { get; init; }
+    public string? Vlans { get; init; }
+
+    /// <summary>Replaces <see cref="AttachNicRequest.TapOwner"/>. A device that is open gets its new owner when it is closed.</summary>
+    public string? TapOwner { get; init; }
 }
 
 /// <summary>Request of <c>kctl reserve nic</c>. Any node can serve it.</summary>
@@ -121,6 +127,9 @@ public sealed record NicInfo(
 
     /// <summary>The VLANs of a trunk, such as <c>10,20-29</c>. Null if the NIC has none.</summary>
     public string? Vlans { get; init; }
+
+    /// <summary>The user who was named for the TAP device. Null if nobody was, and for a NIC on another node.</summary>
+    public string? TapOwner { get; init; }
 
     /// <summary>The label of the request that attached the NIC. Null for a NIC on another node.</summary>
     public string? Owner { get; init; }

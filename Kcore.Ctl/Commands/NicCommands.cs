@@ -37,16 +37,20 @@ internal static class NicCommands
         var target = new Option<string?>("--target-node") { Description = "the node of the guest (default: this one)", HelpName = "NODE" };
         var spoofing = new Option<bool>("--allow-spoofing") { Description = "allow the guest to use other MAC and IP addresses" };
         Option<string[]> vlans = TrunkCommands.Vlans();
+        Option<string?> user = TapOwner("(default: root)");
         var command = new CommandWithExamples(
             "nic",
             "Connect a VM (--vm) or another guest to a network. For a guest that Kcore did not create, such as a VM of another hypervisor or a network "
                 + "namespace, the command creates its network device and assigns an address.",
             "kctl attach nic --vm db-01 --network private",
             "kctl attach nic web --network private",
-            "kctl attach nic web --network private --netns web --ip 10.250.0.7") { name, vm, network, netns, ifname, ip, mac, target, spoofing, vlans };
+            "kctl attach nic web --network private --netns web --ip 10.250.0.7")
+        {
+            name, vm, network, netns, ifname, ip, mac, target, spoofing, vlans, user,
+        };
         return command.Does(open, (parsed, session) =>
         {
-            if (VmIn(parsed, vm, Remedy.Run("kctl attach nic --help"), netns, ifname, target) is { } owner)
+            if (VmIn(parsed, vm, Remedy.Run("kctl attach nic --help"), netns, ifname, target, user) is { } owner)
             {
                 var added = new VmNicRequest
                 {
@@ -74,6 +78,7 @@ internal static class NicCommands
                 // Omit the member if it is false, so that an older daemon accepts the request.
                 AllowSpoofing = parsed.GetValue(spoofing) ? true : null,
                 Vlans = TrunkCommands.Read(parsed, vlans),
+                TapOwner = parsed.GetValue(user),
             };
             session.Print(session.Client.AttachNic(request, parsed.GetValue(target)), NicText.WriteAttached, n => n.Name);
             return ExitCode.Done;
@@ -108,6 +113,10 @@ internal static class NicCommands
             return ExitCode.Done;
         });
     }
+
+    /// <param name="more">The end of the description.</param>
+    public static Option<string?> TapOwner(string more) =>
+        new("--owner") { Description = $"name or ID of the host's user who may open the TAP device {more}", HelpName = "USER" };
 
     private static Option<string?> Vm(string description) => new("--vm") { Description = description, HelpName = "VM" };
 
@@ -197,7 +206,13 @@ internal static class NicCommands
                 Ifname = parsed.GetValue(ifname),
                 Force = parsed.GetValue(force) ? true : null,
             };
-            session.Print(session.Client.MoveNic(on, wanted, request), NicText.WriteMoved, m => m.Nic?.Name ?? "");
+            Reply<MovedNic> moved = session.Client.MoveNic(on, wanted, request);
+            session.Print(moved, NicText.WriteMoved, m => m.Nic?.Name ?? "");
+            if (session.IsText && steps is [] or ["prepare"] && moved.Value is { Verb: not "unchanged", Nic.Netns: null })
+            {
+                session.Out.WriteLine(Printable.Of(
+                    $"The new device belongs to root. On node {moved.Value.To}, kctl set nic --owner gives it to another user."));
+            }
         });
     }
 }

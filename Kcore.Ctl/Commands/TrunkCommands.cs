@@ -42,27 +42,36 @@ internal static class TrunkCommands
         var network = new Option<string?>("--network") { Description = "its network, if several have a NIC of this name", HelpName = "NETWORK" };
         Option<string[]> vlans = Vlans(", at once. none removes all");
         var ip = new Option<string?>("--ip") { Description = "address of the NIC of a VM, from its next start", HelpName = "IPV4" };
+        Option<string?> owner = NicCommands.TapOwner("from the time when it is unused");
         var command = new CommandWithExamples(
             "nic",
-            "Change the address of a VM's NIC, or the VLANs of a guest that Kcore did not create. kctl set vm changes those of a VM.",
+            "Change the address of a VM's NIC, or the VLANs or the owner of a NIC without a VM. kctl set vm changes the VLANs of a VM.",
             "kctl set nic db-01 --network private --ip 10.250.0.21",
             "kctl set nic router --vlans 10,20-29",
-            "kctl set nic router --network lan --vlans none") { name, network, ip, vlans };
+            "kctl set nic router --network lan --vlans none") { name, network, ip, vlans, owner };
         return command.Does(open, (parsed, session) =>
         {
             string nic = parsed.Required(name);
+            var request = new SetNicRequest { Vlans = Read(parsed, vlans), TapOwner = parsed.GetValue(owner) };
+            if (parsed.GetValue(ip) is not null && request.TapOwner is not null)
+            {
+                throw CommandFailure.Invalid(
+                    "--ip and --owner exclude each other, because only the NIC of a VM takes --ip", Remedy.Run("kctl set nic --help"));
+            }
+
             if (parsed.GetValue(ip) is { } address)
             {
                 NicInfo found = NicCommands.Find(session, nic, parsed.GetValue(network)).Value;
-                SetOfVm(session, found, new SetVmRequest { Ip = address, Vlans = Read(parsed, vlans), Network = found.Mac });
+                SetOfVm(session, found, new SetVmRequest { Ip = address, Vlans = request.Vlans, Network = found.Mac });
                 return;
             }
 
-            var request = new SetNicRequest
+            if (request == new SetNicRequest())
             {
-                Vlans = Read(parsed, vlans)
-                    ?? throw CommandFailure.Invalid($"nothing to change was given: {ip.Name}, {Name}", Remedy.Run("kctl set nic --help")),
-            };
+                throw CommandFailure.Invalid(
+                    $"nothing to change was given: {ip.Name}, {Name}, {owner.Name}", Remedy.Run("kctl set nic --help"));
+            }
+
             string on = parsed.GetValue(network) ?? NicCommands.Find(session, nic, null).Value.Network;
             session.Print(session.Client.SetNic(on, nic, request), NicText.WriteDetail, n => n.Name);
         });

@@ -97,6 +97,11 @@ internal static class NicText
             labels.Add("VLANs", vlans);
         }
 
+        if (nic.TapOwner is { } owner)
+        {
+            labels.Add("Owner", owner);
+        }
+
         if (nic.AllowSpoofing == true)
         {
             labels.Add("Spoofing", "allowed");

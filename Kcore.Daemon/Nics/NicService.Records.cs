@@ -10,6 +10,7 @@ using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Programs;
 
 namespace Kcore.Daemon.Nics;
 
@@ -89,6 +90,7 @@ internal sealed partial class NicService
                     Ifname = request.Ifname,
                     Rest = request.Rest,
                     Owner = request.Owner,
+                    TapOwner = request.TapOwner,
                     Aliases = request.Aliases,
                 };
             }
@@ -127,6 +129,7 @@ internal sealed partial class NicService
                 Rest = request.Rest,
                 Keep = reserved is not null && request.Rest is not null,
                 Owner = request.Owner,
+                TapOwner = request.TapOwner,
                 Prefix6 = network.Prefix6?.BaseAddress,
                 Aliases = request.Aliases,
             };
@@ -226,6 +229,7 @@ internal sealed partial class NicService
         : request.Device is null
         && existing.Netns == request.Netns
         && existing.Ifname == request.Ifname
+        && HasOwner(existing, request)
         && IsSameOtherwise(existing, request)
             ? existing
             : throw Errors.Exists(
@@ -237,5 +241,11 @@ internal sealed partial class NicService
                     $"mac: {DerivedNames.MacText(existing.Mac)}",
                     $"allow-spoofing: {(existing.AllowSpoofing ? "yes" : "no")}",
                     .. existing.Vlans == request.Vlans ? [] : (string[])[$"vlans: {existing.Vlans}, which kctl set nic changes"],
+                    .. HasOwner(existing, request) ? [] : (string[])[$"owner: {OwnerOf(existing) ?? "root"}, which kctl set nic changes"],
                 ]);
+
+    private static bool HasOwner(AttachmentRecord existing, NicRequest request) =>
+        request.TapOwner is null || request.TapOwner == (existing.TapOwner ?? SystemUser.Root.UserId);
+
+    private static string? OwnerOf(AttachmentRecord nic) => nic.TapOwner is { } user ? SystemUser.NameOf(user) : null;
 }

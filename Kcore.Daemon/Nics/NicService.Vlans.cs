@@ -6,21 +6,51 @@ using Kcore.Daemon.Storage.Events;
 
 namespace Kcore.Daemon.Nics;
 
-// Changes the VLANs of NICs that exist. Their devices stay.
+// Changes the VLANs and the owners of NICs that exist. Their devices stay.
 internal sealed partial class NicService
 {
-    /// <summary>Changes a NIC that belongs to no VM, and waits until its port has the VLANs. Idempotent.</summary>
-    /// <exception cref="RefusedException">This node has no such NIC, the NIC is being moved, or it cannot have these VLANs.</exception>
+    /// <summary>Changes a NIC that belongs to no VM, and waits until its device has the change. Idempotent.</summary>
+    /// <exception cref="RefusedException">This node has no such NIC, or the NIC cannot have these VLANs or this owner.</exception>
     public async Task<NicInfo> SetAsync(string networkName, string nicName, SetNicRequest request, CancellationToken token)
     {
         string name = ObjectName.Check(nicName, "NIC"), network = ObjectName.Check(networkName, "network");
-        VlanList vlans = TrunkRules.Read(request.Vlans);
-        CatalogSnapshot now = catalog.Current.Current;
-        AttachmentRecord nic = table.Current.Current.Wanted.FirstOrDefault(r => r.Name == name && r.NetworkName == network) ?? throw NotHere(name, network);
-        if (nic.Vlans == vlans)
+        VlanList? vlans = request.Vlans is null ? null : TrunkRules.Read(request.Vlans);
+        if (request is { Vlans: null, TapOwner: null })
         {
-            return Describe(nic, now, kernel.Status.Current);
+            throw Errors.Invalid("nothing to change was given: vlans, tapOwner", Remedy.Run("kctl set nic --help"));
         }
+
+        AttachmentRecord nic = table.Current.Current.Wanted.FirstOrDefault(r => r.Name == name && r.NetworkName == network) ?? throw NotHere(name, network);
+        uint? owner = NicRequest.TapOwnerOf(request.TapOwner, isTap: nic is { Netns: null, Port: null });
+        if (vlans is not null && vlans != nic.Vlans)
+        {
+            nic = await WithVlansAsync(nic, vlans.Value, token);
+        }
+
+        if (owner is not null && owner != nic.TapOwner)
+        {
+            nic = await WithOwnerAsync(nic, owner.Value, token);
+        }
+
+        return Describe(nic, catalog.Current.Current, kernel.Status.Current);
+    }
+
+    /// <summary>Also works for a device that a move has prepared, because each host has its own users.</summary>
+    private async Task<AttachmentRecord> WithOwnerAsync(AttachmentRecord nic, uint owner, CancellationToken token)
+    {
+        AttachmentRecord changed =
+            table.Change(nic.Id, present => present with { TapOwner = owner }) ?? throw NotHere(nic.Name, nic.NetworkName);
+        events.Add(
+            EventTypes.NicChanged, $"NIC {nic.Name} on {nic.NetworkName} was changed: owner {OwnerOf(changed)}", self.Id.ToString(),
+            nic.NetworkName, ("nic", nic.Name));
+        await kernel.Status.WhenAsync(s => s.Of(changed) is not null, DevicePatience, time, token);
+        return changed;
+    }
+
+    private async Task<AttachmentRecord> WithVlansAsync(AttachmentRecord nic, VlanList vlans, CancellationToken token)
+    {
+        (string name, string network) = (nic.Name, nic.NetworkName);
+        CatalogSnapshot now = catalog.Current.Current;
 
         // The log has given the present VLANs to the target node.
         if (now.View.Moves.Any(m => m.IsPending && m.Nic.Attachment == nic.Id))
@@ -39,9 +69,9 @@ internal sealed partial class NicService
 
         // A timeout is no error, because the answer has the state of the NIC. A move that follows takes the VLANs from the catalog.
         await kernel.Status.WhenAsync(s => s.Of(changed)?.Vlans == vlans, DevicePatience, time, token);
-        now = await catalog.Current.WhenAsync(
+        await catalog.Current.WhenAsync(
             s => s.View.NicsOf(nic.Network).Any(n => n.Fact.AttachmentId == nic.Id && n.Fact.Vlans == vlans.Text), DevicePatience, time, token);
-        return Describe(changed, now, kernel.Status.Current);
+        return changed;
     }
 
     /// <summary>Gives the NIC of a VM the VLANs that its record names. Does nothing if this node has no such NIC.</summary>

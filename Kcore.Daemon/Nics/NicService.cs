@@ -368,6 +368,7 @@ internal sealed partial class NicService(
             Network = record.NetworkName,
             AllowSpoofing = record.AllowSpoofing,
             Owner = record.Owner,
+            TapOwner = OwnerOf(record),
             Dropped = [.. state.Drops.Where(d => d.Device == record.Device).Select(d => new NicDrop(d.Reason.ToString().ToLowerInvariant(), d.Count.Packets, d.Count.Bytes))],
         };
 

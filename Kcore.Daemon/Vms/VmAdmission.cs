@@ -258,7 +258,7 @@ internal sealed class VmAdmission(
                 $"NIC '{nic}' on network '{network}' belongs to VM '{owner}'",
                 vlans is not null ? Remedy.Run($"kctl set vm {owner} --vlans {vlans} --network {label}")
                     : verb == "detach" ? Remedy.Run($"kctl detach nic --vm {owner} --network {label}")
-                    : other is not null ? Remedy.Migrate(owner, other) : Remedy.ShowVm(owner));
+                    : verb == "move" && other is not null ? Remedy.Migrate(owner, other) : Remedy.ShowVm(owner));
         }
     }
 

@@ -1,9 +1,11 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Programs;
 
 namespace Kcore.Daemon.Catalog.Validation;
 
@@ -18,6 +20,9 @@ internal sealed record NicRequest(string Name, string Network, string? Netns, st
     public string? Device { get; private init; }
 
     public VlanList Vlans { get; private init; }
+
+    /// <summary>The id of the user who may open the TAP device. Null if the request names none.</summary>
+    public uint? TapOwner { get; private init; }
 
     private const string DefaultIfname = "eth0";
     private const int RestMaxSeconds = 86_400;
@@ -37,7 +42,28 @@ internal sealed record NicRequest(string Name, string Network, string? Netns, st
             Aliases = AliasesOf(request.Aliases),
             Device = DeviceOf(request),
             Vlans = TrunkRules.Read(request.Vlans),
+            TapOwner = TapOwnerOf(request.TapOwner, isTap: netns is null && string.IsNullOrWhiteSpace(request.Device)),
         };
+    }
+
+    /// <summary>Finds a user of this host by name or id. Returns null if the request names none.</summary>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public static uint? TapOwnerOf(string? user, bool isTap)
+    {
+        if (user is null)
+        {
+            return null;
+        }
+
+        if (!isTap)
+        {
+            throw Invalid("only a TAP device of Kcore has an owner", "this NIC leads into a namespace, or another program has created it");
+        }
+
+        // The largest number stands for "no user" in the kernel.
+        bool isId = uint.TryParse(user.Trim(), NumberStyles.None, CultureInfo.InvariantCulture, out uint id) && id != uint.MaxValue;
+        return isId ? id : SystemUser.Find(user.Trim())?.UserId ?? throw Invalid(
+            $"the host of the NIC has no user '{NetworkRequest.Shown(user)}' in /etc/passwd", "the owner can also be a numeric id");
     }
 
     private static TimeSpan? RestOf(int? seconds) =>

@@ -190,19 +190,20 @@ internal sealed class LinkComparison
         if (_owned.TryGetValue(link.Name, out Link? seen))
         {
             int index = _observed.Indexes[link.Name];
+            Link reachable = WithPossibleOwner(link, seen);
             if (seen.GetType() != link.GetType() || IsPairBroken(link) || HasOtherQueues(seen, link))
             {
                 Replaced.Add(new DataplaneStep.DeleteLink(seen, index, Replaces: true, wanted.Origin));
                 Create(wanted, steps);
             }
-            else if (!seen.Equals(link))
+            else if (!seen.Equals(reachable))
             {
                 if (seen.Master != link.Master)
                 {
                     _moved.Add(link.Name);
                 }
 
-                steps.Add(new DataplaneStep.ChangeLink(seen, link, index, wanted.Origin));
+                steps.Add(new DataplaneStep.ChangeLink(seen, reachable, index, wanted.Origin));
             }
         }
         else if (_foreign.TryGetValue(link.Name, out ForeignLink? foreign))
@@ -258,6 +259,14 @@ internal sealed class LinkComparison
 
     /// <summary>The kernel cannot change whether an existing TAP device has several queues.</summary>
     private static bool HasOtherQueues(Link seen, Link wanted) => (seen, wanted) is (Link.Tap s, Link.Tap w) && s.IsMultiQueue != w.IsMultiQueue;
+
+    /// <summary>A TAP device that is open keeps its owner. The kernel reports when it is closed, which starts another comparison.</summary>
+    private static Link WithPossibleOwner(Link wanted, Link seen) => (wanted, seen) switch
+    {
+        (Link.Tap tap, Link.Tap { IsOpen: true } open) => tap with { Owner = open.Owner, IsOpen = true },
+        (Link.Tap { Owner: null } tap, Link.Tap unused) => tap with { Owner = unused.Owner ?? Link.Tap.Root },
+        _ => wanted,
+    };
 
     private void CompareGuest(string device)
     {

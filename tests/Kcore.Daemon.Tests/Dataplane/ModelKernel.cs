@@ -139,7 +139,7 @@ internal sealed class ModelKernel
                 }
 
                 Assert.False(s.Link is Link.Vlan vlan && Foreign.Exists(f => f.Name == vlan.Parent && !f.Up), "ENETDOWN");
-                _links[s.Link.Name] = s.Link;
+                _links[s.Link.Name] = WithOwner(s.Link);
                 _indexes[s.Link.Name] = _nextIndex++;
                 if (s.Link.Master is not null)
                 {
@@ -375,6 +375,9 @@ internal sealed class ModelKernel
         return link!;
     }
 
+    /// <summary>Returns a wanted device as it is after its creation.</summary>
+    public static Link WithOwner(Link link) => link is Link.Tap { Owner: null } tap ? tap with { Owner = Link.Tap.Root } : link;
+
     private void Change(DataplaneStep.ChangeLink step)
     {
         if (step.From is null)
@@ -383,7 +386,7 @@ internal sealed class ModelKernel
             Assert.True(taken.IsLooseTap);
             Foreign.Remove(taken);
             _indexes[step.To.Name] = step.Index;
-            _links[step.To.Name] = step.To;
+            _links[step.To.Name] = WithOwner(step.To);
             _ports[step.To.Name] = new PortFlags(step.To.Name, true, false, false);
             return;
         }

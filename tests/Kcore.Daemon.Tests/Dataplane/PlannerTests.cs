@@ -404,7 +404,7 @@ public sealed class PlannerTests
         NetworkState reached = kernel.State;
         string at = $"seed {seed}";
         Assert.True(Plan(kernel, intent).IsEmpty, $"{at}: {Text(kernel, intent)}");
-        Same(wanted.Links, reached.Links, at);
+        Same([.. wanted.Links.Select(ModelKernel.WithOwner)], reached.Links, at);
         Same(wanted.Ports, reached.Ports, at);
         Same(wanted.Addresses, reached.Addresses, at);
         Same(wanted.Uplinks, reached.Uplinks, at);
