@@ -54,6 +54,9 @@ internal sealed record AttachmentRecord
     /// <summary>The number of queues with which a VM of Kcore opens the TAP device. Only this node knows it.</summary>
     public int Queues { get; init; } = 1;
 
+    /// <summary>The id of the user who was named for the TAP device. Only this node knows it.</summary>
+    public uint? TapOwner { get; init; }
+
     /// <summary>Absolute path; null for a TAP.</summary>
     public string? Netns { get; init; }
 
@@ -191,7 +194,8 @@ internal static class AttachmentJson
             r.Grant, r.Instead is { } instead ? instead.ToString() : null,
             r.PreparedFor is { } move ? move.ToString() : null, r.Since, r.NetnsIdentity, r.Keep, r.Port,
             r.Rest is { } rest ? (int)rest.TotalSeconds : null, r.HasRested, r.Owner, r.Prefix6?.ToString(), r.Aliases, r.UsesIpv6, r.Queues,
-            r.Vlans.Text, r.Learnt.V4?.ToString(), r.Learnt.V6?.ToString(), r.Learnt.IsDefended, r.NextAddress?.ToString(), r.IsLeaseStale),
+            r.Vlans.Text, r.Learnt.V4?.ToString(), r.Learnt.V6?.ToString(), r.Learnt.IsDefended, r.NextAddress?.ToString(), r.IsLeaseStale,
+            r.TapOwner),
         RowContext.Default.Row);
 
     /// <summary>Returns null if the row is damaged.</summary>
@@ -235,6 +239,7 @@ internal static class AttachmentJson
                 Aliases = row.Aliases,
                 UsesIpv6 = row.UsesIpv6,
                 Queues = row.Queues,
+                TapOwner = row.TapOwner,
                 Vlans = VlanList.Read(row.Vlans).List,
                 Learnt = new(AddressIn(row.Learnt), AddressIn(row.Learnt6), row.IsDefended),
             };
@@ -258,7 +263,8 @@ internal static class AttachmentJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Learnt6 = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsDefended = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? NextAddress = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsLeaseStale = false);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsLeaseStale = false,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] uint? TapOwner = null);
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

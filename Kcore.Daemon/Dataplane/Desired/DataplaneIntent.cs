@@ -316,7 +316,7 @@ internal abstract record NicAttachment
     }
 
     /// <summary>A persistent TAP device that a hypervisor opens by name.</summary>
-    public sealed record Tap(bool IsMultiQueue = false) : NicAttachment;
+    public sealed record Tap(bool IsMultiQueue = false, uint? Owner = null) : NicAttachment;
 
     /// <summary>A device that another program made and added to the bridge.</summary>
     /// <param name="Identity">See <see cref="Attachments.GuestPort.IdentityOf"/>.</param>

@@ -98,7 +98,7 @@ internal sealed partial class DesiredStateBuilder
         switch (nic.Attachment)
         {
             case NicAttachment.Tap tap:
-                _links.Add(new(new Link.Tap(nic.Device, mtu, Up: true, alias, bridge, tap.IsMultiQueue), origin));
+                _links.Add(new(new Link.Tap(nic.Device, mtu, Up: true, alias, bridge, tap.IsMultiQueue) { Owner = tap.Owner }, origin));
                 break;
             case NicAttachment.Adopted port:
                 _links.Add(new(new Link.Adopted(nic.Device, port.Identity, bridge), origin));

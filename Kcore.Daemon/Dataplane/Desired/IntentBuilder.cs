@@ -352,7 +352,7 @@ internal sealed class IntentBuilder
 
     public static NicAttachment Attachment(AttachmentRecord record) =>
         record.Port is { } port ? new NicAttachment.Adopted(port)
-        : record.Netns is null ? new NicAttachment.Tap(IsMultiQueue: record.Queues > 1)
+        : record.Netns is null ? new NicAttachment.Tap(IsMultiQueue: record.Queues > 1, record.TapOwner)
         : new NicAttachment.Netns(record.Netns, record.Ifname!, record.NetnsIdentity);
 
     public static bool IsEncrypted(Network network) => network.Spec.Encryption == Encryption.Wireguard;
