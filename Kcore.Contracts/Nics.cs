@@ -131,6 +131,9 @@ public sealed record NicInfo(
     /// <summary>The user who was named for the TAP device. Null if nobody was, and for a NIC on another node.</summary>
     public string? TapOwner { get; init; }
 
+    /// <summary>The <see cref="CreateVmRequest.InheritedGroups"/> of its VM. Null if there are none.</summary>
+    public ImmutableArray<string>? InheritedGroups { get; init; }
+
     /// <summary>The label of the request that attached the NIC. Null for a NIC on another node.</summary>
     public string? Owner { get; init; }
 

@@ -161,6 +161,8 @@ public sealed partial record Remedy
 
     public static Remedy SetLinkUp(string vm, string network) => Kctl($"set vm {vm} --link up --network {network}").Anywhere();
 
+    public static Remedy LiftInheritedGroups(string vm) => Kctl($"set vm {vm} --inherited-groups none").Anywhere();
+
     public static Remedy Unprotect(string vm) => Kctl($"set vm {vm} --protect=false").Anywhere();
 
     public static Remedy SetMachine(string vm, string machine) => Kctl($"set vm {vm} --machine {machine}").Anywhere();

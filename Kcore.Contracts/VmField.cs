@@ -7,11 +7,14 @@ using static Kcore.Contracts.VmFieldTopic;
 
 namespace Kcore.Contracts;
 
-/// <summary>How a value is written. An empty <see cref="RemovableText"/> removes the setting.</summary>
+/// <summary>How a value is written. An empty <see cref="RemovableText"/> or <see cref="Names"/> removes the setting.</summary>
 public enum VmFieldKind
 {
     Word,
     RemovableText,
+
+    /// <summary>Separated by commas. A manifest can have a list instead.</summary>
+    Names,
     Count,
     Bytes,
     Seconds,
@@ -23,6 +26,7 @@ public enum VmFieldTopic
     Size,
     Notes,
     Power,
+    Firewall,
     Hardware,
 }
 
@@ -56,6 +60,9 @@ public sealed record VmField(string Member, string Flag, string Placeholder, VmF
         { Label = "Shutdown timeout" },
         new("apart", "--apart", "NAME", RemovableText, Power, "keep all VMs with this name on different nodes, if possible; '' ends this")
         { Label = "Apart" },
+        new("inheritedGroups", "--inherited-groups", "GROUPS", Names, Firewall,
+            "firewall groups whose rules limit the VM although it is no member, or none (default for a clone: those of the original)")
+        { ChangeHelp = "firewall groups whose rules limit the VM although it is no member, such as db,office; none lifts these limits" },
         new("os", "--os", "SYSTEM", Word, Hardware,
             "linux, windows or other: the system for which the VM has hardware, with a VNC console (default with --iso: linux)")
         { ChangeHelp = null },

@@ -112,6 +112,12 @@ public sealed record CreateVmRequest
     /// <summary>VMs with the same name here get different nodes where that is possible. An empty text means none.</summary>
     public string? Apart { get; init; }
 
+    /// <summary>
+    /// Firewall groups whose rules limit the VM although it is no member, such as <c>db,office</c>, or <c>none</c>. Rules that name
+    /// them do not admit it. Null means none for a new VM, those of the original for a clone, and no change otherwise.
+    /// </summary>
+    public string? InheritedGroups { get; init; }
+
     /// <summary>How long the guest may take to shut down, also with its host: 1 to 1500. Null means 90 for a new VM.</summary>
     public int? ShutdownTimeoutSeconds { get; init; }
 
@@ -234,6 +240,9 @@ public sealed record SetVmRequest
 
     /// <inheritdoc cref="CreateVmRequest.Apart"/>
     public string? Apart { get; init; }
+
+    /// <inheritdoc cref="CreateVmRequest.InheritedGroups"/>
+    public string? InheritedGroups { get; init; }
 
     /// <inheritdoc cref="CreateVmRequest.ShutdownTimeoutSeconds"/>
     public int? ShutdownTimeoutSeconds { get; init; }

@@ -133,13 +133,20 @@ public sealed record VmDetail
     /// <summary>The groups of which the VM is a member, ordered by name. Null from older nodes.</summary>
     public ImmutableArray<VmGroupInfo>? Groups { get; init; }
 
+    /// <summary>Those of <see cref="CreateVmRequest.InheritedGroups"/> that exist, ordered by name. Null if there are none.</summary>
+    public ImmutableArray<VmGroupInfo>? InheritedGroups { get; init; }
+
     /// <summary>The ports of the hosts that lead to the VM. Null from older nodes.</summary>
     public ImmutableArray<VmPortInfo>? Published { get; init; }
 }
 
 /// <summary>A group of a VM.</summary>
 /// <param name="Allow">As <see cref="CreateGroupRequest.Allow"/>: empty admits nobody, and null does not limit connections.</param>
-public sealed record VmGroupInfo(string Name, ImmutableArray<string>? Allow);
+public sealed record VmGroupInfo(string Name, ImmutableArray<string>? Allow)
+{
+    /// <summary>As <see cref="CreateGroupRequest.Outgoing"/>. Null also from older nodes.</summary>
+    public ImmutableArray<string>? Outgoing { get; init; }
+}
 
 /// <summary>A published port of a VM.</summary>
 /// <param name="Rule">As in <see cref="CreateNetworkRequest.Publish"/>, such as <c>8080:web-01:80/tcp</c>.</param>

@@ -31,14 +31,15 @@ internal static class CloneVm
             Description = "address on the first network. Repeat the flag for the second one",
             HelpName = "IPV4",
         };
+        var groups = (Option<string?>)VmFlags.OptionOf(VmField.Find("inheritedGroups")!);
         var command = new CommandWithExamples(
             "vm",
-            "Create a VM with the disks and settings of another one, which keeps running. "
+            "Create a VM with the disks and settings of another one, which keeps running. Its firewall groups limit the clone too. "
                 + "If its guest may keep a static address of the original, the clone starts disconnected.",
             "kctl clone vm web-01 web-02",
             "kctl clone vm web-01/before-upgrade --as test-01 --network lab --stopped")
         {
-            source, name, other, target, stopped, cpus, memory, storage, networks, ips,
+            source, name, other, target, stopped, cpus, memory, storage, networks, ips, groups,
         };
         return command.Does(open, (parsed, session) =>
         {
@@ -54,6 +55,7 @@ internal static class CloneVm
                 MemoryBytes = Sizes.Parse(memory.Name, parsed.GetValue(memory), ByteSize.MiB),
                 StorageName = GivenText.Of(parsed.GetValue(storage)),
                 Nics = NicFlags.Read(session, original, parsed.GetValue(networks) ?? [], parsed.GetValue(ips) ?? [], macs: []),
+                InheritedGroups = parsed.GetValue(groups),
                 DesiredState = parsed.GetValue(stopped) ? "stopped" : null,
             };
             Reply<VmReceipt> receipt = Send(session, original, settings, GivenText.Of(parsed.GetValue(target)), allowSpoofing: null);

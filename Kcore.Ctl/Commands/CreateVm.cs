@@ -64,7 +64,9 @@ internal sealed class CreateVm
         command.AddGroup("Description and login", [.. fields.For(VmFieldTopic.Notes), flags._labels, flags._password, flags._userData]);
         command.AddGroup("Node and high availability", flags._target, flags._anyNode, flags._protect, flags._copyOn);
         command.AddGroup("Start and stop", [flags._stopped, .. fields.For(VmFieldTopic.Power)]);
-        command.AddGroup("Addresses and ports", flags._ips, flags._macs, flags._publish, flags._spoofing, flags._vlans);
+        command.AddGroup(
+            "Addresses and ports",
+            [flags._ips, flags._macs, flags._publish, flags._spoofing, flags._vlans, .. fields.For(VmFieldTopic.Firewall)]);
         command.AddGroup("Other sources of the system", flags._from, flags._sha256, flags._isos, flags._isoDigests);
         command.AddGroup("Hardware", [.. fields.For(VmFieldTopic.Hardware)]);
         return command.Does(open, (parsed, session) => flags.Run(session, parsed));

@@ -51,6 +51,7 @@ internal static class ObjectNames
     public static string KindOf(Option option) => (option.Name, option.HelpName) switch
     {
         ("--for-disk" or "--boot-disk", "DISK") or ("--disk", "NAME") => "disk of vm",
+        (_, "GROUPS") => "group",
 
         // A user of a guest and a join token are no objects of the cluster.
         ("--user", "USER") or ("--token", _) => "",

@@ -93,7 +93,7 @@ internal static class VmCommands
             "Hardware and addresses",
             [
                 isos, isoDigests, eject, .. fields.For(VmFieldTopic.Hardware), machine, hardware.NicModel,
-                ip, spoofing, vlans, link, network,
+                ip, spoofing, vlans, link, network, .. fields.For(VmFieldTopic.Firewall),
             ]);
         command.AddGroup("Hardware of a stopped imported VM", [.. hardware.OfImported]);
         return command.Does(open, (parsed, session) =>

@@ -225,8 +225,16 @@ internal static class VmText
         if (vm.Groups is { IsDefault: false } groups)
         {
             string count = groups.IsEmpty ? "(none)" : $"{groups.Length}";
-            labels.Add("Groups", groups.Any(g => g.Allow is not null) ? count : $"{count}, so no rule limits who may connect")
+            bool isLimited = groups.Concat(vm.InheritedGroups ?? []).Any(g => g.Allow is not null);
+            labels.Add("Groups", isLimited ? count : $"{count}, so no rule limits who may connect")
                 .Indent(groups.Select(g => $"{g.Name}  {RulesOf(g)}"));
+        }
+
+        ImmutableArray<string> inherited = GroupList.Read(vm.Spec?.InheritedGroups);
+        if (!inherited.IsEmpty)
+        {
+            labels.Add("Inherited", $"only the limits of these groups; to lift them: {Remedy.LiftInheritedGroups(vm.Summary.Name)}")
+                .Indent(inherited.Select(name => $"{name}  {InheritedRulesOf(vm, name)}"));
         }
 
         if (vm.Published is { IsDefault: false } ports)
@@ -236,12 +244,27 @@ internal static class VmText
         }
     }
 
-    private static string RulesOf(VmGroupInfo group) => group.Allow switch
+    private static string InheritedRulesOf(VmDetail vm, string name)
     {
-        null => "no rules",
-        [] => "allows nobody",
-        { } rules => $"allows {string.Join(' ', rules)}",
+        VmGroupInfo? group = vm.InheritedGroups?.FirstOrDefault(g => g.Name == name);
+        if (group is null)
+        {
+            return "does not exist";
+        }
+
+        bool isMember = vm.Groups?.Any(g => g.Name == name) == true;
+        return isMember ? "applies in any case while the VM is a member" : RulesOf(group);
+    }
+
+    private static string RulesOf(VmGroupInfo group) => (group.Allow, group.Outgoing) switch
+    {
+        (null, null) => "no rules",
+        ({ } allow, null) => $"allows {Listed(allow, "nobody")}",
+        (null, { } outgoing) => $"may connect to {Listed(outgoing, "nothing")}",
+        ({ } allow, { } outgoing) => $"allows {Listed(allow, "nobody")}; may connect to {Listed(outgoing, "nothing")}",
     };
+
+    private static string Listed(ImmutableArray<string> rules, string none) => rules.IsEmpty ? none : string.Join(' ', rules);
 
     /// <param name="present">Empty if it does not change with the restart.</param>
     private static string AfterRestart(string present, string later) => present.Length == 0 || present == later ? later : $"{present} ({later} after restart)";

@@ -122,6 +122,9 @@ internal sealed record AttachmentRecord
     /// <summary>The VLANs whose tagged frames the guest may send and receive, on a bridge network of all nodes.</summary>
     public VlanList Vlans { get; init; }
 
+    /// <inheritdoc cref="NicFact.InheritedGroups"/>
+    public ValueList<string> InheritedGroups { get; init; } = [];
+
     /// <summary>
     /// The first address of the IPv6 prefix that the network had when the guest was configured. Null without IPv6. Kcore can configure a namespace at any time, so
     /// there it has no effect.
@@ -195,7 +198,8 @@ internal static class AttachmentJson
             r.PreparedFor is { } move ? move.ToString() : null, r.Since, r.NetnsIdentity, r.Keep, r.Port,
             r.Rest is { } rest ? (int)rest.TotalSeconds : null, r.HasRested, r.Owner, r.Prefix6?.ToString(), r.Aliases, r.UsesIpv6, r.Queues,
             r.Vlans.Text, r.Learnt.V4?.ToString(), r.Learnt.V6?.ToString(), r.Learnt.IsDefended, r.NextAddress?.ToString(), r.IsLeaseStale,
-            r.TapOwner),
+            r.TapOwner,
+            GroupList.Write(r.InheritedGroups)),
         RowContext.Default.Row);
 
     /// <summary>Returns null if the row is damaged.</summary>
@@ -241,6 +245,7 @@ internal static class AttachmentJson
                 Queues = row.Queues,
                 TapOwner = row.TapOwner,
                 Vlans = VlanList.Read(row.Vlans).List,
+                InheritedGroups = [.. GroupList.Read(row.InheritedGroups)],
                 Learnt = new(AddressIn(row.Learnt), AddressIn(row.Learnt6), row.IsDefended),
             };
         }
@@ -264,7 +269,8 @@ internal static class AttachmentJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsDefended = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? NextAddress = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsLeaseStale = false,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] uint? TapOwner = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] uint? TapOwner = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? InheritedGroups = null);
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

@@ -8,8 +8,8 @@ namespace Kcore.Daemon.Nics;
 /// <summary>The NICs of this node, as far as VMs and their moves need them.</summary>
 internal interface INics
 {
-    /// <inheritdoc cref="NicService.AttachAsync"/>
-    Task<NicInfo> AttachAsync(AttachNicRequest body, CancellationToken token);
+    /// <summary>Attaches a NIC. Its port never exists without the limits of the groups. Idempotent.</summary>
+    Task<NicInfo> AttachAsync(AttachNicRequest body, ValueList<string> inheritedGroups, CancellationToken token);
 
     /// <inheritdoc cref="NicService.DetachAsync"/>
     Task<ChangeReceipt> DetachAsync(string networkName, string nicName, bool keep, CancellationToken token);
@@ -31,6 +31,9 @@ internal interface INics
 
     /// <inheritdoc cref="NicService.SetVlans"/>
     void SetVlans(string network, string name, VlanList vlans);
+
+    /// <inheritdoc cref="NicService.SetInheritedGroups"/>
+    void SetInheritedGroups(string network, string name, ValueList<string> groups);
 
     /// <inheritdoc cref="NicService.OpenedAsync"/>
     Task<bool> OpenedAsync(string name, TimeSpan limit, CancellationToken token);

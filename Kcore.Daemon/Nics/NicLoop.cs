@@ -125,6 +125,7 @@ internal sealed partial class NicLoop(
                 Local = !network.IsOverlay,
                 AllowSpoofing = nic.AllowSpoofing,
                 Vlans = VlanList.Read(nic.Vlans).List,
+                InheritedGroups = there?.InheritedGroups ?? before?.InheritedGroups ?? [],
                 Prefix6 = before?.Prefix6 ?? (there is { HasIpv6: true } ? network.Prefix6?.BaseAddress : null),
                 UsesIpv6 = before?.UsesIpv6 ?? there is { UsesIpv6: true },
                 Learnt = there?.Learnt ?? before?.Learnt ?? default,

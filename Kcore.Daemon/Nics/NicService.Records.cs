@@ -126,6 +126,7 @@ internal sealed partial class NicService
                 Address = given,
                 AllowSpoofing = request.AllowSpoofing,
                 Vlans = request.Vlans,
+                InheritedGroups = request.InheritedGroups,
                 Rest = request.Rest,
                 Keep = reserved is not null && request.Rest is not null,
                 Owner = request.Owner,

@@ -75,14 +75,5 @@ internal sealed partial class NicService
     }
 
     /// <summary>Gives the NIC of a VM the VLANs that its record names. Does nothing if this node has no such NIC.</summary>
-    public void SetVlans(string network, string name, VlanList vlans)
-    {
-        foreach (AttachmentRecord nic in table.Current.Current.Named(name).Where(r => r.Name == name && r.NetworkName == network))
-        {
-            if (!nic.Releasing && nic.Vlans != vlans)
-            {
-                table.Change(nic.Id, now => now with { Vlans = vlans });
-            }
-        }
-    }
+    public void SetVlans(string network, string name, VlanList vlans) => Change(network, name, nic => nic with { Vlans = vlans });
 }

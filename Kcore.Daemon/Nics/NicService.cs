@@ -47,9 +47,11 @@ internal sealed partial class NicService(
     private static readonly TimeSpan ResolverPatience = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan ReleasePatience = TimeSpan.FromSeconds(3);
 
-    public async Task<NicInfo> AttachAsync(AttachNicRequest body, CancellationToken token)
+    public Task<NicInfo> AttachAsync(AttachNicRequest body, CancellationToken token) => AttachAsync(body, inheritedGroups: [], token);
+
+    public async Task<NicInfo> AttachAsync(AttachNicRequest body, ValueList<string> inheritedGroups, CancellationToken token)
     {
-        NicRequest request = NicRequest.Check(body);
+        NicRequest request = NicRequest.Check(body) with { InheritedGroups = inheritedGroups };
         CatalogSnapshot now = catalog.Current.Current;
         Network network = Usable(request, now);
         string? guestIdentity = request.Netns is { } netns ? Identify(netns) : null;
@@ -80,13 +82,21 @@ internal sealed partial class NicService(
     }
 
     /// <summary>Changes whether the guest of a NIC may send with other addresses. The device stays. Does nothing if this node has no such NIC.</summary>
-    public void SetSpoofing(string network, string name, bool isAllowed)
+    public void SetSpoofing(string network, string name, bool isAllowed) =>
+        Change(network, name, nic => nic with { AllowSpoofing = isAllowed });
+
+    /// <summary>Gives the NIC of a VM the groups that its record names. Does nothing if this node has no such NIC.</summary>
+    public void SetInheritedGroups(string network, string name, ValueList<string> groups) =>
+        Change(network, name, nic => nic with { InheritedGroups = groups });
+
+    /// <summary>Stores only a real change, because the loop of each VM repeats its settings.</summary>
+    private void Change(string network, string name, Func<AttachmentRecord, AttachmentRecord> change)
     {
         foreach (AttachmentRecord nic in table.Current.Current.Named(name).Where(r => r.Name == name && r.NetworkName == network))
         {
-            if (!nic.Releasing && nic.AllowSpoofing != isAllowed)
+            if (!nic.Releasing && change(nic) != nic)
             {
-                table.Change(nic.Id, now => now with { AllowSpoofing = isAllowed });
+                table.Change(nic.Id, change);
             }
         }
     }
@@ -400,6 +410,7 @@ internal sealed partial class NicService(
             LearntAddress = fact.Learnt.V4?.ToString(),
             LearntIpv6Address = fact.Learnt.V6?.ToString(),
             Vlans = fact.Vlans,
+            InheritedGroups = fact.InheritedGroups.Count == 0 ? null : [.. fact.InheritedGroups],
             Aliases = fact.Aliases is { } aliases ? [.. aliases.Split(' ')] : null,
         };
         return isOwn ? stated : AsHeard(stated, now.Gossip.Members.Find(nic.Node)?.Status);

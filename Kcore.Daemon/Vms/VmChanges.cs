@@ -162,6 +162,11 @@ internal sealed class VmChanges(
 
         ImmutableArray<string> warnings =
             [.. sizes.Of(difference.Apply(vm), vm), .. ApartFindings.Warnings(difference.Apply(vm), vm, self.Id, catalog.Current.Current)];
+        if (difference.Changed.Contains(InheritedGroups.Field))
+        {
+            warnings = [.. warnings, .. InheritedGroups.WarningsOf(difference.Apply(vm), catalog.Current.Current.View)];
+        }
+
         using IDisposable? resize = dryRun ? null : await ReserveForResizeAsync(vm, difference, token);
         if (difference.Changed.Contains("ip"))
         {

@@ -5,6 +5,7 @@ using System.Net.NetworkInformation;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane.Hosts;
@@ -100,6 +101,7 @@ internal sealed class VmReports(
         VmCopyInfo? copyInfo = protection.Describe(vm);
         CatalogSnapshot now = catalog.Current.Current;
         bool marksLearnt = !now.AnyLacks(Feature.LearntAddresses);
+        Group[] inherited = [.. now.View.Groups.IntersectBy(GroupList.Read(vm.Spec.InheritedGroups), g => g.Name, StringComparer.Ordinal)];
         return new VmDetail
         {
             Summary = Summarise(vm) with
@@ -152,7 +154,8 @@ internal sealed class VmReports(
             Layout = now.AnyLacks(Feature.VmLayouts) ? null : VmLayouts.Of(vm),
             GenerationId = vm.Identity?.Generation.ToString(),
             Copy = copyInfo,
-            Groups = [.. now.View.Groups.Where(g => g.Includes(vm.Name)).Select(g => new VmGroupInfo(g.Name, g.Spec.Allow))],
+            Groups = [.. now.View.Groups.Where(g => g.Includes(vm.Name)).Select(InfoOf)],
+            InheritedGroups = inherited.Length == 0 ? null : [.. inherited.Select(InfoOf)],
             Published = [.. PortsOf(vm, now)],
             Snapshots = [.. SnapshotFiles.Of(directories.Of(vm)).Select(s => _snapshots.Describe(s, self.Name))],
         };
@@ -213,6 +216,8 @@ internal sealed class VmReports(
             : summary.State == nameof(VmState.Running) && await AnswersAsync(IPAddress.Parse(address), token);
         return new VmPing(address, answers, summary.State, summary.Reason);
     }
+
+    private static VmGroupInfo InfoOf(Group group) => new(group.Name, group.Spec.Allow) { Outgoing = group.Spec.Outgoing };
 
     private bool? IsLearnt(VmRecord vm) =>
         nics.Of(vm) is [{ LearntAddress: not null } or { LearntIpv6Address: not null }, ..] ? true : null;

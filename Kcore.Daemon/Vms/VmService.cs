@@ -181,6 +181,7 @@ internal sealed class VmService(
             .. health.Memory(created) is { } memory ? [memory] : Array.Empty<string>(),
             .. sizes.Of(created, former is null ? null : former with { DiskBytes = null, Disks = [] }),
             .. ApartFindings.Warnings(created, present: null, self.Id, catalog.Current.Current),
+            .. InheritedGroups.WarningsOf(created, catalog.Current.Current.View),
             .. AddressWarnings.Of(created, created.Nics, catalog.Current.Current.View),
             .. LocalNetworks.WarningOf(created, self.Id, catalog.Current.Current) is { } tied ? [tied] : Array.Empty<string>(),
         ];

@@ -42,6 +42,9 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
                 : [.. (known.Nics ?? []).Select(n => n with { Ip = null, MacAddress = null })],
             Disks = known.InStorage(given.StorageName).Disks,
             Boot = given.Boot,
+
+            // Run adds those of the original. An operator may not name them in the dry run of a manifest.
+            InheritedGroups = given.InheritedGroups,
             Hardware = given.Hardware ?? known.Hardware,
             SshKeys = given.SshKeys ?? known.SshKeys,
 
@@ -70,8 +73,10 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
             request = request with { Nics = [.. (request.Nics ?? []).Select(nic => nic with { AllowSpoofing = allow ? true : null })] };
         }
 
-        CheckAddresses(context, request);
         CreateVmRequest original = SpecOf(context.Client, Source.Split('/')[0]);
+        ImmutableArray<CreateGroupRequest> groups = [.. context.Client.ListGroups().Value.Select(group => group.Spec)];
+        request = request with { InheritedGroups = request.InheritedGroups ?? CloneGroups.For(groups, original, request.Name) };
+        CheckAddresses(context, request);
         (request, string[] precautions) =
             CloneLinks.ForNew(original, request, CloneLinks.LansOf(context.Client), wanted => VmFromDisk.Check(context, wanted));
         string[] dataDisks = [.. RemoteDisk.Further(request).Select(d => d.Name!)];

@@ -77,7 +77,7 @@ internal static class CloneLinks
     }
 
     /// <summary>Cloud Hypervisor and older nodes have no links that are down.</summary>
-    private static Problem? Refusal(Action disconnect)
+    public static Problem? Refusal(Action disconnect)
     {
         try
         {

@@ -68,6 +68,7 @@ internal static class VmManifest
     {
         VmFieldKind.Word => spec.Text(row.Member),
         VmFieldKind.RemovableText => spec.RemovableText(row.Member),
+        VmFieldKind.Names => spec.JoinedTexts(row.Member),
         VmFieldKind.Bytes => spec.Size(row.Member),
         _ => spec.Number(row.Member),
     };

@@ -32,6 +32,7 @@ internal sealed class BootCheck(TransferContext context, TimeSpan timeout)
                 Nics = [CloneJob.InPlaceOf(stored.Request.Nics?.FirstOrDefault(), new VmNicRequest { Network = name })],
                 DesiredState = "running",
                 Restart = "never",
+                InheritedGroups = null,
                 After = null,
                 AfterTimeoutSeconds = null,
                 TargetNode = null,

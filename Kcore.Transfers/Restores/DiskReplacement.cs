@@ -12,7 +12,7 @@ namespace Kcore.Transfers.Restores;
 /// of the replica.
 /// </summary>
 /// <param name="again">Returns the command that repeats the restore with other options.</param>
-internal sealed class DiskReplacement(TransferContext context, RestoreJob job, Func<RestoreJob, Remedy> again)
+internal sealed class DiskReplacement(TransferContext context, ReceiptWarnings notes, RestoreJob job, Func<RestoreJob, Remedy> again)
 {
     /// <summary>Makes the checks that need no disk.</summary>
     /// <param name="backup">The machine in the backup.</param>
@@ -91,11 +91,26 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
     /// <returns>False if the VM must stay off.</returns>
     private bool TrySeparate(StoredVm stored, string vm)
     {
-        string original = context.Client.ListVms().Value
+        string? living = context.Client.ListVms().Value
             .Where(present => stored.Identity.IsSameAs(new VmIdentity(present.Name, present.InstanceId)))
-            .MaxBy(present => present.Name == vm)?.Name ?? stored.Request.Name;
-        return original.Equals(vm, StringComparison.OrdinalIgnoreCase)
+            .MaxBy(present => present.Name == vm)?.Name;
+        string original = living ?? stored.Request.Name;
+        bool hasOwnAddresses = original.Equals(vm, StringComparison.OrdinalIgnoreCase)
             || CloneLinks.TryDisconnect(context, stored.Request with { Name = original }, vm);
+        bool isLimited = living == vm || TryLimit(stored, vm);
+        return hasOwnAddresses && isLimited;
+    }
+
+    /// <inheritdoc cref="TrySeparate" path="/returns"/>
+    private bool TryLimit(StoredVm stored, string vm)
+    {
+        GroupChoice choice = new GroupReturn(context, notes).ForCopy(stored, vm);
+        if (!choice.Lost.IsEmpty)
+        {
+            notes.Warn($"VM '{vm}' stays off because of its firewall groups; to start it: kctl start vm {vm}");
+        }
+
+        return new GroupLimits(context, choice.Inherited).TryAdd(vm) && choice.Lost.IsEmpty;
     }
 
     private Reply<VmReceipt> RollBack(StoredVm stored, string vm, string snapshot)

@@ -3,82 +3,102 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Manifests;
 using Kcore.Transfers.Store;
+using static Kcore.Transfers.Clones.CloneGroups;
 
 namespace Kcore.Transfers.Restores;
 
-/// <summary>Creates the groups of a backup, and names the differences between the groups that a VM had and those that it gets.</summary>
+/// <summary>Creates the groups of a backup, and finds those that limit the restored VM.</summary>
 internal sealed class GroupReturn(TransferContext context, ReceiptWarnings notes)
 {
-    /// <summary>Creates the missing groups of a VM. Never changes a group that exists, or the rules of another guest.</summary>
-    /// <returns>False if a group of the VM was refused, so that the VM should stay off.</returns>
-    public bool Create(StoredVm stored)
+    /// <summary>Creates the missing groups of a VM that returns itself. Never changes a group that exists, or the rules of another guest.</summary>
+    public GroupChoice ForOriginal(StoredVm stored)
     {
         string vm = stored.Request.Name;
-        ImmutableArray<CreateGroupRequest> was = GroupsOf(stored), present = Present();
-        bool isComplete = CreateMissing(stored, Needed(was, vm), present).All(g => !Includes(g, vm) || g is { Allow: null, Outgoing: null });
-        foreach (CreateGroupRequest old in was.Where(g => Includes(g, vm) && present.Any(p => p.Name == g.Name && !Includes(p, vm))))
+        ImmutableArray<CreateGroupRequest> own = GuestOf(stored).GroupsIn(GroupsOf(stored));
+        GroupChoice choice = Choose(stored, own, original: vm, vm);
+        string[] memberships = [.. own.Where(g => Includes(g, stored.NameInGroups)).Select(g => g.Name)];
+        foreach (CreateGroupRequest left in Present().Where(g => memberships.Contains(g.Name) && !Includes(g, vm)))
         {
-            notes.Warn($"VM '{vm}' is no longer a member of firewall group '{old.Name}', so the rules of this group do not apply to it");
+            notes.Warn(
+                $"VM '{vm}' is no longer a member of firewall group '{left.Name}'; to add it: kctl set group {left.Name} --member {vm}");
         }
 
-        return isComplete;
+        return choice;
+    }
+
+    /// <summary>As <see cref="ForOriginal"/>, for another VM that gets the disks. It needs only the groups with rules.</summary>
+    public GroupChoice ForCopy(StoredVm stored, string copy)
+    {
+        ImmutableArray<VmSummary> vms = context.Client.ListVms().Value;
+        bool isNameFree = !vms.Any(vm => vm.Name.Equals(stored.Request.Name, StringComparison.OrdinalIgnoreCase));
+        string? original = vms.FirstOrDefault(vm => stored.Identity.IsSameAs(VmRestore.IdentityOf(vm)))?.Name;
+        ImmutableArray<CreateGroupRequest> limiting = [.. GuestOf(stored).GroupsIn(GroupsOf(stored)).Where(HasRules)];
+        return Choose(stored, limiting, original ?? (isNameFree ? stored.Request.Name : null), copy);
     }
 
     /// <summary>Creates all missing groups of a cluster.</summary>
-    public void CreateAll(StoredVm stored) => CreateMissing(stored, GroupsOf(stored), Present());
+    public void CreateAll(StoredVm stored) => CreateMissing(stored, GroupsOf(stored));
 
-    /// <summary>Compares the groups of a copy with those of its original.</summary>
-    /// <returns>False if the copy is a member of a group, so that it should stay off.</returns>
-    public bool Compare(StoredVm stored, string copy)
+    /// <summary>Warns of each group that includes the name of a new copy.</summary>
+    /// <returns>True if there is one, so that the copy should stay off.</returns>
+    public bool WarnOfMemberships(string copy)
     {
-        string vm = stored.Request.Name;
-        ImmutableArray<CreateGroupRequest> present = Present();
-        string[] joined = [.. present.Where(g => Includes(g, copy)).Select(g => g.Name)];
+        string[] joined = [.. Present().Where(g => Includes(g, copy)).Select(g => g.Name)];
         foreach (string group in joined)
         {
             notes.Warn($"the name '{copy}' makes the clone a member of firewall group '{group}': it has the permissions of the group, and gets its clients");
         }
 
-        IEnumerable<CreateGroupRequest> limiting = present.Concat(GroupsOf(stored)).Where(g => Includes(g, vm) && g is not { Allow: null, Outgoing: null });
-        foreach (string group in limiting.Select(g => g.Name).Except(joined, StringComparer.Ordinal))
-        {
-            notes.Warn($"the rules of firewall group '{group}' apply to VM '{vm}', but not to its clone '{copy}'");
-        }
-
-        return joined.Length == 0;
+        return joined.Length > 0;
     }
 
-    /// <summary>Returns the groups of a VM, and those that their rules name.</summary>
-    internal static ImmutableArray<CreateGroupRequest> Needed(ImmutableArray<CreateGroupRequest> groups, string vm)
+    /// <summary>Returns some groups, and those that their rules name.</summary>
+    internal static ImmutableArray<CreateGroupRequest> Needed(ImmutableArray<CreateGroupRequest> all, ImmutableArray<CreateGroupRequest> own)
     {
-        CreateGroupRequest[] own = [.. groups.Where(g => Includes(g, vm))];
         HashSet<string> named = [.. own.SelectMany(g => (g.Allow ?? []).Concat(g.Outgoing ?? [])).Select(rule => rule.Split(':')[0])];
-        return [.. groups.Where(g => own.Contains(g) || named.Contains(g.Name))];
+        return [.. all.Where(g => own.Contains(g) || named.Contains(g.Name))];
     }
 
-    private static bool Includes(CreateGroupRequest group, string nic) => (group.Members ?? []).Any(member => GuestPattern.Matches(member, nic));
+    private static GroupedGuest GuestOf(StoredVm stored) => new(stored.NameInGroups, GroupList.Read(stored.Request.InheritedGroups));
 
     private static ImmutableArray<CreateGroupRequest> GroupsOf(StoredVm stored) => [.. stored.Manifests.OfType<Manifest.Group>().Select(g => g.Request)];
 
     private ImmutableArray<CreateGroupRequest> Present() => [.. context.Client.ListGroups().Value.Select(g => g.Spec)];
 
-    /// <returns>The groups that were refused.</returns>
-    private List<CreateGroupRequest> CreateMissing(StoredVm stored, ImmutableArray<CreateGroupRequest> wanted, ImmutableArray<CreateGroupRequest> present)
+    /// <param name="own">The groups of the backup that must exist.</param>
+    /// <param name="original">The present name of the VM of the backup. Null if it has none.</param>
+    private GroupChoice Choose(StoredVm stored, ImmutableArray<CreateGroupRequest> own, string? original, string name)
     {
+        CreateMissing(stored, Needed(GroupsOf(stored), own));
+        GroupedGuest? now = original is null ? null : new GroupedGuest(original, InheritedBy(original));
+        var choice = GroupChoice.Of(GroupsOf(stored), GuestOf(stored), Present(), now, name);
+        foreach (string group in choice.Lost.Intersect(Present().Select(g => g.Name), StringComparer.Ordinal))
+        {
+            notes.Warn($"firewall group '{group}' no longer limits what it did; {BackupFolder.ManifestOf(stored.Backup)} has its rules");
+        }
+
+        return choice;
+    }
+
+    /// <summary>Asks for the NICs, because the node of the VM may be dead.</summary>
+    private ImmutableArray<string> InheritedBy(string vm) =>
+        [.. context.Client.ListNics().Value.Where(nic => GuestPattern.IsNicOf(nic.Name, vm)).SelectMany(nic => nic.InheritedGroups ?? [])];
+
+    private void CreateMissing(StoredVm stored, ImmutableArray<CreateGroupRequest> wanted)
+    {
+        ImmutableArray<CreateGroupRequest> present = Present();
         CreateGroupRequest[] missing = [.. wanted.Where(g => present.All(p => p.Name != g.Name))];
-        string[] guests = missing.Length == 0 ? [] : [.. context.Client.ListNics().Value.Select(nic => nic.Name)];
-        List<CreateGroupRequest> refused = [];
+        ImmutableArray<NicInfo> nics = missing.Length == 0 ? [] : context.Client.ListNics().Value;
         foreach (CreateGroupRequest group in missing)
         {
-            string? obstacle = Array.Find(guests, nic => Includes(group, nic)) is { } other ? $"it would also apply to '{other}'" : TryCreate(group);
+            NicInfo? other = nics.FirstOrDefault(nic => Includes(group, nic.Name))
+                ?? nics.FirstOrDefault(nic => nic.InheritedGroups?.Contains(group.Name) == true);
+            string? obstacle = other is null ? TryCreate(group) : $"it would also apply to '{other.Name}'";
             if (obstacle is not null)
             {
                 notes.Warn($"firewall group '{group.Name}' is not restored, because {obstacle}; {BackupFolder.ManifestOf(stored.Backup)} has its rules");
-                refused.Add(group);
             }
         }
-
-        return refused;
     }
 
     /// <returns>Why the daemon refuses. Null if the group was created.</returns>

@@ -26,6 +26,9 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     /// <summary>The devices of the host that the VM had. A restored VM does not get them.</summary>
     public ImmutableArray<VmDeviceRequest> Devices { get; private init; } = [];
 
+    /// <summary>The name that the VM had when the groups of <see cref="Manifests"/> were stored. It may be restored under a later one.</summary>
+    public string NameInGroups { get; private init; } = Request.Name;
+
     public VmIdentity Identity => new(Request.Name, Record.Instance);
 
     /// <summary>The command that names the backups which are intact.</summary>
@@ -69,7 +72,11 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
         Manifest.Network[] networks = [.. later.Manifests.OfType<Manifest.Network>()];
         Manifest Latest(Manifest.Network own) =>
             Array.Find(networks, n => n.Name == own.Name && NetworkSpecs.HomeOf(n.Request) == NetworkSpecs.HomeOf(own.Request)) ?? own;
-        return this with { Manifests = [.. Manifests.OfType<Manifest.Network>().Select(Latest), .. later.Manifests.OfType<Manifest.Group>()] };
+        return this with
+        {
+            Manifests = [.. Manifests.OfType<Manifest.Network>().Select(Latest), .. later.Manifests.OfType<Manifest.Group>()],
+            NameInGroups = later.Record.ClusterVms?.FirstOrDefault(Identity.IsSameAs)?.Name ?? NameInGroups,
+        };
     }
 
     /// <exception cref="ProblemException">The member is damaged.</exception>

@@ -39,7 +39,7 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
         Remedy Again(RestoreJob other) =>
             Remedy.Declare($"kctl restore vm {typed} {(job.Backup is null ? place.Source : place.SourceOf(chosen))}{other.Options()}");
         VmSummary? present = job.As is { } clone ? Named(vms, clone) : Occupant(vms, machine, prefersName: job.Replaces);
-        var replacement = new DiskReplacement(context, job, Again);
+        var replacement = new DiskReplacement(context, notes, job, Again);
         bool replaces = job.Replaces && present is not null && !IsLost(present) && (plan is not null || job.As is not null || present == named);
         if (replaces)
         {

@@ -45,7 +45,8 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
     /// <param name="lost">The name of the VM on a dead node that is given up when the disks have arrived.</param>
     public Reply<VmReceipt> Create(StoredVm stored, VmPlan? plan, string? lost)
     {
-        CreateVmRequest was = stored.Request.InStorage(job.Storage);
+        // The inherited groups are added last, because an older node would refuse each check that has them.
+        CreateVmRequest was = stored.Request.InStorage(job.Storage) with { InheritedGroups = null };
         bool isClone = job.As is not null;
         StatusReport status = context.Client.GetStatus().Value;
         ImmutableArray<NodeSummary> nodes = context.Client.ListNodes().Value;
@@ -64,7 +65,9 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         new NetworkReturn(context, notes, node, names).Create(stored, request, isElsewhere);
 
         var groups = new GroupReturn(context, notes);
-        string? obstacle = !(isClone ? groups.Compare(stored, request.Name) : groups.Create(stored)) ? "because of its firewall groups"
+        GroupChoice choice = isClone ? groups.ForCopy(stored, request.Name) : groups.ForOriginal(stored);
+        bool isNewMember = isClone && groups.WarnOfMemberships(request.Name);
+        string? obstacle = isNewMember || !choice.Lost.IsEmpty ? "because of its firewall groups"
             : plan is { Vm.MayBeDeleted: true }
                 ? "because its backup is much older than others or has a wrong date, so it may have been deleted"
             : null;
@@ -74,11 +77,13 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         (request, string[] precautions) = isClone
             ? CloneLinks.ForNew(was, request, CloneLinks.LansOf(context.Client), wanted => Check(wanted, lost))
             : (request, []);
+        (request, string[] unlimited) =
+            new GroupLimits(context, choice.Inherited).ForNew(request, wanted => Check(wanted.WithoutStorages(), lost));
         VmFromDisk source = stored.Source(context, isClone) with { Limit = job.Limit, MakeWay = job.OwnerIsOff ? () => Abandon(lost, was.Name) : null };
         source = source with { NeedsStorage = job.Storage is not null };
         source = WithLayout(source, stored, nodes.Where(n => n.Name == node || n.Name == status.Node));
         Reply<VmReceipt> receipt = source.Create(context, request);
-        Array.ForEach(precautions, notes.Warn);
+        Array.ForEach([.. precautions, .. unlimited], notes.Warn);
         if (unprotected is not null)
         {
             notes.Warn($"VM '{request.Name}' is not protected as before: {unprotected.Message}");

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Restores;
@@ -30,8 +31,9 @@ public sealed class RestoreVmTests
     public void A_VM_needs_its_groups_and_those_that_their_rules_name()
     {
         CreateGroupRequest db = new() { Name = "db", Members = ["db-*"], Allow = ["web:5432"] }, web = new() { Name = "web", Members = ["web-01"] };
+        ImmutableArray<CreateGroupRequest> all = [db, web, new() { Name = "mail", Members = ["db"] }];
 
-        Assert.Equal<CreateGroupRequest>([db, web], GroupReturn.Needed([db, web, new() { Name = "mail", Members = ["db"] }], "db-01"));
+        Assert.Equal<CreateGroupRequest>([db, web], GroupReturn.Needed(all, new GroupedGuest("db-01", []).GroupsIn(all)));
     }
 
     [Fact]

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Tofu.Codecs;
+using Kcore.Tofu.Planning;
 using Kcore.Tofu.Plugin;
 using Kcore.Tofu.Resources.Vms;
 using Kcore.Tofu.Schemas;
@@ -20,6 +21,19 @@ public sealed class SuccessionTests
             "deletes it before the NICs on these new networks are checked: private",
         ],
         For("{'disks': [{'image': 'new'}], 'user_data': '?'}").Warnings(["old"], ["private"]).Select(text => text.Split("'web' ")[1]));
+
+    [Fact]
+    public void Inherited_groups_stay_without_the_attribute_and_a_replacement_names_their_loss()
+    {
+        Value copy = Observe(Detail with { Spec = Detail.Spec! with { InheritedGroups = "db,office" } });
+        Value planned = Plan.Of(VmSchema.Vm, copy, Config.Changed("{'cpu': 3}")).State;
+
+        Assert.Equal("db,office", planned["inherited_groups"].AsText);
+        Assert.Null(VmRequests.ForUpdate(copy, planned, Detail.Spec).InheritedGroups);
+        Assert.Contains(
+            new Succession(copy, Config.Changed("{'inherited_groups': 'db'}")).Warnings([], []),
+            text => text.EndsWith("unless inherited_groups names them: office", StringComparison.Ordinal));
+    }
 
     [Fact]
     public void The_stand_in_lacks_only_the_addresses_of_the_predecessor_and_unknown_values()

@@ -137,6 +137,10 @@ internal sealed class AccessGate(
         {
             rules = new AccessRules(account, await objects.FindVmAsync(vm.Trim(), call.Token));
         }
+        else if (body is SetVmRequest { InheritedGroups: not null })
+        {
+            rules = new AccessRules(account, await objects.FindVmAsync(call.Name, call.Token));
+        }
 
         rules.Check(body);
         if (route.Path == Routes.Tasks + "/{id}")

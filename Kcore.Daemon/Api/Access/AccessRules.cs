@@ -10,7 +10,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kcore.Daemon.Api.Access;
 
 /// <summary>Decides what a viewer or an operator may request. Each check throws a <see cref="RefusedException"/>.</summary>
-/// <param name="present">The VM that the request changes to match. What it has already needs no further rights.</param>
+/// <param name="present">The VM that the request changes. What it has already needs no further rights.</param>
 internal sealed class AccessRules(Account account, VmDetail? present = null)
 {
     /// <summary>Limits the worker of an operator's job to the VMs of this job. A restore would also bring back networks, ports and groups.</summary>
@@ -131,6 +131,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
                 break;
             case SetVmRequest set:
                 OptionalVm(set.After);
+                InheritedGroups(set.InheritedGroups);
                 Images(set.Isos);
                 OnlyAdmins(set.AllowSpoofing == true, "allow spoofing");
                 OnlyAdmins(GivesVlans(set.Vlans), "give VLANs to a NIC");
@@ -148,6 +149,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
                 PlainName(copy.Name, "VM");
                 Vm(copy.Name);
                 OnlyAdmins(copy.AllowSpoofing == true, "allow spoofing");
+                OnlyWithAllVms(copy.Settings?.InheritedGroups is not null, "choose the firewall groups that a clone inherits");
                 Check(copy.Settings);
                 break;
             case RunBackupRequest run:
@@ -180,6 +182,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
     {
         Vm(request.Name);
         OptionalVm(request.After == present?.Spec?.After ? null : request.After);
+        InheritedGroups(request.InheritedGroups);
         Images(request.Disks, present?.Spec?.Disks);
         Images(request.Isos, present?.Spec?.Isos);
         OnlyAdmins(request.Hardware is not null && HardwareOf(request) != HardwareOf(present?.Spec), "choose the emulated hardware");
@@ -188,6 +191,24 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
         {
             Check(ChangesOf(nic, position));
         }
+    }
+
+    /// <summary>
+    /// An added group can open a VM as well as a removed one, because a guest has the rules of all its groups. Those of which the VM is a
+    /// member apply in any case, so they may be removed.
+    /// </summary>
+    private void InheritedGroups(string? text)
+    {
+        if (text is null)
+        {
+            return;
+        }
+
+        ImmutableArray<string> before = GroupList.Read(present?.Spec?.InheritedGroups), wanted = GroupList.Read(text);
+        IEnumerable<string> memberships = (present?.Groups ?? []).Select(group => group.Name);
+        bool adds = wanted.Except(before, StringComparer.Ordinal).Any();
+        bool lifts = before.Except(wanted.Concat(memberships), StringComparer.Ordinal).Any();
+        OnlyWithAllVms(adds || lifts, "change the firewall groups that a VM has inherited");
     }
 
     private static string HardwareOf(CreateVmRequest? request) =>

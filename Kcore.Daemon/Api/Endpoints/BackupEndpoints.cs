@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
 using Kcore.Transfers.Backups;
+using Kcore.Transfers.Clones;
 using Kcore.Transfers.Restores;
 using Microsoft.AspNetCore.Http;
 using static Kcore.Daemon.Api.Requests.Audience;
@@ -128,7 +129,14 @@ internal sealed class BackupEndpoints(
             : ApiCaller.Of(context) is { UserId: ApiCaller.Nobody } ? Feature.Roles
             : request != new RestoreBackupRequest { Vm = request.Vm, As = request.As } ? Feature.RestoreOptions
             : Feature.BackupSchedules;
-        catalog.Current.Current.Require(needed, on: node);
+        CatalogSnapshot now = catalog.Current.Current;
+        now.Require(needed, on: node);
+        if (request.As is { } clone
+            && CloneGroups.For([.. now.View.Groups.Select(g => g.Spec)], new CreateVmRequest { Name = vm }, clone.Trim()) is not null)
+        {
+            now.Require(Feature.InheritedGroups, on: node);
+        }
+
         await proxy.ForwardAsync(context, node, $"the backups of VM '{vm}'", request, ApiJson.Default.RestoreBackupRequest);
     }
 

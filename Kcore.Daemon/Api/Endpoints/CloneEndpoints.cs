@@ -47,13 +47,14 @@ internal sealed class CloneEndpoints(
         return GuestPassword.Hashed(settings) with { Name = name, DesiredState = request.Stopped == true ? "stopped" : settings.DesiredState };
     }
 
-    /// <summary>An older node would ignore the settings of the original that it does not know.</summary>
-    private async Task CheckKeepsSettingsAsync(NodeId node, string original, CancellationToken token)
+    /// <summary>An older node would ignore the settings of the original that it does not know, and its firewall groups.</summary>
+    private async Task CheckKeepsSettingsAsync(NodeId node, string original, string name, CancellationToken token)
     {
         CatalogSnapshot now = catalog.Current.Current;
         if (VmSetting.All.Any(row => row.Needs is { } feature && now.Lacks(node, feature))
             && await objects.FindVmAsync(original, token) is { Spec: { } settings })
         {
+            settings = settings with { InheritedGroups = CloneGroups.For([.. now.View.Groups.Select(g => g.Spec)], settings, name) };
             foreach (Feature feature in VmSetting.FeaturesFor(VmSetting.Wanted(VmSpec.Default, settings)))
             {
                 now.Require(feature, $"a clone of VM '{original}' would lose a setting", node);
@@ -75,7 +76,7 @@ internal sealed class CloneEndpoints(
             Feature needed = request is { Settings: null, AllowSpoofing: null } ? Feature.Clones : Feature.CloneSettings;
             catalog.Current.Current.Require(needed, on: node, instead: "kctl on that node can make the clone now");
             VmSetting.CheckKnown(request.Settings ?? new CreateVmRequest { Name = name }, node, catalog.Current.Current);
-            await CheckKeepsSettingsAsync(node, original, call.Token);
+            await CheckKeepsSettingsAsync(node, original, name, call.Token);
             await proxy.ForwardAsync(call.Http, node, $"VM '{name}'", request with { TargetNode = named }, ApiJson.Default.CopyVmRequest);
             return;
         }

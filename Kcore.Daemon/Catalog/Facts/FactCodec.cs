@@ -197,7 +197,19 @@ internal static partial class FactCodec
         Learnt = new(f.OptionalAddress(35, v?.Learnt.V4), f.OptionalAddress(36, v?.Learnt.V6), f.OptionalFlag(37, v?.Learnt.IsDefended)),
         PreparedFor = f.OptionalId(38, v?.PreparedFor?.Value) is { } move ? new MoveId(move) : null,
         NextAddress = f.OptionalAddress(39, v?.NextAddress),
+        InheritedGroups = GroupNames(ref f, 40, v?.InheritedGroups),
     };
+
+    private static ValueList<string> GroupNames(ref MapFields f, ulong key, ValueList<string>? v)
+    {
+        string[]? names = f.List(
+            key,
+            v is { Count: > 0 } ? v : null,
+            GroupList.Max,
+            static (ref writer, name) => writer.WriteString(name),
+            static (ref reader) => reader.ReadString(ObjectName.MaxLength));
+        return [.. names ?? []];
+    }
 
     private static SettingFact Setting(ref MapFields f, SettingFact? v) => new(f.Text(1, v?.Name), f.Text(2, v?.Value, SettingFact.ValueBytesMax), Stamp(ref f, 3, v?.Stamp));
 

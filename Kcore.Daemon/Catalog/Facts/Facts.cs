@@ -146,6 +146,12 @@ internal sealed record NicFact(
     /// <summary>The VLANs of a trunk (<see cref="Contracts.VlanList.Text"/>).</summary>
     public string? Vlans { get; init; }
 
+    /// <summary>
+    /// The firewall groups whose rules limit the guest although it is no member, because it is a copy of one. Rules that name these
+    /// groups do not admit it, and their DNS names do not lead to it. A group may no longer exist.
+    /// </summary>
+    public ValueList<string> InheritedGroups { get; init; } = [];
+
     /// <summary>The guest was configured with its IPv6 address. False for guests that have not started again since their network has IPv6.</summary>
     public bool HasIpv6 { get; init; }
 

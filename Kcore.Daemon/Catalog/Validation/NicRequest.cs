@@ -24,6 +24,9 @@ internal sealed record NicRequest(string Name, string Network, string? Netns, st
     /// <summary>The id of the user who may open the TAP device. Null if the request names none.</summary>
     public uint? TapOwner { get; private init; }
 
+    /// <summary>Only the record of a VM can give a NIC these groups.</summary>
+    public ValueList<string> InheritedGroups { get; init; } = [];
+
     private const string DefaultIfname = "eth0";
     private const int RestMaxSeconds = 86_400;
     private const int OwnerMax = 256;

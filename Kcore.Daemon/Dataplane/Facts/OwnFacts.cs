@@ -135,6 +135,7 @@ internal static class OwnFacts
         {
             AllowSpoofing = record.AllowSpoofing,
             Vlans = record.Vlans.Text,
+            InheritedGroups = record.InheritedGroups,
             HasIpv6 = hasIpv6,
             NeverUsedIpv6 = hasIpv6 && !record.UsesAddressIn(prefix),
             Aliases = record.Aliases,

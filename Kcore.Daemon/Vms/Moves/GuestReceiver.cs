@@ -36,6 +36,9 @@ internal sealed class GuestReceiver(
         guest.Check(vm, self.Name, host, HostProcessor.Read());
         await EndAsync(vm, token);
         VmFiles files = directories.Of(vm);
+
+        // The prepared NICs have their inherited groups from the catalog, which may be older than the record.
+        nics.ApplyPermissions(vm);
         await nics.SetQueuesAsync(vm, mac => NicQueues.In(guest.Arguments).ElementAtOrDefault(guest.Macs.IndexOf(mac)) is > 1 and var n ? n : 1, token);
         ImmutableArray<NicInfo?> present = nics.Of(vm);
         VmStart start = guest.StartOn(

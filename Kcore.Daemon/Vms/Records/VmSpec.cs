@@ -42,6 +42,9 @@ internal sealed record VmSpec
     /// <summary>As <see cref="CreateVmRequest.Apart"/>, in lower case.</summary>
     public string? Apart { get; init; }
 
+    /// <summary>As from <see cref="GroupList.Write"/>. The attachments of all NICs follow this value.</summary>
+    public string? InheritedGroups { get; init; }
+
     /// <summary>Null for the default, which older nodes have too.</summary>
     public int? ShutdownSeconds { get; init; }
 

@@ -49,6 +49,9 @@ internal sealed record VmSetting(
         new("apart", "apart", s => s.Apart,
             (s, r) => r.Apart is null ? s : s with { Apart = CheckApart(r.Apart) },
             (s, r) => r with { Apart = s.Apart }) { Needs = Feature.Apart },
+        new(InheritedGroups.Field, "inherited groups", s => s.InheritedGroups,
+            (s, r) => r.InheritedGroups is null ? s : s with { InheritedGroups = InheritedGroups.Check(r.InheritedGroups) },
+            (s, r) => r with { InheritedGroups = s.InheritedGroups }) { Needs = Feature.InheritedGroups },
 
         // ProcessorChoice reads the type, because it needs the host. A chosen type is not written, so that a backup runs on other CPUs.
         new("cpuType", "CPU type", s => s.Processor is { Model: not VmProcessor.OfHost } named ? named.Describe() : null,

@@ -50,15 +50,16 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
             AllowSpoofing = nic.AllowSpoofing,
             Vlans = nic.Vlans.Text,
         };
-        NicInfo made = await nics.AttachAsync(request, token);
+        NicInfo made = await nics.AttachAsync(request, InheritedGroupsOf(vm), token);
         await nics.SetQueuesAsync(made.Device, NicQueues.For(vm), token);
     }
 
-    /// <summary>Gives the attached NICs the <see cref="VmNic.AllowSpoofing"/> and the <see cref="VmNic.Vlans"/> of the record. Idempotent.</summary>
+    /// <summary>Gives the attached NICs the permission to spoof, the VLANs and the inherited groups of the record. Idempotent.</summary>
     public void ApplyPermissions(VmRecord vm)
     {
         foreach (VmNic nic in vm.Nics)
         {
+            nics.SetInheritedGroups(nic.Network, nic.NameIn(vm.Name), InheritedGroupsOf(vm));
             nics.SetSpoofing(nic.Network, nic.NameIn(vm.Name), nic.AllowSpoofing);
             nics.SetVlans(nic.Network, nic.NameIn(vm.Name), nic.Vlans);
         }
@@ -141,6 +142,8 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
 
     /// <summary>Returns the DNS domain of the guests, or null if Kcore does not provide the DNS server.</summary>
     public string? DomainOf(NicInfo nic) => NetworkOf(nic) is { Spec.Type: not NetworkType.Bridge } network ? DerivedNames.Domain(network.Name) : null;
+
+    private static ValueList<string> InheritedGroupsOf(VmRecord vm) => new(GroupList.Read(vm.Spec.InheritedGroups));
 
     private static IEnumerable<string> NamesOf(VmRecord vm) => vm.Nics.Select(n => n.NameIn(vm.Name)).Distinct(StringComparer.Ordinal);
 

@@ -22,6 +22,9 @@ internal sealed class Succession(Value present, Value config)
 
     private string Name => config["name"].AsText ?? Former;
 
+    private IEnumerable<string> LostGroups =>
+        GroupList.Read(present["inherited_groups"].AsText).Except(GroupList.Read(config["inherited_groups"].AsText));
+
     private string Former => present["name"].AsText!;
 
     private IEnumerable<string> DataDisks => present["disks"].Items.Select(disk => disk["name"].AsText).OfType<string>();
@@ -94,6 +97,7 @@ internal sealed class Succession(Value present, Value config)
         (string Text, IEnumerable<string> Items)[] lists =
         [
             ("loses", ["the boot disk", .. snapshots.Select(name => $"the snapshot '{name}'"), .. addresses, "the UUID and any TPM"]),
+            ("ends the limits of these firewall groups, unless inherited_groups names them", LostGroups),
             ("shuts the guest down, and attaches these disks to the new VM", KeptDisks),
             ("leaves these disks detached", DataDisks.Except(KeptDisks)),
             ("deletes it before these values are known and checked", Vm.Fields.Select(f => f.Name).Where(name => !config[name].IsKnown)),

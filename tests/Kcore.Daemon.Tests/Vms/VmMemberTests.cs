@@ -26,6 +26,7 @@ public sealed class VmMemberTests
         "'passwordHash': '!'", "'userData': '#!/bin/sh\\n'", "'desiredState': 'stopped'", "'restart': 'never'", "'after': 'db'",
         "'afterTimeoutSeconds': 7, 'after': 'db'", "'hypervisor': 'cloud-hypervisor'", "'protect': true", "'copyOn': 'node-b'",
         "'targetNode': 'node-c'", "'anyNode': true", "'shutdownTimeoutSeconds': 600", "'controller': 'ahci'", "'apart': 'dns'",
+        "'inheritedGroups': 'db,office'",
     ];
 
     [Fact]
@@ -38,9 +39,13 @@ public sealed class VmMemberTests
         ["cpuType", "storageBackend", "devices", "password", "hypervisor", "protect", "copyOn", "targetNode", "anyNode"],
         LostBy(request => VmRequest.Of(VmJson.Read(VmJson.Write(RecordOf(request)))!, "node-a")));
 
+    /// <summary>Its inherited groups depend on the cluster (<see cref="CloneGroups"/>).</summary>
     [Fact]
     public void A_clone_has_every_member_that_is_not_about_its_host_or_its_state() => Assert.Equal(
-        ["name", "storageBackend", "isos", "boot", "devices", "password", "desiredState", "protect", "copyOn", "targetNode", "anyNode"],
+        [
+            "name", "storageBackend", "isos", "boot", "devices", "password", "desiredState", "protect", "copyOn", "targetNode", "anyNode",
+            "inheritedGroups",
+        ],
         LostBy(request => CloneJob.RequestFor(request, new CreateVmRequest { Name = "clone" })));
 
     [Fact]

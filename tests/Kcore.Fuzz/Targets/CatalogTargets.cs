@@ -44,7 +44,10 @@ internal static class CatalogTargets
         () => Fact(FactKind.Participation, new ParticipationFact(new NetworkUid(UInt128.MaxValue), ObjectState.Failed, "no device"), FactCodec.Encode),
         () => Fact(
             FactKind.Nic,
-            new NicFact(new AttachmentId(1), new NetworkUid(2), "web-01", Mac, new IPAddress([10, 88, 0, 2]), 99, "tap-0b9d9f06", "/run/netns/web", "eth0", ObjectState.Ready, "it waits") { AllowSpoofing = true, Aliases = "web db" },
+            new NicFact(new AttachmentId(1), new NetworkUid(2), "web-01", Mac, new IPAddress([10, 88, 0, 2]), 99, "tap-0b9d9f06", "/run/netns/web", "eth0", ObjectState.Ready, "it waits")
+            {
+                AllowSpoofing = true, Aliases = "web db", InheritedGroups = ["db", "office"],
+            },
             FactCodec.Encode),
         () => Fact(FactKind.Claim, new ClaimFact("prod", new NetworkUid(5), Stamp, Stamp with { Counter = 8 }, Spec), FactCodec.Encode),
         () => Fact(FactKind.Setting, new SettingFact(SettingFact.Encryption, "wireguard", Stamp), FactCodec.Encode),

@@ -46,6 +46,20 @@ public sealed class VmPageTests : PageTest
     }
 
     [SkippableFact]
+    public async Task The_page_of_a_clone_shows_and_lifts_its_inherited_limits()
+    {
+        await OpenAsync("vms/web-01", cluster =>
+        {
+            MadeUpData.Office(cluster);
+            cluster.Edit($"{Routes.Vms}/web-01", vm => vm["spec"]!["inheritedGroups"] = "db,office");
+        });
+        await Page.SeesAsync("db, office", "#access");
+        await Page.PressAsync("Lift the inherited limits");
+        await Page.FinishAsync("Lift the limits");
+        await Cluster.ChangedAsync("PATCH /v1/vms/web-01", """{"inheritedGroups":"none"}""");
+    }
+
+    [SkippableFact]
     public async Task Changes_of_a_VM_send_only_what_the_user_has_changed()
     {
         await OpenAsync("vms/web-01/hardware", cluster =>

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using Kcore.Contracts;
+using Kcore.Daemon;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -30,7 +31,7 @@ internal sealed class SimulatedNics(
         "private", new NetworkUid(2), Stamp, Stamp,
         new NetworkSpec { Type = NetworkType.Vxlan, Gateway = IPAddress.Parse("10.250.0.1"), PrefixLength = 16, OutboundNat = false });
 
-    public async Task<NicInfo> AttachAsync(AttachNicRequest body, CancellationToken token)
+    public async Task<NicInfo> AttachAsync(AttachNicRequest body, ValueList<string> inheritedGroups, CancellationToken token)
     {
         string name = body.Name!;
         table.Change(set => set.Find(Claim.Uid, name) ?? new AttachmentRecord
@@ -66,6 +67,11 @@ internal sealed class SimulatedNics(
     }
 
     public void SetVlans(string network, string name, VlanList vlans)
+    {
+        // The simulated guests send no packets.
+    }
+
+    public void SetInheritedGroups(string network, string name, ValueList<string> groups)
     {
         // The simulated guests send no packets.
     }

@@ -12,7 +12,8 @@ import { StorageSelect } from "../storage/StorageSelect";
 import { useNodeChoices } from "./nodeChoices";
 
 export const CLONE_RISKS = "A static address in the guest is copied too. Where Kcore expects one in a LAN, "
-  + "the clone starts disconnected or stays off. A clone that starts runs the same services and jobs as the VM.";
+  + "the clone starts disconnected or stays off. A clone that starts runs the same services and jobs as the VM, "
+  + "within the limits of its firewall groups.";
 
 export function CloneVm({ vm }: { vm: Vm }) {
   const snapshots = useQuery("getVm", { name: addressOf(vm) }).value?.snapshots ?? [], nodes = useNodeChoices();

@@ -14,6 +14,7 @@ import { forwardPort } from "../networks/Ports";
 import { Learnt } from "../networks/NicAddresses";
 import { ChangeLogin } from "./Hardware";
 import { HighAvailability } from "./HighAvailability";
+import { InheritedGroups } from "./InheritedGroups";
 import { capacityOf, isOn, systemOf } from "./vm";
 import { VmDoctor } from "./VmDoctor";
 
@@ -66,6 +67,7 @@ function Access({ vm, detail }: Props) {
         <Fact name="IPv6" action={vm.ipv6Address && <CopyButton text={vm.ipv6Address} />}>{vm.ipv6Address}</Fact>
         <Fact name="MAC">{isLan && detail?.nics[0]?.mac}</Fact>
         <Fact name="Name for guests" action={<CopyButton text={dns} />}>{!isLan && name && dns}</Fact>
+        <InheritedGroups vm={vm} groups={detail?.spec?.inheritedGroups} />
         <Fact name="SSH" action={<>{addKey}{ssh && <CopyButton text={ssh} />}</>}>
           {ssh ? <code>{ssh}</code> : "The command appears when the guest has an address."}
         </Fact>

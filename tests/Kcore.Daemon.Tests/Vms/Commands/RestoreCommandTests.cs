@@ -142,7 +142,7 @@ public sealed class RestoreCommandTests
     }
 
     [SkippableFact]
-    public async Task A_copy_that_joins_a_group_stays_off_and_lost_rules_are_named()
+    public async Task A_copy_that_joins_a_group_stays_off_and_another_one_inherits_its_limits()
     {
         await using VmBench bench = await VmBench.StartAsync();
         string folder = Directory.CreateDirectory(bench.PathOf("backups")).FullName;
@@ -159,7 +159,7 @@ public sealed class RestoreCommandTests
         Assert.Contains("member of firewall group 'web'", member.Stderr, StringComparison.Ordinal);
         Assert.Equal("stopped", (await bench.DescribeAsync("web-01-test")).DesiredState);
         Assert.Equal(("Running", "lab"), (apart.Vm.State, Assert.Single(apart.Vm.Networks!.Value)));
-        Assert.Contains(apart.Warnings, w => w.Contains("rules of firewall group 'web'", StringComparison.Ordinal));
+        Assert.Contains(apart.Warnings, w => w.Contains("limits of firewall group 'web'", StringComparison.Ordinal));
 
         // The group would close the ports of another guest.
         await bench.RunAsync("delete vm web-01 --force");
