@@ -122,6 +122,9 @@ public sealed record NicInfo(
     /// <summary>As <see cref="LearntAddress"/>, for IPv6.</summary>
     public string? LearntIpv6Address { get; init; }
 
+    /// <summary>True if the guest has asked a DHCP server for its learnt IPv4 address since its start. Otherwise null.</summary>
+    public bool? LearntByDhcp { get; init; }
+
     /// <summary>Whether the guest may send with addresses other than its own. Null for a NIC on another node, because only that node knows.</summary>
     public bool? AllowSpoofing { get; init; }
 

@@ -191,6 +191,9 @@ public sealed record VmNicInfo(string Network, string Mac, string? Address, stri
 
     /// <inheritdoc cref="NicInfo.LearntIpv6Address"/>
     public string? LearntIpv6Address { get; init; }
+
+    /// <inheritdoc cref="NicInfo.LearntByDhcp"/>
+    public bool? LearntByDhcp { get; init; }
 }
 
 /// <param name="UsedBytes">Space that the disk file occupies on the host.</param>

@@ -198,8 +198,7 @@ internal static class AttachmentJson
             r.PreparedFor is { } move ? move.ToString() : null, r.Since, r.NetnsIdentity, r.Keep, r.Port,
             r.Rest is { } rest ? (int)rest.TotalSeconds : null, r.HasRested, r.Owner, r.Prefix6?.ToString(), r.Aliases, r.UsesIpv6, r.Queues,
             r.Vlans.Text, r.Learnt.V4?.ToString(), r.Learnt.V6?.ToString(), r.Learnt.IsDefended, r.NextAddress?.ToString(), r.IsLeaseStale,
-            r.TapOwner,
-            GroupList.Write(r.InheritedGroups)),
+            r.TapOwner, GroupList.Write(r.InheritedGroups), r.Learnt.IsLeased),
         RowContext.Default.Row);
 
     /// <summary>Returns null if the row is damaged.</summary>
@@ -246,7 +245,7 @@ internal static class AttachmentJson
                 TapOwner = row.TapOwner,
                 Vlans = VlanList.Read(row.Vlans).List,
                 InheritedGroups = [.. GroupList.Read(row.InheritedGroups)],
-                Learnt = new(AddressIn(row.Learnt), AddressIn(row.Learnt6), row.IsDefended),
+                Learnt = new(AddressIn(row.Learnt), AddressIn(row.Learnt6), row.IsDefended, row.IsLearntLeased),
             };
         }
         catch (Exception e) when (e is JsonException or FormatException or OverflowException)
@@ -270,7 +269,8 @@ internal static class AttachmentJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? NextAddress = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsLeaseStale = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] uint? TapOwner = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? InheritedGroups = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? InheritedGroups = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsLearntLeased = false);
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

@@ -361,14 +361,16 @@ internal sealed partial class NicService(
             info.Reason ?? "the data plane has not processed it yet", $"kctl detach nic {record.Name} --network {record.NetworkName} removes it");
     }
 
-    /// <summary>Records that a guest is configured with its present IPv6 addresses, because it starts now.</summary>
+    /// <summary>Records that a guest starts now. It is configured with its present IPv6 addresses, and may no longer use DHCP.</summary>
     public void NoteStart(string name)
     {
         CatalogView view = catalog.Current.Current.View;
         foreach (AttachmentRecord nic in table.Current.Current.Wanted.Where(r => r.Name == name))
         {
             IPAddress? prefix = kernel.Status.Current.Of(nic) is { LacksIpv6: true } ? null : view.NetworksByUid.GetValueOrDefault(nic.Network)?.Prefix6?.BaseAddress;
-            table.Change(nic.Id, now => Equals(now.Prefix6, prefix) && !now.UsesIpv6 ? null : now with { Prefix6 = prefix, UsesIpv6 = false });
+            Change(
+                nic.NetworkName, name,
+                now => now with { Prefix6 = prefix, UsesIpv6 = false, Learnt = now.Learnt with { IsLeased = false } });
         }
     }
 
@@ -409,6 +411,7 @@ internal sealed partial class NicService(
             Ipv6Gateway = fact is { HasIpv6: true, Address: not null } && network?.Prefix6 is { } own ? Ipv6.AddressOf(own, network.Spec.Gateway).ToString() : null,
             LearntAddress = fact.Learnt.V4?.ToString(),
             LearntIpv6Address = fact.Learnt.V6?.ToString(),
+            LearntByDhcp = fact.Learnt.IsLeased ? true : null,
             Vlans = fact.Vlans,
             InheritedGroups = fact.InheritedGroups.Count == 0 ? null : [.. fact.InheritedGroups],
             Aliases = fact.Aliases is { } aliases ? [.. aliases.Split(' ')] : null,

@@ -131,6 +131,7 @@ internal sealed class VmReports(
                         Ipv6Address = info.Ipv6Address,
                         LearntAddress = marksLearnt ? info.LearntAddress : null,
                         LearntIpv6Address = marksLearnt ? info.LearntIpv6Address : null,
+                        LearntByDhcp = marksLearnt ? info.LearntByDhcp : null,
                         AllowSpoofing = nic.AllowSpoofing ? true : null,
                         Vlans = nic.Vlans.Text,
                     }),

@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Clones;
 using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Manifests;
@@ -38,6 +39,12 @@ internal sealed record BackupDescription(JsonArray Manifests, string? Instance, 
         if (detail.Layout is { } layout)
         {
             manifest[BackupRecord.Keys.Layout] = JsonSerializer.Serialize(layout, ApiJson.Default.VmLayout);
+        }
+
+        ImmutableArray<string> withoutDhcp = CloneOriginal.WithoutDhcpIn(detail);
+        if (!withoutDhcp.IsEmpty)
+        {
+            manifest[BackupRecord.Keys.WithoutDhcp] = string.Join(',', withoutDhcp);
         }
 
         manifest[BackupRecord.Keys.HasGroupsAndSchedules] = true;

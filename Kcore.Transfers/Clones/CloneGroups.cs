@@ -3,7 +3,7 @@ using Kcore.Contracts;
 
 namespace Kcore.Transfers.Clones;
 
-/// <summary>Chooses the firewall groups whose limits a copy of a VM inherits, so that it is not more open than its original. Pure.</summary>
+/// <summary>Chooses the firewall groups whose limits a copy of a VM inherits, so that it is as closed as its original. Pure.</summary>
 public static class CloneGroups
 {
     /// <summary>Returns <see cref="CreateVmRequest.InheritedGroups"/> for a clone.</summary>

@@ -73,12 +73,14 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
             request = request with { Nics = [.. (request.Nics ?? []).Select(nic => nic with { AllowSpoofing = allow ? true : null })] };
         }
 
-        CreateVmRequest original = SpecOf(context.Client, Source.Split('/')[0]);
+        string name = Source.Split('/')[0];
+        CreateVmRequest original = SpecOf(context.Client, name);
         ImmutableArray<CreateGroupRequest> groups = [.. context.Client.ListGroups().Value.Select(group => group.Spec)];
         request = request with { InheritedGroups = request.InheritedGroups ?? CloneGroups.For(groups, original, request.Name) };
         CheckAddresses(context, request);
+        var seen = new CloneOriginal(original, CloneOriginal.WithoutDhcpIn(context.Client.GetVm(name).Value));
         (request, string[] precautions) =
-            CloneLinks.ForNew(original, request, CloneLinks.LansOf(context.Client), wanted => VmFromDisk.Check(context, wanted));
+            CloneLinks.ForNew(seen, request, CloneLinks.LansOf(context.Client), wanted => VmFromDisk.Check(context, wanted));
         string[] dataDisks = [.. RemoteDisk.Further(request).Select(d => d.Name!)];
         var disks = new VmFromDisk(
             use => RemoteDisk.UseAll(context, Source, dataDisks, (name, disk) => use(name, new ServedContent(disk))),

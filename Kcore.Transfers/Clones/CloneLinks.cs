@@ -5,26 +5,38 @@ using Kcore.Transfers.Disks;
 
 namespace Kcore.Transfers.Clones;
 
+/// <summary>The VM whose disks a clone gets.</summary>
+/// <param name="WithoutDhcp">The LANs in which its guest uses an address for which it has not asked a DHCP server.</param>
+internal sealed record CloneOriginal(CreateVmRequest Spec, ImmutableArray<string> WithoutDhcp)
+{
+    public string Name => Spec.Name;
+
+    public static ImmutableArray<string> WithoutDhcpIn(VmDetail vm) =>
+        [.. vm.Nics.Where(nic => nic is { LearntAddress: not null, LearntByDhcp: not true }).Select(nic => nic.Network)];
+}
+
 /// <summary>Disconnects the NICs on which a clone could use a static address of its original.</summary>
 internal static class CloneLinks
 {
     /// <summary>Whether the guest may keep an address of the original on a NIC, and the network would let it use this address.</summary>
     /// <param name="isLan">The NIC is on a bridge network. The other types bind a NIC to its own address, unless it may spoof.</param>
-    public static bool MayCollide(CreateVmRequest original, VmNicRequest nic, bool isLan)
+    public static bool MayCollide(CloneOriginal original, VmNicRequest nic, bool isLan)
     {
         // Installers and imports have no cloud-init, and cloud-init sets neither the further addresses of a router nor those in VLANs.
         // With --ip, the user may have repeated the address in the guest. An --ip for the clone shows that the user relies on cloud-init.
         // A disconnected original may itself be a clone or an import that nobody has checked yet.
-        bool MayBeStatic(VmNicRequest old) => original is not { Os: null, Hardware: null }
+        bool MayBeStatic(VmNicRequest old) => original.Spec is not { Os: null, Hardware: null }
             || old is { AllowSpoofing: true } or { Vlans: not (null or "none") } or { Link: "down" }
-            || (isLan && old.Ip is not null && nic.Ip is null);
-        return (isLan || nic.AllowSpoofing == true) && (original.Nics ?? []).Any(old => old.Network == nic.Network && MayBeStatic(old));
+            || (isLan && old.Ip is not null && nic.Ip is null)
+            || original.WithoutDhcp.Any(network => network == old.Network);
+        return (isLan || nic.AllowSpoofing == true)
+            && (original.Spec.Nics ?? []).Any(old => old.Network == nic.Network && MayBeStatic(old));
     }
 
     /// <summary>Returns the request for a new clone, and the warnings for its receipt. A link that the request chooses stays.</summary>
     /// <param name="check">Asks the node whether it would create a VM.</param>
     public static (CreateVmRequest Request, string[] Warnings) ForNew(
-        CreateVmRequest original, CreateVmRequest clone, IReadOnlySet<string> lans, Action<CreateVmRequest> check)
+        CloneOriginal original, CreateVmRequest clone, IReadOnlySet<string> lans, Action<CreateVmRequest> check)
     {
         ImmutableArray<VmNicRequest> nics = clone.Nics ?? [];
         int[] cut = Colliding(original, clone, lans);
@@ -41,7 +53,7 @@ internal static class CloneLinks
 
     /// <summary>Disconnects an existing VM before it gets the disks of another one.</summary>
     /// <returns>False if the VM must stay off instead.</returns>
-    public static bool TryDisconnect(TransferContext context, CreateVmRequest original, string name)
+    public static bool TryDisconnect(TransferContext context, CloneOriginal original, string name)
     {
         CreateVmRequest spec = CloneJob.SpecOf(context.Client, name);
         HashSet<string?> networks = [.. Colliding(original, spec, LansOf(context.Client)).Select(i => spec.Nics!.Value[i].Network)];
@@ -63,7 +75,7 @@ internal static class CloneLinks
     public static HashSet<string> LansOf(KcoreClient client) =>
         [.. client.ListNetworks(specs: true).Value.Where(network => network.Type == "bridge").Select(network => network.Name)];
 
-    private static int[] Colliding(CreateVmRequest original, CreateVmRequest clone, IReadOnlySet<string> lans) =>
+    private static int[] Colliding(CloneOriginal original, CreateVmRequest clone, IReadOnlySet<string> lans) =>
     [
         .. from nic in (clone.Nics ?? []).Index()
            where nic.Item is { Link: null, Network: { } network } && MayCollide(original, nic.Item, lans.Contains(network))

@@ -96,7 +96,7 @@ internal sealed class DiskReplacement(TransferContext context, ReceiptWarnings n
             .MaxBy(present => present.Name == vm)?.Name;
         string original = living ?? stored.Request.Name;
         bool hasOwnAddresses = original.Equals(vm, StringComparison.OrdinalIgnoreCase)
-            || CloneLinks.TryDisconnect(context, stored.Request with { Name = original }, vm);
+            || CloneLinks.TryDisconnect(context, stored.AsOriginal(original), vm);
         bool isLimited = living == vm || TryLimit(stored, vm);
         return hasOwnAddresses && isLimited;
     }

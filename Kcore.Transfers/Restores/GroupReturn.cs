@@ -10,7 +10,7 @@ namespace Kcore.Transfers.Restores;
 /// <summary>Creates the groups of a backup, and finds those that limit the restored VM.</summary>
 internal sealed class GroupReturn(TransferContext context, ReceiptWarnings notes)
 {
-    /// <summary>Creates the missing groups of a VM that returns itself. Never changes a group that exists, or the rules of another guest.</summary>
+    /// <summary>Creates the missing groups of a VM that is no copy. Never changes an existing group, or the rules of another guest.</summary>
     public GroupChoice ForOriginal(StoredVm stored)
     {
         string vm = stored.Request.Name;
@@ -53,7 +53,8 @@ internal sealed class GroupReturn(TransferContext context, ReceiptWarnings notes
     }
 
     /// <summary>Returns some groups, and those that their rules name.</summary>
-    internal static ImmutableArray<CreateGroupRequest> Needed(ImmutableArray<CreateGroupRequest> all, ImmutableArray<CreateGroupRequest> own)
+    internal static ImmutableArray<CreateGroupRequest> Needed(
+        ImmutableArray<CreateGroupRequest> all, ImmutableArray<CreateGroupRequest> own)
     {
         HashSet<string> named = [.. own.SelectMany(g => (g.Allow ?? []).Concat(g.Outgoing ?? [])).Select(rule => rule.Split(':')[0])];
         return [.. all.Where(g => own.Contains(g) || named.Contains(g.Name))];

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Clones;
 using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Manifests;
@@ -26,7 +27,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     /// <summary>The devices of the host that the VM had. A restored VM does not get them.</summary>
     public ImmutableArray<VmDeviceRequest> Devices { get; private init; } = [];
 
-    /// <summary>The name that the VM had when the groups of <see cref="Manifests"/> were stored. It may be restored under a later one.</summary>
+    /// <summary>The name that the VM had when the groups of <see cref="Manifests"/> were stored. It may have another one now.</summary>
     public string NameInGroups { get; private init; } = Request.Name;
 
     public VmIdentity Identity => new(Request.Name, Record.Instance);
@@ -65,6 +66,9 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
             ? new StoredVm(backup, vm.Request with { Devices = null }, manifests, BackupRecord.Of(backup)) { Devices = vm.Request.Devices ?? [] }
             : throw ProblemException.Invalid($"{BackupFolder.ManifestOf(backup)} does not describe one VM");
     }
+
+    /// <param name="name">The name that the VM has now.</param>
+    public CloneOriginal AsOriginal(string name) => new(Request with { Name = name }, Record.WithoutDhcp ?? []);
 
     /// <summary>Returns the VM in a later state of its cluster. A network that this state lacks stays as it was.</summary>
     public StoredVm In(StoredVm later)

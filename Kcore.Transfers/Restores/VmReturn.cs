@@ -75,7 +75,7 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         request = wouldRun && obstacle is null ? request : request with { DesiredState = "stopped" };
         (request, Problem? unprotected) = Protectable(request, wanted => Check(wanted.WithoutStorages(), lost));
         (request, string[] precautions) = isClone
-            ? CloneLinks.ForNew(was, request, CloneLinks.LansOf(context.Client), wanted => Check(wanted, lost))
+            ? CloneLinks.ForNew(stored.AsOriginal(was.Name), request, CloneLinks.LansOf(context.Client), wanted => Check(wanted, lost))
             : (request, []);
         (request, string[] unlimited) =
             new GroupLimits(context, choice.Inherited).ForNew(request, wanted => Check(wanted.WithoutStorages(), lost));

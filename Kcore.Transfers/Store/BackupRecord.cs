@@ -68,6 +68,9 @@ internal sealed record BackupRecord
     /// <summary>Whether the file has the groups and schedules of the cluster, if there were any.</summary>
     public bool HasGroupsAndSchedules { get; init; }
 
+    /// <summary>The LANs in which the guest used an address for which it had not asked a DHCP server.</summary>
+    public ImmutableArray<string>? WithoutDhcp { get; init; }
+
     /// <summary>All VMs that the cluster had at the time.</summary>
     public ImmutableArray<VmIdentity>? ClusterVms { get; init; }
 
@@ -109,6 +112,7 @@ internal sealed record BackupRecord
             SummedDisks = TextOf(own, Keys.SummedDisks)?.Split(',', StringSplitOptions.TrimEntries).ToImmutableArray(),
             Sum = TextOf(own, Keys.Sum),
             HasGroupsAndSchedules = TextOf(own, Keys.HasGroupsAndSchedules) is not null,
+            WithoutDhcp = TextOf(own, Keys.WithoutDhcp)?.Split(',', StringSplitOptions.TrimEntries).ToImmutableArray(),
             ClusterVms = TextOf(own, Keys.ClusterVms)?.Split(',', StringSplitOptions.TrimEntries).Select(IdentityOf).ToImmutableArray(),
         };
     }
@@ -140,6 +144,7 @@ internal sealed record BackupRecord
         public const string SummedDisks = "checksums";
         public const string Sum = "manifestSum";
         public const string HasGroupsAndSchedules = "withGroupsAndSchedules";
+        public const string WithoutDhcp = "networksWithoutDhcp";
         public const string ClusterVms = "clusterVms";
     }
 }

@@ -176,7 +176,13 @@ internal static partial class FactCodec
         return new ReportFact([.. (tags ?? []).Order()]);
     }
 
-    private static NicFact Nic(ref MapFields f, NicFact? v) => new(
+    private static NicFact Nic(ref MapFields f, NicFact? v)
+    {
+        NicFact nic = NicFields(ref f, v);
+        return nic with { Learnt = nic.Learnt with { IsLeased = f.OptionalFlag(41, v?.Learnt.IsLeased) } };
+    }
+
+    private static NicFact NicFields(ref MapFields f, NicFact? v) => new(
         new AttachmentId(f.Id(1, v?.AttachmentId.Value)),
         new NetworkUid(f.Id(2, v?.Network.Value)),
         f.Text(3, v?.Name),

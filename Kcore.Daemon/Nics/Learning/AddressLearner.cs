@@ -45,6 +45,11 @@ internal sealed class AddressLearner(LearntAddresses known)
     {
         bool isLease = claim is { IsInUse: false, Address.AddressFamily: AddressFamily.InterNetwork };
         _lease = isLease ? claim.Address : _lease;
+        if (isLease && claim.Address.Equals(Known.V4))
+        {
+            Known = Known with { IsLeased = true };
+        }
+
         if (_missed.TryGetValue(claim.Address, out int missed))
         {
             _missed[claim.Address] = claim.IsInUse ? 0 : Math.Min(missed, 1);
@@ -54,6 +59,9 @@ internal sealed class AddressLearner(LearntAddresses known)
             _missed[claim.Address] = claim.IsInUse ? 0 : 1;
         }
     }
+
+    /// <summary>The guest starts, and must ask again.</summary>
+    public void ForgetLease() => (_lease, Known) = (null, Known with { IsLeased = false });
 
     /// <summary>Ends a round, updates <see cref="Known"/>, and returns the addresses to ask for in the next one.</summary>
     public ImmutableArray<IPAddress> Ask(TimeSpan now)
@@ -82,7 +90,8 @@ internal sealed class AddressLearner(LearntAddresses known)
     {
         IPAddress? v4 = Answers(_lease) ? _lease : Choose(Known.V4, AddressFamily.InterNetwork) ?? (IsShared ? null : Known.V4);
         bool isDefended = IsShared && Equals(v4, Known.V4) && (Known.IsDefended || Answers(v4));
-        return new LearntAddresses(v4, Choose(Known.V6, AddressFamily.InterNetworkV6) ?? Known.V6, isDefended);
+        bool isLeased = v4 is not null && (v4.Equals(_lease) || (Known.IsLeased && v4.Equals(Known.V4)));
+        return new LearntAddresses(v4, Choose(Known.V6, AddressFamily.InterNetworkV6) ?? Known.V6, isDefended, isLeased);
     }
 
     private IPAddress? Choose(IPAddress? present, AddressFamily family) => present is not null && _missed[present] <= Lost

@@ -49,6 +49,12 @@ internal sealed class LearningLoop(
         foreach ((Port port, PortListener socket, PhysicalAddress bridge) in _listeners.Sockets)
         {
             AttachmentRecord nic = nics.Records[port.Nic];
+            if (port.Learner.Known.IsLeased && !nic.Learnt.IsLeased)
+            {
+                // NicService.NoteStart has changed the record since the last pass.
+                port.Learner.ForgetLease();
+            }
+
             IEnumerable<AddressClaim> claims = frames[port].Select(frame => AddressFrames.Read(frame)).OfType<AddressClaim>().Distinct();
             foreach (AddressClaim claim in claims.Where(c => LanGuests.IsPossible(c.Address, view.NetworksByUid[nic.Network].Spec, view)))
             {

@@ -86,6 +86,8 @@ public sealed class LearntAddressTests(ITestOutputHelper output)
                 ? null
                 : string.Join(", ", vms));
         Assert.Contains($"{address} (learnt)", (await asked.KctlAsync("get", "vms")).Stdout, StringComparison.Ordinal);
+        await Until.SeenAsync(_boot, "the address counts as a lease", async () =>
+            (await node.VmAsync(Vm)).Nics[0] is { LearntByDhcp: not true } nic ? nic.ToString() : null);
         string[] ssh =
         [
             "netns", "exec", asked.Namespace, "env", $"PATH={cluster.Lan.Directory}", $"KCORE_SOCKET={asked.Socket}",

@@ -28,7 +28,8 @@ function LiftLimits({ vm, groups }: Props) {
 export function InheritedGroups({ vm, groups }: Props) {
   const lift = () => openDialog(<LiftLimits vm={vm} groups={groups} />);
   return (
-    <Fact name="Inherited limits" action={<Button needs="setGroup" kind="link" label="Lift the inherited limits" onClick={lift}>Lift</Button>}>
+    <Fact name="Inherited limits"
+      action={<Button needs="setGroup" kind="link" label="Lift the inherited limits" onClick={lift}>Lift</Button>}>
       {groups && <>{shown(groups)} <small>firewall groups of the original</small></>}
     </Fact>
   );

@@ -80,6 +80,7 @@ public sealed class FactCodecTests
         Sample(FactKind.Move, new MoveFact(new MoveId(9), Moving with { Address = IPAddress.Parse("10.88.0.2"), Netns = "/run/netns/web", Ifname = "eth0" }, 7, ulong.MaxValue, SourceKnows: true), FactCodec.Encode),
         Sample(FactKind.Nic, TestFacts.NicFact(1, 2, "gw", 3) with { Vlans = "10,20-29" }, FactCodec.Encode),
         Sample(FactKind.Nic, TestFacts.NicFact(1, 2, "copy", 3) with { InheritedGroups = ["db", "office"] }, FactCodec.Encode),
+        Sample(FactKind.Nic, TestFacts.NicFact(1, 2, "pc", 3) with { Learnt = new(IPAddress.Any, IsLeased: true) }, FactCodec.Encode),
         Sample(FactKind.Move, new MoveFact(new MoveId(9), Moving with { Vlans = "10,20-29" }, 7), FactCodec.Encode),
         Sample(FactKind.Move, new MoveFact(new MoveId(9), Moving with { AllowSpoofing = true }, 7, 9, TargetKnows: true), FactCodec.Encode),
         Sample(FactKind.Vm, new VmFact(UInt128.MaxValue, "web-01", 64, long.MaxValue, 0, VmState.Failed, "the hypervisor ended", [new AttachmentId(3), new AttachmentId(1), new AttachmentId(2)], 1_800_000_000_000), FactCodec.Encode),

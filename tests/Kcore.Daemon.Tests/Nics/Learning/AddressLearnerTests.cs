@@ -35,6 +35,24 @@ public sealed class AddressLearnerTests
         Assert.Null(_learner.Due);
     }
 
+    [Theory]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    public void A_new_address_is_leased_only_if_the_guest_has_asked_for_this_one(bool isInUse, bool isLeased)
+    {
+        _learner.Note(new AddressClaim(_old, IsInUse: false));
+        Assert.True(_learner.Known.IsLeased);
+
+        _learner.Note(new AddressClaim(_new, isInUse));
+        Run(30, _new);
+        Assert.Equal(new LearntAddresses(_new, IsLeased: isLeased), _learner.Known);
+
+        _learner.ForgetLease();
+        _learner.Note(new AddressClaim(_old, IsInUse: true));
+        Run(30, _old, _new);
+        Assert.Equal(new LearntAddresses(_new), _learner.Known);
+    }
+
     [Fact]
     public void A_lease_that_went_to_another_guest_is_forgotten_and_never_defended()
     {

@@ -1,6 +1,14 @@
+using System.Net;
+using System.Net.NetworkInformation;
+using Kcore.Contracts;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Netlink.Packet;
+using Kcore.Netlink.Tap;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
@@ -31,6 +39,53 @@ public sealed class CloneCommandTests
         Assert.Contains("10.213.79.30", bench.InNamespace("nft list set bridge kcore lan_ips"), StringComparison.Ordinal);
         await bench.RunAsync($"restore vm db {from} --replace");
         Assert.Null((await bench.DescribeAsync("db")).Nics[0].Link);
+    }
+
+    [Trait("Category", "long")]
+    [SkippableFact]
+    public async Task A_clone_is_disconnected_unless_its_original_has_asked_for_its_address_by_DHCP_since_its_start()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await CreateAsync(bench, "--stopped");
+        VmNicInfo nic = (await bench.DescribeAsync("db")).Nics[0];
+        (PhysicalAddress mac, IPAddress address) = (PhysicalAddress.Parse(nic.Mac), IPAddress.Parse("10.213.79.30"));
+        Assert.Null(await LinkAsync("unused", "clone vm db unused --stopped"));
+
+        await SendAsync(ArpFrame.Gratuitous(mac, address), seen => seen.LearntAddress is not null);
+        string from = await BackUpAsync(bench, "db");
+        Assert.Equal("down", await LinkAsync("static", "clone vm db static --stopped --ip 10.213.79.31"));
+
+        // A client that renews its lease names its address in the field ciaddr.
+        byte[] header = [0x45, .. new byte[8], 17, .. new byte[10], 0, 68, 0, 67];
+        byte[] renewal = [.. header, .. new byte[16], .. address.GetAddressBytes(), .. new byte[224]];
+        await SendAsync(AddressFrames.Enclose(renewal, mac, mac), seen => seen.LearntByDhcp == true);
+        await bench.RestartAsync();
+        Assert.Null(await LinkAsync("leased", "clone vm db leased --stopped"));
+        Assert.Equal("down", await LinkAsync("restored", $"restore vm db {from} --as restored"));
+        Assert.Equal("down", await LinkAsync("unused", $"restore vm db {from} --as unused --replace"));
+
+        // The user may have made the leased address a static one.
+        await bench.RunAsync("start vm db");
+        Assert.Equal("down", await LinkAsync("pinned", "clone vm db pinned --stopped"));
+
+        async Task<string?> LinkAsync(string vm, string command)
+        {
+            await bench.RunAsync(command);
+            return (await bench.DescribeAsync(vm)).Nics[0].Link;
+        }
+
+        async Task SendAsync(byte[] frame, Func<VmNicInfo, bool> isNoted)
+        {
+            const int OffloadHeaderBytes = 10;
+            using SafeFileHandle tap = bench.Services.GetRequiredService<HomeNamespace>().Run(() => TapDevice.Attach(nic.Device));
+            await using var guest = new FileStream(tap, FileAccess.Write, bufferSize: 0);
+            await Until.SeenAsync("the node has noted the frame", async () =>
+            {
+                await guest.WriteAsync((byte[])[.. new byte[OffloadHeaderBytes], .. frame]);
+                VmNicInfo seen = (await bench.DescribeAsync("db")).Nics[0];
+                return isNoted(seen) ? null : seen.ToString();
+            });
+        }
     }
 
     [Trait("Category", "long")]

@@ -19,7 +19,8 @@ public sealed class InheritedGroupTests
 
         await HasAsync(bench, "copy", "closed");
         Assert.Matches(
-            @"Groups: +\(none\)\nInherited: .*: kctl set vm copy --inherited-groups none\n  closed  allows nobody; may connect to any:443\n",
+            @"Groups: +\(none\)\nInherited: .*: kctl set vm copy --inherited-groups none\n"
+                + "  closed  allows nobody; may connect to any:443\n",
             (await bench.RunAsync("describe vm copy")).Stdout);
         await bench.RunAsync(CommandIn(cloned, "has inherited the limits of firewall group 'closed'"));
         await HasAsync(bench, "copy", null);
@@ -81,7 +82,8 @@ public sealed class InheritedGroupTests
         Assert.Contains("firewall group 'cloesd' does not exist", mistyped.Stderr, StringComparison.Ordinal);
         foreach (string invalid in (string[])["none,closed", "a/b", string.Join(',', Enumerable.Range(0, GroupList.Max + 1))])
         {
-            Assert.Contains("InvalidArgument", (await bench.TryAsync($"set vm copy --inherited-groups {invalid}")).Stderr, StringComparison.Ordinal);
+            KctlResult refused = await bench.TryAsync($"set vm copy --inherited-groups {invalid}");
+            Assert.Contains("InvalidArgument", refused.Stderr, StringComparison.Ordinal);
         }
 
         await bench.RunAsync($"apply -f {manifest}");
