@@ -58,6 +58,19 @@ public sealed class PlanTests
         state => Assert.Empty(Differences(state, Plan.Of(Vm, state, Config.Changed(changes)).State)));
 
     [Fact]
+    public void Inherited_groups_have_no_order_and_none_lifts_them_without_a_lasting_difference()
+    {
+        var copy = Snapshot.Of(Observe(Detail with { Spec = Detail.Spec! with { InheritedGroups = "db,office" } }));
+        Value lifting = Config.Changed("{'inherited_groups': 'none'}"), planned = Plan.Of(Vm, copy.State, lifting).State;
+        Value lifted = copy.Applied(Vm, planned, Observe(Detail)).Refreshed(Vm, Observe(Detail)).State;
+
+        Assert.Empty(Differences(copy.State, Plan.Of(Vm, copy.State, Config.Changed("{'inherited_groups': 'office, db'}")).State));
+        Assert.Equal("none", VmRequests.ForUpdate(copy.State, planned, Detail.Spec).InheritedGroups);
+        Assert.Empty(ReadBack.Missed(Vm, copy, planned, Observe(Detail)));
+        Assert.Empty(Differences(lifted, Plan.Of(Vm, lifted, lifting).State));
+    }
+
+    [Fact]
     public void A_state_that_lacks_a_new_attribute_has_an_empty_plan_with_and_without_a_refresh()
     {
         const string Added = "shutdown_timeout_seconds";

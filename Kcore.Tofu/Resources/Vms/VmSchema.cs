@@ -91,7 +91,7 @@ internal static class VmSchema
         Spec.Attribute("shutdown_timeout_seconds", "How long the guest may take to shut down.").Or(StopVmRequest.UsualSeconds),
         Spec.Attribute("apart", "VMs with the same value get different nodes where that is possible.").IgnoringCase(),
         Spec.Attribute("inherited_groups", "Firewall groups that limit the VM although it is no member, such as `db,office`, or `none`.")
-            .Kept().Rewritten(),
+            .Kept().Spelled(groups => GroupList.Write(GroupList.Read(groups)) ?? GroupList.None),
         Spec.Attribute("protect", "Turns on high availability. `copy_on` implies it.").Or("copy_on", node => !node.IsNull),
         Spec.Attribute("copy_on", "The node of the replica. It counts when the VM is created and when the value changes.").Kept().NotRefreshed(),
         Spec.Attribute("target_node", "The node of a new VM, instead of the one with the most free capacity. A new value migrates the VM.")

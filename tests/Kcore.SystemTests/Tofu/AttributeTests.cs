@@ -51,7 +51,7 @@ public sealed class AttributeTests(ITestOutputHelper output)
             new("name", "'w'"), new("description", "'text'"), new("labels", "{'a': 'b'}"), new("cpu", "1"), new("cpu_type", "'Nehalem'"),
             new("memory_bytes", "'192M'"), new("storage_size_bytes", "'65M'"), new("restart", "'never'"), new("controller", "'ahci'"),
             new("shutdown_timeout_seconds", "1"), new("password_hash", "'$6$saltsalt$0123456789012345678901234567890123456789'"),
-            new("inherited_groups", "'office, db'"), new("inherited_groups", "'none'"),
+            new("inherited_groups", "'office, db'"),
             new("disks.0.size_bytes", "'1G'", "size_bytes"), new("disks.0.format", "'qcow2'", "format"),
             new("disks.0.name", "'root'", "name"), new("disks.0.sha256", $"'{new string('0', 64)}'", "another digest"),
             new("disks.1.image", "'debian-13'", "only the first"), new("disks.1.storage_name", "'fast'", "storage"),
