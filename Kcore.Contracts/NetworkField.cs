@@ -187,8 +187,10 @@ public sealed record NetworkField(string Member, string? Flag, NetworkFieldKind 
         },
         new("publicAccess", "--public-access", Switch, Vxlan | Routed, Changeable)
         {
-            Help = "vxlan and routed: guests are reachable through public NICs of the hosts, not only by forwarded ports",
-            ChangeHelp = "vxlan and routed: guests are reachable through public NICs of the hosts; =false: only by forwarded ports",
+            Help = "vxlan and routed: every machine with a route by a host reaches the guests, from the LAN or the internet "
+                + "(default: only forwarded ports)",
+            ChangeHelp = "vxlan and routed: every machine with a route by a host reaches the guests, from the LAN or the internet; "
+                + "=false: only forwarded ports",
             Label = "Public access",
             OffText = "only forwarded ports",
         },

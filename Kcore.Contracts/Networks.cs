@@ -91,8 +91,8 @@ public sealed record CreateNetworkRequest
     public bool? Isolated { get; init; }
 
     /// <summary>
-    /// <c>--public-access</c>: hosts pass new connections from their public NICs to the guests. Otherwise only forwarded ports and replies
-    /// pass. Null means false, but leaves a network of version 0.3.0 or earlier open. Only for <c>vxlan</c> and <c>routed</c>.
+    /// <c>--public-access</c>: hosts route new connections from their private and public NICs to the guests. Otherwise only forwarded
+    /// ports and replies pass. Null means false. Only for <c>vxlan</c> and <c>routed</c>.
     /// </summary>
     public bool? PublicAccess { get; init; }
 
@@ -315,8 +315,7 @@ public sealed record NetworkDetail
     public bool? Isolated { get; init; }
 
     /// <summary>
-    /// True if hosts pass new connections from their public NICs to the guests. Only for <c>vxlan</c> and <c>routed</c>. Null if no node has
-    /// a public NIC, unless the network was opened with <c>--public-access</c>.
+    /// True if hosts route new connections from their private and public NICs to the guests. Only for <c>vxlan</c> and <c>routed</c>.
     /// </summary>
     public bool? PublicAccess { get; init; }
 

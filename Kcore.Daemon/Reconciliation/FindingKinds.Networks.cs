@@ -52,16 +52,6 @@ internal static partial class FindingKinds
         Advice = "Restart the network of the host",
     });
 
-    public static readonly FindingKind OpenToPublic = Declare(new("networks", "open-to-public", Severity.Warning)
-    {
-        Title = "network {name} is open on a public NIC",
-        Rank = 450,
-        ObjectType = "network",
-        Topic = FindingTopic.Networks,
-        Meaning = "A network of 0.3.0 or earlier is open on a [public NIC](networks.md#public-addresses)",
-        Advice = "`kctl set network NAME --public-access=false`",
-    });
-
     public static readonly FindingKind NotEncrypted = Declare(new("networks", "not-encrypted", Severity.Warning)
     {
         Title = "network {name} crosses a public network unencrypted",

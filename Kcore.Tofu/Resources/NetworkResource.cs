@@ -28,9 +28,6 @@ internal sealed class NetworkResource(Cluster cluster)
             EnableOutboundNat = translates,
             NoOutboundNat = !translates,
 
-            // False would close a network of an older version, although the plan shows no change.
-            PublicAccess = request.PublicAccess == true ? true : null,
-
             // Null would keep the present uplinks.
             NodeUplinks = request.NodeUplinks ?? (request.AllNodes == true ? ImmutableSortedDictionary<string, string>.Empty : null),
         };

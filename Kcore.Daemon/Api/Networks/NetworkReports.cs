@@ -153,7 +153,6 @@ internal sealed class NetworkReports(
             VxlanDevice = overlay ? DerivedNames.VxlanDevice(vni) : null,
             Encryption = overlay ? NetworkSpec.NameOf(spec.EncryptionInEffect) : null,
             Mtu = spec.AllNodes ? connection?.Mtu : Mtu(network, parent, link, now),
-            PublicAccess = PublicNetworks.AccessOf(spec, now),
             Ipv6Cidr = network.Prefix6?.ToString(),
             Ipv6Gateway = network.Prefix6 is { } prefix && Gateway(network, now) is { } gateway ? Ipv6.AddressOf(prefix, gateway).ToString() : null,
             Domain = hasDomain ? DerivedNames.Domain(network.Name) : null,

@@ -122,5 +122,5 @@ internal sealed class StatusReports(
 
     /// <summary>The warnings about public addresses concern networks that work.</summary>
     private static bool IsRefusal(FindingInfo finding) =>
-        finding.Check == "networks" && !finding.Is(FindingKinds.OpenToPublic, FindingKinds.NotEncrypted);
+        finding.Check == "networks" && !finding.Is(FindingKinds.NotEncrypted);
 }

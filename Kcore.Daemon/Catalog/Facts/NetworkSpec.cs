@@ -37,10 +37,10 @@ internal enum Adoption
     Off = 2,
 }
 
-/// <summary>Whether hosts pass new connections from their public NICs to the guests. The numbers are part of the wire format.</summary>
+/// <summary>Whether hosts route new connections from their NICs to the guests. The numbers are part of the wire format.</summary>
 internal enum PublicAccess
 {
-    /// <summary>The network is from a version without this setting. It is open, but nobody has chosen that.</summary>
+    /// <summary>The claim is from a version without this setting, or of a type without it. It means <see cref="Closed"/>.</summary>
     Unset = 0,
 
     /// <summary>Only forwarded ports and replies pass.</summary>
@@ -125,8 +125,7 @@ internal sealed record NetworkSpec
     /// <summary>Only for vxlan. A nat network is closed to all NICs.</summary>
     public PublicAccess PublicAccess { get; init; }
 
-    /// <summary>The value of <see cref="PublicAccess"/> in a request.</summary>
-    public bool? AllowsPublicAccess => PublicAccess == PublicAccess.Unset ? null : PublicAccess == PublicAccess.Open;
+    public bool AllowsPublicAccess => PublicAccess == PublicAccess.Open;
 
     /// <summary>Every node runs a DHCP server for its own guests. Only for vxlan; a nat network always has one.</summary>
     public bool Dhcp { get; init; }

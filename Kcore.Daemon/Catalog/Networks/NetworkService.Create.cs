@@ -67,8 +67,7 @@ internal sealed partial class NetworkService
 
         return ReceiptOf(decision, isDry: false, now);
 
-        // A request omits the default, so it would not show that an old network was closed.
-        CreateNetworkRequest Described(NetworkSpec of) => RequestOf(decision.Name, of, null, now) with { PublicAccess = of.AllowsPublicAccess };
+        CreateNetworkRequest Described(NetworkSpec of) => RequestOf(decision.Name, of, null, now);
     }
 
     private static ChangeReceipt ReceiptOf(Decision decision, bool isDry, CatalogSnapshot now) => decision.Receipt(isDry) with
@@ -192,11 +191,9 @@ internal sealed partial class NetworkService
         }
 
         Network? existing = Existing(name, home, now.View) is { } found ? found with { Spec = PortChecks.Named(found.Spec, now) } : null;
-        bool keepsAccess = request.PublicAccess is null && existing?.Spec.PublicAccess == PublicAccess.Unset;
         spec = spec with
         {
             TargetNode = null,
-            PublicAccess = keepsAccess ? PublicAccess.Unset : spec.PublicAccess,
             Ports = PortChecks.Settled(spec.Ports, existing?.Spec, spec.Prefix6 is not null, now),
             Encryption = LeavesEncryptionOpen(request, spec) ? EncryptionLeftOpen(name, spec, now.View) : spec.Encryption,
             Nodes = home is null && target is { } only ? NodeSelection.OnlyOn(only) : NodeSelection.All,

@@ -12,17 +12,10 @@ internal static class PublicNetworks
 {
     private const string Trust = "if you trust that network, set trustedInterfaces in kcored.yaml there";
 
-    /// <summary>Returns <see cref="NetworkDetail.PublicAccess"/>.</summary>
-    public static bool? AccessOf(NetworkSpec spec, CatalogSnapshot now)
-    {
-        bool matters = spec.PublicAccess == PublicAccess.Open || WithPublicNics(spec, now).Length > 0;
-        return spec.Type == NetworkType.Vxlan && matters ? spec.PublicAccess != PublicAccess.Closed && !spec.Isolated : null;
-    }
-
     public static IEnumerable<Finding> FindingsOf(CatalogSnapshot now)
     {
         // Most clusters have no public address, and can have a thousand networks.
-        if (!now.View.Nodes.Values.Any(n => n.HasPublicTunnels || n.Exposure.PublicNics.Count > 0))
+        if (!now.View.Nodes.Values.Any(n => n.HasPublicTunnels))
         {
             yield break;
         }
@@ -30,15 +23,6 @@ internal static class PublicNetworks
         foreach (Network network in now.View.Networks.Values.Where(n => n is { Conflict: null, Spec.Type: NetworkType.Vxlan }))
         {
             NetworkSpec spec = network.Spec;
-            NodeFact[] exposed = spec is { PublicAccess: PublicAccess.Unset, Isolated: false } ? WithPublicNics(spec, now) : [];
-            if (exposed.Length > 0)
-            {
-                yield return FindingKinds.OpenToPublic.For(
-                    network.Name,
-                    $"strangers can open connections to the guests of network {network.Name} through {NicsOf(exposed)}; {Trust}",
-                    Remedy.Run($"kctl set network {network.Name} --public-access=false"));
-            }
-
             string? clearText = ClearText(network.Name, spec, now);
             if (clearText is not null)
             {
@@ -66,16 +50,16 @@ internal static class PublicNetworks
             yield return clearText;
         }
 
-        NodeFact[] exposed = WithPublicNics(spec, now);
         bool hasPublicSubnet = spec.HasGateway && AddressScope.IsPublic(spec.Gateway);
         bool hasPublicPrefix = spec.Prefix6 is not null && AddressScope.IsPublic(spec.Prefix6);
-        if (exposed.Length > 0 && spec is { PublicAccess: PublicAccess.Closed, Isolated: false } && (hasPublicSubnet || hasPublicPrefix))
+        if (spec is { Type: NetworkType.Vxlan, AllowsPublicAccess: false, Isolated: false } && (hasPublicSubnet || hasPublicPrefix))
         {
-            yield return $"network {name} has public addresses, but only forwarded ports are open from {NicsOf(exposed)}; "
+            yield return $"network {name} has public addresses, but other machines reach its guests only by forwarded ports; "
                 + "--public-access opens all ports";
         }
 
-        if (exposed.Length > 0 && spec is { Type: NetworkType.Bridge, Uplink: not NetworkSpec.NoUplink } && hasPublicSubnet)
+        bool isOnPublicNic = NodesOf(spec, now).Any(n => n.Exposure.PublicNics.Count > 0);
+        if (isOnPublicNic && spec is { Type: NetworkType.Bridge, Uplink: not NetworkSpec.NoUplink } && hasPublicSubnet)
         {
             yield return $"the guests of network {name} are in the public subnet {spec.Subnet}, so anybody can reach them; "
                 + "a provider may block a server that sends frames with their MACs";
@@ -107,9 +91,6 @@ internal static class PublicNetworks
                 + "so strangers can read and forge its packets between the nodes";
     }
 
-    private static NodeFact[] WithPublicNics(NetworkSpec spec, CatalogSnapshot now) =>
-        Array.FindAll(NodesOf(spec, now), n => n.Exposure.PublicNics.Count > 0);
-
     /// <summary>Returns the nodes that can have guests of the network, ordered by name.</summary>
     private static NodeFact[] NodesOf(NetworkSpec spec, CatalogSnapshot now) =>
     [
@@ -120,10 +101,4 @@ internal static class PublicNetworks
     ];
 
     private static bool IsMember(NodeId node, CatalogSnapshot now) => now.Gossip.Members.Find(node) is not { Status: MemberStatus.Left };
-
-    private static string NicsOf(NodeFact[] nodes)
-    {
-        string first = $"the public NIC {nodes[0].Exposure.PublicNics[0]} of node {nodes[0].Name}";
-        return nodes.Length == 1 ? first : $"{first} and those of other nodes";
-    }
 }

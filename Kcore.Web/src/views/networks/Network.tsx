@@ -66,7 +66,9 @@ function Settings({ network }: Props) {
         <Fact name="DNS domain">{network.domain}</Fact>
         <Fact name="Outbound NAT">{!(type === "bridge" && network.allNodes) && onOff(network.outboundNat)}</Fact>
         <Fact name="Isolated">{type === "vxlan" && onOff(network.isolated)}</Fact>
-        <Fact name="Public access">{network.publicAccess ? "All ports" : network.publicAccess === false && "Only forwarded ports"}</Fact>
+        <Fact name="Public access">
+          {network.publicAccess ? "All ports, from the LAN and the internet" : network.publicAccess === false && "Only forwarded ports"}
+        </Fact>
         <Fact name="Encryption">{network.encryption === "wireguard" ? "WireGuard" : network.encryption && "Off"}</Fact>
       </Facts>
     </Card>

@@ -79,21 +79,28 @@ public sealed class PublicNetworkTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_network_of_an_earlier_version_stays_open_until_the_user_closes_it()
+    public async Task A_network_of_a_version_without_public_access_is_closed_until_the_user_opens_it()
     {
         await PutAsync(NodeAt(Rented, _exposed));
         await PutAsync(TestFacts.Created(_node.Self.Id, "prod", 1, 1));
 
-        Assert.Equal("unchanged", (await _service.CreateAsync(_prod, updates: true, default)).Verb);
-        await _service.ChangeAsync("prod", null, new ChangeNetworkRequest { Dhcp = true }, default);
-        Assert.Null(NetworkService.RequestOf("prod", Spec, null, Now).PublicAccess);
-        Assert.True(PublicNetworks.AccessOf(Spec, Now));
-        Assert.Equal("kctl set network prod --public-access=false", Assert.Single(PublicNetworks.FindingsOf(Now)).Next?.Command);
-
-        await _service.ChangeAsync("prod", null, new ChangeNetworkRequest { PublicAccess = false }, default);
-        await _service.ChangeAsync("prod", null, new ChangeNetworkRequest { Dhcp = false }, default);
-        Assert.False(PublicNetworks.AccessOf(Spec, Now));
+        Assert.Equal("unchanged", (await _service.CreateAsync(_prod, updates: false, default)).Verb);
+        Assert.Equal("unchanged", (await _service.CreateAsync(_prod with { PublicAccess = false }, updates: false, default)).Verb);
+        Assert.Equal(PublicAccess.Unset, Spec.PublicAccess);
+        Assert.False(Spec.AllowsPublicAccess);
         Assert.Empty(PublicNetworks.FindingsOf(Now));
+
+        await _service.ChangeAsync("prod", null, new ChangeNetworkRequest { PublicAccess = true }, default);
+        Assert.True(Spec.AllowsPublicAccess);
+    }
+
+    [Fact]
+    public async Task A_closed_network_with_a_routed_prefix_names_the_setting_also_on_a_private_NIC()
+    {
+        await PutAsync(NodeAt("10.0.1.2", Exposure.None));
+        ChangeReceipt receipt = await _service.CreateAsync(_prod with { Ipv6Prefix = "2001:db8:5:1::/64" }, updates: false, default);
+
+        Assert.Contains("--public-access opens all ports", Assert.Single(receipt.Warnings!.Value), StringComparison.Ordinal);
     }
 
     [Fact]
