@@ -86,9 +86,10 @@ internal sealed record NetworkSetting(
             (s, r) => s with { Isolated = r.Isolated == true },
             (s, r) => r with { Isolated = TrueOrNull(s.Isolated) })
         { Report = (s, d) => d with { Isolated = s.Isolated } },
-        new("publicAccess", s => s.AllowsPublicAccess is { } isOpen ? Text(isOpen) : null,
+        new("publicAccess", s => Text(s.AllowsPublicAccess),
             (s, r) => s with { PublicAccess = r.PublicAccess == true ? PublicAccess.Open : PublicAccess.Closed },
-            (s, r) => r with { PublicAccess = TrueOrNull(s.PublicAccess == PublicAccess.Open) }),
+            (s, r) => r with { PublicAccess = TrueOrNull(s.AllowsPublicAccess) })
+        { Report = (s, d) => d with { PublicAccess = s.AllowsPublicAccess } },
         new("dhcp", s => Text(s.Dhcp),
             (s, r) => s with { Dhcp = s.Type == NetworkType.Vxlan && r.Dhcp == true },
             (s, r) => r with { Dhcp = TrueOrNull(s.Dhcp) })
