@@ -29,6 +29,9 @@ internal sealed class ProbePort : IDisposable
     /// <summary>A node that was away during a key rotation has only an older key.</summary>
     private readonly Dictionary<NodeId, uint> _keysOfPeers = [];
 
+    /// <summary>The addresses from which probes with a valid seal have come.</summary>
+    private readonly HashSet<IPAddress> _senders = [];
+
     /// <exception cref="NetlinkException">The process may not open raw sockets.</exception>
     public ProbePort(ushort port, KeyRing ring, Func<Underlay> underlay, HomeNamespace home)
     {
@@ -111,12 +114,14 @@ internal sealed class ProbePort : IDisposable
                 continue;
             }
 
-            if (_keysOfPeers.Count >= RememberedMax)
+            if (_keysOfPeers.Count >= RememberedMax || _senders.Count >= RememberedMax)
             {
                 _keysOfPeers.Clear();
+                _senders.Clear();
             }
 
             _keysOfPeers[probe.From.Node] = keyId;
+            _senders.Add(datagram.Value.Source.Address);
             MeshProbe? answer = receive(probe, datagram.Value.Source);
             if (answer is not null)
             {
@@ -128,11 +133,12 @@ internal sealed class ProbePort : IDisposable
 
     /// <summary>
     /// Providers treat packets to private addresses as abuse, and the candidates of a node behind NAT have such addresses.
+    /// A probe from a private address shows that the network routes it, as that of a company with public servers does.
     /// </summary>
     private bool LeaksToProvider(IPAddress to)
     {
         ValueList<string> publicNics = _underlay().Exposure.PublicNics;
-        if (publicNics is [] || AddressScope.IsPublic(to) || MeshAddresses.IsRelayed(to))
+        if (publicNics is [] || AddressScope.IsPublic(to) || MeshAddresses.IsRelayed(to) || _senders.Contains(to))
         {
             return false;
         }
