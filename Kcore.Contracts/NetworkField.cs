@@ -154,11 +154,13 @@ public sealed record NetworkField(string Member, string? Flag, NetworkFieldKind 
             Help = "vxlan: addresses that are never assigned: A or A-B; repeatable",
             Reason = NotAssigned,
         },
-        new("encryption", "--encryption", Word, Vxlan, Changeable)
+        new("encryption", "--encryption", Word, Vxlan | Routed, Changeable)
         {
             Placeholder = "HOW",
-            Help = "vxlan: none or wireguard (default: the setting of the cluster, otherwise wireguard on public addresses)",
-            ChangeHelp = "vxlan: none or wireguard. Traffic between the nodes pauses briefly",
+            Help = "vxlan: none or wireguard (default: the setting of the cluster, otherwise wireguard on public addresses); "
+                + "routed: none allows clear text between public addresses",
+            ChangeHelp = "vxlan: none or wireguard. Traffic between the nodes pauses briefly; "
+                + "routed: none allows clear text between public addresses",
             Neutral = "none",
             Reason = "on other networks frames leave the host unchanged",
             SuggestedType = Vxlan,

@@ -69,7 +69,10 @@ public sealed record CreateNetworkRequest
     /// </summary>
     public ImmutableArray<string>? Exclude { get; init; }
 
-    /// <summary><c>none</c> or <c>wireguard</c>. Null means the value of <see cref="ClusterReport.DefaultEncryption"/>. Only for <c>vxlan</c>.</summary>
+    /// <summary>
+    /// <c>none</c> or <c>wireguard</c> for <c>vxlan</c>, and <c>none</c> for <c>routed</c>. Null means the value of
+    /// <see cref="ClusterReport.DefaultEncryption"/>. Only an explicit <c>none</c> allows clear text between public addresses.
+    /// </summary>
     public string? Encryption { get; init; }
 
     /// <summary>

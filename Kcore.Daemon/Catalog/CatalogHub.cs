@@ -18,6 +18,9 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
 {
     public string Digest => Gossip.Digest.ToString("x16", CultureInfo.InvariantCulture);
 
+    /// <summary>Null outside of a cluster.</summary>
+    public UInt128? ClusterId { get; init; }
+
     /// <summary>See <see cref="MissingNodes"/>.</summary>
     public ImmutableArray<Member> Missing { get; init; } = [];
 
@@ -101,7 +104,7 @@ internal sealed partial class CatalogHub(ClusterLoop cluster, TimeProvider time,
             long begun = time.GetTimestamp();
             CatalogView view = gossip.Facts == last.Gossip.Facts ? last.View : _builder.Next(gossip.Facts);
             TimeSpan rest = _respite.After(time.GetElapsedTime(begun), gossip.Facts.Count);
-            var next = new CatalogSnapshot(gossip, view);
+            var next = new CatalogSnapshot(gossip, view) { ClusterId = cluster.ClusterId };
             bool isComplete = last.Missing.IsEmpty && !Subscription.Nodes.Concerns(last, next);
             ImmutableArray<Member> missing = isComplete ? [] : _missing.In(next, time.GetElapsedTime(started));
             Current.Replace(next with { Missing = missing });

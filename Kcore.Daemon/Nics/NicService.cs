@@ -52,7 +52,7 @@ internal sealed partial class NicService(
     public async Task<NicInfo> AttachAsync(AttachNicRequest body, ValueList<string> inheritedGroups, CancellationToken token)
     {
         NicRequest request = NicRequest.Check(body) with { InheritedGroups = inheritedGroups };
-        CatalogSnapshot now = catalog.Current.Current;
+        CatalogSnapshot now = await WithMeshAsync(request.Network, token);
         Network network = Usable(request, now);
         string? guestIdentity = request.Netns is { } netns ? Identify(netns) : null;
         if (request.Device is { } device)

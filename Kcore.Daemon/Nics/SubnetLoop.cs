@@ -2,7 +2,6 @@ using System.Net;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
-using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Requests;
@@ -35,9 +34,13 @@ internal sealed class SubnetLoop(LocalNode self, CatalogHub catalog, NodeIdentit
         bool takesPart = !self.VxlanDisabled && duty is not { Duty: Duty.Leaving } && identity.Departure == Departure.None;
 
         // Only routed networks have subnets.
-        CatalogView view = read.Read(catalog.Current, s => s.View.Networks.Values.Any(n => n.Spec.IsRouted) ? s.View : null).View;
-        return SubnetRules.Due(
-            view, self.Id, self.Name, takesPart, subnet => UserOf(subnet) is not null, () => new AttachmentId(Uid.NewRandom()), ledger.KnownIndex + LedgerState.RequestLifetime);
+        CatalogSnapshot now = read.Read(catalog.Current, s => s.View.Networks.Values.Any(n => n.Spec.IsRouted) ? s.View : null);
+        IEnumerable<LedgerCommand> due = SubnetRules.Due(
+            now.View, self.Id, self.Name, takesPart, subnet => UserOf(subnet) is not null, () => new AttachmentId(Uid.NewRandom()),
+            ledger.KnownIndex + LedgerState.RequestLifetime);
+
+        // Without a subnet, no container starts here, and no other node routes to this one.
+        return due.Where(step => step is not LedgerCommand.Allocate wanted || !MeshNeed.WaitingOn(self.Id, now).Contains(wanted.Network));
     }
 
     /// <summary>Each request for a subnet has a new id.</summary>

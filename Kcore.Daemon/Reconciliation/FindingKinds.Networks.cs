@@ -52,14 +52,24 @@ internal static partial class FindingKinds
         Advice = "Restart the network of the host",
     });
 
+    public static readonly FindingKind MeshNeeded = Declare(new("networks", "mesh-needed", Severity.Failure)
+    {
+        Title = "a network on public addresses needs the mesh",
+        Rank = 450,
+        Topic = FindingTopic.Networks,
+        VaryingSeverity = "warning during an upgrade and during the switch, otherwise failure",
+        Meaning = "A network [needs the mesh](mesh.md#public-addresses) on public addresses. Until then it is in clear text, or not ready",
+        Advice = "Remove the named cause. After a switch that was undone, run `kctl set cluster --mesh on`",
+    });
+
     public static readonly FindingKind NotEncrypted = Declare(new("networks", "not-encrypted", Severity.Warning)
     {
         Title = "network {name} crosses a public network unencrypted",
         Rank = 460,
         ObjectType = "network",
         Topic = FindingTopic.Networks,
-        Meaning = "The nodes of an unencrypted network reach each other on public addresses",
-        Advice = "`kctl set network NAME --encryption wireguard`",
+        Meaning = "You have chosen no encryption, and the nodes of the network reach each other on public addresses",
+        Advice = "`kctl set network NAME --encryption wireguard`, or the mesh for a `routed` network",
     });
 
     public static readonly FindingKind NetworkConflict = Declare(new("networks", "conflict", Severity.Failure)

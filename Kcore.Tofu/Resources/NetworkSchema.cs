@@ -52,7 +52,8 @@ internal static class NetworkSchema
             "allowed_tcp_ports" => With("`nat`: TCP ports that are forwarded unchanged to the only NIC.").Unordered(),
             "allowed_udp_ports" => With("`nat`: UDP ports that are forwarded unchanged to the only NIC.").Unordered(),
             "exclude" => With("`vxlan`: addresses `A` and ranges `A-B` that are never assigned.").Unordered(),
-            "encryption" => With("`vxlan`: `none` or `wireguard`.").Chosen().IgnoringCase(),
+            "encryption" => With("`vxlan`: `none` or `wireguard`. `routed`: `none`. Only `none` allows clear text on public addresses.")
+                .Chosen().IgnoringCase(),
             "address_reuse" => With("`vxlan`: `never` or `quarantine`.").Or("never").IgnoringCase(),
             "emergency_reserve" => With("`vxlan`: how many addresses each node can assign without a quorum.").Or(0),
             "dhcp" => With("`vxlan`: assigns addresses by DHCP. A `nat` network always does, and refuses `false`.").Checked(DhcpFault),

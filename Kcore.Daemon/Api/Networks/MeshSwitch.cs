@@ -44,6 +44,11 @@ internal sealed class MeshSwitch(LocalNode self, ICatalog catalog, Published<Und
         CatalogSnapshot now = catalog.Current.Current;
         MeshSetting setting = role.SettingIn(now.View);
         bool headsForMesh = setting.Mode is MeshMode.Preparing or MeshMode.Entering or MeshMode.On;
+        if (!on)
+        {
+            RequireNoNeed(now);
+        }
+
         if (on == headsForMesh)
         {
             if (setting is { IsChanging: false, Failure: not null })
@@ -56,11 +61,10 @@ internal sealed class MeshSwitch(LocalNode self, ICatalog catalog, Published<Und
         }
 
         string refused = $"the mesh cannot be switched {value}";
-        RequireCalm(setting, now, refused);
+        RequireCalm(setting, on ? MeshObstacle.ToSwitchingOn(now, self.WireguardPort) : MeshObstacle.ToChanging(now), refused);
         if (on)
         {
-            RequireMesh(now, refused);
-            PortChecks.CheckUnpublished(TransportProtocol.Udp, self.WireguardPort, now);
+            now.Require(Feature.Mesh, refused);
         }
         else
         {
@@ -71,13 +75,11 @@ internal sealed class MeshSwitch(LocalNode self, ICatalog catalog, Published<Und
         return new ChangeReceipt("set", Kind, value, self.Name) { Warnings = Consequences(on, now) };
     }
 
-    private static void RequireCalm(MeshSetting setting, CatalogSnapshot now, string refused)
+    private static void RequireCalm(MeshSetting setting, MeshObstacle? obstacle, string refused)
     {
-        Member? absent = MeshMembers.Absent(now);
-        if (absent is not null)
+        if (obstacle is not null)
         {
-            throw Errors.Precondition(
-                $"{refused}, because node {absent.Name} is down and would miss the change", Remedy.ShowNode(absent.Name));
+            throw Errors.Precondition($"{refused}, because {obstacle.Cause}", obstacle.Next);
         }
 
         if (setting.IsChanging)
@@ -86,14 +88,13 @@ internal sealed class MeshSwitch(LocalNode self, ICatalog catalog, Published<Und
         }
     }
 
-    private static void RequireMesh(CatalogSnapshot now, string refused)
+    /// <summary>Switching the mesh off is no choice of clear text, because the user may not know which networks rely on it.</summary>
+    private static void RequireNoNeed(CatalogSnapshot now)
     {
-        now.Require(Feature.Mesh, refused);
-        string? user = MeshMembers.RangeUser(now.View);
-        if (user is not null)
+        MeshNeed? need = MeshNeed.All(now).FirstOrDefault();
+        if (need is not null)
         {
-            throw Errors.Precondition(
-                $"{refused}, because {user} has addresses of its range {MeshAddresses.Range}", Remedy.ListAllNetworks);
+            throw Errors.Precondition($"the mesh cannot be off: {need}", need.Encrypting(now), need.Allowing);
         }
     }
 

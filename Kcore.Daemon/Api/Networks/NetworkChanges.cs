@@ -47,8 +47,11 @@ internal sealed class NetworkChanges(NetworkService networks, CatalogHub catalog
     private bool CanChange(NodeId keeper, Network network, ChangeNetworkRequest request)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        bool needsAccess = request is not { PublicAccess: null, Encryption: null } || network.Spec.PublicAccess != PublicAccess.Unset;
+        bool needsAccess = request.PublicAccess is not null || network.Spec.PublicAccess != PublicAccess.Unset;
+        bool needsChoice = request.Encryption is not null || network.Spec.IsClearTextChosen;
         IEnumerable<Feature> needed = NetworkSetting.FeaturesFor(network.Spec).Concat(NetworkSetting.FeaturesFor(request));
-        return needed.All(feature => now.Has(keeper, feature)) && (!needsAccess || now.Has(keeper, Feature.PublicAccess));
+        return needed.All(feature => now.Has(keeper, feature))
+            && (!needsAccess || now.Has(keeper, Feature.PublicAccess))
+            && (!needsChoice || now.Has(keeper, Feature.AutomaticMesh));
     }
 }

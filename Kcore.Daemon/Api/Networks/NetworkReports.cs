@@ -167,7 +167,8 @@ internal sealed class NetworkReports(
             Nodes =
             [
                 .. (string.IsNullOrWhiteSpace(targetNode) ? copies : [network])
-                    .SelectMany(copy => Members(copy, now).Select(m => Describe(copy, m.Node, m.Fact, now)))
+                    .SelectMany(copy => Members(copy, now)
+                        .Select(m => Describe(copy, m.Node, WithMeshWait(m.Fact, copy, m.Node, now), now)))
                     .OrderBy(n => n.NodeId, StringComparer.Ordinal),
             ],
             Conflicts = [.. copies.SelectMany(n => n.Fault is { } lost ? n.Losers.Insert(0, lost) : n.Losers)],
@@ -217,6 +218,18 @@ internal sealed class NetworkReports(
         { Home: { } home, Spec.Type: NetworkType.Nat } when now.View.Nodes.TryGetValue(home, out NodeFact? host) => host.UnderlayMtu,
         _ => null,
     };
+
+    /// <summary>A node that waits for the mesh reports nothing, so the reason comes from the catalog.</summary>
+    private ParticipationFact WithMeshWait(ParticipationFact fact, Network network, NodeId node, CatalogSnapshot now)
+    {
+        if (now.View.PartOf(network.Uid, node) is not null || MeshNeed.UnmetFor(network.Name, network.Spec, now) is null)
+        {
+            return fact;
+        }
+
+        MeshObstacle? obstacle = MeshObstacle.ToSwitchingByItself(now, self.WireguardPort);
+        return fact with { Reason = obstacle is null ? "waits until the mesh is on" : $"waits for the mesh, but {obstacle.Cause}" };
+    }
 
     private NetworkNode Describe(Network network, NodeId node, ParticipationFact fact, CatalogSnapshot now) => new(
         now.NameOf(node),

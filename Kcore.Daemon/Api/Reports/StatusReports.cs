@@ -120,7 +120,7 @@ internal sealed class StatusReports(
         _ => "candidate",
     };
 
-    /// <summary>The warnings about public addresses concern networks that work.</summary>
+    /// <summary>The findings about public addresses are no refusals of the kernel.</summary>
     private static bool IsRefusal(FindingInfo finding) =>
-        finding.Check == "networks" && !finding.Is(FindingKinds.NotEncrypted);
+        finding.Check == "networks" && !finding.Is(FindingKinds.MeshNeeded, FindingKinds.NotEncrypted);
 }

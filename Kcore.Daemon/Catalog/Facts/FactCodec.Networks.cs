@@ -61,8 +61,11 @@ internal static partial class FactCodec
         ulong floating = f.OptionalNumber(27, v?.Ports.ToFloating);
         ulong onAllCards = f.OptionalNumber(28, v?.Ports.OnAllCards);
         var access = (PublicAccess)f.OptionalNumber(29, (ulong?)v?.PublicAccess, 255);
+        bool isClearTextChosen = f.OptionalFlag(30, v?.IsClearTextChosen);
         return v ?? Validated(spec with
         {
+            IsClearTextChosen = isClearTextChosen,
+
             // A value of a newer version must not open the network.
             PublicAccess = Enum.IsDefined(access) ? access : PublicAccess.Closed,
             Ports = WithAddresses(Completed(spec.Ports, hosts, ids, atIpv6, onAllCards), floating),

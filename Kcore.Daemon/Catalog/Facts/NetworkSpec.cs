@@ -109,6 +109,9 @@ internal sealed record NetworkSpec
     /// <summary>Only for vxlan.</summary>
     public Encryption Encryption { get; init; }
 
+    /// <summary>True if a user has asked for no encryption. Otherwise the network needs the mesh on public addresses.</summary>
+    public bool IsClearTextChosen { get; init; }
+
     /// <summary>Whether a released address is allocated again. Only for vxlan.</summary>
     public AddressReuse Reuse { get; init; }
 
@@ -173,6 +176,9 @@ internal sealed record NetworkSpec
     public Encryption EncryptionInEffect => IsRouted ? Encryption.None : Encryption;
 
     public string EncryptionName => NameOf(Encryption);
+
+    /// <summary>The encryption in a request for this network. Null if naming it would turn a default into a choice.</summary>
+    public string? RequestedEncryption => IsClearTextChosen || EncryptionInEffect != Encryption.None ? NameOf(EncryptionInEffect) : null;
 
     public string TypeName => IsRouted ? RoutedName : NameOf(Type);
 

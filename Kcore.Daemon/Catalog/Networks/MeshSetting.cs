@@ -40,6 +40,9 @@ internal sealed record MeshSetting(MeshMode Mode, ulong Step = 0, string? Failur
     /// <summary>The name contains the cluster, because a node takes its own facts along when it joins another one.</summary>
     public static string NameFor(UInt128 cluster) => $"mesh/{cluster:x32}";
 
+    /// <summary>A setting that this node does not know yet counts as off.</summary>
+    public static MeshSetting Of(CatalogSnapshot now) => Of(now.View, now.ClusterId ?? 0) ?? new MeshSetting(MeshMode.Off);
+
     /// <summary>Returns null if this node knows no such setting.</summary>
     public static MeshSetting? Of(CatalogView view, UInt128 cluster)
     {

@@ -195,9 +195,9 @@ internal sealed partial class NetworkService
         {
             TargetNode = null,
             Ports = PortChecks.Settled(spec.Ports, existing?.Spec, spec.Prefix6 is not null, now),
-            Encryption = LeavesEncryptionOpen(request, spec) ? EncryptionLeftOpen(name, spec, now.View) : spec.Encryption,
             Nodes = home is null && target is { } only ? NodeSelection.OnlyOn(only) : NodeSelection.All,
         };
+        spec = LeavesEncryptionOpen(request, spec) ? WithEncryptionLeftOpen(spec, existing?.Spec, now.View) : spec;
         spec = spec.AllNodes ? CompletedLan(spec, request, existing?.Spec, now) : spec;
         FloatingPorts.Check(name, spec, existing, now);
         KubernetesPorts.Check(spec, existing, now);
@@ -231,12 +231,17 @@ internal sealed partial class NetworkService
             CheckHost(spec, now);
         }
 
-        return new Decision(name, home, spec, null, place, []) { IsEncryptionLeftOpen = LeavesEncryptionOpen(request, spec) };
+        var creation = new Decision(name, home, spec, null, place, []) { IsEncryptionLeftOpen = LeavesEncryptionOpen(request, spec) };
+        CheckMeshFor(creation, spec, now);
+        return creation;
 
         Decision Change(Network known, NetworkSpec wanted, bool isUpdate, NodeId? joins, string where)
         {
             ImmutableArray<SpecDifference> differences = wanted.DifferencesFrom(known.Spec);
-            if (!differences.IsEmpty && (!isUpdate || differences.Any(d => !d.IsChangeable)))
+
+            // A repeated creation may add the choice of clear text, because versions up to 0.4.0 did not store it.
+            bool onlyChooses = differences is [{ Field: "encryption" }] && wanted.EncryptionInEffect == known.Spec.EncryptionInEffect;
+            if (!differences.IsEmpty && !onlyChooses && (!isUpdate || differences.Any(d => !d.IsChangeable)))
             {
                 throw Differs(known, isUpdate ? [.. differences.Where(d => !d.IsChangeable)] : differences);
             }

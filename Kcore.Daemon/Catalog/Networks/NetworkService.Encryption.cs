@@ -44,13 +44,40 @@ internal sealed partial class NetworkService
             : view.DefaultEncryption;
 
     /// <summary>
-    /// The encryption of an overlay whose request does not specify one. An existing network keeps its encryption, so that a repeated request changes nothing,
-    /// even if the default is different now. A new network gets the default, unless it is routed and so cannot be encrypted.
+    /// Completes an overlay whose request names no encryption. An existing network keeps its encryption, so that a repeated request
+    /// changes nothing, even if the default is different now. A new network gets the default, unless it is routed.
     /// </summary>
-    private static Encryption EncryptionLeftOpen(string name, NetworkSpec spec, CatalogView view) =>
-        view.Networks.TryGetValue(name, out Network? existing) ? existing.Spec.Encryption
-        : spec.IsRouted ? Encryption.None
-        : NetworkSpec.EncryptionOf(view.DefaultEncryption) ?? throw Errors.Precondition(
+    private static NetworkSpec WithEncryptionLeftOpen(NetworkSpec spec, NetworkSpec? existing, CatalogView view)
+    {
+        if (existing is not null)
+        {
+            return spec with { Encryption = existing.Encryption, IsClearTextChosen = existing.IsClearTextChosen };
+        }
+
+        return spec.IsRouted ? spec : spec with { Encryption = DefaultEncryption(view) };
+    }
+
+    /// <exception cref="RefusedException">FailedPrecondition: the network needs the mesh, which cannot be switched on.</exception>
+    private void CheckMeshFor(Decision decision, NetworkSpec spec, CatalogSnapshot now)
+    {
+        MeshNeed? need = MeshNeed.UnmetFor(decision.Name, spec, now);
+        if (need is null)
+        {
+            return;
+        }
+
+        // The subnet of the new network can itself be the obstacle.
+        CatalogSnapshot after = now with { View = After(decision, spec, now.View) };
+        MeshObstacle? obstacle = MeshObstacle.ToSwitchingByItself(after, self.WireguardPort);
+        if (obstacle is not null)
+        {
+            throw Errors.Precondition(
+                $"{need}, but {obstacle.Cause}", obstacle.Next, "--encryption none creates it in clear text, which strangers can read");
+        }
+    }
+
+    private static Encryption DefaultEncryption(CatalogView view) =>
+        NetworkSpec.EncryptionOf(view.DefaultEncryption) ?? throw Errors.Precondition(
             $"this version of kcored does not know the encryption that new vxlan networks get in this cluster: {view.DefaultEncryption}",
             Remedy.ListVersions,
             "an upgrade of kcored on this node adds it",

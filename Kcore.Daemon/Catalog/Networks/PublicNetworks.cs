@@ -29,7 +29,7 @@ internal static class PublicNetworks
                 yield return FindingKinds.NotEncrypted.For(
                     network.Name,
                     $"{clearText}; {Trust}",
-                    spec.IsRouted ? Remedy.ShowNetwork(network.Name) : Remedy.Run($"kctl set network {network.Name} --encryption wireguard"));
+                    spec.IsRouted ? Remedy.TurnMeshOn : Remedy.Run($"kctl set network {network.Name} --encryption wireguard"));
             }
         }
     }
@@ -42,6 +42,16 @@ internal static class PublicNetworks
             NodeFact first = now.View.Nodes.Values.Where(n => n.HasPublicTunnels).OrderBy(n => n.Name, StringComparer.Ordinal).First();
             yield return $"network {name} is encrypted with WireGuard, because node {first.Name} has the public address {first.Vtep}; "
                 + "--encryption none creates a network without encryption";
+        }
+
+        MeshNeed? need = MeshNeed.UnmetFor(name, spec, now);
+        if (need is not null)
+        {
+            yield return $"{need}; the cluster switches the mesh on, and the network is ready after that";
+            if (!now.View.Vms.IsEmpty)
+            {
+                yield return "VMs that run keep their larger MTU until they start again: their open TCP connections can hang";
+            }
         }
 
         string? clearText = ClearText(name, spec, now);
@@ -68,9 +78,10 @@ internal static class PublicNetworks
 
     public static IEnumerable<string> WarningsForChange(string name, NetworkSpec before, NetworkSpec spec, CatalogSnapshot now)
     {
-        if (before.Encryption == spec.Encryption)
+        if (before.EncryptionInEffect == spec.EncryptionInEffect)
         {
-            return [];
+            string? chosen = before.IsClearTextChosen == spec.IsClearTextChosen ? null : ClearText(name, spec, now);
+            return chosen is null ? [] : [chosen];
         }
 
         return spec.Encryption == Encryption.None
@@ -78,12 +89,13 @@ internal static class PublicNetworks
             : ["guests that run keep their larger MTU until they start again, and may lose large packets other than those of TCP"];
     }
 
-    /// <summary>Says that the tunnel packets of a network cross a public network unencrypted. Null if they do not.</summary>
+    /// <summary>Says that the tunnel packets of a network cross a public network unencrypted by a user's choice. Otherwise null.</summary>
     private static string? ClearText(string name, NetworkSpec spec, CatalogSnapshot now)
     {
         // A node accepts the tunnel packets of every member, also of one that does not have the network.
         bool hasPeers = now.View.Nodes.Keys.Count(node => IsMember(node, now)) > 1;
-        bool isClear = spec is { Type: NetworkType.Vxlan, EncryptionInEffect: Encryption.None };
+        bool isClear =
+            spec is { Type: NetworkType.Vxlan, EncryptionInEffect: Encryption.None } && !MeshNeed.IsClearByDefault(spec, now.View);
         NodeFact? exposed = hasPeers && isClear ? Array.Find(NodesOf(spec, now), n => n.HasPublicTunnels) : null;
         return exposed is null
             ? null

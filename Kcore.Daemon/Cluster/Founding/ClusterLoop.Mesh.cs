@@ -14,6 +14,9 @@ internal sealed partial class ClusterLoop
     /// <summary>The addresses outside of the mesh at which members of a cluster with the mesh have answered, such as in the LAN.</summary>
     public Published<ValueList<IPAddress>> MembersInMesh { get; } = new([]);
 
+    /// <summary>Known before gossip starts, unlike the cluster in <see cref="State"/>. Null outside of a cluster.</summary>
+    public UInt128? ClusterId => parts.Identity.Cluster?.Id;
+
     /// <summary>Whether a member of another cluster, which this node may join, has answered a greeting.</summary>
     public bool HasMetMember => _hasMetMember;
 

@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.MeshPaths;
+using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
@@ -12,14 +13,17 @@ using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.MeshRoles;
 
-/// <summary>Applies <see cref="MeshChange"/>, and begins a change for a node that needs the mesh to join.</summary>
+/// <summary>Applies <see cref="MeshChange"/>, and begins a change for a joining node or a network that needs the mesh.</summary>
 internal sealed class MeshChangeLoop(
-    LocalNode self, ClusterLoop cluster, IClusterLedger ledger, ICatalog catalog, MeshRoleLoop role, MeshPathLoop paths, EventLog events,
+    LocalNode self, ClusterLoop cluster, ClusterLedger ledger, ICatalog catalog, MeshRoleLoop role, MeshPathLoop paths, EventLog events,
     TimeProvider time, ILogger logger) : HostUpkeep("the change to or from the mesh", time, logger)
 {
     private static readonly TimeSpan _pace = TimeSpan.FromSeconds(1), _requestTime = TimeSpan.FromSeconds(5);
 
+    private static readonly Subscription _needs = Subscription.Nodes.And(FactKind.Claim);
+
     private (ulong Step, TimeSpan Since) _known;
+    private TimeSpan? _possibleSince;
 
     /// <summary>Writes the first step of a change, and waits until the catalog shows it.</summary>
     /// <param name="reason">For the event.</param>
@@ -37,10 +41,18 @@ internal sealed class MeshChangeLoop(
             return;
         }
 
-        if (paths.Now - request?.At < _requestTime && ledger.KnowsUse && MeshMembers.StanceOf(setting, now) == MeshStance.Off)
+        bool isAsked = paths.Now - request?.At < _requestTime;
+        if (isAsked && ledger.KnowsUse && MeshMembers.StanceOf(setting, now, self.WireguardPort) == MeshStance.Off)
         {
             await BeginAsync(
                 MeshMode.Preparing, $"node {request!.Value.From.Name} can join only through it, and there are no guests", token);
+            return;
+        }
+
+        MeshNeed? need = DueNeed(read);
+        if (need is not null)
+        {
+            await BeginAsync(MeshMode.Preparing, $"{need}; VMs that run keep their larger MTU until they start again", token);
             return;
         }
 
@@ -62,6 +74,21 @@ internal sealed class MeshChangeLoop(
         {
             await WriteAsync(next, next.Failure is null ? null : $"the change was undone, because {next.Failure}", token);
         }
+    }
+
+    /// <summary>The leader decides, because a node that has just joined may know a network before the settings of the cluster.</summary>
+    private MeshNeed? DueNeed(Watch read)
+    {
+        CatalogSnapshot? now = ledger.LeadsNow(read) ? read.Read(catalog.Current, _needs) : null;
+        if (now is null || !MeshNeed.Unmet(now).Any() || !AutomaticMesh.IsPossible(now, self.WireguardPort))
+        {
+            _possibleSince = null;
+            return null;
+        }
+
+        read.Within(_pace);
+        _possibleSince ??= Now;
+        return AutomaticMesh.Due(now, Now - _possibleSince.Value);
     }
 
     /// <summary>After a failed change, gossip knows a lost node only at the address that does not work.</summary>

@@ -8,7 +8,7 @@ using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Dataplane.MeshRoles;
 
-/// <summary>Finds what keeps this node out of the mesh.</summary>
+/// <summary>Finds what keeps this node or its cluster out of the mesh.</summary>
 internal sealed class MeshFindings(
     LocalNode self, ICatalog catalog, MeshRoleLoop role, MeshSeeds seeds, MeshPathLoop paths, Published<MeshStatus> device)
     : IFindingSource
@@ -26,6 +26,12 @@ internal sealed class MeshFindings(
             if (failure is not null && (setting.Mode != MeshMode.Off || entrance.Step == EntranceStep.Entering))
             {
                 yield return FindingKinds.MeshDown.For($"this node cannot use the mesh: {failure}");
+            }
+
+            Finding? needed = AutomaticMesh.FindingOf(now, self.WireguardPort);
+            if (needed is not null)
+            {
+                yield return needed;
             }
 
             if (entrance.Step == EntranceStep.Unanswered)

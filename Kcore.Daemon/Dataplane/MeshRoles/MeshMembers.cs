@@ -52,38 +52,16 @@ internal static class MeshMembers
 
     public static bool HasGuests(CatalogView view) => !view.Vms.IsEmpty || view.Nics.Any();
 
-    /// <summary>Returns a node that is down. It would miss a change, and return with addresses that the others no longer use.</summary>
-    public static Member? Absent(CatalogSnapshot now) =>
-        now.Members.FirstOrDefault(m => m.Status == MemberStatus.Dead) ?? now.Missing.FirstOrDefault();
-
-    /// <summary>Returns what already has addresses of the mesh, or null.</summary>
-    public static string? RangeUser(CatalogView view)
-    {
-        Network? network =
-            view.AllNetworks.FirstOrDefault(n => n.Spec.HasGateway && HostSubnets.Overlap(n.Spec.Subnet, MeshAddresses.Range));
-        if (network is not null)
-        {
-            return $"network '{network.Name}'";
-        }
-
-        if (view.TransitRange is { } transit && HostSubnets.Overlap(transit, MeshAddresses.Range))
-        {
-            return "the transit range";
-        }
-
-        NodeFact? node = view.Nodes.Values.FirstOrDefault(n => n.CardAddresses.All.Append(n.HostAddress).Any(MeshAddresses.Contains));
-        return node is null ? null : $"node {node.Name}";
-    }
-
     /// <summary>Returns what a member tells a node that wants to join.</summary>
-    public static MeshStance StanceOf(MeshSetting setting, CatalogSnapshot now) => setting.Mode switch
+    /// <param name="port">The WireGuard port of the member.</param>
+    public static MeshStance StanceOf(MeshSetting setting, CatalogSnapshot now, ushort port) => setting.Mode switch
     {
         MeshMode.On => MeshStance.On,
-        MeshMode.Off when setting.Failure is null && MayChangeByItself(now) => MeshStance.Off,
+        MeshMode.Off when setting.Failure is null && MayChangeForNode(now, port) => MeshStance.Off,
         MeshMode.Off or MeshMode.Undoing => MeshStance.OffUntilTold,
         _ => MeshStance.Changing,
     };
 
-    private static bool MayChangeByItself(CatalogSnapshot now) =>
-        !HasGuests(now.View) && Absent(now) is null && !now.AnyLacks(Feature.Mesh) && RangeUser(now.View) is null;
+    private static bool MayChangeForNode(CatalogSnapshot now, ushort port) =>
+        !HasGuests(now.View) && !now.AnyLacks(Feature.Mesh) && MeshObstacle.ToSwitchingOn(now, port) is null;
 }

@@ -161,7 +161,7 @@ internal sealed class MeshRoleLoop(
         MeshSetting setting = SettingIn(now.View);
         bool isInMesh = setting.Mode != MeshMode.Off;
         IPAddress? address = isInMesh ? MeshMembers.AddressOf(self.Id, now.View) ?? identity.MeshAddress : null;
-        MeshStance stance = MeshMembers.StanceOf(setting, now);
+        MeshStance stance = MeshMembers.StanceOf(setting, now, self.WireguardPort);
 
         // The kernel shows every UDP packet to a socket that listens, so hosts in a LAN stop when they get guests.
         bool listens = isInMesh || stance == MeshStance.Off || host.Exposure.PublicNics is not [] || endpoints.Invited is not [];

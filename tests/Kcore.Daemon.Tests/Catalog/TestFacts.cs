@@ -25,6 +25,9 @@ internal static class TestFacts
         OutboundNat = true,
     };
 
+    /// <summary>The addresses of these nodes count as public, so another unencrypted overlay would wait for the mesh.</summary>
+    public static NetworkSpec ClearOverlay(string gateway, int prefix = 24) => Overlay(gateway, prefix) with { IsClearTextChosen = true };
+
     public static CatalogEntry Entry(NodeId origin, string key, FactKind kind, ReadOnlyMemory<byte> value, ulong version = 1) =>
         CatalogEntry.Create(origin, key, version, (ushort)kind, EntryFlags.None, value);
 

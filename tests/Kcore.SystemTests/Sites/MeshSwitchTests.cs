@@ -9,8 +9,6 @@ namespace Kcore.SystemTests.Sites;
 /// <summary>A cluster changes to the mesh, because a new host needs it.</summary>
 public sealed class MeshSwitchTests(ITestOutputHelper output)
 {
-    private const int Refused = 4;
-
     [SkippableFact]
     public Task A_LAN_with_guests_changes_to_the_mesh_on_a_command_and_back() => OnInternetAsync(output, async (lan, internet) =>
     {
@@ -68,9 +66,6 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
 
     private static Task<KctlResult> SetMeshAsync(LanNode node, string value) =>
         node.KctlAsync(["set", "cluster", "--mesh", value], Patience);
-
-    private static void AssertRefused(KctlResult result, string text) =>
-        Assert.True(result.ExitCode == Refused && result.Stderr.Contains(text, StringComparison.Ordinal), result.ToString());
 
     /// <summary>The index of a NIC changes if the NIC is created again.</summary>
     private static Task<int[]> NicIndexesAsync(params Guest[] guests) =>

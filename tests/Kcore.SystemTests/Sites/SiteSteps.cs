@@ -17,6 +17,8 @@ internal static class SiteSteps
     /// <summary>Far more than the nodes send to each other by themselves in the same time.</summary>
     public const int TransferBytes = 256 * 1024;
 
+    private const int Refused = 4;
+
     public static TimeSpan Patience { get; } = TimeSpan.FromMinutes(3);
 
     /// <summary>A host as the package leaves it: it has its own key and its own cluster.</summary>
@@ -42,6 +44,9 @@ internal static class SiteSteps
 
     public static Task<KctlResult> InstallAsync(LanNode host, string token) =>
         host.KctlAsync(["node", "install", "--token", token], Patience);
+
+    public static void AssertRefused(KctlResult result, string text) =>
+        Assert.True(result.ExitCode == Refused && result.Stderr.Contains(text, StringComparison.Ordinal), result.ToString());
 
     /// <summary>The network has no encryption of its own, so only the mesh can hide its traffic.</summary>
     public static async Task CreateNetworkAsync(LanNode node)

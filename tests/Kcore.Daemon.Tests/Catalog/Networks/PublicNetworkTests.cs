@@ -103,6 +103,24 @@ public sealed class PublicNetworkTests : IAsyncLifetime
         Assert.Contains("--public-access opens all ports", Assert.Single(receipt.Warnings!.Value), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("vxlan")]
+    [InlineData("routed")]
+    public async Task Only_an_explicit_none_is_a_choice_of_clear_text_and_it_survives_other_changes(string type)
+    {
+        CreateNetworkRequest request = type == "vxlan" ? _prod : new() { Name = "prod", Type = type, PodCidr = "10.244.0.0/16" };
+        await PutAsync(NodeAt("10.0.1.2", Exposure.None));
+        await _service.CreateAsync(request, updates: false, default);
+        await _service.ChangeAsync("prod", null, new ChangeNetworkRequest { PublicAccess = true }, default);
+        await _service.CreateAsync(NetworkService.RequestOf("prod", Spec, null, Now) with { PublicAccess = null }, updates: true, default);
+        Assert.False(Spec.IsClearTextChosen);
+
+        await _service.CreateAsync(request with { Encryption = " None" }, updates: false, default);
+        Assert.Equal("unchanged", (await _service.CreateAsync(request, updates: true, default)).Verb);
+        await _service.ChangeAsync("prod", null, new ChangeNetworkRequest { PublicAccess = true }, default);
+        Assert.True(Spec.IsClearTextChosen);
+    }
+
     [Fact]
     public async Task A_network_that_the_user_has_opened_has_no_finding_and_stays_open_in_its_manifest()
     {
@@ -129,16 +147,16 @@ public sealed class PublicNetworkTests : IAsyncLifetime
     }
 
     [Fact]
-    public void An_unencrypted_network_between_public_addresses_has_a_finding_with_the_command_that_encrypts_it()
+    public void Chosen_clear_text_between_public_addresses_has_a_finding_with_the_command_that_encrypts_it()
     {
-        NetworkSpec closed = TestFacts.Overlay() with { PublicAccess = PublicAccess.Closed };
+        NetworkSpec chosen = TestFacts.Overlay() with { IsClearTextChosen = true };
 
-        Assert.Equal(["kctl set network prod --encryption wireguard"], Commands(closed, "203.0.113.20"));
-        Assert.Empty(Commands(closed with { Encryption = Encryption.Wireguard }, "203.0.113.20"));
-        Assert.Single(Commands(closed with { Nodes = NodeSelection.OnlyOn(TestFacts.B) }, "203.0.113.20"));
-        Assert.Empty(Commands(closed with { Nodes = NodeSelection.OnlyOn(TestFacts.A) }, "203.0.113.20"));
-        Assert.Single(Commands(closed with { Encryption = Encryption.Wireguard, NodePrefix = 26 }, "203.0.113.20"));
-        Assert.Empty(Commands(closed, "10.0.1.3"));
+        Assert.Equal(["kctl set network prod --encryption wireguard"], Commands(chosen, "203.0.113.20"));
+        Assert.Empty(Commands(chosen with { Encryption = Encryption.Wireguard }, "203.0.113.20"));
+        Assert.Single(Commands(chosen with { Nodes = NodeSelection.OnlyOn(TestFacts.B) }, "203.0.113.20"));
+        Assert.Empty(Commands(chosen with { Nodes = NodeSelection.OnlyOn(TestFacts.A) }, "203.0.113.20"));
+        Assert.Equal(["kctl set cluster --mesh on"], Commands(chosen with { NodePrefix = 26 }, "203.0.113.20"));
+        Assert.Empty(Commands(chosen, "10.0.1.3"));
 
         static IEnumerable<string?> Commands(NetworkSpec spec, string second)
         {

@@ -54,6 +54,8 @@ public sealed class NetworkMemberTests
         new(Nat, "'allowedUdpPorts': [53]"),
         new(Vxlan, "'exclude': ['10.88.0.7', '10.88.0.20-10.88.0.29']"),
         new(Vxlan, "'encryption': 'wireguard'"),
+        new(Vxlan, "'encryption': 'none'"),
+        new(Routed, "'encryption': 'none'"),
         new(Vxlan, "'addressReuse': 'quarantine'"),
         new(Vxlan, "'emergencyReserve': 4"),
         new(Vxlan, "'isolated': true"),
@@ -188,7 +190,7 @@ public sealed class NetworkMemberTests
     [InlineData(NetworkTypes.Vxlan, Vxlan)]
     [InlineData(NetworkTypes.Routed, Routed)]
     public void A_type_refuses_the_members_that_it_does_not_take_and_suggests_a_valid_command(NetworkTypes type, string network) =>
-        Assert.All(Examples.Where(example => !NetworkField.Named(example.Member).Types.HasFlag(type)), example =>
+        Assert.All(Examples.Where(example => !NetworkField.Named(example.Member).Types.HasFlag(type) && !example.IsNeutral), example =>
         {
             CreateNetworkRequest request = (example with { Network = network }).After;
             Problem refusal = Assert.Throws<RefusedException>(() => SpecOf(request)).Problem;
@@ -307,6 +309,8 @@ public sealed class NetworkMemberTests
     private sealed record Example(string Network, string Change)
     {
         public string Member => Change.Split('\'')[1];
+
+        public bool IsNeutral => Change.EndsWith($"'{NetworkField.Named(Member).Neutral}'", StringComparison.Ordinal);
 
         public CreateNetworkRequest Before => RequestOf(Network);
 

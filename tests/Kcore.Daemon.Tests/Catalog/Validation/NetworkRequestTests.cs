@@ -198,8 +198,8 @@ public sealed class NetworkRequestTests
     [Fact]
     public void Only_a_vxlan_network_is_encrypted_and_only_by_what_there_is()
     {
-        Refused(Good with { Type = "nat", Encryption = "wireguard" }, "only a vxlan network takes encryption");
-        Refused(Good with { Type = "bridge", Encryption = "wireguard" }, "only a vxlan network takes encryption");
+        Refused(Good with { Type = "nat", Encryption = "wireguard" }, "only a vxlan or routed network takes encryption");
+        Refused(Good with { Type = "bridge", Encryption = "wireguard" }, "only a vxlan or routed network takes encryption");
         Refused(Good with { Encryption = "ipsec" }, "none, wireguard");
     }
 

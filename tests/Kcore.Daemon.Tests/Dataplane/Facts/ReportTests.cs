@@ -61,7 +61,8 @@ public sealed class ReportTests
     /// <summary>Applies the writes of node A one by one. No network may lose its fact in between.</summary>
     private CatalogView State(UInt128[] networks, params CatalogEntry[] nodes)
     {
-        CatalogEntry[] others = [.. nodes, .. networks.Select(n => Claim(Created(B, $"net-{n}", (ulong)n, n, Overlay($"10.{n}.0.1"))))];
+        CatalogEntry[] others =
+            [.. nodes, .. networks.Select(n => Claim(Created(B, $"net-{n}", (ulong)n, n, ClearOverlay($"10.{n}.0.1"))))];
         ImmutableSortedDictionary<string, NetworkHealth> health = networks.ToImmutableSortedDictionary(
             n => $"net-{n}", n => new NetworkHealth(n == 2 ? "no device" : null, ImmutableSortedDictionary<string, NicHealth>.Empty));
         bool wasStated = _own.Count > 0;

@@ -76,7 +76,7 @@ public sealed class FloatingPlanTests
     public void An_isolated_network_gets_no_route()
     {
         _catalog.SetSpec(Spec with { Isolated = true });
-        _catalog.Put(A, Created(A, "other", 2, uid: 2, Overlay("10.89.0.1")));
+        _catalog.Put(A, Created(A, "other", 2, uid: 2, ClearOverlay("10.89.0.1")));
         _catalog.Put(B, ClaimOf(2));
         Converge();
 

@@ -75,7 +75,7 @@ public sealed class HandlerCostTests(ITestOutputHelper output)
     private static Bystander Cluster(int nodes, int nics)
     {
         var node = new Bystander();
-        node.Put(Claim(Created(B, "net", 1, 1, Overlay("10.1.0.1", 16))));
+        node.Put(Claim(Created(B, "net", 1, 1, ClearOverlay("10.1.0.1", 16))));
         Enumerable.Range(1, nodes).ToList().ForEach(number => AddNode(node, number));
         Enumerable.Range(1, nics).ToList().ForEach(number => AddGuest(node, number));
         node.Next();

@@ -163,6 +163,9 @@ public sealed class HandlerTests(ITestOutputHelper output)
         {
             Isolated = random.Next(5) == 0,
             Prefix6 = random.Next(2) == 0 ? IPAddress.IPv6Any : null,
+
+            // The addresses of the nodes count as public, so the third network waits for the mesh.
+            IsClearTextChosen = number != 3,
         };
         return Claim(Created(A, $"net-{number}", number, number, spec));
     }

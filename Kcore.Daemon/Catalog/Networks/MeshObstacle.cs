@@ -1,0 +1,81 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Catalog.Networks;
+
+/// <summary>What is known to keep a cluster from changing to or from the mesh. The nodes test the rest. Pure.</summary>
+/// <param name="Cause">A clause that can follow "because".</param>
+internal sealed record MeshObstacle(string Cause, Remedy Next)
+{
+    /// <summary>True if a rolling upgrade removes the obstacle.</summary>
+    public bool EndsWithUpgrade { get; private init; }
+
+    /// <summary>A node that is down would miss a change, and return with addresses that the others no longer use.</summary>
+    public static MeshObstacle? ToChanging(CatalogSnapshot now)
+    {
+        Member? absent = now.Members.FirstOrDefault(m => m.Status == MemberStatus.Dead) ?? now.Missing.FirstOrDefault();
+        return absent is null ? null : new($"node {absent.Name} is down and would miss the change", Remedy.ShowNode(absent.Name));
+    }
+
+    /// <param name="port">The WireGuard port of this node.</param>
+    public static MeshObstacle? ToSwitchingOn(CatalogSnapshot now, ushort port) =>
+        ToChanging(now) ?? OfRange(now.View) ?? OfPort(now.View, port);
+
+    /// <summary>
+    /// Returns null also while the switch is under way. The cluster does not switch during a rolling upgrade, whose restarts would undo
+    /// that. It never repeats a failed change, because each attempt can interrupt the guests.
+    /// </summary>
+    /// <inheritdoc cref="ToSwitchingOn"/>
+    public static MeshObstacle? ToSwitchingByItself(CatalogSnapshot now, ushort port)
+    {
+        MeshSetting setting = MeshSetting.Of(now);
+        if (setting.Mode is MeshMode.Preparing or MeshMode.Entering)
+        {
+            return null;
+        }
+
+        MeshObstacle? obstacle = ToSwitchingOn(now, port);
+        NodeFact? older = now.Lacking(Feature.AutomaticMesh).Select(node => node.Value).MinBy(node => node.Name, StringComparer.Ordinal);
+        if (older is not null)
+        {
+            string cause = $"the cluster switches it on by itself only after the upgrade of node {older.Name}, which runs {older.Version}";
+            return new(cause, obstacle?.Next ?? Remedy.TurnMeshOn) { EndsWithUpgrade = true };
+        }
+
+        return obstacle ?? (setting.Failure is null ? null : new($"the last switch was undone: {setting.Failure}", Remedy.TurnMeshOn));
+    }
+
+    private static MeshObstacle? OfRange(CatalogView view)
+    {
+        string? user = RangeUser(view);
+        return user is null ? null : new($"{user} has addresses of the mesh's range {MeshAddresses.Range}", Remedy.ListAllNetworks);
+    }
+
+    private static string? RangeUser(CatalogView view)
+    {
+        Network? network =
+            view.AllNetworks.FirstOrDefault(n => n.Spec.HasGateway && HostSubnets.Overlap(n.Spec.Subnet, MeshAddresses.Range));
+        if (network is not null)
+        {
+            return $"network '{network.Name}'";
+        }
+
+        if (view.TransitRange is { } transit && HostSubnets.Overlap(transit, MeshAddresses.Range))
+        {
+            return "the transit range";
+        }
+
+        NodeFact? node = view.Nodes.Values.FirstOrDefault(n => n.CardAddresses.All.Append(n.HostAddress).Any(MeshAddresses.Contains));
+        return node is null ? null : $"node {node.Name}";
+    }
+
+    private static MeshObstacle? OfPort(CatalogView view, ushort port)
+    {
+        Network? network =
+            view.AllNetworks.FirstOrDefault(n => n.Spec.Ports.Rules.Any(r => r.Protocol == TransportProtocol.Udp && r.Port == port));
+        return network is null ? null : new($"port {port}/udp is forwarded by network '{network.Name}'", Remedy.ShowNetwork(network.Name));
+    }
+}
