@@ -71,9 +71,9 @@ internal sealed record NetworkSetting(
         new("exclude", s => s.Excluded.Text,
             (s, r) => r.Exclude is { IsDefault: false } ranges ? s with { Excluded = ExcludeText.Parse(ranges, s.Subnet, s.Gateway) } : s,
             (s, r) => r with { Exclude = NullIfEmpty(s.Excluded.Ranges.Select(range => range.ToString())) }),
-        new("encryption", s => s.EncryptionName,
-            (s, r) => string.IsNullOrWhiteSpace(r.Encryption) ? s : s with { Encryption = NetworkRequest.EncryptionOf(r.Encryption) },
-            (s, r) => r with { Encryption = s.EncryptionName }),
+        new("encryption", s => s.IsClearTextChosen ? "none (chosen)" : s.EncryptionName,
+            WithEncryption,
+            (s, r) => r with { Encryption = s.RequestedEncryption }),
         new("addressReuse", s => NetworkSpec.NameOf(s.Reuse),
             (s, r) => s with { Reuse = CheckReuse(r.AddressReuse) },
             (s, r) => r with { AddressReuse = s.Reuse == AddressReuse.Never ? null : NetworkSpec.NameOf(s.Reuse) })
@@ -152,6 +152,17 @@ internal sealed record NetworkSetting(
         { ExternalIp: IPAddress address, ExternalPrefix: not 0 } => $"{address}/{spec.ExternalPrefix}",
         _ => spec.ExternalIp?.ToString(),
     };
+
+    private static NetworkSpec WithEncryption(NetworkSpec spec, CreateNetworkRequest request)
+    {
+        if (string.IsNullOrWhiteSpace(request.Encryption))
+        {
+            return spec;
+        }
+
+        Encryption encryption = NetworkRequest.EncryptionOf(request.Encryption);
+        return spec with { Encryption = encryption, IsClearTextChosen = encryption == Encryption.None };
+    }
 
     private static int CheckVlan(int id) =>
         id is >= 0 and <= 4094 ? id : throw Errors.Invalid("vlan-id must be between 0 and 4094", $"vlan-id: {id}");

@@ -15,15 +15,18 @@ internal static class RoutedRequest
     /// <exception cref="RefusedException">InvalidArgument, naming the field.</exception>
     public static NetworkSpec Check(string name, CreateNetworkRequest request)
     {
-        if (request.Encryption is not null and not "none")
+        if (!string.IsNullOrWhiteSpace(request.Encryption) && NetworkRequest.EncryptionOf(request.Encryption) != Encryption.None)
         {
             throw Invalid(
-                "a routed network cannot be encrypted: its containers talk in clear text between hosts", Command(name), "only vxlan networks have encryption");
+                "a routed network has no encryption of its own: without the mesh, its containers talk in clear text between hosts",
+                Command(name),
+                "on public addresses, the cluster switches the mesh on by itself",
+                "elsewhere, kctl set cluster --mesh on does that");
         }
 
         // Even the neutral value of a field is refused, because a routed network has other values than a vxlan network by default.
-        CreateNetworkRequest rest = request with { Encryption = null };
-        NetworkField? other = NetworkField.All.FirstOrDefault(row => !row.Types.HasFlag(NetworkTypes.Routed) && !row.WordsIn(rest).IsEmpty);
+        NetworkField? other =
+            NetworkField.All.FirstOrDefault(row => !row.Types.HasFlag(NetworkTypes.Routed) && !row.WordsIn(request).IsEmpty);
         if (other is not null)
         {
             throw Invalid($"a routed network takes no {NetworkRequest.NameOf(other)}: each node has a subnet of its own", Command(name));
