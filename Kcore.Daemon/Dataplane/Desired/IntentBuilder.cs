@@ -98,13 +98,13 @@ internal sealed class IntentBuilder
         Built[] built =
         [
             .. view.Networks.Values
-                .Where(n => !self.VxlanDisabled && IsBridged(n, self.Id))
+                .Where(n => !self.VxlanDisabled && IsBridged(n, self.Id) && !nodes.WaitsForMesh(n))
                 .Select(n => Overlay(n, attachments.On(n.Uid), sources))
                 .Select(b => WithPorts(b, self.Id, underlay, catalog)),
         ];
         ImmutableArray<OverlayIntent> overlays = [.. built.Select(b => b.Intent)];
         _overlays = built.DistinctBy(b => b.Network.Uid).ToDictionary(b => b.Network.Uid);
-        ImmutableArray<RoutedIntent> routed = self.VxlanDisabled ? [] : RoutedNetworks(node, view);
+        ImmutableArray<RoutedIntent> routed = self.VxlanDisabled ? [] : RoutedNetworks(node, view, nodes);
         bool hasIpv6 = overlays.Any(o => o is { Isolated: false, Prefix6: not null }) || routed.Any(r => r.Prefix6 is not null);
         MeshIntent? mesh = hasSameNodes ? _last!.Value.Mesh : null;
         if (mesh is null && overlays.Any(o => o.Encrypted))
@@ -247,9 +247,9 @@ internal sealed class IntentBuilder
         return built.Intent.Published.SequenceEqual(ports) ? built : built with { Intent = built.Intent with { Published = ports } };
     }
 
-    private ImmutableArray<RoutedIntent> RoutedNetworks(NodeIntent node, CatalogView view)
+    private ImmutableArray<RoutedIntent> RoutedNetworks(NodeIntent node, CatalogView view, OtherNodes nodes)
     {
-        Network[] networks = [.. view.Networks.Values.Where(n => n.Spec.IsRouted && IsHere(n, node.Uid))];
+        Network[] networks = [.. view.Networks.Values.Where(n => n.Spec.IsRouted && IsHere(n, node.Uid) && !nodes.WaitsForMesh(n))];
         HashSet<NetworkUid?> leased = networks.Length == 0 ? [] :
             [.. view.Leases.ChangesSince(_remote.View.Leases).SelectMany(lease => new[] { lease.Old?.Network, lease.New?.Network })];
         _routed = networks.ToDictionary(n => n.Name, n => (n, SubnetsOf(n)), StringComparer.Ordinal);

@@ -1,8 +1,10 @@
+using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Mesh;
@@ -32,6 +34,7 @@ internal sealed class OtherNodes
     private readonly NodeId _self;
     private readonly CatalogSnapshot _catalog;
     private readonly NodeId[] _absent;
+    private readonly FrozenSet<NetworkUid> _closed;
 
     // Most networks have all nodes, and share one list.
     private readonly Dictionary<Encryption, ImmutableArray<PeerIntent>> _everyPeer;
@@ -45,6 +48,7 @@ internal sealed class OtherNodes
         (_self, _catalog) = (self, catalog);
         Ways = WaysAfter(last?.Ways ?? KeyedTable<NodeId, HostWay>.Empty, hosts);
         _absent = [.. Ways.Keys.Where(node => catalog.Gossip.Members.Find(node) is not { IsActive: true })];
+        _closed = MeshNeed.ClosedToNewNodes(catalog);
         bool hasSameWays = Ways == last?.Ways;
         _everyPeer = hasSameWays ? last!._everyPeer : [];
         _routers = hasSameWays && catalog.View.TransitRange == last!._catalog.View.TransitRange ? last._routers : default;
@@ -65,19 +69,24 @@ internal sealed class OtherNodes
     /// <summary>
     /// Returns the peers ordered by node id. A peer stays while its daemon is suspected or dead. It is removed only if the member has left, or if its host does
     /// not answer either. An active node is a peer before it has reported on the network, so that one pass completes a new overlay.
+    /// The exception is a node that waits for the mesh.
     /// </summary>
     public ImmutableArray<PeerIntent> PeersOf(Network network)
     {
         if (!_peers.TryGetValue(network.Name, out ImmutableArray<PeerIntent> peers))
         {
             // The kernel of an absent node without a report may still have a deleted network with the same VNI, and its guests.
-            HashSet<NodeId> unaware = [.. _absent.Where(node => _catalog.View.PartOf(network.Uid, node) is null)];
+            IEnumerable<NodeId> mustReport = _closed.Contains(network.Uid) ? Ways.Keys : _absent;
+            HashSet<NodeId> unaware = [.. mustReport.Where(node => _catalog.View.PartOf(network.Uid, node) is null)];
             peers = EveryPeer(network).RemoveAll(peer => !network.Spec.Nodes.Contains(peer.NodeUid) || unaware.Contains(peer.NodeUid));
             _peers[network.Name] = peers;
         }
 
         return peers;
     }
+
+    /// <summary>True if this node must not set the network up yet (<see cref="MeshNeed.WaitingOn"/>).</summary>
+    public bool WaitsForMesh(Network network) => _closed.Contains(network.Uid) && _catalog.View.PartOf(network.Uid, _self) is null;
 
     /// <inheritdoc cref="IntentBuilder.WithoutKey"/>
     public ImmutableArray<string> WithoutKey(Network network)

@@ -1,9 +1,11 @@
+using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
@@ -91,6 +93,7 @@ internal static class OwnFacts
             Site = NodeSite.Of(self.Site, underlay.Subnet, underlay.Mesh?.RouterAddress),
         });
         List<ParticipationFact> parts = [];
+        FrozenSet<NetworkUid> waiting = MeshNeed.WaitingOn(self.Id, catalog);
         foreach (Network network in catalog.View.AllNetworks.Where(n =>
             n.Spec.AllNodes ? !self.IsWitness :
             n.Home is null ? !self.VxlanDisabled && n.Spec.Type == NetworkType.Vxlan && n.Spec.Nodes.Contains(self.Id) : n.Home == self.Id))
@@ -100,7 +103,7 @@ internal static class OwnFacts
                 ? StateOf(network, self.Id, catalog, kernel, mesh, services)
                 : StateOf(network, kernel, services);
             bool isImplied = (state, reason) is (ObjectState.Pending, null) && catalog.ImpliedParticipants(network).Contains(self.Id);
-            if (!isImplied)
+            if (!isImplied && !waiting.Contains(network.Uid))
             {
                 LanConnection? connection = kernel.Networks.GetValueOrDefault(network.Name)?.Connection;
                 parts.Add(new ParticipationFact(network.Uid, state, reason) { Connection = connection });
