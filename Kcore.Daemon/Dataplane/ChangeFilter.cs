@@ -186,6 +186,7 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
         KernelChange.BridgePort port => IsOwn(port.LinkIndex) || Names.Contains(port.Name),
         KernelChange.Address { Info: var address } => IsOwn(address.LinkIndex) || IsInSubnet(address),
         KernelChange.Rule { Info: var rule } => SkipRule.Skips(rule) || SkipRule.IsOne(rule),
+        KernelChange.Route { Removed: true } route when UnreachableRoute.IsOne(route.Info) => true,
         KernelChange.Route route when VlanRoute.IsTable(route.Info.Table) => true,
         // Hosts that use BGP receive thousands of route changes. If a route replaces one of Kcore's, the kernel reports it as a new route.
         KernelChange.Route route =>

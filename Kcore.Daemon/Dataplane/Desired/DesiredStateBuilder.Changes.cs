@@ -82,7 +82,7 @@ internal sealed partial class DesiredStateBuilder
         List<WantedNetwork> networks, OverlayIntent overlay, DataplaneIntent intent, ImmutableHashSet<(string?, object?)>.Builder taken)
     {
         // The routing table of a VLAN lists the subnets of all networks.
-        if (_self.VxlanDisabled || overlay is not { LocalNics: [], Published: [] }
+        if (_self.VxlanDisabled || overlay is not { LocalNics: [], Published: [] } || (overlay.Encrypted && _mesh is null)
             || taken.Contains((null, overlay.Bridge)) || taken.Contains((null, overlay.VxlanDevice))
             || networks.Exists(n => n.Of?.Vni == overlay.Vni || n.Of?.Name == overlay.Name || n.Nft is { HasVlan: true })
             || networks.SelectMany(n => n.Links).Any(l => l.Value.Name == overlay.Bridge || l.Value.Name == overlay.VxlanDevice))

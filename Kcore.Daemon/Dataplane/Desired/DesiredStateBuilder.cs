@@ -127,6 +127,7 @@ internal sealed partial class DesiredStateBuilder
             networks.Add(builder.Take());
         }
 
+        networks.AddRange(builder.AddUnreachableRoutes(intent));
         return new DesiredState
         {
             Of = intent,

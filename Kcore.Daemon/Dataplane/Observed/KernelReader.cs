@@ -43,6 +43,7 @@ internal sealed partial class KernelReader(
     private (int Index, string? Name)[] _routeDevices = [];
     private ImmutableArray<RouteInfo> _hostRoutes = [];
     private ImmutableArray<RemoteRoute> _remoteRoutes = [];
+    private ImmutableArray<UnreachableRoute> _unreachable = [];
 
     // Empty while no network has IPv6. Then the kernel is not asked for them.
     private ImmutableArray<RemoteRoute> _remoteRoutes6 = [];
@@ -80,7 +81,7 @@ internal sealed partial class KernelReader(
         IReadOnlyList<AddressInfo> allAddresses = socket.DumpAddresses();
         ImmutableArray<(InterfaceAddress Address, int LinkIndex)> addresses = OwnAddresses(allAddresses, owned);
         bool hasIpv6 = addresses.Select(a => a.Address).Concat(desired.Addresses.Select(a => a.Value)).Any(a => a.Local.AddressFamily == AddressFamily.InterNetworkV6);
-        IReadOnlyList<RouteInfo> routes = addresses.IsEmpty && desired.Uplinks.IsEmpty && desired.Addresses.IsEmpty ? [] : ReadRoutes(byIndex, owned, hasIpv6);
+        IReadOnlyList<RouteInfo> routes = ReadRoutes(byIndex, owned, hasIpv6);
         ImmutableHashSet<IPNetwork> checkedSubnets = subnets?.Update(desired, addresses.Select(a => a.Address)) ?? [];
         RuleInfo[] allRules = ReadRules(hasIpv6);
         RoutingRule[] rules = [.. OwnRules(allRules)];
@@ -106,6 +107,7 @@ internal sealed partial class KernelReader(
                     .. ownedInfos.SelectMany(l => l.AltNames.Select(a => new AltName(l.Name, a))),
                     .. rules,
                     .. Gates(socket.DumpLinksWithFilters().Select(byIndex.GetValueOrDefault).OfType<LinkInfo>()),
+                    .. _unreachable,
                     .. allRules.Where(SkipRule.IsOne).Select(rule => new SkipRule(rule)),
                     .. VlanReader.Routes(desired, rules, socket, byIndex),
                     .. VlanReader.Memberships(desired, socket, byName),
@@ -291,6 +293,7 @@ internal sealed partial class KernelReader(
         {
             ILookup<bool, RouteInfo> routes = main.Routes.ToLookup(r => r.Protocol == KcoreMark.Protocol);
             _hostRoutes = [.. routes[false]];
+            _unreachable = [.. routes[true].Where(UnreachableRoute.IsOne).Select(r => new UnreachableRoute(r.Destination))];
             RouteInfo[] remote = [.. routes[true].Concat(secret.Routes).Where(r => r is { LinkIndex: not null, PreferredSource: not null })];
             _remoteRoutes =
             [

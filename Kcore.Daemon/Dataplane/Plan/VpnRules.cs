@@ -1,5 +1,4 @@
 using System.Net;
-using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
@@ -38,7 +37,7 @@ internal static class VpnRules
     [
         .. ChangeFilter.SubnetsOf(desired.Addresses.Select(a => a.Value)),
         .. (desired.Of?.Routed ?? []).SelectMany(routed => (IPNetwork?[])[routed.Range, routed.Prefix6]).OfType<IPNetwork>(),
-        .. desired.Of?.Mesh is null ? [] : (IPNetwork[])[MeshPool.Network],
-        .. desired.Of?.Self.Mesh is null ? [] : (IPNetwork[])[MeshAddresses.Range, MeshAddresses.RelayRange],
+        .. desired.Entries.Select(entry => entry.Value).OfType<UnreachableRoute>().Select(route => route.Range),
+        .. desired.Node.Self?.Mesh is null ? [] : (IPNetwork[])[MeshAddresses.RelayRange],
     ];
 }

@@ -206,7 +206,7 @@ internal sealed class ModelKernel
     private void Set(KernelEntry entry, KernelEntry? old)
     {
         bool isUplink = Foreign.Exists(f => f.Name == entry.Device && f.Master is not null);
-        Link? device = (entry is PortFlags && isUplink) || entry is BridgeVlan or VlanRoute { Device: VlanRoute.NoDevice } ? null : Require(entry.Device);
+        Link? device = (entry is PortFlags && isUplink) || entry is BridgeVlan or { Device: "-" } ? null : Require(entry.Device);
         switch (entry)
         {
             case AltName e:
@@ -228,7 +228,7 @@ internal sealed class ModelKernel
                 Assert.Equal(old, _routes.GetValueOrDefault((e.Destination, e.Table)));
                 _routes[(e.Destination, e.Table)] = e;
                 break;
-            case BridgeVlan or VlanRoute:
+            case BridgeVlan or VlanRoute or UnreachableRoute:
                 _ofVlans.RemoveWhere(e => e.Key.Equals(entry.Key));
                 _ofVlans.Add(entry);
                 break;
@@ -269,8 +269,8 @@ internal sealed class ModelKernel
                 // The kernel has already removed the route if its source address is gone.
                 Assert.True(_routes.Remove((e.Destination, e.Table)) || !_addresses.Any(a => a.Local.Equals(e.Source)), "ESRCH");
                 break;
-            case VlanRoute e:
-                Assert.True(_ofVlans.Remove(e), "ESRCH");
+            case VlanRoute or UnreachableRoute:
+                Assert.True(_ofVlans.Remove(entry), "ESRCH");
                 break;
             case RoutingRule e:
                 Assert.True(_rules.Remove(e), "ENOENT");

@@ -173,7 +173,7 @@ public sealed class RoutingPlanTests
     {
         NetworkState wanted = DesiredStateBuilder.From(Mixed).State;
 
-        Assert.Equal(new RoutingRule("kbr-secret", TransitIntent.SecretTable), Assert.Single(wanted.Entries));
+        Assert.Equal(new RoutingRule("kbr-secret", TransitIntent.SecretTable), Assert.Single(wanted.Entries.OfType<RoutingRule>()));
         Assert.Equal("vxlan16001", wanted.Routes.Single(r => r.Destination.ToString() == "10.66.0.9/32").Device);
         Assert.Equal(
             [("vxlan16000", RouteSpec.MainTable), ("vxlan16001", TransitIntent.SecretTable)],
