@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Nics;
 
