@@ -5,6 +5,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Gossip;
 
@@ -124,6 +125,8 @@ internal sealed record AttachmentRecord
 
     /// <inheritdoc cref="NicFact.InheritedGroups"/>
     public ValueList<string> InheritedGroups { get; init; } = [];
+
+    public GroupedNic Grouped => new(Name) { Inherited = InheritedGroups };
 
     /// <summary>
     /// The first address of the IPv6 prefix that the network had when the guest was configured. Null without IPv6. Kcore can configure a namespace at any time, so

@@ -48,10 +48,11 @@ internal sealed record GroupTraffic(ImmutableArray<AdmittedPackets> Admitted, Im
             [
                 .. from @group in intent.Groups.Filtered
                    from rule in @group.Rules
-                   select new AdmittedPackets(@group.Name, rule.Text, Sum(rule, nics.Where(n => @group.Includes(n.Name)), f => f.Admitted, NicFilter.AdmittedSets)),
+                   select new AdmittedPackets(@group.Name, rule.Text, Sum(@group, rule, f => f.Admitted, NicFilter.AdmittedSets)),
                 .. from @group in intent.Groups.Limited
                    from rule in @group.Outgoing
-                   select new AdmittedPackets(@group.Name, rule.Text, Sum(rule, nics.Where(n => @group.Includes(n.Name)), f => f.Outgoing, NicFilter.OutgoingSets)) { IsOutgoing = true },
+                   let packets = Sum(@group, rule, f => f.Outgoing, NicFilter.OutgoingSets)
+                   select new AdmittedPackets(@group.Name, rule.Text, packets) { IsOutgoing = true },
             ],
             [
                 .. from count in tables.Counts
@@ -68,8 +69,9 @@ internal sealed record GroupTraffic(ImmutableArray<AdmittedPackets> Admitted, Im
                 .. forwarded,
             ]);
 
-        ulong Sum(GroupRule rule, IEnumerable<LocalNicIntent> members, Func<NicFilter, ImmutableArray<Admission>?> of, (string, string, string) sets) =>
-            (from nic in members
+        ulong Sum(Group owner, GroupRule rule, Func<NicFilter, ImmutableArray<Admission>?> of, (string, string, string) sets) =>
+            (from nic in nics
+             where owner.Limits(nic.Grouped)
              from admission in of(nic.Filter!) ?? []
              where intent.Groups.Admits(rule, admission) && rule.Ports.Any(p => p.Overlaps(admission.Ports))
              from element in admission.Elements(nic.Device, sets)

@@ -23,8 +23,6 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
 {
     private static readonly TimeSpan LinkLife = TimeSpan.FromDays(1), TokenLife = TimeSpan.FromDays(90);
 
-    private static readonly Feature TokensOfUsers = new(KcoreRelease.Unreleased, "does not limit tokens to the rights of their users");
-
     private StoredAccounts Stored => store.Stored;
 
     public ImmutableArray<AccountInfo> List(AccountKind kind) =>
@@ -190,7 +188,7 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
             .. Listed("the tokens of this user have at most these rights", tokens),
             .. store.StillAccepting("the former role"),
             .. Lacking(Feature.RoleChanges),
-            .. tokens is [] ? [] : Lacking(TokensOfUsers),
+            .. tokens is [] ? [] : Lacking(Feature.TokensOfUsers),
         ];
         return receipt with { Warnings = warnings.IsEmpty ? null : warnings };
     }

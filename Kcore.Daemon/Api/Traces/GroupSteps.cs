@@ -103,7 +103,7 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
 
     private IEnumerable<Group> GroupsOf(TraceEnd end) => end.Guest is null
         ? []
-        : now.View.Groups.Where(group => group.Includes(end.Guest.Nic.Name));
+        : now.View.Groups.Where(group => group.Limits(GroupedNic.Of(end.Guest.Nic)));
 
     private static string? Deciding(Group[] groups, TracedPort port, Party[] others, RuleParties parties, bool isOutgoing)
     {

@@ -29,7 +29,8 @@ internal static class ExemptionAdvice
         string guest = GuestPattern.OwnerOf(nic).ToString();
         string name = guest[..Math.Min(guest.Length, ObjectName.MaxLength - Suffix.Length)] + Suffix;
         Group? own = view.Groups.FirstOrDefault(group => group.Name == name);
-        bool isLimited = view.Groups.Any(group => group.IsLimited && group.Includes(nic));
+        GroupedNic grouped = GroupedNic.Named(nic, view);
+        bool isLimited = view.Groups.Any(group => group.IsLimited && group.Limits(grouped));
         string member = own?.Includes(nic) == true ? "" : $" --member {guest}";
         string rules = $"{(isLimited ? "" : $" --outgoing {GroupRule.Anybody}")} --outgoing {ShellWord.Of(rule)}";
         return own is null

@@ -40,6 +40,9 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
         return false;
     }
 
+    /// <summary>True if the rules apply to the NIC: it is a member, or a copy of one. Only a member has the permissions.</summary>
+    public bool Limits(GroupedNic nic) => Includes(nic.Name) || nic.Inherited.Contains(Name);
+
     /// <summary>
     /// Returns the guests that a name in a rule stands for (<see cref="RuleParties"/>). Null if it stands for the hosts.
     /// </summary>

@@ -48,9 +48,13 @@ internal sealed class RuleParties(CatalogView view, NodeId node)
     /// <summary>
     /// Returns the addresses that a rule names, also by the name of a group or a guest. Empty for <c>any</c> and <c>host</c>.
     /// </summary>
-    public IEnumerable<IPNetwork> RangesOf(GroupRule rule) => rule.Name is null
-        ? rule.RangesIn(DualStacks)
-        : Guests.Where(guests => Includes(rule.Name, [.. guests])).Select(guests => GroupRule.RangeOf(guests.Key));
+    public IEnumerable<IPNetwork> RangesOf(GroupRule rule)
+    {
+        Group? named = rule.Name is null ? null : Group.Named(rule.Name, view.Groups);
+        return named is null
+            ? rule.RangesIn(DualStacks)
+            : Guests.Where(guests => guests.All(named.Includes)).Select(guests => GroupRule.RangeOf(guests.Key));
+    }
 
     /// <summary>True for an address of a node, of the cluster or of a gateway.</summary>
     public bool IsHost(IPAddress address) =>

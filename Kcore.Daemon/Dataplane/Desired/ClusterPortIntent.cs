@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Gossip;
@@ -33,6 +34,8 @@ internal sealed record ClusterPortIntent(PublishedPort Port, bool IsRelayed)
 
         PublishedPort[] own = [.. intent.Published];
 
+        RuleParties parties = new(now.View, intent.Self.Uid);
+
         // --external-ip can name the address of the cluster, and a key of a map can have only one value.
         return [.. ClusterPorts.Of(now).Select(Forward).OfType<ClusterPortIntent>().Where(p => own.All(o => !o.Key.Equals(p.Port.Key)))];
 
@@ -59,7 +62,7 @@ internal sealed record ClusterPortIntent(PublishedPort Port, bool IsRelayed)
             string? guest = GuestOf(port, now.View);
             PublishedPort relayed = new(address, port.Rule.Protocol, port.Rule.Port, other, port.Rule.Port)
             {
-                Guard = guest is null ? null : PortGuard.Of(guest, port.Rule, intent.Self.Uid, now.View),
+                Guard = guest is null ? null : PortGuard.Of(GroupedNic.Named(guest, now.View), port.Rule, now.View, parties),
             };
             return new ClusterPortIntent(relayed, IsRelayed: true);
         }

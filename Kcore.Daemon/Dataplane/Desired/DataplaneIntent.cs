@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Dataplane.Floating;
@@ -282,6 +283,11 @@ internal sealed record LocalNicIntent
 
     /// <summary>True if the guest may use foreign source addresses, because it is a router or has guests of its own.</summary>
     public bool AllowSpoofing { get; init; }
+
+    /// <inheritdoc cref="NicFact.InheritedGroups"/>
+    public ValueList<string> InheritedGroups { get; init; } = [];
+
+    public GroupedNic Grouped => new(Name) { Inherited = InheritedGroups };
 
     /// <summary>The VLANs whose tagged frames pass the port (<see cref="TrunkFilter"/>). Null on networks whose tags are not filtered.</summary>
     public VlanList? Vlans { get; init; }

@@ -49,8 +49,8 @@ internal sealed record GroupIntent
     /// </summary>
     public bool OpensForwardedPorts { get; init; }
 
-    /// <param name="here">The names of the NICs on this node.</param>
-    public static GroupIntent Of(CatalogView view, NodeId self, IPAddress vtep, IEnumerable<string> here)
+    /// <param name="here">The NICs on this node.</param>
+    public static GroupIntent Of(CatalogView view, NodeId self, IPAddress vtep, IEnumerable<GroupedNic> here)
     {
         if (view.Groups.IsEmpty)
         {
@@ -70,12 +70,13 @@ internal sealed record GroupIntent
                select (nic.Fact.Name, own, !idle.Contains(nic.Fact.AttachmentId) && (nic.Fact.UsesIpv6 || ReferenceEquals(own, address))),
         ];
         var names = view.Groups.SelectMany(g => guests.Where(n => n.IsRunning && g.Includes(n.Name)).Select(n => (g.Name, n.Address))).ToImmutableArray();
-        string[] local = [.. here];
+        GroupedNic[] local = [.. here];
         Group[] withRules = [.. view.Groups.Where(g => g.IsFiltered)];
-        ImmutableArray<Group> filtered = withRules.Length == 0 ? [] : [.. withRules.Append(_unnamed).Where(g => local.Any(g.Includes))];
+        Group[] unnamed = withRules.Length > 0 && local.Any(nic => _unnamed.Includes(nic.Name)) ? [_unnamed] : [];
+        ImmutableArray<Group> filtered = [.. withRules.Where(g => local.Any(g.Limits)), .. unnamed];
         ImmutableArray<DualStack> dualStacks = DualStack.On(self, view);
         ImmutableArray<(string, string)> shared = withRules.Length == 0 ? [] : [.. GroupFilter.RelayElements, .. Relayed(view, withRules, dualStacks)];
-        ImmutableArray<Group> limited = [.. view.Groups.Where(g => g.IsLimited && local.Any(g.Includes))];
+        ImmutableArray<Group> limited = [.. view.Groups.Where(g => g.IsLimited && local.Any(g.Limits))];
         if (filtered.IsEmpty && limited.IsEmpty)
         {
             return new GroupIntent { Names = names, Shared = shared };
@@ -132,23 +133,23 @@ internal sealed record GroupIntent
             yield break;
         }
 
-        IEnumerable<IGrouping<IPAddress, string>> guests =
+        IEnumerable<IGrouping<IPAddress, GroupedNic>> guests =
             from network in view.AllNetworks
             where network.IsOverlay && !network.Spec.Isolated
             from nic in view.NicsOf(network.Uid)
             let address = view.AddressOf(nic.Fact)
             where address is { AddressFamily: AddressFamily.InterNetwork }
             from own in Ipv6.BothOf(network.Prefix6, address)
-            group nic.Fact.Name by own;
+            group GroupedNic.Of(nic.Fact) by own;
         guests = guests.Concat(
             from network in view.Networks.Values
             where !network.Spec.Isolated
             from floating in view.FloatingOf(network.Uid)
-            group floating.Holder by floating.Address);
+            group GroupedNic.Named(floating.Holder, view) by floating.Address);
         Dictionary<string, ImmutableArray<Admission>> known = new(StringComparer.Ordinal);
-        foreach (IGrouping<IPAddress, string> guest in guests.Where(names => !names.Any(_unnamed.Includes)))
+        foreach (IGrouping<IPAddress, GroupedNic> guest in guests.Where(nics => !nics.Any(nic => _unnamed.Includes(nic.Name))))
         {
-            Group[] common = [.. groups.Where(g => guest.All(g.Includes))];
+            Group[] common = [.. groups.Where(g => guest.All(g.Limits))];
             string key = string.Join(',', common.Select(g => g.Name));
             if (!known.TryGetValue(key, out ImmutableArray<Admission> admissions))
             {
@@ -184,31 +185,32 @@ internal sealed record GroupIntent
     /// <summary>Returns the connections that a NIC accepts and opens. Null if no group with rules includes it.</summary>
     /// <param name="published">Forwarded ports of the NIC. See <see cref="OpensForwardedPorts"/>.</param>
     /// <param name="gateways">The addresses of the gateway of the NIC, which is also its name server.</param>
-    public NicFilter? FilterOf(string nic, IEnumerable<PortRange> published, params IPAddress[] gateways) =>
+    public NicFilter? FilterOf(GroupedNic nic, IEnumerable<PortRange> published, params IPAddress[] gateways) =>
         Filtered.IsEmpty && Limited.IsEmpty ? null : FilterAmong(nic, published, gateways);
 
-    private NicFilter? FilterAmong(string nic, IEnumerable<PortRange> published, IPAddress[] gateways)
+    private NicFilter? FilterAmong(GroupedNic nic, IEnumerable<PortRange> published, IPAddress[] gateways)
     {
-        Group[] filtered = [.. Filtered.Where(g => g.Includes(nic))], limited = [.. Limited.Where(g => g.Includes(nic))];
-        filtered = filtered.Contains(_unnamed) ? [_unnamed] : filtered;
+        bool isUnnamed = Filtered.Contains(_unnamed) && _unnamed.Includes(nic.Name);
+        Group[] filtered = isUnnamed ? [_unnamed] : [.. Filtered.Where(g => g.Limits(nic))];
+        Group[] limited = [.. Limited.Where(g => g.Limits(nic))];
         if (filtered.Length + limited.Length == 0)
         {
             return null;
         }
 
         GroupRule[] outgoing = [.. limited.SelectMany(g => g.Outgoing)];
-        Admission[] toHosts =
-        [
-            .. PortRange.Merge(outgoing.Where(r => r.NamesHosts(Keywords)).SelectMany(r => r.Ports))
-                .Select(ports => new Admission(Admission.Hosts, null, ports)),
-        ];
+        GroupRule[] explicitOwn = [.. limited.Where(g => g.Includes(nic.Name)).SelectMany(g => g.Outgoing).Where(r => r.IsExplicit(Keywords))];
         return new NicFilter(
             filtered.Length == 0 ? null : Admissions([.. filtered.SelectMany(g => g.Rules)], OpensForwardedPorts ? published : []),
-            limited.Length == 0 ? null : [.. Admissions([.. outgoing, .. gateways.Select(GroupRule.NamesOf)], []), .. toHosts])
+            limited.Length == 0 ? null : [.. Admissions([.. outgoing, .. gateways.Select(GroupRule.NamesOf)], []), .. ToHosts(outgoing)])
         {
-            Exemptions = [.. ByAddress(outgoing.Where(r => r.IsExplicit(Keywords)), DualStacks), .. toHosts],
+            Exemptions = [.. ByAddress(explicitOwn, DualStacks), .. ToHosts(explicitOwn)],
         };
     }
+
+    private IEnumerable<Admission> ToHosts(GroupRule[] rules) =>
+        PortRange.Merge(rules.Where(r => r.NamesHosts(Keywords)).SelectMany(r => r.Ports))
+            .Select(ports => new Admission(Admission.Hosts, null, ports));
 
     /// <param name="published">Ports that are open for everybody.</param>
     private ImmutableArray<Admission> Admissions(GroupRule[] rules, IEnumerable<PortRange> published) =>

@@ -86,7 +86,7 @@ internal sealed class IntentBuilder
             ClusterPorts = (self.GossipPort, self.RaftPort),
             DeletionsHeldBack = deletionsHeldBack,
         };
-        GroupIntent groups = GroupIntent.Of(view, self.Id, node.HostAddress, attachments.All.Select(a => a.Name)) with
+        GroupIntent groups = GroupIntent.Of(view, self.Id, node.HostAddress, attachments.All.Select(a => a.Grouped)) with
         {
             OpensForwardedPorts = !view.Groups.IsEmpty && catalog.AnyLacks(Feature.ForwardedPortRules),
         };
@@ -195,7 +195,7 @@ internal sealed class IntentBuilder
             Encrypted = IsEncrypted(network),
             Overlap = network.Overlap,
             Isolated = network.Spec.Isolated,
-            IsClosed = network.Spec.PublicAccess != PublicAccess.Open,
+            IsClosed = !network.Spec.AllowsPublicAccess,
             Dhcp = network.Spec.Dhcp,
             Prefix6 = prefix,
             Obstacle6 = obstacle,
@@ -232,6 +232,7 @@ internal sealed class IntentBuilder
         // Packets to the address of another node must reach that node, because a program there can have the port. A floating address belongs to no node.
         IPAddress own = underlay.Advertised.Address, external = PublishedPort.ExternalOf(spec, own);
         bool isOfOther = !external.Equals(own) && catalog.View.Nodes.Any(n => n.Key != self && n.Value.HostAddress.Equals(external));
+        RuleParties parties = new(catalog.View, self);
         ImmutableArray<PublishedPort> ports =
         [
             .. from rule in isOfOther ? [] : PortChecks.On(spec, self, catalog)
@@ -240,7 +241,8 @@ internal sealed class IntentBuilder
                let floating = built.Intent.Floating.FirstOrDefault(f => f.Address.Equals(rule.Floating))
                let target = local?.Address ?? remote?.Address ?? floating?.Address
                where target is not null
-               let guard = PortGuard.Of(floating?.Holder ?? rule.Nic!, rule, self, catalog.View)
+               let guest = local?.Grouped ?? GroupedNic.Named(floating?.Holder ?? rule.Nic!, catalog.View)
+               let guard = PortGuard.Of(guest, rule, catalog.View, parties)
                from port in PublishedPort.Of(rule, spec, underlay, target, remote is null ? local?.Used6 : remote.Used6)
                select port with { Guard = guard },
         ];
@@ -318,7 +320,7 @@ internal sealed class IntentBuilder
 
             bool arriving = record.IsArriving(view, self);
             IEnumerable<PortRange> open = PublishedPort.OpenAt(record.Name, network.Spec.Ports).Concat(FloatingIntent.OpenAt(record, network, view));
-            NicFilter? filter = _groups.FilterOf(record.Name, open, Ipv6.BothOf(prefix, network.Spec.Gateway));
+            NicFilter? filter = _groups.FilterOf(record.Grouped, open, Ipv6.BothOf(prefix, network.Spec.Gateway));
             return known.GetValueOrDefault(record) is { } same && last!.Intent.Prefix6 == prefix && same.Arriving == arriving && same.Filter == filter
                 ? same
                 : LocalNic(record, network, prefix, arriving, filter);
@@ -346,6 +348,7 @@ internal sealed class IntentBuilder
         Aliases = record.Aliases,
         AsksHostServers = record is { Port: not null, Rest: not null },
         Move = isArriving ? record.PreparedFor : null,
+        InheritedGroups = record.InheritedGroups,
         Filter = filter,
         HasGate = filter is not null || network.Spec.Isolated,
     };

@@ -25,6 +25,8 @@ internal sealed partial class LocalIntents(
     /// <summary>The default device for networks that need a physical network. It does not change with the default route.</summary>
     private readonly string _lan = node.MissingGateway ?? node.LanInterface ?? node.EgressInterface;
 
+    private readonly RuleParties _parties = new(view, self.Id);
+
     /// <summary>Returns the bridge of a network on this host: an existing one, if the uplink is a bridge, otherwise one of Kcore.</summary>
     public static string BridgeOf(Network network) => IsOnHostBridge(network.Spec) ? network.Spec.Uplink! : DerivedNames.Bridge(network.Name);
 
@@ -106,8 +108,10 @@ internal sealed partial class LocalIntents(
             Uplink = nat || isAlone || vlan is not null ? null : parent,
             Vlan = vlan,
             Addresses = nat || records.Length == 0 ? [] : [.. KnownAddresses(network, records)],
-            LocalNics = [.. records.Select(r => IntentBuilder.LocalNic(r, network, prefix, r.IsArriving(view, self.Id), groups.FilterOf(r.Name, Published(r), Ipv6.BothOf(prefix, spec.Gateway))))],
+            LocalNics = [.. records.Select(r => IntentBuilder.LocalNic(r, network, prefix, r.IsArriving(view, self.Id), FilterOf(r)))],
         };
+
+        NicFilter? FilterOf(AttachmentRecord r) => groups.FilterOf(r.Grouped, Published(r), Ipv6.BothOf(prefix, spec.Gateway));
 
         IEnumerable<PortRange> Published(AttachmentRecord record) => ports
             .Where(p => p.Target.Equals(record.Address) || p.Target.Equals(Used6(record, prefix)))
@@ -126,7 +130,7 @@ internal sealed partial class LocalIntents(
         from rule in network.Spec.Ports.Rules
         where floating.Address.Equals(rule.Floating)
         from port in PublishedPort.Of(rule, network.Spec, underlay, floating.Address, null)
-        select port with { Guard = PortGuard.Of(floating.Holder, rule, self.Id, view) };
+        select port with { Guard = PortGuard.Of(GroupedNic.Named(floating.Holder, view), rule, view, _parties) };
 
     private static IPAddress? Used6(AttachmentRecord record, IPNetwork? prefix) => record.UsesAddressIn(prefix) ? Ipv6.AddressOf(prefix!.Value, record.Address!) : null;
 
@@ -140,7 +144,7 @@ internal sealed partial class LocalIntents(
                 : Array.Find(records, r => string.Equals(r.Name, rule.Nic, StringComparison.Ordinal));
             if (nic is not null)
             {
-                PortGuard? guard = PortGuard.Of(nic.Name, rule, self.Id, view);
+                PortGuard? guard = PortGuard.Of(nic.Grouped, rule, view, _parties);
                 foreach (PublishedPort port in PublishedPort.Of(rule, spec, underlay, nic.Address!, Used6(nic, prefix)))
                 {
                     yield return port with { Guard = guard };

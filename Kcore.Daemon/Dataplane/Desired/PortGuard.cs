@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Gossip;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 
@@ -82,10 +81,10 @@ internal sealed record PortGuard(string Guest, int Port, ValueList<IPNetwork>? C
     ];
 
     /// <summary>Returns null if the guest accepts all connections.</summary>
-    /// <param name="self">The node that forwards the port.</param>
-    public static PortGuard? Of(string nic, PublishRule forwarded, NodeId self, CatalogView view)
+    /// <param name="parties">Of the node that forwards the port.</param>
+    public static PortGuard? Of(GroupedNic nic, PublishRule forwarded, CatalogView view, RuleParties parties)
     {
-        Group[] groups = [.. view.Groups.Where(group => group.IsFiltered && group.Includes(nic))];
+        Group[] groups = [.. view.Groups.Where(group => group.IsFiltered && group.Limits(nic))];
         if (groups.Length == 0)
         {
             return null;
@@ -95,13 +94,12 @@ internal sealed record PortGuard(string Guest, int Port, ValueList<IPNetwork>? C
         GroupRule[] rules = [.. groups.SelectMany(group => group.Rules).Where(rule => rule.Covers(port))];
         if (rules.Length == 0 || rules.Any(rule => rule.IsForAnybody))
         {
-            return new PortGuard(nic, forwarded.TargetPort, null);
+            return new PortGuard(nic.Name, forwarded.TargetPort, null);
         }
 
-        RuleParties parties = new(view, self);
         IPNetwork[] ranges = [.. rules.SelectMany(parties.RangesOf).Distinct()];
         IPNetwork[] wide = [.. ranges.Where(range => !GroupRule.IsOneAddress(range))];
-        return new PortGuard(nic, forwarded.TargetPort, [.. ranges.Where(range => !wide.Any(other => IsInside(range, other)))]);
+        return new PortGuard(nic.Name, forwarded.TargetPort, [.. ranges.Where(range => !wide.Any(other => IsInside(range, other)))]);
 
         static bool IsInside(IPNetwork range, IPNetwork other) =>
             other.PrefixLength < range.PrefixLength && other.Contains(range.BaseAddress);

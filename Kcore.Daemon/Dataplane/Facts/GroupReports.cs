@@ -43,7 +43,10 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                    select new GroupMember(nic.Fact.Name, now.View.NetworksByUid.GetValueOrDefault(nic.Fact.Network)?.Name ?? "", address?.ToString(), now.NameOf(nic.Node)),
             ],
             Counts(group.Rules, isOutgoing: false),
-            [.. Refused(now, traffic).Select(r => r.Connection).Where(r => group.Includes(r.IsOutgoing == true ? r.From : r.At))],
+            [
+                .. Refused(now, traffic).Select(r => r.Connection)
+                    .Where(r => group.Limits(GroupedNic.Named(r.IsOutgoing == true ? r.From : r.At, now.View))),
+            ],
             [])
         {
             Outgoing = group.IsLimited ? Counts(group.Outgoing, isOutgoing: true) : null,
@@ -114,7 +117,8 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
         {
             Party party = parties.At(refused.Source);
             RulePort port = new(refused.Protocol, refused.Port);
-            Group[] groups = [.. now.View.Groups.Where(g => (refused.IsOutgoing ? g.IsLimited : g.IsFiltered) && g.Includes(refused.Nic))];
+            GroupedNic nic = GroupedNic.Named(refused.Nic, now.View);
+            Group[] groups = [.. now.View.Groups.Where(g => (refused.IsOutgoing ? g.IsLimited : g.IsFiltered) && g.Limits(nic))];
             GroupRule[] rules = [.. groups.SelectMany(g => refused.IsOutgoing ? g.Outgoing : g.Rules).Where(r => r.Covers(port.Range))];
             bool isOpen = refused.IsForwarded && rules.Length == 0;
             if (groups is not [var group, ..] || isOpen || rules.Any(rule => parties.Allows(rule, port.Range, party, refused.IsOutgoing)))

@@ -123,6 +123,7 @@ internal static class PlanRenderer
             Equals(from.Mac, to.Mac) ? null : $"mac {DerivedNames.MacText(from.Mac!)} -> {DerivedNames.MacText(to.Mac!)}",
             Equals(old?.Local, wanted?.Local) ? null : $"local {old?.Local?.ToString() ?? "none"} -> {wanted?.Local?.ToString() ?? "none"}",
             (from, to) is (Link.Bridge { HasIpv6: var had }, Link.Bridge { HasIpv6: var has }) && had != has ? $"ipv6 {PortFlags.OnOff(has)}" : null,
+            (from, to) is (Link.Tap { Owner: var was }, Link.Tap { Owner: var owner }) && was != owner ? $"owner {owner}" : null,
             old?.Learning == wanted?.Learning ? null : $"learning {PortFlags.OnOff(old!.Learning)} -> {PortFlags.OnOff(wanted!.Learning)}",
         ];
         return string.Join(' ', all.OfType<string>());

@@ -37,7 +37,7 @@ internal sealed record RoutedIntent(string Name, IPNetwork Range, bool OutboundN
             subnets.Any(l => l.Node == self),
             [.. subnets.Where(l => l.Node != self).Select(l => new RemoteSubnet(l.Node, NodeSubnets.Of(network.Spec, l.Address)))])
         {
-            IsClosed = network.Spec.PublicAccess != PublicAccess.Open,
+            IsClosed = !network.Spec.AllowsPublicAccess,
             IsExhausted = subnets.Length >= NodeSubnets.Count(network.Spec) && subnets.All(l => l.Node != self),
         };
     }

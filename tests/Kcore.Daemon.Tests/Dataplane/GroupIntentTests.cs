@@ -28,11 +28,11 @@ public sealed class GroupIntentTests
 
         Assert.Equal(["web"], groups.Sources.AsEnumerable());
         Assert.Equal(["10.88.0.11 : 1", "10.88.0.12 : 1"], Elements(groups.Shared, GroupFilter.Sources4));
-        (string Set, string Element)[] nic = [.. groups.FilterOf("db-01", [])!.Elements("tap-1")];
+        (string Set, string Element)[] nic = [.. groups.FilterOf(new("db-01"), [])!.Elements("tap-1")];
         Assert.Equal(["tap-1"], Elements(nic, GroupFilter.Filtered));
         Assert.Equal(["tap-1 . 0 . udp . 53", "tap-1 . 1 . tcp . 5432", "tap-1 . 1 . udp . 53"], Elements(nic, GroupFilter.Admitted));
         Assert.Equal(["tap-1 . tcp . 22 . 192.0.2.0/24"], Elements(nic, GroupFilter.Admitted4));
-        Assert.Null(groups.FilterOf("web-01", []));
+        Assert.Null(groups.FilterOf(new("web-01"), []));
     }
 
     [Theory]
@@ -43,8 +43,8 @@ public sealed class GroupIntentTests
     public void A_rule_for_IPv4_addresses_also_applies_to_the_IPv6_addresses_of_the_same_guests(string range, string? counterpart)
     {
         CatalogEntry db = Setting("db", ["db-*"], [$"{range}:22"], [$"{range}:443"]);
-        GroupIntent groups = GroupIntent.Of(Snapshot([.. FactsOf(_dualStack), db]).View, A, IPAddress.Parse("192.0.2.10"), ["db-01"]);
-        (string Set, string Element)[] nic = [.. groups.FilterOf("db-01", [])!.Elements("t")];
+        GroupIntent groups = GroupIntent.Of(Snapshot([.. FactsOf(_dualStack), db]).View, A, IPAddress.Parse("192.0.2.10"), [new("db-01")]);
+        (string Set, string Element)[] nic = [.. groups.FilterOf(new("db-01"), [])!.Elements("t")];
 
         string[] Expected(string before) => counterpart is null ? [] : [$"{before} . {counterpart}"];
         Assert.Equal(Expected("t . tcp . 22"), Elements(nic, GroupFilter.Admitted6));
@@ -99,7 +99,7 @@ public sealed class GroupIntentTests
     public void Outgoing_rules_limit_the_members_and_leave_them_their_gateway()
     {
         GroupIntent groups = Of(Setting("app", ["db-*"], null, ["web:5432", "any:443", "192.0.2.0/24:53/udp", "10.88.0.0/24:53/udp"]), Setting("web", ["web-*"], null));
-        NicFilter filter = groups.FilterOf("db-01", [], IPAddress.Parse("10.88.0.1"), IPAddress.Parse("fd00::1"))!;
+        NicFilter filter = groups.FilterOf(new("db-01"), [], IPAddress.Parse("10.88.0.1"), IPAddress.Parse("fd00::1"))!;
         (string Set, string Element)[] nic = [.. filter.Elements("t")];
 
         Assert.Null(filter.Admitted);
@@ -124,13 +124,13 @@ public sealed class GroupIntentTests
     {
         const string Unnamed = AttachNicRequest.UnnamedPrefix + "12ab34cd";
         CatalogEntry all = Setting("all", ["*"], ["any:22"]), open = Setting("all", ["*"], null);
-        NicFilter filter = Here(all).FilterOf(Unnamed, [PortRange.Of(6, 80, 80)])!;
+        NicFilter filter = Here(all).FilterOf(new(Unnamed), [PortRange.Of(6, 80, 80)])!;
         Assert.Equal(["t . 0 . tcp . 80"], Elements(filter.Elements("t"), GroupFilter.Admitted));
         Assert.Equal(["t"], Elements(filter.Elements("t"), GroupFilter.Filtered));
         Assert.NotEmpty(Elements(Here(all).Shared, GroupFilter.Hosts));
-        Assert.Null(Here(open).FilterOf(Unnamed, []));
+        Assert.Null(Here(open).FilterOf(new(Unnamed), []));
 
-        static GroupIntent Here(CatalogEntry group) => GroupIntent.Of(Snapshot([.. Facts, group]).View, A, IPAddress.Parse("192.0.2.10"), [Unnamed]);
+        static GroupIntent Here(CatalogEntry group) => GroupIntent.Of(Snapshot([.. Facts, group]).View, A, IPAddress.Parse("192.0.2.10"), [new(Unnamed)]);
     }
 
     [Fact]
@@ -157,13 +157,13 @@ public sealed class GroupIntentTests
         Assert.Equal(["ops,web", "web"], groups.Sources.AsEnumerable());
         Assert.Equal(
             ["t . 0 . tcp . 80", "t . 1 . tcp . 22", "t . 1 . tcp . 5432", "t . 1 . tcp . 80", "t . 2 . tcp . 5432", "t . 2 . tcp . 80"],
-            Elements(groups.FilterOf("db-01", [PortRange.Of(6, 80, 80)])!.Elements("t"), GroupFilter.Admitted));
+            Elements(groups.FilterOf(new("db-01"), [PortRange.Of(6, 80, 80)])!.Elements("t"), GroupFilter.Admitted));
     }
 
     [Fact]
     public void Ranges_of_addresses_and_ports_never_overlap_because_nft_refuses_that()
     {
-        NicFilter filter = Of(Setting("db", ["db-*"], ["10.0.0.0/8:20-30", "10.1.0.0/16:25-40", "10.1.2.0/24", "any:80", "any:70-90"])).FilterOf("db-01", [])!;
+        NicFilter filter = Of(Setting("db", ["db-*"], ["10.0.0.0/8:20-30", "10.1.0.0/16:25-40", "10.1.2.0/24", "any:80", "any:70-90"])).FilterOf(new("db-01"), [])!;
 
         Assert.Equal(["t . 0 . tcp . 70-90"], Elements(filter.Elements("t"), GroupFilter.Admitted));
         Assert.Equal(
@@ -227,7 +227,7 @@ public sealed class GroupIntentTests
     public void A_port_stays_closed_while_its_network_is_refused_or_its_uplink_is_gone()
     {
         GroupIntent groups = Of(Setting("db", ["db-*"], ["any:5432"]));
-        LocalNicIntent nic = Intents.Tap("db-01", 8) with { Address = null, Filter = groups.FilterOf("db-01", []) };
+        LocalNicIntent nic = Intents.Tap("db-01", 8) with { Address = null, Filter = groups.FilterOf(new("db-01"), []) };
         LocalNetworkIntent office = Intents.Office with { LocalNics = [nic] };
         DataplaneIntent intent = Intents.With() with { Locals = [office], Groups = groups };
         ModelKernel kernel = new();
@@ -279,7 +279,7 @@ public sealed class GroupIntentTests
     {
         GroupIntent groups = Of(Setting("db", ["db-*"], ["web:5432", "any:53/udp"]), Setting("web", ["web-*"], null));
         LocalNicIntent nic = Intents.Tap("db-01", 4);
-        DataplaneIntent intent = Intents.With(Intents.Prod with { LocalNics = [nic with { Filter = groups.FilterOf("db-01", []) }] }) with { Groups = groups };
+        DataplaneIntent intent = Intents.With(Intents.Prod with { LocalNics = [nic with { Filter = groups.FilterOf(new("db-01"), []) }] }) with { Groups = groups };
         NftTables tables = Tables(intent);
         tables = tables with
         {
@@ -308,14 +308,14 @@ public sealed class GroupIntentTests
     private static CatalogEntry Setting(string name, ImmutableArray<string> members, ImmutableArray<string>? allow, ImmutableArray<string>? outgoing = null) =>
         Catalog.TestFacts.Setting(A, Group.Of(new CreateGroupRequest { Name = name, Members = members, Allow = allow, Outgoing = outgoing }).Text, 5, Group.SettingOf(name));
 
-    private static GroupIntent Of(params CatalogEntry[] groups) => GroupIntent.Of(Snapshot([.. Facts, .. groups]).View, A, IPAddress.Parse("192.0.2.10"), ["db-01"]);
+    private static GroupIntent Of(params CatalogEntry[] groups) => GroupIntent.Of(Snapshot([.. Facts, .. groups]).View, A, IPAddress.Parse("192.0.2.10"), [new("db-01")]);
 
     private static string[] Elements(IEnumerable<(string Set, string Element)> all, string set) => [.. all.Where(e => e.Set == set).Select(e => e.Element).Order(StringComparer.Ordinal)];
 
     private static DataplaneIntent Filtered(LocalNicIntent nic, ImmutableArray<string>? outgoing = null)
     {
         GroupIntent groups = Of(Setting("db", ["db-*"], ["any:5432"], outgoing));
-        return Intents.With(Intents.Prod with { LocalNics = [.. Intents.Prod.LocalNics, nic with { Filter = groups.FilterOf(nic.Name, []) }] }) with { Groups = groups };
+        return Intents.With(Intents.Prod with { LocalNics = [.. Intents.Prod.LocalNics, nic with { Filter = groups.FilterOf(nic.Grouped, []) }] }) with { Groups = groups };
     }
 
     private static NftTables Tables(DataplaneIntent intent) => DesiredStateBuilder.From(intent).State.Nft!;

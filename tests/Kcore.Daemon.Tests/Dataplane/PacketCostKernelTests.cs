@@ -104,7 +104,7 @@ public sealed class PacketCostKernelTests
             Transit = Intents.Transit(node.Number, other),
         };
 
-        LocalNicIntent Filtered(LocalNicIntent nic) => nic with { Filter = groups.FilterOf(nic.Name, []) };
+        LocalNicIntent Filtered(LocalNicIntent nic) => nic with { Filter = groups.FilterOf(nic.Grouped, []) };
 
         OverlayIntent Further(int n) => first with
         {
