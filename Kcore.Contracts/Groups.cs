@@ -12,13 +12,13 @@ public sealed record CreateGroupRequest
 
     /// <summary>
     /// Who may connect to the members: <c>SOURCE:PORTS</c> or <c>SOURCE</c>, for example <c>web:5432</c>, <c>192.0.2.0/24:22,80</c> or <c>any:53/udp</c>. An empty
-    /// list admits nobody. Null means that the group does not limit connections.
+    /// list admits nobody. Null means that the group does not limit connections. A name stands for a group, or else for a guest.
     /// </summary>
     public ImmutableArray<string>? Allow { get; init; }
 
     /// <summary>
     /// What the members may connect to, in the same form as <see cref="Allow"/>, where the source is the destination. An empty list allows nothing. Null means that the
-    /// group does not limit its members.
+    /// group does not limit its members. A rule for <c>host</c> or for one address also lifts the limits that all guests have there.
     /// </summary>
     public ImmutableArray<string>? Outgoing { get; init; }
 }

@@ -15,7 +15,9 @@ internal static class GroupCommands
     private const string Nobody = "none";
 
     private static readonly Remedy List = Remedy.ListGroups;
-    private const string RuleHelp = "A RULE is PEER:PORTS, PEER:PORTS/udp or PEER, where PEER is a group, an address, a range of addresses or any.";
+    private const string RuleHelp =
+        "A RULE is PEER:PORTS, PEER:PORTS/udp or PEER, where PEER is a group, a guest, an address, a range of addresses or any. "
+        + "An outgoing rule for host opens ports of the hosts. One for a single address lets the members mount NFS shares there.";
 
     public static Command BuildCreate(Func<ParseResult, Session> open)
     {

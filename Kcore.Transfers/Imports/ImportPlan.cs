@@ -220,7 +220,7 @@ internal sealed class ImportPlan
             return nic;
         }
 
-        Lost.Add($"{key}: the trunk with the VLANs {nic.Vlans}, because it needs a bridge network on all nodes that is in no VLAN");
+        Lost.Add($"{key}: the trunk with the VLANs {nic.Vlans}, because it needs a bridge network in the LAN that is in no VLAN");
         return nic with { Vlans = null };
     }
 

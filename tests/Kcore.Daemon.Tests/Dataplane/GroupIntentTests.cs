@@ -120,12 +120,12 @@ public sealed class GroupIntentTests
     }
 
     [Fact]
-    public void A_container_accepts_only_published_ports_until_its_name_is_known()
+    public void A_container_accepts_only_what_hosts_forward_until_its_name_is_known()
     {
         const string Unnamed = AttachNicRequest.UnnamedPrefix + "12ab34cd";
         CatalogEntry all = Setting("all", ["*"], ["any:22"]), open = Setting("all", ["*"], null);
         NicFilter filter = Here(all).FilterOf(new(Unnamed), [PortRange.Of(6, 80, 80)])!;
-        Assert.Equal(["t . 0 . tcp . 80"], Elements(filter.Elements("t"), GroupFilter.Admitted));
+        Assert.Empty(Elements(filter.Elements("t"), GroupFilter.Admitted));
         Assert.Equal(["t"], Elements(filter.Elements("t"), GroupFilter.Filtered));
         Assert.NotEmpty(Elements(Here(all).Shared, GroupFilter.Hosts));
         Assert.Null(Here(open).FilterOf(new(Unnamed), []));
@@ -150,14 +150,32 @@ public sealed class GroupIntentTests
     }
 
     [Fact]
-    public void A_guest_in_two_groups_has_the_rules_of_both_and_published_ports_are_open()
+    public void A_guest_in_two_groups_has_the_rules_of_both_and_forwarded_ports_are_open_only_beside_an_older_node()
     {
         GroupIntent groups = Of(Setting("db", ["db-*"], ["web:5432"]), Setting("all", ["*"], ["ops:22"]), Setting("web", ["web-*"], null), Setting("ops", ["web-02"], null));
 
         Assert.Equal(["ops,web", "web"], groups.Sources.AsEnumerable());
+        Assert.Equal(["t . 1 . tcp . 22", "t . 1 . tcp . 5432", "t . 2 . tcp . 5432"], Admitted(groups));
         Assert.Equal(
             ["t . 0 . tcp . 80", "t . 1 . tcp . 22", "t . 1 . tcp . 5432", "t . 1 . tcp . 80", "t . 2 . tcp . 5432", "t . 2 . tcp . 80"],
-            Elements(groups.FilterOf(new("db-01"), [PortRange.Of(6, 80, 80)])!.Elements("t"), GroupFilter.Admitted));
+            Admitted(groups with { OpensForwardedPorts = true }));
+
+        static IEnumerable<string> Admitted(GroupIntent of) =>
+            Elements(of.FilterOf(new("db-01"), [PortRange.Of(6, 80, 80)])!.Elements("t"), GroupFilter.Admitted);
+    }
+
+    [Fact]
+    public void A_copy_has_the_limits_of_an_inherited_group_but_no_exemption_of_its_members()
+    {
+        GroupedNic copy = new("copy") { Inherited = ["db"] }, member = new("db-01");
+        CatalogSnapshot now = Snapshot([.. Facts, Setting("db", ["db-*"], ["any:5432"], ["192.0.2.50:2049", "host:22"])]);
+        GroupIntent groups = GroupIntent.Of(now.View, A, IPAddress.Parse("192.0.2.10"), [copy]);
+        NicFilter ofCopy = groups.FilterOf(copy, [])!, ofMember = groups.FilterOf(member, [])!;
+
+        Assert.Equal(ofMember.Admitted!.Value.AsEnumerable(), ofCopy.Admitted!.Value);
+        Assert.Equal(ofMember.Outgoing!.Value.AsEnumerable(), ofCopy.Outgoing!.Value);
+        Assert.Equal((2, 0), (ofMember.Exemptions.Count, ofCopy.Exemptions.Count));
+        Assert.Null(groups.FilterOf(new("copy"), []));
     }
 
     [Fact]

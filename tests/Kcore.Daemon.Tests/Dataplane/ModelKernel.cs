@@ -29,7 +29,7 @@ internal sealed class ModelKernel
     private readonly Dictionary<string, Sysctl> _sysctls = [];
     private readonly Dictionary<(IPNetwork, uint), RemoteRoute> _routes = [];
     private readonly HashSet<RoutingRule> _rules = [];
-    private readonly HashSet<KernelEntry> _ofVlans = [];
+    private readonly HashSet<KernelEntry> _plain = [];
     private readonly Dictionary<string, string> _remembered = [];
     private readonly Dictionary<string, bool> _uplinks = [];
     private readonly Dictionary<string, (GuestInterface Guest, GuestView.Interface View)> _guests = [];
@@ -65,7 +65,7 @@ internal sealed class ModelKernel
     public NetworkState State => new()
     {
         Links = [.. _links.Values],
-        Entries = [.. _altNames, .. _rules, .. _ofVlans],
+        Entries = [.. _altNames, .. _rules, .. _plain],
         Ports = [.. _ports.Values],
         Addresses = [.. _addresses],
         Uplinks = [.. Foreign.Where(f => f.Master is { } m && _links.ContainsKey(m)).Select(f => new UplinkPort(f.Name, f.Master!, f.Up))],
@@ -228,9 +228,9 @@ internal sealed class ModelKernel
                 Assert.Equal(old, _routes.GetValueOrDefault((e.Destination, e.Table)));
                 _routes[(e.Destination, e.Table)] = e;
                 break;
-            case BridgeVlan or VlanRoute or UnreachableRoute:
-                _ofVlans.RemoveWhere(e => e.Key.Equals(entry.Key));
-                _ofVlans.Add(entry);
+            case BridgeVlan or VlanRoute or UnreachableRoute or PortGate:
+                _plain.RemoveWhere(e => e.Key.Equals(entry.Key));
+                _plain.Add(entry);
                 break;
             case RoutingRule e:
                 Assert.True(_rules.Add(e), "EEXIST");
@@ -269,8 +269,8 @@ internal sealed class ModelKernel
                 // The kernel has already removed the route if its source address is gone.
                 Assert.True(_routes.Remove((e.Destination, e.Table)) || !_addresses.Any(a => a.Local.Equals(e.Source)), "ESRCH");
                 break;
-            case VlanRoute or UnreachableRoute:
-                Assert.True(_ofVlans.Remove(entry), "ESRCH");
+            case VlanRoute or UnreachableRoute or PortGate:
+                Assert.True(_plain.Remove(entry), "ESRCH");
                 break;
             case RoutingRule e:
                 Assert.True(_rules.Remove(e), "ENOENT");
@@ -459,7 +459,7 @@ internal sealed class ModelKernel
         _indexes.Remove(device);
         _guests.Remove(device);
         _altNames.RemoveWhere(a => a.Device == device);
-        _ofVlans.RemoveWhere(e => e.Device == device);
+        _plain.RemoveWhere(e => e.Device == device);
         _addresses.RemoveWhere(a => a.Device == device);
         _lostRoutes.RemoveWhere(r => r.Address.Device == device);
         RemoveRoutes(r => r.Device == device || !_addresses.Any(a => a.Local.Equals(r.Source)));

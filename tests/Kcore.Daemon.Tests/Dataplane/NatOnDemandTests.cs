@@ -67,10 +67,10 @@ public sealed class NatOnDemandTests
     [InlineData(RelayFilter.Ports, "51820")]
     [InlineData(EntranceFilter.PublicNics, "eth0")]
     [InlineData(GroupFilter.Relays, "vxlan1")]
-    [InlineData(CardFilter.Cards, "eth1")]
-    public void The_chains_stay_if_packets_that_the_host_passes_on_need_them(string set, string element)
+    [InlineData(CardFilter.Cards, "eth0", "eth1")]
+    public void The_chains_stay_if_packets_that_the_host_passes_on_need_them(string set, params string[] elements)
     {
-        NftTables tables = NftSkeleton.With(Tables(Node(Empty)).With([], [(set, element)]).Elements);
+        NftTables tables = NftSkeleton.With(Tables(Node(Empty)).With([], [.. elements.Select(element => (set, element))]).Elements);
 
         Assert.True(Translates(tables));
         Assert.Equal(tables, NftSkeleton.With(tables.Elements));

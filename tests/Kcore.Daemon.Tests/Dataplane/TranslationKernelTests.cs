@@ -16,6 +16,7 @@ public sealed class TranslationKernelTests
     {
         await using KernelLab lab = new();
         LabNode node = lab.AddNode(1);
+        KernelLab.Ip(node.Namespace, "link add cni-pods up type bridge");
         string first = Pod(1), second = Pod(2), family = isIpv6 ? "ip6" : "ip";
         IPAddress service = IPAddress.Parse(isIpv6 ? "fd96::1" : "10.96.0.1");
         KernelLab.In(node.Namespace, $"nft add table {family} proxy");
@@ -37,7 +38,9 @@ public sealed class TranslationKernelTests
         {
             string ns = lab.AddNamespace($"pod{number}");
             KernelLab.Ip(node.Namespace, $"link add pod{number} type veth peer name eth0 netns {ns}");
-            foreach ((string where, string device, int host) in (ReadOnlySpan<(string, string, int)>)[(node.Namespace, $"pod{number}", 1), (ns, "eth0", 2)])
+            KernelLab.Ip(node.Namespace, $"link set pod{number} master cni-pods up");
+            (string Where, string Device, int Host)[] ends = [(node.Namespace, "cni-pods", 1), (ns, "eth0", 2)];
+            foreach ((string where, string device, int host) in ends)
             {
                 KernelLab.In(where, $"sysctl -qw net.ipv6.conf.{device}.disable_ipv6=0 net.ipv6.conf.{device}.accept_dad=0");
                 KernelLab.Ip(where, $"addr add {Address(number, host)}{(isIpv6 ? "/112 nodad" : "/24")} dev {device}");

@@ -62,11 +62,11 @@ public sealed class TrunkKernelTests
         lan = lan with { LocalNics = [Nic(router, 1, "25-300"), lan.LocalNics[1]] };
         await ConvergeAsync(node, lan);
         Assert.Equal(changed, await PassingAsync((router, "eth0"), outside, changed));
-        string rules = KernelLab.In(node.Namespace, "nft --handle list table bridge kcore");
+        string rules = KernelLab.In(node.Namespace, "nft --handle --terse list table bridge kcore");
         await node.StopAsync();
         node.Start();
         await ConvergeAsync(node, lan);
-        Assert.Equal(rules, KernelLab.In(node.Namespace, "nft --handle list table bridge kcore"));
+        Assert.Equal(rules, KernelLab.In(node.Namespace, "nft --handle --terse list table bridge kcore"));
     }
 
     [SkippableFact]

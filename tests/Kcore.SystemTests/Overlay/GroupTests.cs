@@ -29,7 +29,7 @@ public sealed class GroupTests(ThreeNodes three, ITestOutputHelper output) : Sha
         {
             await ReachesAsync(other.Namespace, db, Ssh);
             KctlResult created = (await B.KctlAsync("create", "group", "db", "--member", "db-*", "--allow", $"web:{Postgres}")).OrThrow();
-            Assert.Contains("group 'web' does not exist yet", created.Stdout, StringComparison.Ordinal);
+            Assert.Contains("no firewall group or guest is called 'web' yet", created.Stdout, StringComparison.Ordinal);
             (await C.KctlAsync("create", "group", "web", "--member", "web-*")).OrThrow();
             (await C.KctlAsync("create", "group", "front", "--member", "front", "--allow", "none")).OrThrow();
 

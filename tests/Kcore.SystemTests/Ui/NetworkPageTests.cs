@@ -54,7 +54,7 @@ public sealed class NetworkPageTests : PageTest
     {
         const string Update = "PATCH /v1/groups/db";
         await OpenAsync("groups/db");
-        await Page.SeesAsync("There is no firewall group admins", "#rules");
+        await Page.SeesAsync("There is no firewall group or guest admins", "#rules");
         await Page.PressAsync("Remove db-01");
         await Page.SeesAsync("because no other group limits that: db-01", "dialog");
         Assert.Empty(Cluster.Changes);

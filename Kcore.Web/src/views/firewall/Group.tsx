@@ -10,7 +10,7 @@ import { Menu } from "../../kit/Menu";
 import { Table } from "../../kit/Table";
 import { NicList, nicKey } from "../networks/Nics";
 import { AddMembers, AddRules, DeleteGroup, removeMember } from "./dialogs";
-import { addRules, changeGroup, matches, peerOf, useGuests, type Direction, type Spec } from "./rules";
+import { HOSTS, addRules, changeGroup, matches, peerOf, useGuests, type Direction, type Spec } from "./rules";
 
 /** `all` has all groups, as soon as they are known. */
 interface Props { group: Schema<"GroupDetail">; all: Spec[] | undefined }
@@ -40,7 +40,9 @@ function Members({ group: { name, spec } }: Pick<Props, "group">) {
 
 function Rules({ group, all, direction }: Props & { direction: Direction }) {
   const { name, spec } = group, { add, ...card } = DIRECTIONS[direction], isIncoming = direction === "allow";
-  const isMissing = (peer: string | undefined) => peer && all?.every(other => other.name !== peer);
+  const guests = useGuests();
+  const isMissing = (peer: string | undefined) =>
+    peer && peer !== HOSTS && !guests.includes(peer) && all?.every(other => other.name !== peer);
   const remove = (rule: string) => changeGroup(name, isIncoming ? { removeAllow: [rule] } : { removeOutgoing: [rule] });
   const without = isIncoming ? `${spec.allow ? "Nobody" : "Everybody"} may connect to the members.`
     : `The members may connect to ${spec.outgoing ? "nothing" : "everything"}.`;
@@ -52,7 +54,9 @@ function Rules({ group, all, direction }: Props & { direction: Direction }) {
           {
             title: "Rule",
             cell: ({ rule }) => <>
-              {rule}{isMissing(peerOf(rule)) && <small class="warn">There is no firewall group {peerOf(rule)}, so this rule allows nothing.</small>}
+              {rule}
+              {isMissing(peerOf(rule))
+                && <small class="warn">There is no firewall group or guest {peerOf(rule)}, so this rule allows nothing.</small>}
             </>,
           },
           { title: "Admitted connections", kind: "number", value: ({ admitted }) => admitted },

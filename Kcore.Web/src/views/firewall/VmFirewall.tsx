@@ -1,4 +1,5 @@
 import { Shield } from "lucide-preact";
+import { addressOf } from "../../api/cluster";
 import { useQuery } from "../../api/query";
 import type { Schema, Vm } from "../../api/types";
 import { Button } from "../../kit/Button";
@@ -29,6 +30,8 @@ function Join({ vm, groups }: { vm: Vm; groups: Group[] }) {
 export function VmFirewall({ vm }: { vm: Vm }) {
   const answer = useQuery("listGroups", {}), membersOf = (group: Group) => group.spec.members?.filter(member => matches(member, vm.name)) ?? [];
   const own = answer.value?.filter(group => membersOf(group).length > 0) ?? [], others = answer.value?.filter(group => !own.includes(group)) ?? [];
+  const inherited = useQuery("getVm", { name: addressOf(vm) }).value?.inheritedGroups ?? [];
+  const copied = others.filter(group => inherited.some(({ name }) => name === group.name)), limiting = [...own, ...copied];
   const ports = useForwarding().value?.filter(network => serves(network, vm)).flatMap(portsOf).filter(port => port.guest === vm.name) ?? [];
 
   // Removing a pattern would also remove other guests, so only the page of the group offers that.
@@ -37,7 +40,7 @@ export function VmFirewall({ vm }: { vm: Vm }) {
     : <small>Member as {listOf(membersOf(group))}</small>;
   return (
     <Loaded answer={answer}>{() => <>
-      {!own.some(group => group.spec.allow) && (
+      {!limiting.some(group => group.spec.allow) && (
         <Warning>No firewall group limits connections to this VM, so everybody who reaches its networks may connect.</Warning>
       )}
       <Card id="reach" title="Firewall groups" icon={Shield} actions={<>
@@ -46,7 +49,10 @@ export function VmFirewall({ vm }: { vm: Vm }) {
       </>}>
         <Table label="Firewall groups" rows={own} keyOf={group => group.name} actions={leave} empty={<p>The VM is in no firewall group.</p>}
           columns={[{ title: "Group", cell: group => <Link page="groups" name={group.name} /> }, ...RULE_COLUMNS]} />
-        {ports.length > 0 && <p>Port forwarding needs no rule, so everybody may connect to port {listOf([...new Set(ports.map(port => port.to))])}.</p>}
+        {copied.length > 0 && <p>As a copy, the VM has inherited the limits of {listOf(copied.map(group => group.name))}.</p>}
+        {ports.length > 0 && (
+          <p>Hosts forward to port {listOf([...new Set(ports.map(port => port.to))])}. It is open to everybody unless a rule covers it.</p>
+        )}
       </Card>
     </>}</Loaded>
   );

@@ -14,7 +14,8 @@ const RULES = {
   outgoing: { label: "What the members may connect to", placeholder: "db:5432 any:443" },
 };
 
-const SYNTAX = `A rule is a group, an address, a range or “any”, with its ports. Separate rules by spaces. “${NOBODY}” allows nothing.`;
+const SYNTAX = "A rule is a group, a guest, an address, a range, “host” or “any”, with its ports. Separate rules by spaces. "
+  + `“${NOBODY}” allows nothing.`;
 
 const GUESTS_MAX = 20;
 

@@ -13,6 +13,9 @@ export type Direction = "allow" | "outgoing";
 /** As in kctl, this rule stands for an empty list. */
 export const NOBODY = "none";
 
+/** In an outgoing rule, this word stands for the hosts of the cluster. */
+export const HOSTS = "host";
+
 /** A port list has commas, so only white space separates rules. */
 export const parseRules = (text: string) => text.split(/\s+/).filter(Boolean);
 
@@ -21,7 +24,7 @@ export const withoutNobody = (rules: string[]) => rules.filter(rule => rule !== 
 /** A member can end with `*`, which stands for any text. */
 export const matches = (member: string, guest: string) => member.endsWith("*") ? guest.startsWith(member.slice(0, -1)) : member === guest;
 
-/** The group that a rule names, if it names neither addresses nor everybody. */
+/** The group or guest that a rule names, if it names neither addresses nor everybody. */
 export const peerOf = (rule: string) => /^(?!any(?:$|[:/]))([\w-]+)(?:$|[:/])/.exec(rule)?.[1];
 
 export const incomingText = ({ allow }: Spec) => allow ? allow.join("  ") || "Nobody" : "Everybody";

@@ -149,7 +149,8 @@ public sealed class GroupTests
 
         ChangeReceipt created = await groups.CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default);
         Assert.Equal(("created", "Group", "db"), (created.Verb, created.Kind, created.Name));
-        Assert.Equal("firewall group 'web' does not exist yet, so the rule web:5432 admits nobody", Assert.Single(created.Warnings!.Value));
+        Assert.Equal(
+            "no firewall group or guest is called 'web' yet, so the rule web:5432 admits nobody", Assert.Single(created.Warnings!.Value));
         Assert.Equal("unchanged", (await groups.CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default)).Verb);
         Assert.Equal(
             "would update", (await groups.CreateAsync(Db with { Allow = [] }, updates: true, isDry: true, isAdmin: true, default)).Verb);

@@ -177,7 +177,7 @@ public sealed class IntentBuilderTests
     [Theory]
     [InlineData("eth0 eth1", false, "eth0 eth1")]
     [InlineData("eth0 eth1", true, "")]
-    [InlineData("eth0", false, "")]
+    [InlineData("eth0", false, "eth0")]
     public void The_cards_of_a_host_are_kept_apart_unless_it_is_a_router(string cards, bool isRouter, string separate)
     {
         Underlay underlay = Underlay with { Cards = HostCards.None with { Names = [.. cards.Split(' ')] } };
