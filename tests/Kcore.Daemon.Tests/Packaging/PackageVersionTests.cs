@@ -68,7 +68,9 @@ public sealed class PackageVersionTests : IDisposable
         Directory.CreateDirectory(programs);
         Directory.CreateDirectory(data);
         string release = ProgramVersion.Read(programs);
-        Assert.StartsWith($"kcore ({release}) ", Repository.Read("packaging/debian/changelog"), StringComparison.Ordinal);
+        string[] changelog = Repository.Read("packaging/debian/changelog").Split('\n');
+        string released = changelog.First(line => line.StartsWith("kcore (", StringComparison.Ordinal) && !line.Contains("UNRELEASED"));
+        Assert.StartsWith($"kcore ({release}) ", released, StringComparison.Ordinal);
 
         File.WriteAllText(Path.Combine(data, "version"), "0.2.0+20261230032434.local.5f0c2a91d7\n");
         Assert.Equal("0.2.0+20261230032434.local.5f0c2a91d7", ProgramVersion.Read(programs));

@@ -25,6 +25,7 @@ public sealed class DailyWorkTests(ITestOutputHelper output)
         ("Back up and restore", "backup vm @-1 --schedule nightly --wait; restore vm @-1 --schedule nightly --as @-4 --stopped"),
         ("Metrics", "plan"),
         ("Change firewall groups", "create group @ --member @-*"),
+        ("Change a firewall group with", "create group @-host --member @-none --outgoing host:22"),
         ("Paths and URLs", $"create vm @-5 --image ~/sector.raw {Small}; pull image ~/sector.raw"),
         ("Allow spoofing", "set vm @-1 --allow-spoofing true"),
         ("Change networks", "node drain --undo"),
