@@ -16,7 +16,8 @@ internal sealed record VisitUser(int Id)
     private const int First = 0x7800_0000, End = 0x7ffe_0000;
 
     /// <returns>Null unless this process is root. libguestfs then runs as the caller.</returns>
-    public static VisitUser? Choose() => Environment.IsPrivilegedProcess ? new VisitUser(RandomNumberGenerator.GetInt32(First, End)) : null;
+    public static VisitUser? Choose() =>
+        Environment.IsPrivilegedProcess ? new VisitUser(RandomNumberGenerator.GetInt32(First, End)) : null;
 
     public override string ToString() => Id.ToString(CultureInfo.InvariantCulture);
 }

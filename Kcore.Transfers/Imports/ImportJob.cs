@@ -40,8 +40,9 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
         // The dialog of the web UI repeats its dry run after each change, so that run must not read whole disks.
         using var sources = new ImportSources(context, Choices) { IsArchiveOnly = IsArchiveOnly, IsPreview = IsArchiveOnly && IsDryRun };
         IImportSource source = sources.Open(Path, Input);
-        ImmutableArray<NetworkSummary> networks = context.Client.ListNetworks(all: true, specs: true).Value;
-        IEnumerable<NetworkSummary> lans = networks.Where(n => n.Spec is not ({ EnableOutboundNat: true } or { Uplink: "none" }));
+        ImmutableArray<NetworkSummary> networks = context.Client.ListNetworks(all: true).Value;
+        IEnumerable<NetworkSummary> lans = context.Client.ListNetworks(specs: true).Value
+            .Where(n => n.Spec is not ({ EnableOutboundNat: true } or { Uplink: "none" }));
         ImmutableHashSet<string> forTrunks = [.. lans.Where(n => n is { Type: "bridge", Vlan: 0 }).Select(n => n.Name)];
         var plan = new ImportPlan(source.Vm, Choices with { TrunkNetworks = forTrunks }, source.Sizes, DevicesFor(context, source.Vm));
         CreateVmRequest request = plan.Request with { TargetNode = TargetNode };

@@ -10,7 +10,9 @@ namespace Kcore.Transfers.Restores;
 /// <summary>Creates the groups of a backup, and finds those that limit the restored VM.</summary>
 internal sealed class GroupReturn(TransferContext context, ReceiptWarnings notes)
 {
-    /// <summary>Creates the missing groups of a VM that is no copy. Never changes an existing group, or the rules of another guest.</summary>
+    /// <summary>
+    /// Creates the missing groups of a VM that is no copy. Never changes an existing group, or the rules of another guest.
+    /// </summary>
     public GroupChoice ForOriginal(StoredVm stored)
     {
         string vm = stored.Request.Name;

@@ -23,7 +23,8 @@ public sealed class GroupChoiceTests
             new() { Name = "others", Members = ["web"], Allow = [] },
         ];
 
-        Assert.Equal("earlier,mute,ssh", CloneGroups.For(groups, new CreateVmRequest { Name = "db", InheritedGroups = "earlier" }, "db-2"));
+        Assert.Equal(
+            "earlier,mute,ssh", CloneGroups.For(groups, new CreateVmRequest { Name = "db", InheritedGroups = "earlier" }, "db-2"));
         Assert.Null(CloneGroups.For(groups, new CreateVmRequest { Name = "mail" }, "db-2"));
     }
 
@@ -51,7 +52,8 @@ public sealed class GroupChoiceTests
         Assert.Equal(("ssh", "ssh"), Choose([Ssh with { Allow = null }], original: null, "copy"));
     }
 
-    private static (string? Inherited, string? Lost) Choose(ImmutableArray<CreateGroupRequest> present, GroupedGuest? original, string name)
+    private static (string? Inherited, string? Lost) Choose(
+        ImmutableArray<CreateGroupRequest> present, GroupedGuest? original, string name)
     {
         var choice = GroupChoice.Of([Ssh], Db, present, original, name);
         return (GroupList.Write(choice.Inherited), GroupList.Write(choice.Lost));

@@ -58,8 +58,10 @@ internal sealed class TokenExpiry(ICatalog catalog, CheckedClock time) : IFindin
     /// <summary>Says how such a token can work again. Null if it cannot, because another user has the name.</summary>
     internal static string? RescueOf(Account token, StoredAccounts stored) =>
         stored.OriginOf(token)?.User is { } user && stored.Find(user) is not { TokenHash: null }
-            ? $"kctl delete user {user} --keep-tokens lets the tokens of this user work again"
+            ? $"{Keeping(user)} lets the tokens of this user work again"
             : null;
+
+    private static Remedy Keeping(string user) => Remedy.Run($"kctl delete user {user} --keep-tokens");
 
     private static Reading Read(CatalogView view)
     {

@@ -45,7 +45,7 @@ internal sealed class AccountEndpoints(AccountService accounts, LoginService log
         Patch<SetUserRequest, ChangeReceipt>(Admin, "/v1/users/{name}", "setUser", "Changes a user's role, or resets the second factor.")
             .Answers((call, request) => accounts.SetUserAsync(call.Name, request, call.Caller, call.Token)) with { Revokes = true },
         Delete<ChangeReceipt>(Admin, "/v1/users/{name}?tokens!&keepTokens!", "deleteUser",
-            "Deletes a user with all links, logins and tokens. With `keepTokens` or `tokens=false`, the tokens stay and belong to no user.")
+            "Deletes a user with all links, logins and tokens. With `keepTokens` or `tokens=false`, the tokens stay without a user.")
             .Answers(call => accounts.DeleteUserAsync(call.Name, KeepsTokens(call), call.Token)) with { Revokes = true },
         Get<ImmutableArray<AccountInfo>>(Admin, "/v1/tokens", "listTokens", "Lists the tokens, without their secrets.")
             .Answers(_ => accounts.List(AccountKind.Token)),

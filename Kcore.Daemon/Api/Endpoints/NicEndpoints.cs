@@ -21,7 +21,8 @@ internal sealed class NicEndpoints(NicService nics, MoveService moves, VmAdmissi
             .Answers(call => List(call.Query["network"], call.Text("owner"))).Shows(Shown.Guests),
         Post<AttachNicRequest, NicInfo>(Admin, "/v1/nics?targetNode", "attachNic", "Attaches a NIC, and answers when it is ready.")
             .Answers((call, request) => nics.AttachAsync(request, call.Token)).Through(target.Named("this NIC")),
-        Patch<SetNicRequest, NicInfo>(Admin, "/v1/nics/{network}/{name}", "setNic", "Changes the VLANs or the owner of a NIC without a VM.")
+        Patch<SetNicRequest,
+        NicInfo>(Admin, "/v1/nics/{network}/{name}", "setNic", "Changes the VLANs or the owner of a NIC without a VM.")
             .Writes((call, request) => SetAsync(call, call.Value("network"), request)),
         Delete<ChangeReceipt>(Admin, "/v1/nics/{network}/{name}?keep!", "detachNic", "Detaches a NIC. `keep` reserves its address.")
             .Writes(call => DetachAsync(call, call.Value("network"))),

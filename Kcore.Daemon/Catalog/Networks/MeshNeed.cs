@@ -12,7 +12,9 @@ namespace Kcore.Daemon.Catalog.Networks;
 internal sealed record MeshNeed(string Network, NodeFact Exposed)
 {
     /// <summary>Tells users how to end the need. It is never the suggested command, because it gives the encryption up.</summary>
-    public string Allowing => $"if strangers may read its traffic: kctl set network {Network} --encryption none";
+    public string Allowing => $"if strangers may read its traffic: {ChooseClearText}";
+
+    private Remedy ChooseClearText => Remedy.Run($"kctl set network {Network} --encryption none");
 
     /// <summary>Returns all needs, also those that the mesh meets.</summary>
     public static IEnumerable<MeshNeed> All(CatalogSnapshot now)

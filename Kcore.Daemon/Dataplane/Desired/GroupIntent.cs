@@ -199,7 +199,8 @@ internal sealed record GroupIntent
         }
 
         GroupRule[] outgoing = [.. limited.SelectMany(g => g.Outgoing)];
-        GroupRule[] explicitOwn = [.. limited.Where(g => g.Includes(nic.Name)).SelectMany(g => g.Outgoing).Where(r => r.IsExplicit(Keywords))];
+        GroupRule[] explicitOwn =
+            [.. limited.Where(g => g.Includes(nic.Name)).SelectMany(g => g.Outgoing).Where(r => r.IsExplicit(Keywords))];
         return new NicFilter(
             filtered.Length == 0 ? null : Admissions([.. filtered.SelectMany(g => g.Rules)], OpensForwardedPorts ? published : []),
             limited.Length == 0 ? null : [.. Admissions([.. outgoing, .. gateways.Select(GroupRule.NamesOf)], []), .. ToHosts(outgoing)])

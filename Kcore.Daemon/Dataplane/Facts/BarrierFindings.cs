@@ -76,19 +76,19 @@ internal sealed class BarrierFindings(CatalogHub catalog, DataplaneReports kerne
         }
 
         string ids = string.Join(',', missing.Select(id => id.ToString(CultureInfo.InvariantCulture)));
-        string flag = $"--vlans {VlanList.Read(nic.Vlans is null ? ids : $"{nic.Vlans},{ids}").List}";
+        VlanList wanted = VlanList.Read(nic.Vlans is null ? ids : $"{nic.Vlans},{ids}").List;
         return FindingKinds.DroppedVlan.For(
             $"{network!.Name}/{nic.Name}",
             $"NIC {nic.Name} on {network.Name} sends into VLAN {ids}, which it does not have, and these frames are dropped",
-            TrunkRules.CarriesTrunks(network.Spec) ? Remedy.Run($"{SetCommand(nic, network, now)} {flag}") : null);
+            TrunkRules.CarriesTrunks(network.Spec) ? SetVlans(nic, network, wanted, now) : null);
     }
 
-    private static string SetCommand(NicFact nic, Network network, CatalogSnapshot now)
+    private static Remedy SetVlans(NicFact nic, Network network, VlanList vlans, CatalogSnapshot now)
     {
         HostedVm? vm = now.View.Vms.FirstOrDefault(vm => vm.Fact.Attachments.Contains(nic.AttachmentId));
         return vm is null
-            ? $"kctl set nic {nic.Name} --network {network.Name}"
-            : $"kctl set vm {vm.Fact.Name} --network {DerivedNames.MacText(nic.Mac)}";
+            ? Remedy.Run($"kctl set nic {nic.Name} --network {network.Name} --vlans {vlans}")
+            : Remedy.Run($"kctl set vm {vm.Fact.Name} --network {DerivedNames.MacText(nic.Mac)} --vlans {vlans}");
     }
 
     private static Network? NetworkAt(IPAddress address, CatalogView view) =>

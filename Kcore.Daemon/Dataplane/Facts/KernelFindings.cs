@@ -103,7 +103,7 @@ internal sealed class KernelFindings(
         string text = $"NIC {drop.Nic} on {drop.Network} sends {SpoofingEvents.Describe(drop.Reason)}, and these frames are dropped";
         Finding finding = kind.For(nic, text) with { TextInCheck = count };
         return drop.Reason == DropReason.Node
-            ? finding.WithHint($"if the guest is a router or a node: kctl set vm {GuestPattern.OwnerOf(drop.Nic)} --allow-spoofing")
+            ? finding.WithHint($"a VM that is a router or a node needs: kctl set vm {GuestPattern.OwnerOf(drop.Nic)} --allow-spoofing")
             : finding;
     });
 

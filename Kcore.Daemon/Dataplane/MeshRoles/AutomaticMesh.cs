@@ -18,7 +18,9 @@ internal static class AutomaticMesh
         && MeshObstacle.ToSwitchingByItself(now, port) is null
         && now.Members.All(member => member.Status is MemberStatus.Alive or MemberStatus.Left);
 
-    /// <summary>Returns the need for which a possible switch begins now, or null. A node that waits for a network ends the delay.</summary>
+    /// <summary>
+    /// Returns the need for which a possible switch begins now, or null. A node that waits for a network ends the delay.
+    /// </summary>
     /// <param name="possibleFor">How long the switch has been needed and possible.</param>
     public static MeshNeed? Due(CatalogSnapshot now, TimeSpan possibleFor) =>
         MeshNeed.Unmet(now).FirstOrDefault(need => possibleFor >= Calm || need.IsAwaited(now));

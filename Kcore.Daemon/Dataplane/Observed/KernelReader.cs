@@ -268,7 +268,8 @@ internal sealed partial class KernelReader(
             "vlan" when info.Vlan is { } v => new Link.Vlan(
                 info.Name, info.Mtu, info.IsUp, info.Alias,
                 info.LinkedIndex is { } parent && byIndex.TryGetValue(parent, out LinkInfo? carrier) ? carrier.Name : null, v.Id, master),
-            "tun" when info.Name != MeshIntent.Device => new Link.Tap(info.Name, info.Mtu, info.IsUp, info.Alias, master, info.IsMultiQueue)
+            "tun" when info.Name != MeshIntent.Device =>
+                new Link.Tap(info.Name, info.Mtu, info.IsUp, info.Alias, master, info.IsMultiQueue)
             {
                 Owner = info.TapOwner,
                 IsOpen = info.IsTapOpen,

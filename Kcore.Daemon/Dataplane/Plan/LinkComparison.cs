@@ -260,7 +260,9 @@ internal sealed class LinkComparison
     /// <summary>The kernel cannot change whether an existing TAP device has several queues.</summary>
     private static bool HasOtherQueues(Link seen, Link wanted) => (seen, wanted) is (Link.Tap s, Link.Tap w) && s.IsMultiQueue != w.IsMultiQueue;
 
-    /// <summary>A TAP device that is open keeps its owner. The kernel reports when it is closed, which starts another comparison.</summary>
+    /// <summary>
+    /// A TAP device that is open keeps its owner. The kernel reports when it is closed, which starts another comparison.
+    /// </summary>
     private static Link WithPossibleOwner(Link wanted, Link seen) => (wanted, seen) switch
     {
         (Link.Tap tap, Link.Tap { IsOpen: true } open) => tap with { Owner = open.Owner, IsOpen = true },

@@ -125,7 +125,7 @@ public sealed class ImportPlanTests
 
     [Theory]
     [InlineData("trunks=20-29;10", "lan", "10,20-29", null)]
-    [InlineData("trunks=10", "private", null, "net1: the trunk with the VLANs 10, because it needs a bridge network on all nodes")]
+    [InlineData("trunks=10", "private", null, "net1: the trunk with the VLANs 10, because it needs a bridge network in the LAN")]
     [InlineData("trunks=10;x", "lan", null, "net1: its trunk, because 'x' is no VLAN")]
     public void A_trunk_of_Proxmox_is_kept_or_named_as_lost(string setting, string network, string? vlans, string? loss)
     {

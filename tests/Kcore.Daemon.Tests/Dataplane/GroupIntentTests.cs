@@ -130,7 +130,8 @@ public sealed class GroupIntentTests
         Assert.NotEmpty(Elements(Here(all).Shared, GroupFilter.Hosts));
         Assert.Null(Here(open).FilterOf(new(Unnamed), []));
 
-        static GroupIntent Here(CatalogEntry group) => GroupIntent.Of(Snapshot([.. Facts, group]).View, A, IPAddress.Parse("192.0.2.10"), [new(Unnamed)]);
+        static GroupIntent Here(CatalogEntry group) =>
+            GroupIntent.Of(Snapshot([.. Facts, group]).View, A, IPAddress.Parse("192.0.2.10"), [new(Unnamed)]);
     }
 
     [Fact]
@@ -181,7 +182,8 @@ public sealed class GroupIntentTests
     [Fact]
     public void Ranges_of_addresses_and_ports_never_overlap_because_nft_refuses_that()
     {
-        NicFilter filter = Of(Setting("db", ["db-*"], ["10.0.0.0/8:20-30", "10.1.0.0/16:25-40", "10.1.2.0/24", "any:80", "any:70-90"])).FilterOf(new("db-01"), [])!;
+        NicFilter filter = Of(Setting("db", ["db-*"], ["10.0.0.0/8:20-30", "10.1.0.0/16:25-40", "10.1.2.0/24", "any:80", "any:70-90"]))
+            .FilterOf(new("db-01"), [])!;
 
         Assert.Equal(["t . 0 . tcp . 70-90"], Elements(filter.Elements("t"), GroupFilter.Admitted));
         Assert.Equal(
@@ -297,7 +299,8 @@ public sealed class GroupIntentTests
     {
         GroupIntent groups = Of(Setting("db", ["db-*"], ["web:5432", "any:53/udp"]), Setting("web", ["web-*"], null));
         LocalNicIntent nic = Intents.Tap("db-01", 4);
-        DataplaneIntent intent = Intents.With(Intents.Prod with { LocalNics = [nic with { Filter = groups.FilterOf(new("db-01"), []) }] }) with { Groups = groups };
+        DataplaneIntent intent = Intents.With(
+            Intents.Prod with { LocalNics = [nic with { Filter = groups.FilterOf(new("db-01"), []) }] }) with { Groups = groups };
         NftTables tables = Tables(intent);
         tables = tables with
         {
@@ -326,14 +329,16 @@ public sealed class GroupIntentTests
     private static CatalogEntry Setting(string name, ImmutableArray<string> members, ImmutableArray<string>? allow, ImmutableArray<string>? outgoing = null) =>
         Catalog.TestFacts.Setting(A, Group.Of(new CreateGroupRequest { Name = name, Members = members, Allow = allow, Outgoing = outgoing }).Text, 5, Group.SettingOf(name));
 
-    private static GroupIntent Of(params CatalogEntry[] groups) => GroupIntent.Of(Snapshot([.. Facts, .. groups]).View, A, IPAddress.Parse("192.0.2.10"), [new("db-01")]);
+    private static GroupIntent Of(params CatalogEntry[] groups) =>
+        GroupIntent.Of(Snapshot([.. Facts, .. groups]).View, A, IPAddress.Parse("192.0.2.10"), [new("db-01")]);
 
     private static string[] Elements(IEnumerable<(string Set, string Element)> all, string set) => [.. all.Where(e => e.Set == set).Select(e => e.Element).Order(StringComparer.Ordinal)];
 
     private static DataplaneIntent Filtered(LocalNicIntent nic, ImmutableArray<string>? outgoing = null)
     {
         GroupIntent groups = Of(Setting("db", ["db-*"], ["any:5432"], outgoing));
-        return Intents.With(Intents.Prod with { LocalNics = [.. Intents.Prod.LocalNics, nic with { Filter = groups.FilterOf(nic.Grouped, []) }] }) with { Groups = groups };
+        return Intents.With(Intents.Prod with { LocalNics = [.. Intents.Prod.LocalNics,
+            nic with { Filter = groups.FilterOf(nic.Grouped, []) }] }) with { Groups = groups };
     }
 
     private static NftTables Tables(DataplaneIntent intent) => DesiredStateBuilder.From(intent).State.Nft!;

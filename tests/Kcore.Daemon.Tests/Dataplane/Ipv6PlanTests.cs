@@ -207,7 +207,8 @@ public sealed class Ipv6PlanTests
     {
         NftTables tables = DesiredStateBuilder.From(Plain).State.Nft!;
 
-        Assert.DoesNotContain(tables.Elements.Keys, k => k is "bridge guest_pairs6" or "bridge targets6" or "bridge not_ip6" or "bridge not_nd" or "inet secret6");
+        Assert.DoesNotContain(tables.Elements.Keys,
+            k => k is "bridge guest_pairs6" or "bridge targets6" or "bridge not_ip6" or "bridge not_nd" or "inet secret6");
         Assert.DoesNotContain(tables.Skeleton, l => GuestGuard.Rules6.Any(r => l.EndsWith(NftSkeleton.CommentOf(r), StringComparison.Ordinal)));
     }
 

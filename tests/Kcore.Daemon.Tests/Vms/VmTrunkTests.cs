@@ -19,7 +19,7 @@ public sealed class VmTrunkTests
     [
         Claim(Created(A, "private", 1, 1)),
         Claim(Created(A, "office", 1, 2, Bridge with { AllNodes = true, VlanId = 20 })),
-        Claim(Local(A, "old", A, 1, 3, Bridge)),
+        Claim(Local(A, "old", A, 1, 3, Bridge with { Uplink = NetworkSpec.NoUplink })),
     ];
 
     private static readonly CatalogSnapshot Now = Snapshot([.. Others, Lan("lan", 4), Lan("wan", 5)]);
@@ -71,7 +71,7 @@ public sealed class VmTrunkTests
     [Theory]
     [InlineData("private", "is of type vxlan")]
     [InlineData("office", "is in VLAN 20 itself")]
-    [InlineData("old", "belongs to one node")]
+    [InlineData("old", "has no uplink")]
     public void Other_networks_refuse_VLANs_and_name_one_that_has_them(string network, string cause)
     {
         Problem withLan = Refusal(network, Now), without = Refusal(network, Snapshot([.. Others, Claim(Created(A, "lan", 1, 4, Overlay("10.9.0.1")))]));

@@ -44,7 +44,8 @@ internal static class CatalogTargets
         () => Fact(FactKind.Participation, new ParticipationFact(new NetworkUid(UInt128.MaxValue), ObjectState.Failed, "no device"), FactCodec.Encode),
         () => Fact(
             FactKind.Nic,
-            new NicFact(new AttachmentId(1), new NetworkUid(2), "web-01", Mac, new IPAddress([10, 88, 0, 2]), 99, "tap-0b9d9f06", "/run/netns/web", "eth0", ObjectState.Ready, "it waits")
+            new NicFact(new AttachmentId(1), new NetworkUid(2), "web-01", Mac, new IPAddress([10, 88, 0, 2]), 99, "tap-0b9d9f06",
+                "/run/netns/web", "eth0", ObjectState.Ready, "it waits")
             {
                 AllowSpoofing = true, Aliases = "web db", InheritedGroups = ["db", "office"],
             },

@@ -85,7 +85,8 @@ public sealed class InheritedGroupTests(ITestOutputHelper output)
 
             await old.TerminateAsync();
             old.Start(VmNodes.BiosSettings);
-            string warning = Assert.Single(restored.Stderr.Split('\n'), line => line.Contains("is disconnected", StringComparison.Ordinal));
+            string warning =
+                Assert.Single(restored.Stderr.Split('\n'), line => line.Contains("is disconnected", StringComparison.Ordinal));
             await Until.SeenAsync(Patience, "the suggested command works after the upgrade", async () =>
                 await upgraded.KctlAsync(warning.Split("kctl ")[^1].Split(' ')) is { ExitCode: not 0 } refused ? refused.Stderr : null);
             Assert.Equal("db", (await old.VmAsync("copy")).Spec!.InheritedGroups);

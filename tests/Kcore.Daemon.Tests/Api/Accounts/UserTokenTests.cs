@@ -24,7 +24,8 @@ public sealed class UserTokenTests
         TokenClient shop = await laptop.CreateAsync("shop", "operator", "shop-*");
         TokenClient ofRoot = await new TokenClient(bench.Socket).CreateAsync("other", "admin");
 
-        await Assert.ThrowsAsync<HttpRequestException>(() => laptop.SendAsync(Follow, () => bench.RunAsync("set user anna --role viewer")));
+        await Assert.ThrowsAsync<HttpRequestException>(
+            () => laptop.SendAsync(Follow, () => bench.RunAsync("set user anna --role viewer")));
         Assert.Equal(["viewer *", "viewer shop-*", "admin *"], await RightsAsync(laptop, shop, ofRoot));
         Assert.Equal(403, (await laptop.SendAsync("PATCH /v1/users/anna {'role':'admin'}")).Status);
 

@@ -172,6 +172,26 @@ public sealed class GroupTests
         Assert.Equal(ErrorCode.NotFound, (await Assert.ThrowsAsync<RefusedException>(() => groups.DeleteAsync("db", default))).Problem.Code);
     }
 
+    [Theory]
+    [InlineData("host", true)]
+    [InlineData("host:22", true)]
+    [InlineData("169.254.169.254:80", true)]
+    [InlineData("[fd00:ec2::254]", true)]
+    [InlineData("169.254.0.0/16", false)]
+    [InlineData("192.0.2.50:2049", false)]
+    [InlineData("any", false)]
+    public async Task Only_an_admin_opens_the_hosts_or_their_credentials(string rule, bool needsAdmin)
+    {
+        await using var node = new LoneNode();
+        await node.StartAsync();
+        CreateGroupRequest request = Db with { Outgoing = [rule] };
+
+        Exception? refusal = await Record.ExceptionAsync(
+            () => node.Get<GroupService>().CreateAsync(request, updates: false, isDry: false, isAdmin: false, default));
+
+        Assert.Equal(needsAdmin ? ErrorCode.PermissionDenied : null, (ErrorCode?)((RefusedException?)refusal)?.Problem.Code);
+    }
+
     [Fact]
     public async Task A_node_that_would_not_apply_the_rules_is_named()
     {

@@ -87,20 +87,20 @@ public sealed class FloatingPlanTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_published_port_is_open_only_at_the_present_holder(bool isNat)
+    public void A_forwarded_port_follows_the_holder_and_opens_no_port_to_others(bool isNat)
     {
         _catalog.SetSpec(Overlay() with { Type = isNat ? NetworkType.Nat : NetworkType.Vxlan, Ports = Ports($"8443:{Vip}:443") });
         SetGroup("lb", "lb-*");
         Converge();
         Assert.Empty(Elements(NftSkeleton.Published));
-        Assert.Empty(Elements(GroupFilter.Admitted));
 
         foreach (byte holder in (byte[])[1, 3])
         {
             _catalog.Put(A, ClaimOf(holder, counter: holder));
             Converge();
             Assert.Equal([$"192.0.2.10 . tcp . 8443 : {Vip} . 443"], Elements(NftSkeleton.Published));
-            Assert.Equal([$"tap-{holder} . 0 . tcp . 443"], Elements(GroupFilter.Admitted));
+            Assert.Equal([$"{Vip} . tcp . 443"], Elements(PortGuard.Guarded4));
+            Assert.Empty(Elements(GroupFilter.Admitted));
         }
     }
 

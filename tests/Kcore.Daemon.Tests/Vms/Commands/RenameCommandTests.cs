@@ -110,6 +110,20 @@ public sealed class RenameCommandTests
     }
 
     [SkippableFact]
+    public async Task A_rule_that_names_the_VM_follows_it()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync("create group web --member web-* --allow db:22 --outgoing db:5432 --outgoing any:443");
+
+        await bench.RunAsync("rename vm db shop");
+
+        CreateGroupRequest web = (await bench.RunAsync("describe group web -o json")).Read(ApiJson.Default.GroupDetail).Spec;
+        Assert.Equal(["shop:22"], web.Allow!.Value.AsEnumerable());
+        Assert.Equal(["any:443", "shop:5432"], web.Outgoing!.Value.Order(StringComparer.Ordinal));
+    }
+
+    [SkippableFact]
     public async Task The_references_follow_after_a_crash_too()
     {
         await using VmBench bench = await VmBench.StartAsync();
