@@ -13,8 +13,8 @@ internal static class ArpFilter
     /// <summary>Pairs of a NIC and the address for which it must not answer.</summary>
     public const string Silent = "arp silent";
 
-    public static NftSkeleton.SetDefinition Set { get; } =
-        new(NftSkeleton.Arp, "silent", "ifname . ipv4_addr", For: NftSkeleton.Uses.SilentNics);
+    /// <summary>Exists also without the chain, because a listing cannot tell an empty table from a deleted one.</summary>
+    public static NftSkeleton.SetDefinition Set { get; } = new(NftSkeleton.Arp, "silent", "ifname . ipv4_addr");
 
     public static NftSkeleton.ChainDefinition Chain { get; } = new(
         NftSkeleton.Arp, "requests", "filter", "input", 0, ["arp operation request iifname . arp daddr ip @silent drop"],

@@ -76,12 +76,12 @@ internal static class PlanRenderer
     {
         if (step.Tables is null)
         {
-            return ('-', "nft", "tables inet, bridge");
+            return ('-', "nft", "tables inet, bridge, arp");
         }
 
         if (step.Observed is null)
         {
-            return ('+', "nft", $"tables inet, bridge with {step.Tables.Elements.Sum(s => s.Value.Count)} elements");
+            return ('+', "nft", $"tables inet, bridge, arp with {step.Tables.Elements.Sum(s => s.Value.Count)} elements");
         }
 
         string[] parts =

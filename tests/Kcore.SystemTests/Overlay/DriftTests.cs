@@ -125,6 +125,7 @@ public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : Sha
             repairs.Select(e => e.Message + string.Join(' ', e.Details.Where(d => d.Key.Contains("object", StringComparison.OrdinalIgnoreCase)))).Distinct(StringComparer.Ordinal).Count() == repairs.Length,
             $"Expected one DriftRepaired event for each object of {what}; seen:\n{seen}");
 
-        async Task<EventInfo[]> RepairsAsync() => [.. (await A.EventsAsync(before)).Where(e => e.Type == "DriftRepaired")];
+        // The three tables count as one object, and its third repair within ten seconds is a fight.
+        async Task<EventInfo[]> RepairsAsync() => [.. (await A.EventsAsync(before)).Where(e => e.Type is "DriftRepaired" or "DriftFight")];
     }
 }

@@ -29,7 +29,7 @@ public sealed class FloatingAddressTests(ThreeNodes three, ITestOutputHelper out
     {
         await ReadyAsync();
         string subnet = Three.NextSubnet(), vip = $"{subnet}.200";
-        await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "vrrp", subnet, flags);
+        await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "vrrp", subnet, ["--public-access", .. flags]);
         await using TestNetwork other = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "clients", Three.NextSubnet());
         Guest first = await network.AttachAsync(A, "lb-1", "--allow-spoofing"), second = await network.AttachAsync(B, "lb-2", "--allow-spoofing");
         Guest near = await network.AttachAsync(C, "near"), far = await other.AttachAsync(A, "far");

@@ -20,7 +20,7 @@ public sealed class GroupTests(ThreeNodes three, ITestOutputHelper output) : Sha
     public async Task The_rules_of_a_group_hold_for_everybody_and_on_every_host()
     {
         await ReadyAsync();
-        await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "groups", Three.NextSubnet());
+        await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "groups", Three.NextSubnet(), "--public-access");
         await using NatNetwork nat = await NatNetwork.CreateAsync(Lan, A, "groups-nat", Three.NextSubnet(), "--publish", "8090:front:80");
         Guest web = await network.AttachAsync(A, "web-01"), remoteWeb = await network.AttachAsync(B, "web-02"), other = await network.AttachAsync(B, "other"), db = await network.AttachAsync(A, "db-01");
         Guest front = await nat.AttachAsync("front");

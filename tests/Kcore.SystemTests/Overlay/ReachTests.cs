@@ -45,6 +45,11 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
             guests.AddRange(secret);
 
             // A machine of the LAN whose routes to the guests lead through one of the hosts.
+            foreach (string network in (string[])[web.Name, db.Name, "reach-secret"])
+            {
+                (await A.KctlAsync("set", "network", network, "--public-access")).OrThrow();
+            }
+
             foreach (string subnet in subnets)
             {
                 (await Command.RunAsync("ip", ["-n", Lan.Switch, "route", "replace", $"{subnet}.0/24", "via", A.Address])).OrThrow();

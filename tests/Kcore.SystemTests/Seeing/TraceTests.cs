@@ -131,6 +131,8 @@ public sealed class TraceTests(ITestOutputHelper output)
         await bench.RunAsync("publish 8080:db:5432 --network private");
         await bench.SaysAsync(outside, $"{Works}: db accepts connections on port 5432/tcp");
         await bench.SaysAsync($"{cluster.A.Name} {cluster.A.Name}:8080", Works);
+        await bench.SaysAsync("10.77.0.254 db:5432", "a routed LAN needs public access");
+        await bench.RunAsync("set network private --public-access");
         await bench.SaysAsync("10.77.0.254 db:5432", "also needs a route to network private");
         await bench.SaysAsync("web 10.77.0.222:80", "10.77.0.222 does not answer ARP");
         await WithRuleAsync(host, "inet", "input", "tcp sport 2222 drop", () => bench.SaysAsync($"{name} {name}:2222", "drops them"));
