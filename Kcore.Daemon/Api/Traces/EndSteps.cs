@@ -54,7 +54,8 @@ internal sealed class EndSteps(TracePath path, TraceEvidence found)
                 ProbeKind.Udp => $"answers on {path.LastPort}",
                 _ => "answers ping",
             };
-            return path.From.Host is null ? FromOutside($"{target} {what}") : new(StepName, Ok, $"the connection works: {target} {what}");
+            bool isInside = path is { From.Host: not null, Router: null };
+            return isInside ? new(StepName, Ok, $"the connection works: {target} {what}") : FromOutside($"{target} {what}");
         }
 
         ProbeEcho? reaction = found.Reaction(path.Port.Kind) ?? found.Returned(path.Port.Kind);

@@ -13,6 +13,9 @@ internal sealed record TracePath(TraceEnd From, TraceEnd To, TracedPort Port, Tr
 {
     public bool IsForwarded => Last != To;
 
+    /// <summary>The address of the host by which a guest of the LAN would reach a network of Kcore. Null for other connections.</summary>
+    public IPAddress? Router { get; init; }
+
     /// <summary>The node that sends the probes. Those of an address outside begin where they enter the cluster.</summary>
     public NodeId Sender => Nodes[0];
 
@@ -52,7 +55,7 @@ internal sealed record TracePath(TraceEnd From, TraceEnd To, TracedPort Port, Tr
             if (guest.IsInLan)
             {
                 // Kcore does not know the IPv6 router of a LAN, and not every LAN has a known gateway.
-                return isIpv6 || !network.Spec.HasGateway ? target : network.Spec.Gateway;
+                return Router ?? (isIpv6 || !network.Spec.HasGateway ? target : network.Spec.Gateway);
             }
 
             return isIpv6 ? Ipv6.Router : network.Spec.Gateway;

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -42,9 +43,22 @@ internal sealed record TracePlan(ImmutableArray<TraceStep> Steps, TracePath? Pat
             to = now.IsWitness(from.Node.Value) ? to : to with { Name = "the address of the cluster", Node = from.Node };
         }
 
-        TracePath path = new(from, to, request.Port, last, lastPort);
+        TracePath path = new(from, to, request.Port, last, lastPort) { Router = request.IsIpv6 ? null : RouterOf(from, to, now) };
         ImmutableArray<TraceStep> steps = [.. StepsOf(path, request.IsIpv6, now).UpToFailure()];
         return new TracePlan(steps, steps[^1].Result == Failed ? null : path);
+    }
+
+    /// <summary>A guest in another subnet than the hosts, as in a VLAN, sends to its own gateway.</summary>
+    private static IPAddress? RouterOf(TraceEnd from, TraceEnd to, CatalogSnapshot now)
+    {
+        if (from.Guest is not { IsInLan: true } || to.Guest is not { IsInLan: false })
+        {
+            return null;
+        }
+
+        IPAddress? host = now.View.Nodes.GetValueOrDefault(to.Node!.Value)?.HostAddress;
+        NetworkSpec lan = from.Guest.Network.Spec;
+        return host is not null && (!lan.HasGateway || lan.Subnet.Contains(host)) ? host : null;
     }
 
     /// <summary>A guest can have several NICs, and each node has its own nat networks and gateways. The nearest pair is meant.</summary>

@@ -78,7 +78,7 @@ internal sealed class Tracer(LocalNode self, CatalogHub catalog, ProbeStation st
             Guest = PortOf(path.From),
             NextHop = path.NextHop,
             Client = path.From.Node is null ? path.From.Address : null,
-            LanGuest = path.To.Guest?.IsInLan == true ? PortOf(path.To) : null,
+            LanGuest = path is { From.Host: null, To.Guest.IsInLan: true } ? PortOf(path.To) : null,
         };
     }
 

@@ -49,15 +49,20 @@ internal static class EntranceFilter
         $"{_tunnel} ip daddr @nodes4 {FromPublic} drop",
     ];
 
-    private static readonly ImmutableArray<string> _sources =
-    [
-        "iifname @bridges accept",
-        $"iifname {{ {_transit} }} accept",
-        "iifname @pod_bridges accept",
+    private static readonly ImmutableArray<string> _insiders =
+        ["iifname @bridges accept", $"iifname {{ {_transit} }} accept", "iifname @pod_bridges accept"];
 
-        // This host would give such packets its own address.
+    /// <summary>This host would give its own address to packets from outside that have the address of a guest.</summary>
+    private static readonly ImmutableArray<string> _translated =
+    [
+        // With br_netfilter, the answers of an open network to a guest of the LAN pass this chain on the bridge of that LAN.
+        $"iifname != @public_nics {NftSkeleton.Outwards} ct direction reply ct status & (snat | dnat) == 0 accept",
         "ip saddr @nat4 drop",
         "ip6 saddr @nat6 drop",
+    ];
+
+    private static readonly ImmutableArray<string> _sources =
+    [
         $"{NftSkeleton.Outwards} accept",
 
         // Such a packet would have the permissions of that guest in firewall groups, or pass as a part of one of its connections.
@@ -112,8 +117,9 @@ internal static class EntranceFilter
 
     public static ImmutableArray<NftSkeleton.ChainDefinition> Chains { get; } =
     [
-        Entrance([.. _tunnels, .. _sources, .. _closed]) with { NotFor = NftSkeleton.Uses.Tracking },
-        Entrance([.. _tunnels, .. _sources, .. _tracked, .. _closed]) with { For = NftSkeleton.Uses.Tracking },
+        Entrance([.. _tunnels, .. _insiders, .. _sources, .. _closed]) with { NotFor = NftSkeleton.Uses.Tracking },
+        Entrance([.. _tunnels, .. _insiders, .. _translated, .. _sources, .. _tracked, .. _closed])
+            with { For = NftSkeleton.Uses.Tracking },
 
         // Other programs connect the pods, so only the routes say which addresses they have.
         new(NftSkeleton.Inet, "pod_sources", "filter", "prerouting", -290, ["iifname @pod_bridges fib saddr . iif oif missing drop"],

@@ -99,7 +99,7 @@ internal sealed class Promise(Layout layout)
     /// <summary>Returns the machine, or null if it arrives under the address of its host.</summary>
     private static Machine? SeenAs(Machine from, Machine to)
     {
-        bool isTranslated = to.IsIn(NetworkKind.Bridge) ? !InLan(from) : from.IsIn(NetworkKind.Nat) && from.Host != to.Host;
+        bool isTranslated = to.IsIn(NetworkKind.Bridge) ? HasNat(from) : from.IsIn(NetworkKind.Nat) && from.Host != to.Host;
         return isTranslated ? null : from;
     }
 
