@@ -9,7 +9,7 @@ public sealed partial class RouteBatch
     internal const ushort NewQueue = 36, NewFilter = 44, DelFilter = 45, NewAction = 48;
 
     /// <summary>TCA_KIND and TCA_OPTIONS. An action has the same numbers for its kind and its options.</summary>
-    private const ushort TcKind = 1, TcOptions = 2;
+    internal const ushort TcKind = 1, TcOptions = 2;
 
     /// <summary>The handle and the parent of the queueing discipline clsact, and the parents of its filters.</summary>
     internal const uint HooksHandle = 0xffff_0000, HooksParent = 0xffff_fff1, Incoming = 0xffff_fff2, Outgoing = 0xffff_fff3;

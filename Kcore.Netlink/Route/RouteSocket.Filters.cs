@@ -1,8 +1,12 @@
 using System.Buffers.Binary;
-using System.Runtime.CompilerServices;
 using Kcore.Netlink.Messages;
 
 namespace Kcore.Netlink.Route;
+
+/// <param name="HasOutgoing">
+/// False for the queue <c>ingress</c>. It applies every filter to arriving frames, and keeps other hooks out.
+/// </param>
+public sealed record FilterHooks(int LinkIndex, bool HasOutgoing);
 
 // Traffic control (linux/rtnetlink.h).
 public sealed partial class RouteSocket
@@ -12,17 +16,27 @@ public sealed partial class RouteSocket
     /// <summary><c>struct tcmsg</c> and the offsets of its fields.</summary>
     private const int TcBytes = 20, TcLink = 4, TcHandle = 8, TcParent = 12, TcInfo = 16;
 
-    /// <summary>Returns the indexes of the links that have the hooks for filters (<see cref="RouteBatch.AddFilterHooks"/>).</summary>
-    public IReadOnlyList<int> DumpLinksWithFilters()
+    /// <summary>Returns the links that have hooks for filters, such as those of <see cref="RouteBatch.AddFilterHooks"/>.</summary>
+    public IReadOnlyList<FilterHooks> DumpFilterHooks()
     {
-        return [.. Dump("read the queueing disciplines", GetQueue, RouteBatch.NewQueue, Hooks, (ref writer) => writer.Take(TcBytes))
-            .Select(link => link.Value)];
+        return Dump("read the queueing disciplines", GetQueue, RouteBatch.NewQueue, Hooks, (ref writer) => writer.Take(TcBytes));
 
-        static StrongBox<int>? Hooks(scoped in NetlinkMessage message)
+        static FilterHooks? Hooks(scoped in NetlinkMessage message)
         {
             ReadOnlySpan<byte> body = message.Body(TcBytes);
-            bool isHooks = BinaryPrimitives.ReadUInt32LittleEndian(body[TcParent..]) == RouteBatch.HooksParent;
-            return isHooks ? new StrongBox<int>(BinaryPrimitives.ReadInt32LittleEndian(body[TcLink..])) : null;
+            if (BinaryPrimitives.ReadUInt32LittleEndian(body[TcParent..]) != RouteBatch.HooksParent)
+            {
+                return null;
+            }
+
+            bool hasOutgoing = false;
+            AttributeReader attributes = message.Attributes(TcBytes);
+            while (attributes.TryRead(out NetlinkAttribute attribute))
+            {
+                hasOutgoing |= attribute.Type == RouteBatch.TcKind && attribute.AsString() == "clsact";
+            }
+
+            return new FilterHooks(BinaryPrimitives.ReadInt32LittleEndian(body[TcLink..]), hasOutgoing);
         }
     }
 

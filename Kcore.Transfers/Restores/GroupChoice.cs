@@ -34,7 +34,7 @@ internal sealed record GroupChoice(ImmutableArray<string> Inherited, ImmutableAr
             CreateGroupRequest? now = present.FirstOrDefault(group => group.Name == former.Name);
 
             // A guest has the rules of all its groups. So a group that it has left for a stricter one would open it again.
-            bool isNeeded = !AreLimitsIn(current, former) && !Includes(now ?? former, name);
+            bool isNeeded = !AreLimitsIn(current, former) && !Widens(now ?? former, current) && !Includes(now ?? former, name);
             if (isNeeded)
             {
                 inherited.Add(former.Name);
@@ -48,6 +48,11 @@ internal sealed record GroupChoice(ImmutableArray<string> Inherited, ImmutableAr
 
         return new GroupChoice([.. inherited.Distinct(StringComparer.Ordinal)], [.. lost]);
     }
+
+    /// <summary>Whether a further group would admit more in a direction that some groups limit.</summary>
+    private static bool Widens(CreateGroupRequest further, CreateGroupRequest[] groups) =>
+        (further.Allow is [_, ..] && groups.Any(group => group.Allow is not null && group.Name != further.Name))
+        || (further.Outgoing is [_, ..] && groups.Any(group => group.Outgoing is not null && group.Name != further.Name));
 
     /// <summary>Whether some groups limit each direction that another one limits.</summary>
     private static bool AreLimitsIn(CreateGroupRequest[] groups, CreateGroupRequest other) =>

@@ -46,6 +46,17 @@ public sealed class GroupChoiceTests
         ("mute,ssh", null), Choose([Ssh with { Members = [] }, new() { Name = "mute", Members = ["db"], Outgoing = [] }], Db, "copy"));
 
     [Fact]
+    public void A_former_group_that_admits_more_now_does_not_open_the_copy()
+    {
+        CreateGroupRequest closed = new() { Name = "closed", Members = ["db"], Allow = [] };
+        CreateGroupRequest staging = new() { Name = "staging", Members = ["db"], Outgoing = ["any:443"] };
+
+        var choice = GroupChoice.Of([closed, staging], Db, [closed, staging with { Members = [], Allow = ["any"] }], Db, "copy");
+
+        Assert.Equal(("closed", null), (GroupList.Write(choice.Inherited), GroupList.Write(choice.Lost)));
+    }
+
+    [Fact]
     public void A_group_that_is_missing_or_has_lost_its_rules_keeps_the_copy_off()
     {
         Assert.Equal(("ssh", "ssh"), Choose([], Db, "copy"));

@@ -43,17 +43,19 @@ internal sealed class BarrierSteps(TracePath path, TraceEvidence found, CatalogS
             return Failure(BarrierAdvice.OfPrivilege(path.From.Guest.Nic.Name, Target, path.Port.InRules, now.View));
         }
 
-        return path.To.IsNode && !path.IsForwarded && path.From.Guest.Network.Spec.Isolated ? HostPort() : null;
+        return path.To.IsNode && path.To.Node != node && path.From.Guest.Network.Spec.Isolated ? HostPort() : null;
     }
 
-    /// <summary>For a probe that has reached a host. Kcore rejects it, so the guest gets an error.</summary>
+    /// <summary>
+    /// For a probe that has reached a host. Kcore rejects it, so the guest gets an error. If the firewall of another host drops the probe
+    /// first, the guest needs its rule as well, and that one opens the port to nobody else.
+    /// </summary>
     public TraceStep? AtHostPort()
     {
         bool isRejected = found.Returned(path.Port.Kind)?.Signal == ProbeSignal.Rejected;
         bool isBlocked = found.Nodes.GetValueOrDefault(path.Last.Node ?? default)?.Block is not null;
-        return isRejected && !isBlocked && path is { Last.IsNode: true, Port.IsPing: false, From.Guest.IsInLan: false }
-            ? HostPort()
-            : null;
+        bool needsRule = isBlocked ? path.Last.Node != path.Sender : isRejected;
+        return needsRule && path is { Last.IsNode: true, Port.IsPing: false, From.Guest.IsInLan: false } ? HostPort() : null;
     }
 
     private TraceStep? HostPort() => IsExempt(isToHost: true)

@@ -74,7 +74,7 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
     {
         Sighting? arrival = found.Seen(node, path.Port.Kind).FirstOrDefault(seen => !seen.IsOutgoing);
         Group[] groups = [.. GroupsOf(path.Last).Where(group => group.IsFiltered)];
-        bool hasRule = groups.SelectMany(group => group.Rules).Any(rule => rule.Covers(path.LastPort.InRules.Range));
+        bool hasRule = groups.SelectMany(group => group.Rules).Any(rule => rule.Restricts(path.LastPort.InRules.Range));
         if (!path.IsForwarded || node != path.To.Node || arrival is null || !hasRule)
         {
             return null;

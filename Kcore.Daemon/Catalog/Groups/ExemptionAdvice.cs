@@ -27,14 +27,24 @@ internal static class ExemptionAdvice
     public static Remedy For(string nic, string rule, CatalogView view)
     {
         string guest = GuestPattern.OwnerOf(nic).ToString();
-        string name = guest[..Math.Min(guest.Length, ObjectName.MaxLength - Suffix.Length)] + Suffix;
+        string name = Enumerable.Range(1, int.MaxValue).Select(number => NameFor(guest, number)).First(IsFreeOrOwn);
         Group? own = view.Groups.FirstOrDefault(group => group.Name == name);
         GroupedNic grouped = GroupedNic.Named(nic, view);
         bool isLimited = view.Groups.Any(group => group.IsLimited && group.Limits(grouped));
-        string member = own?.Includes(nic) == true ? "" : $" --member {guest}";
         string rules = $"{(isLimited ? "" : $" --outgoing {GroupRule.Anybody}")} --outgoing {ShellWord.Of(rule)}";
         return own is null
-            ? Remedy.Declare($"kctl create group {name}{member}{rules}")
-            : Remedy.Run($"kctl set group {name}{member}{rules}");
+            ? Remedy.Declare($"kctl create group {name} --member {guest}{rules}")
+            : Remedy.Run($"kctl set group {name}{rules}");
+
+        // A rule that names a new group would admit the guest.
+        bool IsFreeOrOwn(string candidate) => view.Groups.FirstOrDefault(group => group.Name == candidate) is { } present
+            ? present.Spec.Members is [var only] && only == guest
+            : !view.Groups.Any(group => group.Rules.Concat(group.Outgoing).Any(rule => rule.Name == candidate));
+    }
+
+    private static string NameFor(string guest, int number)
+    {
+        string suffix = number == 1 ? Suffix : $"{Suffix}{number}";
+        return guest[..Math.Min(guest.Length, ObjectName.MaxLength - suffix.Length)] + suffix;
     }
 }

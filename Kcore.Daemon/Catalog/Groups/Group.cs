@@ -49,7 +49,7 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
     public static Group? Named(string name, ImmutableArray<Group> groups)
     {
         Group? group = groups.FirstOrDefault(g => g.Name == name);
-        bool isOfGuest = group is null && !GroupRule.IsKeyword(name);
+        bool isOfGuest = group is null && !name.Equals(GroupRule.Hosts, StringComparison.OrdinalIgnoreCase);
         return isOfGuest ? new Group(name, new CreateGroupRequest { Name = name, Members = [name] }, []) : group;
     }
 

@@ -47,6 +47,12 @@ internal sealed record GroupRule(string Text, string? Name, IPNetwork? Network, 
 
     public bool Covers(PortRange port) => Ports.Any(port.Overlaps);
 
+    /// <summary>
+    /// True if the rule shows that a forwarded port to this port is not meant for everybody. One that admits some guests to everything,
+    /// such as for VRRP, says nothing about clients outside.
+    /// </summary>
+    public bool Restricts(PortRange forwarded) => Covers(forwarded) && (Name is null || !Ports.Contains(PortRange.All));
+
     /// <param name="groups">All groups. One that 0.4.0 has created can be called <c>host</c>.</param>
     public bool NamesHosts(ImmutableArray<Group> groups) => Name is not null && Group.Named(Name, groups) is null;
 

@@ -38,7 +38,7 @@ internal static class TableUnlock
     {
         using RouteSocket socket = home.OpenRoute();
         RouteBatch batch = new();
-        foreach (int link in socket.DumpLinksWithFilters().Where(socket.HasGate))
+        foreach (int link in socket.DumpFilterHooks().Select(hooks => hooks.LinkIndex).Where(socket.HasGate))
         {
             batch.DeleteGate(link);
         }

@@ -16,6 +16,18 @@ internal static class ExitFilter
 {
     public const int NfsPort = 2049;
 
+    /// <summary>
+    /// The most that guests and pods have on the way to another node. Its firewall groups admit only the host, which has more.
+    /// </summary>
+    public const int TtlToNodes = 48;
+
+    /// <summary>
+    /// For a target in the LAN that a rule names. If it is a further address of a node, that node does not refuse the packet.
+    /// </summary>
+    public const int TtlOfExempt = GroupFilter.RelayedTtl / 2;
+
+    private const string ToLan = "ip daddr @near4 ip daddr != @nodes4";
+
     /// <summary>The bridges of Docker, while Kcore lets its guests pass Docker's firewall.</summary>
     public const string Containers = "inet containers";
 
@@ -37,8 +49,8 @@ internal static class ExitFilter
     public static NftSkeleton.ChainDefinition Chain { get; } = new(NftSkeleton.Inet, "exit", "filter", "forward", -24,
     [
         // Another node has refused a guest, whose name only this node knows.
-        $"{HostFilter.Refusal} ip saddr @nodes4 ct state related update @{Barriers.SetName(BarrierKind.HostPort, isIpv6: false)} "
-            + "{ ct original ip saddr . ct original ip daddr . ct protocol . ct original proto-dst }",
+        NoteRefusal("ip saddr @nodes4"),
+        NoteRefusal("ip saddr @near4 ip saddr != @nodes4"),
         "ct state established,related accept",
         "ct status dnat accept",
         $"{ToContainers} {Exemptions.Named4} accept",
@@ -54,7 +66,10 @@ internal static class ExitFilter
         $"{NftSkeleton.ToOtherHosts} ip saddr @routed4 accept",
         $"{NftSkeleton.ToOtherHosts} ip6 saddr @routed6 accept",
 
-        $"ip daddr @near4 ip daddr != @nodes4 ip ttl > {GroupFilter.RelayedTtl} ip ttl set {GroupFilter.RelayedTtl}",
+        LimitTtl("ip daddr @nodes4", TtlToNodes),
+        LimitTtl(ToLan, GroupFilter.RelayedTtl),
+        LimitTtl($"{ToLan} {Exemptions.Named4}", TtlOfExempt),
+        LimitTtl($"{ToLan} {Exemptions.ToHost4}", TtlOfExempt),
         $"{Exemptions.Named4} accept",
         $"{Exemptions.Named6} accept",
 
@@ -75,14 +90,11 @@ internal static class ExitFilter
     For: NftSkeleton.Uses.Tracking);
 
     /// <summary>
-    /// Returns the rules that give the matching packets the address of this host. Only root can use a source port below 1024, so servers
-    /// such as NFS take it as a proof that the host itself connects.
+    /// Returns the rule that gives the matching packets of guests the address of this host, if their source port is below 1024. It also
+    /// replaces this port. Only root can use one, so servers such as NFS take it as a proof that the host itself connects.
     /// </summary>
-    public static IEnumerable<string> Masquerade(string match, bool isIpv6) =>
-    [
-        $"{match} {Ports} th sport < 1024 {(isIpv6 ? Exemptions.NotNamed6 : Exemptions.NotNamed4)} masquerade to :1024-65535",
-        $"{match} masquerade",
-    ];
+    public static string Unprivileged(string match, bool isIpv6) =>
+        $"{match} {Ports} th sport < 1024 {(isIpv6 ? Exemptions.NotNamed6 : Exemptions.NotNamed4)} masquerade to :1024-65535";
 
     public static IEnumerable<(string Set, string Element)> Elements(NodeIntent self) =>
     [
@@ -92,6 +104,12 @@ internal static class ExitFilter
             : Array.Empty<(string, string)>(),
         .. self.InnerDevices.Where(device => self.Openings.PassesDocker && IsOfDocker(device)).Select(device => (Containers, device)),
     ];
+
+    private static string LimitTtl(string match, int ttl) => $"{match} ip ttl > {ttl} ip ttl set {ttl}";
+
+    private static string NoteRefusal(string sender) =>
+        $"{HostFilter.Refusal} {sender} ct state related update @{Barriers.SetName(BarrierKind.HostPort, isIpv6: false)} "
+        + "{ ct original ip saddr . ct original ip daddr . ct protocol . ct original proto-dst }";
 
     private static bool IsOfDocker(string device) => device == "docker0" || device.StartsWith("br-", StringComparison.Ordinal);
 

@@ -25,7 +25,7 @@ internal static class HostFilter
     /// times to live below this range.
     /// </summary>
     private static readonly string _guestsOfOtherNodes =
-        $"ip ttl {(GroupFilter.RelayedTtl / 2) + 1}-{GroupFilter.RelayedTtl} ip saddr @nodes4 reject with icmp type net-prohibited";
+        $"ip ttl {ExitFilter.TtlOfExempt + 1}-{GroupFilter.RelayedTtl} ip saddr @nodes4 reject with icmp type net-prohibited";
 
     private static readonly ImmutableArray<string> _ownGuests =
     [

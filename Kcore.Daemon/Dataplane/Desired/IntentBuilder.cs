@@ -350,7 +350,9 @@ internal sealed class IntentBuilder
         Move = isArriving ? record.PreparedFor : null,
         InheritedGroups = record.InheritedGroups,
         Filter = filter,
-        HasGate = filter is not null || network.Spec.Isolated,
+
+        // libvirt and Incus limit the bandwidth of their devices with a queue of the kind ingress, which a gate would keep out.
+        HasGate = (filter is not null || network.Spec.Isolated) && record is not { Port: not null, Rest: null },
     };
 
     public static NicAttachment Attachment(AttachmentRecord record) =>

@@ -408,11 +408,21 @@ internal static partial class NftSkeleton
             "ct status dnat oifname @bridges ip6 saddr . ip6 daddr @inside6 masquerade",
             "ip saddr . ip daddr @inside4 return",
             "ip6 saddr . ip6 daddr @inside6 return",
-            .. ExitFilter.Masquerade($"{ToOtherHosts} ip saddr != @routed4", isIpv6: false),
-            .. ExitFilter.Masquerade($"ip saddr @nat4 {Outwards}", isIpv6: false),
-            .. ExitFilter.Masquerade($"ip6 saddr @nat6 {Outwards}", isIpv6: true),
+            ExitFilter.Unprivileged($"{ToOtherHosts} ip saddr != @routed4 ip saddr @nat4", isIpv6: false),
+            $"{ToOtherHosts} ip saddr != @routed4 masquerade",
+            ExitFilter.Unprivileged($"ip saddr @nat4 {Outwards}", isIpv6: false),
+            $"ip saddr @nat4 {Outwards} masquerade",
+            ExitFilter.Unprivileged($"ip6 saddr @nat6 {Outwards}", isIpv6: true),
+            $"ip6 saddr @nat6 {Outwards} masquerade",
         ],
-        For: Uses.Translation) { Rules6 = [.. ExitFilter.Masquerade($"{ToOtherHosts} ip6 saddr != @routed6", isIpv6: true)] },
+        For: Uses.Translation)
+        {
+            Rules6 =
+            [
+                ExitFilter.Unprivileged($"{ToOtherHosts} ip6 saddr != @routed6 ip6 saddr @nat6", isIpv6: true),
+                $"{ToOtherHosts} ip6 saddr != @routed6 masquerade",
+            ],
+        },
         // The answers of a guest on another host must return to this host, which translates them back. So all clients of published ports get its address.
         // With masquerade, the kernel would end the connection when the guest moves to this host, because its packets then leave by another device.
         new(Inet, "far_ports", "nat", "postrouting", 99,

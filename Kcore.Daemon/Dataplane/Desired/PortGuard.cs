@@ -69,6 +69,9 @@ internal sealed record PortGuard(string Guest, int Port, ValueList<IPNetwork>? C
 
             // The node with the address of the cluster has decided, and has replaced the address of the client.
             $"{IsVouched4} ip saddr @nodes4 iifname != @public_nics {_vouch4}",
+
+            // Hosts need no rule.
+            $"ip saddr @nodes4 ip ttl > {ExitFilter.TtlToNodes} fib saddr . iif oif exists {_vouch4}",
             $"{_stranger4} {Barriers.Note(BarrierKind.ForwardedPort, isIpv6: false)}",
             $"{_stranger4} drop",
             $"{_stranger6} {Barriers.Note(BarrierKind.ForwardedPort, isIpv6: true)}",
@@ -92,7 +95,7 @@ internal sealed record PortGuard(string Guest, int Port, ValueList<IPNetwork>? C
 
         PortRange port = PortRange.Of((int)forwarded.Protocol, forwarded.TargetPort, forwarded.TargetPort);
         GroupRule[] rules = [.. groups.SelectMany(group => group.Rules).Where(rule => rule.Covers(port))];
-        if (rules.Length == 0 || rules.Any(rule => rule.IsForAnybody))
+        if (!rules.Any(rule => rule.Restricts(port)) || rules.Any(rule => rule.IsForAnybody))
         {
             return new PortGuard(nic.Name, forwarded.TargetPort, null);
         }

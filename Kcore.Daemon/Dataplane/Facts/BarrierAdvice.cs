@@ -14,9 +14,13 @@ namespace Kcore.Daemon.Dataplane.Facts;
 /// <param name="Next">Null if no command admits only what the user wants.</param>
 internal sealed record BarrierAdvice(string Text, Remedy? Next)
 {
-    public static BarrierAdvice OfHostPort(string nic, IPAddress host, RulePort port, CatalogView view) => new(
-        $"the guest {nic} may not connect to {port} of the host at {host}, because no outgoing rule names it",
-        ExemptionAdvice.For(nic, port.RuleFor(GroupRule.Hosts), view));
+    public static BarrierAdvice OfHostPort(string nic, IPAddress host, RulePort port, CatalogView view)
+    {
+        bool isKeyword = Group.Named(GroupRule.Hosts, view.Groups) is null;
+        return new(
+            $"the guest {nic} may not connect to {port} of the host at {host}, because no outgoing rule names it",
+            ExemptionAdvice.For(nic, port.RuleFor(isKeyword ? GroupRule.Hosts : GroupRule.TextOf(host)), view));
+    }
 
     /// <summary>NFS 3 also uses other ports of the server, so its rule names none.</summary>
     public static BarrierAdvice OfPrivilege(string nic, IPAddress target, RulePort port, CatalogView view)

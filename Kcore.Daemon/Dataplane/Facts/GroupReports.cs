@@ -120,7 +120,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             GroupedNic nic = GroupedNic.Named(refused.Nic, now.View);
             Group[] groups = [.. now.View.Groups.Where(g => (refused.IsOutgoing ? g.IsLimited : g.IsFiltered) && g.Limits(nic))];
             GroupRule[] rules = [.. groups.SelectMany(g => refused.IsOutgoing ? g.Outgoing : g.Rules).Where(r => r.Covers(port.Range))];
-            bool isOpen = refused.IsForwarded && rules.Length == 0;
+            bool isOpen = refused.IsForwarded && !rules.Any(rule => rule.Restricts(port.Range));
             if (groups is not [var group, ..] || isOpen || rules.Any(rule => parties.Allows(rule, port.Range, party, refused.IsOutgoing)))
             {
                 continue;
@@ -128,7 +128,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
 
             string rule = port.RuleFor(parties.NameOf(party, refused.IsOutgoing));
             string other =
-                party.Guests.FirstOrDefault() ?? (refused.IsOutgoing ? null : ClientsAt(refused.Source, now)) ?? refused.Source.ToString();
+                party.Guests.FirstOrDefault() ?? (refused.IsOutgoing ? null : SendersAt(refused.Source, now)) ?? refused.Source.ToString();
             RefusedConnection connection = refused.IsOutgoing
                 ? new RefusedConnection(
                     group.Name, refused.Nic, other, port.ToString(), (long)refused.Packets, refused.Last,
@@ -147,4 +147,8 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
     private static string? ClientsAt(IPAddress source, CatalogSnapshot now) => now.View.TransitRange is not { } range ? null : now.View.Mesh
         .Where(node => Ipv6.BothOf(TransitIntent.Prefix6, TransitRange.AddressOf(range, node.Value)).Contains(source))
         .Select(node => $"any client behind node {now.NameOf(node.Key)}").FirstOrDefault();
+
+    private static string? SendersAt(IPAddress source, CatalogSnapshot now) => ClientsAt(source, now)
+        ?? now.View.Nodes.Values.Where(node => RuleParties.AddressesOf(node).Contains(source))
+            .Select(node => $"any guest of node {node.Name}").FirstOrDefault();
 }

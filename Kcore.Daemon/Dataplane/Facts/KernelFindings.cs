@@ -1,4 +1,8 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Observed;
@@ -8,7 +12,8 @@ namespace Kcore.Daemon.Dataplane.Facts;
 
 /// <summary>Finds problems of this host's kernel configuration, and of the programs that serve its networks.</summary>
 internal sealed class KernelFindings(
-    DataplaneReports kernel, Published<ServiceStatus> services, Published<MeshStatus> mesh, Published<LanFailures> lans) : IFindingSource
+    DataplaneReports kernel, Published<ServiceStatus> services, Published<MeshStatus> mesh, Published<LanFailures> lans,
+    CatalogHub catalog) : IFindingSource
 {
     public IEnumerable<Finding> Findings
     {
@@ -28,7 +33,7 @@ internal sealed class KernelFindings(
                 .. Networks(pass, services.Current, mesh.Current).Select(text => FindingKinds.NetworkNotWorking.ForSubject(text)),
                 .. lans.Current.AppliedTo(pass).Networks.Where(n => n.Value.IsPending).Select(n => FindingKinds.NetworkPending.For(
                     n.Key, $"network {n.Key}: {n.Value.Failure}")),
-                .. Spoofing(pass, [.. kernel.RecentDrops]),
+                .. Spoofing(pass, [.. kernel.RecentDrops], catalog.Current.Current.View),
                 .. pass.Advisories.Select(text => FindingKinds.HostAdvisory.ForSubject(text)),
             ];
         }
@@ -90,7 +95,8 @@ internal sealed class KernelFindings(
     }
 
     /// <summary>A guest that sends such frames now loses them. Frames that were dropped earlier are only a warning.</summary>
-    internal static IEnumerable<Finding> Spoofing(ReconcileStatus pass, HashSet<(string Device, DropReason Reason)> recent) => pass.Drops.Select(drop =>
+    internal static IEnumerable<Finding> Spoofing(
+        ReconcileStatus pass, HashSet<(string Device, DropReason Reason)> recent, CatalogView view) => pass.Drops.Select(drop =>
     {
         string count = $"NIC {drop.Nic} on {drop.Network}: {drop.Count.Packets} frames dropped ({drop.Reason.ToString().ToLowerInvariant()})";
         string nic = $"{drop.Network}/{drop.Nic}";
@@ -101,11 +107,20 @@ internal sealed class KernelFindings(
         }
 
         string text = $"NIC {drop.Nic} on {drop.Network} sends {SpoofingEvents.Describe(drop.Reason)}, and these frames are dropped";
-        Finding finding = kind.For(nic, text) with { TextInCheck = count };
-        return drop.Reason == DropReason.Node
-            ? finding.WithHint($"a VM that is a router or a node needs: kctl set vm {GuestPattern.OwnerOf(drop.Nic)} --allow-spoofing")
-            : finding;
+        Finding finding = drop.Reason == DropReason.Node
+            ? kind.For(nic, $"{text}; a router needs --allow-spoofing", AllowSpoofing(drop, view))
+            : kind.For(nic, text);
+        return finding with { TextInCheck = count };
     });
+
+    /// <summary>Null for a NIC without a VM, which must be attached again.</summary>
+    private static Remedy? AllowSpoofing(GuestDrop drop, CatalogView view)
+    {
+        NicFact? nic =
+            view.Nics.Select(known => known.Fact).FirstOrDefault(known => known.Device == drop.Device && known.Name == drop.Nic);
+        HostedVm? vm = nic is null ? null : view.Vms.FirstOrDefault(vm => vm.Fact.Attachments.Contains(nic.AttachmentId));
+        return vm is null ? null : Remedy.Run($"kctl set vm {vm.Fact.Name} --network {DerivedNames.MacText(nic!.Mac)} --allow-spoofing");
+    }
 
     private static FindingKind KindOf(DropReason reason) => reason switch
     {

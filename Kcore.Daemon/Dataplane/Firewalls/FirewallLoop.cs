@@ -76,14 +76,10 @@ internal sealed partial class FirewallLoop(
         }
     }
 
-    /// <summary>
-    /// The data plane limits guests before a rule is added, so that no port is open even for a moment. The rules stay recorded while the
-    /// host has no firewall, but they open nothing then.
-    /// </summary>
+    /// <summary>The data plane limits guests before a rule is added, so that no port is open even for a moment.</summary>
     private void Publish(ReconcileStatus state, ImmutableArray<AddedPermit> missing)
     {
-        bool lacksFirewall = state is { Error: null, Firewall.Permits: null };
-        FirewallOpenings now = FirewallOpenings.Of(lacksFirewall ? [] : [.. _added, .. missing]);
+        FirewallOpenings now = OpeningsOf([.. _added, .. missing], state);
         if (now != openings.Current)
         {
             openings.Replace(now);
@@ -92,7 +88,13 @@ internal sealed partial class FirewallLoop(
 
     /// <summary>A node that is no member yet has no guests, and its data plane makes no pass.</summary>
     private static bool IsLimited(AddedPermit rule, ReconcileStatus state) =>
-        ReferenceEquals(state, ReconcileStatus.None) || state.Limited.Includes(rule);
+        ReferenceEquals(state, ReconcileStatus.None) || state.Limited.Includes(OpeningsOf([rule], state));
+
+    private static FirewallOpenings OpeningsOf(AddedPermit[] rules, ReconcileStatus state)
+    {
+        bool knowsFirewall = state.Error is null && !ReferenceEquals(state, ReconcileStatus.None);
+        return knowsFirewall ? FirewallOpenings.Of(rules).In(state.Firewall.Ruleset) : FirewallOpenings.Of(rules);
+    }
 
     private async Task AddAsync(AddedPermit rule, CancellationToken token)
     {

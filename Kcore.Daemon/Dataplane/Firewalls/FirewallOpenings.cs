@@ -1,3 +1,5 @@
+using Kcore.Daemon.Dataplane.Observed;
+
 namespace Kcore.Daemon.Dataplane.Firewalls;
 
 /// <summary>
@@ -14,9 +16,9 @@ internal sealed record FirewallOpenings(ValueList<string> Devices, bool PassesDo
             .Order(StringComparer.Ordinal)],
         rules.Any(rule => rule.Permit.Program is "iptables" or "ip6tables"));
 
-    public bool Includes(AddedPermit rule)
-    {
-        FirewallOpenings needed = Of([rule]);
-        return needed.Devices.All(Devices.Contains) && (PassesDocker || !needed.PassesDocker);
-    }
+    /// <summary>Returns what the rules open in a firewall. They stay recorded while it is off, but open nothing then.</summary>
+    public FirewallOpenings In(ForeignRuleset firewall) =>
+        new(HostProtection.IsIn(firewall) ? Devices : [], PassesDocker && !firewall.BaseChains.IsEmpty);
+
+    public bool Includes(FirewallOpenings other) => other.Devices.All(Devices.Contains) && (PassesDocker || !other.PassesDocker);
 }

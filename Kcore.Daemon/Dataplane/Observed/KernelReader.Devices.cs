@@ -39,6 +39,8 @@ internal sealed partial class KernelReader
         IEnumerable<LinkInfo> rivals = desired.Links.Any(l => l.Value is Link.Vxlan && !owned.ContainsKey(l.Value.Name))
             ? socket.DumpLinks("vxlan").Where(l => l.Group != KcoreMark.LinkGroup)
             : [];
+        Dictionary<int, LinkInfo> gated =
+            read.Where(l => desired.Entries.Any(e => e.Value is PortGate gate && gate.Device == l.Name)).ToDictionary(l => l.Index);
         var seen = new ObservedState
         {
             Owned = new NetworkState
@@ -52,7 +54,7 @@ internal sealed partial class KernelReader
                 Sysctls = AsSeen(desired, values),
 
                 // Only a complete pass removes a gate, so the ports of other guests need no further message.
-                Entries = [.. Gates(read.Where(l => desired.Entries.Any(e => e.Value is PortGate gate && gate.Device == l.Name)))],
+                Entries = gated.Count == 0 ? [] : [.. Gates(desired, gated)],
             },
             Foreign = [.. read.Where(l => !owned.ContainsKey(l.Name)).Concat(rivals).Select(l => AsForeign(l, byIndex))],
             Indexes = byName.ToDictionary(l => l.Key, l => l.Value.Index, StringComparer.Ordinal),

@@ -106,7 +106,7 @@ internal sealed partial class KernelReader(
                 [
                     .. ownedInfos.SelectMany(l => l.AltNames.Select(a => new AltName(l.Name, a))),
                     .. rules,
-                    .. Gates(socket.DumpLinksWithFilters().Select(byIndex.GetValueOrDefault).OfType<LinkInfo>()),
+                    .. Gates(desired, byIndex),
                     .. _unreachable,
                     .. allRules.Where(SkipRule.IsOne).Select(rule => new SkipRule(rule)),
                     .. VlanReader.Routes(desired, rules, socket, byIndex),
@@ -163,8 +163,13 @@ internal sealed partial class KernelReader(
             && byName.GetValueOrDefault(wanted.Master!) is { Group: KcoreMark.LinkGroup } bridge && port.Master == bridge.Index
         select wanted;
 
-    private IEnumerable<PortGate> Gates(IEnumerable<LinkInfo> links) =>
-        links.Where(l => socket.HasGate(l.Index)).Select(l => new PortGate(l.Name));
+    /// <summary>A port on which another program has the hooks can get no gate, so a wanted one counts as present there.</summary>
+    private IEnumerable<PortGate> Gates(DesiredState desired, Dictionary<int, LinkInfo> links) =>
+        from hooks in socket.DumpFilterHooks()
+        where links.ContainsKey(hooks.LinkIndex)
+        let gate = new PortGate(links[hooks.LinkIndex].Name)
+        where hooks.HasOutgoing ? socket.HasGate(hooks.LinkIndex) : desired.Entries.Any(entry => entry.Value == gate)
+        select gate;
 
     /// <summary>Returns the wanted array itself if the kernel has all of its values. The planner then need not compare them.</summary>
     private static ImmutableArray<Sysctl> AsSeen(DesiredState desired, Dictionary<string, string> values) =>

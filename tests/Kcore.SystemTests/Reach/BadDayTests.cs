@@ -75,9 +75,27 @@ public sealed class BadDayTests(ITestOutputHelper output)
         await sql.AdmitsAsync(desk, Port);
         Assert.Null(await sql.TryConnectAsync(stranger, Port));
         Assert.Null(await sql.TryConnectAsync(stranger, $"{other.Address}:8080"));
+        await sql.AdmitsAsync(lan.Nodes.First(node => node != other).Namespace, $"{other.Address}:8080");
 
-        await RunAsync(other, $"set group db --allow any:{Postgres}");
+        // A rule for guests without ports, as for VRRP, leaves the port open.
+        await RunAsync(other, $"set group db --disallow 10.77.0.100:{Postgres} --allow db");
         await sql.AdmitsAsync(stranger, Port);
+    });
+
+    [SkippableFact]
+    public Task A_port_with_a_bandwidth_limit_of_another_program_keeps_its_traffic() => OwnLan.OnAsync(1, output, async lan =>
+    {
+        LanNode node = await StartAsync(lan);
+        await RunAsync(node, "create network private --type vxlan --gateway-ip 10.250.0.1 --wait");
+        Guest db = await lan.AttachAsync(node, "private", "db"), web = await lan.AttachAsync(node, "private", "web");
+        using Listener sql = new(db.Namespace, db.Address, Postgres), ssh = new(db.Namespace, db.Address, Ssh);
+        await ShellAsync(node.Namespace, $"tc qdisc add dev {db.Nic.Device} ingress");
+
+        await RunAsync(node, $"create group db --member db --allow web:{Postgres}");
+
+        await ssh.RefusesAsync(web.Namespace);
+        await sql.AdmitsAsync(web.Namespace);
+        await RunAsync(node, "plan");
     });
 
     [SkippableFact]

@@ -68,7 +68,8 @@ internal sealed class Promise(Layout layout)
         bool isOwnHost = from.Host == to.Host && !InLan(from);
         bool? arrives = isOwnHost ? from.Network?.IsIsolated != true : ToLan(from) & !IsKeptFromHosts(from, to.Port);
         bool? returns = isOwnHost && from.Network?.IsEncrypted == true && !from.Network.Hosts.Contains(guest.Host) ? null : true;
-        bool hasRule = Rules(guest, group => group.Allow)?.Any(rule => rule.Covers(port)) == true;
+        bool hasRule =
+            Rules(guest, group => group.Allow)?.Any(rule => rule.Port == port || rule is { Port: null, Party: Machine.Neighbour }) == true;
         return arrives & returns & (!hasRule || Admits(guest, port, isOwnHost || InLan(from) ? from : null));
     }
 

@@ -21,14 +21,15 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
         string nas = await lan.AddHostAsync("nas", 200);
         using Listener shares = new(nas, NasAddress, Nfs), web = new(nas, NasAddress, Web), mounts = new(nas, NasAddress, 20048);
         Guest guest = await lan.AttachAsync(node, "private", "web-01"), other = await lan.AttachAsync(node, "private", "web-02");
+        await RunAsync(node, "create group web-01-access --member web-02");
         await web.AdmitsAsync(guest.Namespace);
-        Assert.True(await SourcePortAsync(mounts, guest, Privileged) >= 1024);
+        Assert.True(await SourcePortAsync(mounts, guest.Namespace, Privileged) >= 1024);
         await shares.RefusesAsync(guest.Namespace);
 
         await FollowAsync(node, "host-privilege", $"the guest web-01 may not connect to the NFS server at {NasAddress}");
 
         await shares.AdmitsAsync(guest.Namespace);
-        Assert.Equal(Privileged + 1, await SourcePortAsync(mounts, guest, Privileged + 1));
+        Assert.Equal(Privileged + 1, await SourcePortAsync(mounts, guest.Namespace, Privileged + 1));
         await web.AdmitsAsync(guest.Namespace);
         Assert.Null(await shares.TryConnectAsync(other.Namespace));
     });
@@ -55,6 +56,7 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
         await guest.PingAsync(guest.Nic.Gateway);
         await guest.PingAsync(b.Address);
 
+        await RunAsync(a, $"create group typo --member web-01 --outgoing any --outgoing none:{Exporter}");
         await own.RefusesAsync(guest.Namespace);
         await FollowAsync(a, "host-port", $"the guest web-01 may not connect to tcp {Exporter} of the host at {a.Address}");
         await own.AdmitsAsync(guest.Namespace);
@@ -64,10 +66,19 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
         await far.RefusesAsync(guest.Namespace);
         await FollowAsync(a, "host-port", $"tcp {Exporter + 1} of the host at {b.Address}");
         await far.AdmitsAsync(guest.Namespace);
+
+        (await Netns.ExecAsync(b.Namespace, "ip", "address", "add", "10.77.0.40/24", "dev", "eth0")).OrThrow();
+        using Listener second = new(b.Namespace, "10.77.0.40", Web), unnamed = new(a.Namespace, a.Address, Web + 1);
+        await second.RefusesAsync(guest.Namespace);
+        await FollowAsync(a, "host-port", $"tcp {Web} of the host at 10.77.0.40");
+        await second.AdmitsAsync(guest.Namespace);
+
+        await Netns.NftAsync(a.Namespace, "chain inet mine incoming { policy accept; }\n");
+        await unnamed.AdmitsAsync(guest.Namespace);
     });
 
     [SkippableFact]
-    public Task A_routed_LAN_reaches_a_network_after_the_advised_command() => OwnLan.OnAsync(1, output, async lan =>
+    public Task A_routed_LAN_reaches_a_network_after_the_advised_command() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode node = await StartAsync(lan);
         string desk = await lan.AddHostAsync("desk", 100);
@@ -80,6 +91,12 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
         await FollowAsync(node, "closed", "the machine 10.77.0.100 may not connect to the guests of network private");
 
         await web.AdmitsAsync(desk);
+
+        // The client is no guest, so it keeps its privileged port also on the way to another node.
+        Guest far = await lan.AttachAsync(lan.Nodes[1], "private", "files");
+        using Listener shares = new(far.Namespace, far.Address, Nfs), ssh = new(far.Namespace, far.Address, Ssh);
+        await ssh.AdmitsAsync(desk);
+        Assert.Equal(Privileged, await SourcePortAsync(shares, desk, Privileged));
     });
 
     [SkippableFact]
@@ -151,9 +168,9 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
 
     private static async Task RunAsync(LanNode node, string words) => (await node.KctlAsync(words.Split(' '))).OrThrow();
 
-    private static async Task<int> SourcePortAsync(Listener server, Guest guest, int sourcePort)
+    private static async Task<int> SourcePortAsync(Listener server, string netns, int sourcePort)
     {
-        using Socket? client = await server.TryConnectAsync(guest.Namespace, sourcePort: sourcePort);
+        using Socket? client = await server.TryConnectAsync(netns, sourcePort: sourcePort);
         using Socket accepted = await server.AcceptAsync();
         return ((IPEndPoint)accepted.RemoteEndPoint!).Port;
     }

@@ -1,3 +1,4 @@
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
@@ -12,8 +13,8 @@ public sealed class KernelFindingsTests
     {
         ReconcileStatus pass = ReconcileStatus.None with { Drops = [new GuestDrop("plain", "plain-b", "tap-1", DropReason.Mac, new FrameCount(7, 420))] };
 
-        Finding old = Assert.Single(KernelFindings.Spoofing(pass, []));
-        Finding recent = Assert.Single(KernelFindings.Spoofing(pass, [("tap-1", DropReason.Mac)]));
+        Finding old = Assert.Single(KernelFindings.Spoofing(pass, [], CatalogView.Empty));
+        Finding recent = Assert.Single(KernelFindings.Spoofing(pass, [("tap-1", DropReason.Mac)], CatalogView.Empty));
 
         Assert.Equal((Severity.Warning, "NIC plain-b on plain: 7 frames dropped (mac)"), (old.Severity, old.Text));
         Assert.Equal(old.Text, recent.TextInCheck);
