@@ -9,7 +9,7 @@ internal static class IntentComparison
         && a.Transit == b.Transit
         && a.Groups == b.Groups
         && a.VtepMembers.SequenceEqual(b.VtepMembers)
-        && (a.NodeAddresses == b.NodeAddresses || a.NodeAddresses.Equals(b.NodeAddresses))
+        && (ReferenceEquals(a.NodeAddresses, b.NodeAddresses) || a.NodeAddresses.Equals(b.NodeAddresses))
         && a.ClusterHasTunnels == b.ClusterHasTunnels
         && a.Routed.SequenceEqual(b.Routed)
         && a.StillAtSource.SequenceEqual(b.StillAtSource)

@@ -3,7 +3,6 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
-using Kcore.Daemon.Dataplane.Entries;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 

@@ -18,18 +18,20 @@ internal static class NodeAddresses
     public static ValueList<IPAddress> Of(NodeId self, Underlay underlay, CatalogSnapshot now)
     {
         Sites? sites = underlay.IsInMesh ? new Sites(now) : null;
+
+        // Two offices can have the same subnet. An address of the other office then belongs to another machine here.
         IEnumerable<IPAddress?> others =
             from node in now.View.Nodes
             where node.Key != self && OtherNodes.HasNotLeft(node.Key, now)
             let isElsewhere = sites?.Between(self, node.Key) == SiteDistance.Other
             from address in RuleParties.AddressesOf(node.Value)
-
-            // Two offices can have the same subnet. This address then belongs to another machine here.
             where !isElsewhere || underlay.Subnet?.Contains(address) != true
             select address;
         IPAddress?[] own =
-            [underlay.Advertised.Address, .. underlay.Cards.Addresses.All, .. underlay.Links.Select(end => end.Address),
-                ClusterAddress.Of(now.View)];
+        [
+            underlay.Advertised.Address, .. underlay.Cards.Addresses.All, .. underlay.Links.Select(end => end.Address),
+            ClusterAddress.Of(now.View),
+        ];
         return [.. own.Concat(others).OfType<IPAddress>().Where(IsUsable).Distinct()];
     }
 

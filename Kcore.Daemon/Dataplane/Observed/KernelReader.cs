@@ -275,10 +275,10 @@ internal sealed partial class KernelReader(
                 info.LinkedIndex is { } parent && byIndex.TryGetValue(parent, out LinkInfo? carrier) ? carrier.Name : null, v.Id, master),
             "tun" when info.Name != MeshIntent.Device =>
                 new Link.Tap(info.Name, info.Mtu, info.IsUp, info.Alias, master, info.IsMultiQueue)
-            {
-                Owner = info.TapOwner,
-                IsOpen = info.IsTapOpen,
-            },
+                {
+                    Owner = info.TapOwner,
+                    IsOpen = info.IsTapOpen,
+                },
             "veth" => new Link.Veth(info.Name, info.Mtu, info.IsUp, info.Alias, master),
             _ => null,
         };
