@@ -7,7 +7,7 @@ var (words, rounds, isolated, beside, seconds, seed, only) = ProgramArguments.Re
     line.Parts("program and traffic (default), scale, growth, groups, chaos", "program", "traffic", "scale", "growth", "groups", "chaos"),
     line.Number("--rounds", 7, "Rounds of each measurement"),
     line.Flag("--isolated", "scale: use isolated networks"),
-    line.Text("--beside", "scale: another kcored, with which passes and repairs are compared"),
+    line.Text("--beside", "scale, traffic: another kcored to compare with"),
     line.Number("--seconds", 600, "chaos: the duration"),
     line.Number("--seed", 1, "chaos: the seed"),
     line.Text("--only", "chaos: only this kind of damage") ?? ""));
@@ -24,7 +24,7 @@ if (words.Contains("program"))
 
 if (words.Contains("traffic"))
 {
-    await Traffic.RunAsync(rounds);
+    await Traffic.RunAsync(rounds, beside);
 }
 
 if (words.Contains("scale"))

@@ -23,7 +23,29 @@ internal static partial class Traffic
         public Samples Microseconds { get; } = new();
     }
 
-    public static async Task RunAsync(int rounds)
+    /// <param name="beside">Another kcored. If there is one, the overlays are compared with its overlays instead.</param>
+    public static Task RunAsync(int rounds, string? beside) =>
+        beside is null ? BesideTunnelsAsync(rounds) : BesideProgramAsync(rounds, beside);
+
+    private static async Task BesideProgramAsync(int rounds, string other)
+    {
+        await using NodeLan mine = await NodeLan.CreateAsync(2), mineFiltered = await NodeLan.CreateAsync(2);
+        await using NodeLan theirs = await NodeLan.CreateAsync(2), theirsFiltered = await NodeLan.CreateAsync(2);
+        Way[] ways =
+        [
+            await KcoreAsync(mine, "overlay", null),
+            await KcoreAsync(theirs, "other overlay", other),
+            await FilteredAsync(mineFiltered, "overlay with a group", null),
+            await FilteredAsync(theirsFiltered, "other overlay with a group", other),
+        ];
+        await MeasureAsync(ways, rounds);
+        foreach (Way[] pair in ways.Chunk(2))
+        {
+            Goal.AtLeast($"{pair[0].Name} beside {pair[1].Name}", Compare(pair[0], pair[1]), 0.97);
+        }
+    }
+
+    private static async Task BesideTunnelsAsync(int rounds)
     {
         await using NodeLan lan = await NodeLan.CreateAsync(2);
         await using NodeLan inside = await NodeLan.CreateAsync(2);
@@ -44,38 +66,19 @@ internal static partial class Traffic
 
             Way[] ways =
             [
-                await KcoreAsync(lan, "overlay"),
+                await KcoreAsync(lan, "overlay", null),
                 await ByHandAsync(lan, "tunnel made by hand", made[0], made[1], 101, letsOut: true),
-                await KcoreAsync(inside, "closed overlay", "--no-outbound-nat"),
+                await KcoreAsync(inside, "closed overlay", null, "--no-outbound-nat"),
                 await ByHandAsync(lan, "closed tunnel made by hand", made[2], made[3], 111, letsOut: false),
-                await KcoreAsync(filtered, "overlay with a group"),
-                await KcoreAsync(six, "overlay with IPv6", "--ipv6"),
+                await FilteredAsync(filtered, "overlay with a group", null),
+                await KcoreAsync(six, "overlay with IPv6", null, "--ipv6"),
                 await ByHandAsync(lan, "IPv6 tunnel made by hand", made[6], made[7], 121, letsOut: true, isIpv6: true),
                 await VethAsync(made[4], made[5]),
             ];
-            (await filtered.Nodes[0].KctlAsync("create", "group", "clients", "--member", "a")).OrThrow();
-            (await filtered.Nodes[0].KctlAsync("create", "group", "servers", "--member", "b", "--allow", $"clients:{TcpStreams.Port}")).OrThrow();
-            for (int round = 0; round < rounds; round++)
-            {
-                double[] speeds = TcpStreams.RunRound(ways.Select(way => (way.From, way.To, way.Target)));
-                foreach ((Way way, double gigabits) in ways.Zip(speeds))
-                {
-                    way.Gigabits.Add(gigabits);
-                    way.Microseconds.Add(await EchoAsync(way));
-                }
-            }
-
-            Console.WriteLine($"{rounds} rounds, each with {TcpStreams.Turns} turns of {TcpStreams.TurnBytes >> 20} MiB for one TCP stream, and the median of 500 echo requests; median (least to most)");
-            foreach (Way way in ways)
-            {
-                Console.WriteLine($"  {way.Name,-26} {way.Gigabits.Text("0.00")} Gbit/s, {way.Microseconds.Text("0")} us");
-            }
-
-            // Compare the values within each round, because other load on the machine changes from minute to minute.
+            await MeasureAsync(ways, rounds);
             foreach ((Way mine, Way byHand) in ((Way, Way)[])[(ways[0], ways[1]), (ways[2], ways[3]), (ways[0], ways[3]), (ways[4], ways[1]), (ways[5], ways[6])])
             {
-                Samples throughput = mine.Gigabits.Beside(byHand.Gigabits), latency = mine.Microseconds.Beside(byHand.Microseconds);
-                Console.WriteLine($"  {mine.Name} beside {byHand.Name}, round by round: throughput {throughput.Text("0.000")}, mean {throughput.MeanText("0.000")}; latency {latency.Text("0.00")}");
+                _ = Compare(mine, byHand);
             }
 
             foreach ((int mine, int byHand, double goal) in ((int, int, double)[])[(0, 1, 0.97), (4, 1, 0.95), (2, 3, 0.93)])
@@ -93,11 +96,49 @@ internal static partial class Traffic
         }
     }
 
-    private static async Task<Way> KcoreAsync(NodeLan lan, string name, params string[] options)
+    private static async Task MeasureAsync(Way[] ways, int rounds)
+    {
+        for (int round = 0; round < rounds; round++)
+        {
+            double[] speeds = TcpStreams.RunRound(ways.Select(way => (way.From, way.To, way.Target)));
+            foreach ((Way way, double gigabits) in ways.Zip(speeds))
+            {
+                way.Gigabits.Add(gigabits);
+                way.Microseconds.Add(await EchoAsync(way));
+            }
+        }
+
+        Console.WriteLine($"{rounds} rounds, each with {TcpStreams.Turns} turns of {TcpStreams.TurnBytes >> 20} MiB for one TCP stream, "
+            + "and the median of 500 echo requests; median (least to most)");
+        foreach (Way way in ways)
+        {
+            Console.WriteLine($"  {way.Name,-26} {way.Gigabits.Text("0.00")} Gbit/s, {way.Microseconds.Text("0")} us");
+        }
+    }
+
+    /// <summary>Compares the values within each round, because other load on the machine changes from minute to minute.</summary>
+    /// <returns>The mean ratio of the speeds.</returns>
+    private static double Compare(Way mine, Way other)
+    {
+        Samples throughput = mine.Gigabits.Beside(other.Gigabits), latency = mine.Microseconds.Beside(other.Microseconds);
+        Console.WriteLine($"  {mine.Name} beside {other.Name}, round by round: throughput {throughput.Text("0.000")}, "
+            + $"mean {throughput.MeanText("0.000")}; latency {latency.Text("0.00")}");
+        return throughput.Mean;
+    }
+
+    private static async Task<Way> FilteredAsync(NodeLan lan, string name, string? program)
+    {
+        Way way = await KcoreAsync(lan, name, program);
+        (await lan.Nodes[0].KctlAsync("create", "group", "clients", "--member", "a")).OrThrow();
+        (await lan.Nodes[0].KctlAsync("create", "group", "servers", "--member", "b", "--allow", $"clients:{TcpStreams.Port}")).OrThrow();
+        return way;
+    }
+
+    private static async Task<Way> KcoreAsync(NodeLan lan, string name, string? program, params string[] options)
     {
         foreach (LanNode node in lan.Nodes)
         {
-            node.Start(new DaemonSettings { DefaultNetwork = true });
+            node.Start(new DaemonSettings { DefaultNetwork = true, Program = program });
         }
 
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromMinutes(2));
