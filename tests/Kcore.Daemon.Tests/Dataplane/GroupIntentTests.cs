@@ -299,8 +299,8 @@ public sealed class GroupIntentTests
     {
         GroupIntent groups = Of(Setting("db", ["db-*"], ["web:5432", "any:53/udp"]), Setting("web", ["web-*"], null));
         LocalNicIntent nic = Intents.Tap("db-01", 4);
-        DataplaneIntent intent = Intents.With(
-            Intents.Prod with { LocalNics = [nic with { Filter = groups.FilterOf(new("db-01"), []) }] }) with { Groups = groups };
+        LocalNicIntent filtered = nic with { Filter = groups.FilterOf(new("db-01"), []) };
+        DataplaneIntent intent = Intents.With(Intents.Prod with { LocalNics = [filtered] }) with { Groups = groups };
         NftTables tables = Tables(intent);
         tables = tables with
         {
@@ -337,8 +337,8 @@ public sealed class GroupIntentTests
     private static DataplaneIntent Filtered(LocalNicIntent nic, ImmutableArray<string>? outgoing = null)
     {
         GroupIntent groups = Of(Setting("db", ["db-*"], ["any:5432"], outgoing));
-        return Intents.With(Intents.Prod with { LocalNics = [.. Intents.Prod.LocalNics,
-            nic with { Filter = groups.FilterOf(nic.Grouped, []) }] }) with { Groups = groups };
+        LocalNicIntent filtered = nic with { Filter = groups.FilterOf(nic.Grouped, []) };
+        return Intents.With(Intents.Prod with { LocalNics = [.. Intents.Prod.LocalNics, filtered] }) with { Groups = groups };
     }
 
     private static NftTables Tables(DataplaneIntent intent) => DesiredStateBuilder.From(intent).State.Nft!;

@@ -99,8 +99,12 @@ public sealed class GroupKernelTests
             Shared = [(GroupFilter.Sources6, $"{Address(1)} : 1"), (GroupFilter.Sources6, $"{Address(2)} : 1")],
         };
         LocalNicIntent Both(string name, int host, string ns) =>
-            Nic(name, host, ns) with { Address6 = Address(host), Gateway6 = Ipv6.AddressOf(prefix, Intents.Prod.Gateway),
-                Filter = groups.FilterOf(new(name), []) };
+            Nic(name, host, ns) with
+            {
+                Address6 = Address(host),
+                Gateway6 = Ipv6.AddressOf(prefix, Intents.Prod.Gateway),
+                Filter = groups.FilterOf(new(name), []),
+            };
         DataplaneIntent Six() => new(node.Self, [LabNode.Overlay(Both("web", 1, web), Both("db", 2, db)) with { Prefix6 = prefix }], []) { Groups = groups };
         node.Start();
         await node.ConvergeAsync(Six());
@@ -230,8 +234,11 @@ public sealed class GroupKernelTests
             Sources = ["web"],
             Shared = [.. (sources ?? [Intents.Guest(1)]).Select(s => (GroupFilter.Sources4, $"{s} : 1")), (GroupFilter.Hosts, "10.88.0.1")],
         };
-        OverlayIntent overlay = LabNode.Overlay([.. nics.Select(n => n with { Filter = groups.FilterOf(
-            n.Grouped, []) })]) with { Peers = peer is { } other ? [LabNode.Peer(other)] : [], RemoteNics = remote };
+        OverlayIntent overlay = LabNode.Overlay([.. nics.Select(n => n with { Filter = groups.FilterOf(n.Grouped, []) })]) with
+        {
+            Peers = peer is { } other ? [LabNode.Peer(other)] : [],
+            RemoteNics = remote,
+        };
         return new DataplaneIntent(node.Self, [overlay], [Intents.Vtep(1), Intents.Vtep(2)]) { Groups = groups };
     }
 

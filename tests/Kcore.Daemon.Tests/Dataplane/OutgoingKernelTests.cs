@@ -57,8 +57,11 @@ public sealed class OutgoingKernelTests
             Sources = ["db"],
             Shared = [(GroupFilter.Sources4, $"{Intents.Guest(2)} : 1")],
         };
-        OverlayIntent overlay = LabNode.Overlay([.. nics.Select(n =>
-            n with { Filter = groups.FilterOf(n.Grouped, [], n.Gateway) })]) with { Peers = [LabNode.Peer(peer)], RemoteNics = remote };
+        OverlayIntent overlay = LabNode.Overlay([.. nics.Select(n => n with { Filter = groups.FilterOf(n.Grouped, [], n.Gateway) })]) with
+        {
+            Peers = [LabNode.Peer(peer)],
+            RemoteNics = remote,
+        };
         return new DataplaneIntent(node.Self, [overlay], [Intents.Vtep(1), Intents.Vtep(2)]) { Groups = groups };
     }
 

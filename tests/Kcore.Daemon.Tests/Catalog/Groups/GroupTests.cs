@@ -162,10 +162,10 @@ public sealed class GroupTests
         Assert.True(Encoding.UTF8.GetByteCount(Group.Of(longest).Text) is > 2_500 and < SettingFact.ValueBytesMax);
         Assert.Equal("updated", (await groups.CreateAsync(longest, updates: true, isDry: false, isAdmin: true, default)).Verb);
         Assert.Equal(40, node.Catalog.Current.Current.View.FindGroup("db").Spec.Members!.Value.Length);
-        Assert.Equal(
-            ErrorCode.InvalidArgument,
-            (await Assert.ThrowsAsync<RefusedException>(() => groups.CreateAsync(Db with { Members = [.. Enumerable.Range(0, 60)
-                .Select(i => new string('x', 60) + i)] }, updates: true, isDry: false, isAdmin: true, default))).Problem.Code);
+        CreateGroupRequest tooLong = Db with { Members = [.. Enumerable.Range(0, 60).Select(i => new string('x', 60) + i)] };
+        RefusedException refusal = await Assert.ThrowsAsync<RefusedException>(
+            () => groups.CreateAsync(tooLong, updates: true, isDry: false, isAdmin: true, default));
+        Assert.Equal(ErrorCode.InvalidArgument, refusal.Problem.Code);
 
         Assert.Equal("deleted", (await groups.DeleteAsync("db", default)).Verb);
         Assert.Empty(node.Catalog.Current.Current.View.Groups);
