@@ -26,7 +26,7 @@ public sealed class GuestLimitTests(RealCluster cluster, ITestOutputHelper outpu
         await RefusedAsync(host, Ask("hermit", "10.252.0.1:7000"));
         Assert.NotEqual("700", await host.UntilAsync(Ask("client", $"{H3.Address}:7002,sourceport=700")));
         await RefusedAsync(host, Ask("client", $"{H3.Address}:2049"));
-        await host.UntilAsync("kctl status | grep 'the guest client may not connect to the NFS server'");
+        await host.UntilAsync("kctl status | grep 'The guest client may not connect to the NFS server'");
 
         await ChangeAsync(
             host,
