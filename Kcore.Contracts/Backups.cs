@@ -194,8 +194,11 @@ public sealed record SingleBackup(string Vm, string Name, DateTimeOffset Time, l
     /// <summary>Null for a backup that no command merges.</summary>
     public string? Series { get; init; }
 
-    /// <summary>Why the backup cannot be restored. Null if nothing was found. Only <c>kctl backup check</c> reads the data.</summary>
+    /// <summary>Why the backup cannot be restored. Null if nothing was found.</summary>
     public string? Damage { get; init; }
+
+    /// <summary>Since this time, all its data was read and found intact. Null if some was never read, and in a repository.</summary>
+    public DateTimeOffset? ReadAt { get; init; }
 
     /// <summary>The sign of life that <c>kctl backup check --boot</c> has seen. Null if there was none, or if the backup was not started.</summary>
     public string? SignOfLife { get; init; }

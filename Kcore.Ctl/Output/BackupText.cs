@@ -38,11 +38,11 @@ internal static class BackupText
 
     public static void WriteSingle(TextWriter output, ImmutableArray<SingleBackup> backups, bool isWide) => Table.Write(
         output,
-        [new("VM"), new("BACKUP"), new("TIME"), new("SIZE", Right: true), new("SERIES"), new("STATE"),
+        [new("VM"), new("BACKUP"), new("TIME"), new("SIZE", Right: true), new("SERIES"), new("LAST READ"), new("STATE"),
          .. isWide ? [new("DISKS"), new("FILE")] : Array.Empty<Column>()],
         backups.Select(b => ImmutableArray.Create(
         [
-            b.Vm, b.Name, EventText.Time(b.Time), ByteSize.Text(b.Bytes), b.Series ?? "",
+            b.Vm, b.Name, EventText.Time(b.Time), ByteSize.Text(b.Bytes), b.Series ?? "", b.ReadAt is { } at ? EventText.Time(at) : "-",
             b.Damage is not null ? $"Damaged{(isWide ? $": {b.Damage}" : "")}" : b.SignOfLife is { } sign ? $"ok, {sign}" : "ok",
             .. isWide ? [string.Join(',', b.Disks), b.File] : Array.Empty<string>(),
         ])));

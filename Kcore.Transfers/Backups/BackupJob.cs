@@ -22,6 +22,9 @@ public sealed record BackupJob(string Directory, ImmutableArray<string>? Vms)
     /// <summary>Bytes per second. Null is no limit.</summary>
     public long? Limit { get; init; }
 
+    /// <summary>Whether a <see cref="RollingCheck"/> precedes each backup.</summary>
+    public bool Verifies { get; init; }
+
     /// <summary>Whether the files are copied to another site, so that a merge should change as little of them as it can.</summary>
     public bool IsCopied { get; init; }
 
@@ -58,7 +61,7 @@ public sealed record VmFailure(string Vm, Problem Problem);
 /// <param name="File">The file of the disk from which the VM boots.</param>
 /// <param name="Bytes">Size of its own files.</param>
 /// <param name="BasedOn">Null for a complete backup.</param>
-/// <param name="Damaged">Why the earlier backups could not be its base.</param>
+/// <param name="Damaged">The damage that was found in earlier backups. It is not based on these.</param>
 public sealed record MadeBackup(string Vm, string File, long Bytes, long ReadBytes, string Consistency, string? BasedOn, string? Damaged)
 {
     /// <summary>Why older backups were not merged.</summary>

@@ -35,6 +35,9 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
         {
             chain = new BackupChain(context, directory, BackupDirectory.Claim(context, directory, vm, series));
             chain.Files.AdmitReaders();
+
+            // The check comes first, so that the new backup is not based on damaged data.
+            string? found = job.Verifies ? new RollingCheck(context, chain, context.PaceOf(job.Limit)).Run() : null;
             MadeBackup made = WriteAndMerge(chain, series, description);
             if (made.NotMerged is not null && chain.Damage.OfBackup(made.File) is not null)
             {
@@ -47,7 +50,8 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
                 context.Report.Warn($"the backup of VM '{vm}' lacks the data on {device.Id} ({device.Name}), because that is a device of the host");
             }
 
-            return made with { Backups = chain.All.Count, TotalBytes = chain.Bytes };
+            ReadHistory.Record(chain, chain.Damage.Verified, context.Time.GetUtcNow());
+            return made with { Damaged = found ?? made.Damaged, Backups = chain.All.Count, TotalBytes = chain.Bytes };
         }
         catch (ProblemException failure) when (chain is not null && failure.Kind != FailureKind.Interrupted)
         {

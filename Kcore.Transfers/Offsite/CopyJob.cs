@@ -15,7 +15,7 @@ public sealed record CopyJob(string Directory, ImmutableArray<VmIdentity> Vms, R
     /// <summary>As <see cref="BackupSeries.Name"/>. <see cref="KeepDays"/> applies only to the copies of this series.</summary>
     public string? Series { get; init; }
 
-    /// <summary>Whether a sample of the repository is read even if nothing is pruned.</summary>
+    /// <summary>Whether each copy reads a sample of the repository, and not only one copy a day.</summary>
     public bool Checks { get; init; }
 
     /// <summary>Whether the caller knows of an earlier copy to this address. A missing repository is then not created.</summary>

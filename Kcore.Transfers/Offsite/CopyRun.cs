@@ -27,7 +27,7 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
             return copies;
         }
 
-        if (job.Checks || _expired.Count > 0)
+        if (job.Checks || _expired.Count > 0 || known.NeedsSample(context.Time.GetUtcNow()))
         {
             Sample(known);
         }
@@ -68,13 +68,19 @@ internal sealed class CopyRun(TransferContext context, CopyJob job)
         return known;
     }
 
-    /// <summary>Goes on to the next part only after a success, so that a retry cannot miss the damage.</summary>
+    /// <summary>Goes on to the next parts only after a success, so that a retry cannot miss the damage.</summary>
     private void Sample(KnownRepository known)
     {
         known = known.InRound(_restic.Bytes);
         known.Save(job.Directory, job.Repository, context.Report);
-        _restic.Check(known.Read + 1, known.Parts);
-        (known with { Read = known.Read + 1 }).Save(job.Directory, job.Repository, context.Report);
+        DateTimeOffset now = context.Time.GetUtcNow();
+        int due = known.PartsDue(now);
+        foreach (int part in Enumerable.Range(known.Read + 1, due))
+        {
+            _restic.Check(part, known.Parts);
+        }
+
+        (known with { Read = known.Read + due, Sampled = now }).Save(job.Directory, job.Repository, context.Report);
     }
 
     private CopiedVm TryCopy(VmIdentity vm, ResticSnapshot[] snapshots)

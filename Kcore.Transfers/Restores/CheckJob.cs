@@ -57,6 +57,13 @@ public sealed record CheckJob(BackupOrigin Origin, ImmutableArray<VmIdentity> Vm
         using IDisposable? held = (place.IsRemote ? null : Lock(context, place.DirectoryOf(folder))) ?? place.Hold(folder);
         var known = new BackupDamage();
         SingleBackup[] backups = [.. place.Of(folder).Select(file => ListJob.Describe(context, vm, file, () => BackupContent.Check(context, file, known)))];
+        DateTimeOffset now = context.Time.GetUtcNow();
+        backups = [.. backups.Select(backup => backup with { ReadAt = backup.Damage is null ? now : null })];
+        if (held is BackupChain chain)
+        {
+            ReadHistory.Record(chain, known.Verified, now);
+        }
+
         if (backups.Where(b => b.Damage is not null).ToArray() is [var first, ..] damaged)
         {
             string? whole = backups.LastOrDefault(b => b.Damage is null)?.File

@@ -19,12 +19,12 @@ public sealed record ListJob(BackupOrigin Origin, ImmutableArray<VmIdentity> Vms
             Array.ForEach(chosen, vm => BackupFiles.Repair(context, place.DirectoryOf(vm.Folder)));
         }
 
-        var damage = new BackupDamage();
         return
         [
             .. from vm in chosen
-               let present = place.Of(vm.Folder)
-                   .Select(backup => Describe(context, vm.Name, backup, () => place.IsRemote ? null : damage.OfBackup(backup)))
+               let present = place.IsRemote
+                   ? place.Of(vm.Folder).Select(backup => Describe(context, vm.Name, backup, () => null))
+                   : InDirectory(context, place, vm.Name, vm.Folder)
                from backup in (place.MirrorOf(vm.Folder)?.Earlier(vm.Name) ?? []).Concat(present)
                select backup,
         ];
@@ -61,6 +61,22 @@ public sealed record ListJob(BackupOrigin Origin, ImmutableArray<VmIdentity> Vms
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ProblemException { Problem.Code: ErrorCode.InvalidArgument })
         {
             return found with { Damage = found.Damage ?? e.Message };
+        }
+    }
+
+    private static IEnumerable<SingleBackup> InDirectory(TransferContext context, BackupPlace place, string vm, string folder)
+    {
+        (BackupDamage damage, ReadHistory history) = (new(), new(place.DirectoryOf(folder)));
+        foreach (string backup in place.Of(folder))
+        {
+            DateTimeOffset? readAt = null;
+            SingleBackup described = Describe(context, vm, backup, () =>
+            {
+                string? found = damage.KnownOf(backup);
+                readAt = found is null ? history.Of(backup) : null;
+                return found;
+            });
+            yield return described with { ReadAt = readAt };
         }
     }
 }

@@ -51,6 +51,7 @@ internal sealed partial class BackupChain
     {
         Files.WithoutReaders(DeleteFiles);
         _ = BackupFiles.Try(() => PrunedBackups.Delete(Files));
+        _ = BackupFiles.Try(() => ReadHistory.Delete(Files));
         Files.DeleteFolder();
     }
 

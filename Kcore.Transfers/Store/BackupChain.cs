@@ -52,6 +52,9 @@ internal sealed partial class BackupChain : IDisposable
     /// <summary>The size of all disks together.</summary>
     public long Bytes => Folders.SelectMany(Disks).Sum(d => new FileInfo(d).Length);
 
+    /// <summary>The files of all disks of all backups. Each follows its base.</summary>
+    public string[] DisksOfBackups => [.. Folders.SelectMany(Disks).Where(BackupFolder.IsOfBackup).Order(StringComparer.Ordinal)];
+
     public int FileCount => Folders.Sum(folder => Disks(folder).Length);
 
     private string[] Folders => Files.Folders;

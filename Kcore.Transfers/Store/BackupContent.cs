@@ -53,7 +53,7 @@ internal static class BackupContent
         try
         {
             using var disk = new StoredDisk(context, file);
-            _ = disk.ReadWatched(context, Path.GetFileName(file), Unchecked(file, disk.Sums, known)).Count();
+            _ = disk.ReadWatched(context, Path.GetFileName(file), Unshared(file, disk.Sums, known.Verified.Contains)).Count();
             known.Verified.Add(file);
         }
         catch (InvalidDataException e)
@@ -66,10 +66,11 @@ internal static class BackupContent
     }
 
     /// <summary>Returns the blocks that the check of the base has not covered. Null if this applies to all.</summary>
-    private static BlockSet? Unchecked(string file, SumsFile? sums, BackupDamage known)
+    /// <param name="isChecked">Whether a base has a check of its own.</param>
+    public static BlockSet? Unshared(string file, SumsFile? sums, Func<string, bool> isChecked)
     {
         DiskLayer layer = DiskLayer.Read(file);
-        if (layer.BasePath is not { } basis || !known.Verified.Contains(basis))
+        if (layer.BasePath is not { } basis || !isChecked(basis))
         {
             return null;
         }

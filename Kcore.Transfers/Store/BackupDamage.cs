@@ -60,10 +60,16 @@ internal sealed class BackupDamage(bool heedsNotes = false)
 
         if (heedsNotes && damage is not null)
         {
-            // The files that are based on this one are affected too.
-            Array.ForEach([.. _layers.Where(layer => layer.Value is null).Select(layer => layer.Key)], file => _layers.Remove(file));
-            _layers[disk] = damage;
+            Remember(disk, damage);
         }
+    }
+
+    /// <summary>Makes a disk count as damaged for this object only.</summary>
+    public void Remember(string disk, string damage)
+    {
+        // The files that are based on this one are affected too.
+        Array.ForEach([.. _layers.Where(layer => layer.Value is null).Select(layer => layer.Key)], file => _layers.Remove(file));
+        _layers[disk] = damage;
     }
 
     /// <summary>Returns what is wrong with the manifest or a disk of a backup. Null if all its files are whole.</summary>
@@ -75,8 +81,14 @@ internal sealed class BackupDamage(bool heedsNotes = false)
 
     /// <summary>Returns whether the files of a backup are whole, and no check or restore of it has found damaged data.</summary>
     /// <exception cref="IOException">A file cannot be read.</exception>
-    public bool MayBeIntact(string backup) =>
-        OfBackup(backup) is null && !BackupFolder.DisksOf(backup).Any(disk => File.Exists(BackupFolder.NoteOf(disk)));
+    public bool MayBeIntact(string backup) => KnownOf(backup) is null;
+
+    /// <summary>As <see cref="OfBackup"/>, with the damage that a check or a restore has found in the data of this backup.</summary>
+    /// <exception cref="IOException">A file cannot be read.</exception>
+    public string? KnownOf(string backup) => OfBackup(backup) ?? BackupFolder.DisksOf(backup)
+        .Where(disk => File.Exists(BackupFolder.NoteOf(disk)))
+        .Select(disk => $"a check or a restore has found damaged data in {disk} or in a file on which it is based")
+        .FirstOrDefault();
 
     /// <summary>Returns what is wrong with one of the disks, with its checksums, or with a file on which it is based. Null if all are whole.</summary>
     /// <exception cref="IOException">A file cannot be read.</exception>

@@ -63,6 +63,9 @@ internal static class BackupFolder
     /// <summary>Returns whether a disk exists and has a manifest. An empty one does not count.</summary>
     public static bool IsBackup(string disk) => Exists(disk) && HasManifest(disk);
 
+    /// <summary>As <see cref="IsBackup"/>, also for the file of a data disk.</summary>
+    public static bool IsOfBackup(string disk) => TimeOf(disk) is not null && IsBackup(BackupOf(disk));
+
     public static bool HasManifest(string disk) => new FileInfo(ManifestOf(disk)) is { Exists: true, Length: > 0 };
 
     /// <summary>Returns whether a disk exists, under its name or set aside.</summary>

@@ -36,6 +36,9 @@ internal sealed class StoredDisk : IDisposable
 
     public long DataBytes() => Sums is null ? new ServedContent(_disk.Nbd).DataBytes() : Math.Min(Sums.Count * BlockSum.BlockBytes, Size);
 
+    /// <summary>Returns the numbers of the blocks that <see cref="Read"/> reads.</summary>
+    public IEnumerable<long> Blocks(BlockSet? only) => DataBlocks(only).Select(b => b.Block);
+
     /// <summary>Reads the blocks with data. The checksums say which these are, so a damaged table of the file cannot hide one.</summary>
     /// <param name="only">Null for all blocks.</param>
     /// <exception cref="InvalidDataException">A block is damaged.</exception>
@@ -45,7 +48,7 @@ internal sealed class StoredDisk : IDisposable
     /// <inheritdoc cref="Read" path="/exception"/>
     public IEnumerable<(long At, ReadOnlyMemory<byte> Data)> ReadWatched(
         TransferContext context, string what, BlockSet? only, SendingPace? pace = null) =>
-        Read(only).Watched(context, what, DataBlocks(only).Select(b => b.Block), Size, pace);
+        Read(only).Watched(context, what, Blocks(only), Size, pace);
 
     /// <summary>Reads any range inside the disk.</summary>
     /// <inheritdoc cref="Read" path="/exception"/>

@@ -27,6 +27,9 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
             Series = vm.IsByHand ? null : schedule.Name,
             Keep = vm.IsByHand || keep == new Retention(0, 0, 0) ? null : keep with { Zone = spec.TimeZone },
             IsCopied = spec.CopyTo is not null,
+
+            // A schedule with a check reads everything after each backup.
+            Verifies = spec.Check != true,
         };
     }
 

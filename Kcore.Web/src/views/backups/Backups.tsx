@@ -95,7 +95,10 @@ function ScheduleCard({ of: schedule }: { of: Schedule }) {
         <Fact name="Space">{space > 0 && <>{size(space)} {ofDeleted > 0 && <small>· {size(ofDeleted)} of deleted VMs</small>}</>}</Fact>
         {schedule.freeBytes !== undefined && <Fact name="Free space">{size(schedule.freeBytes)}</Fact>}
         <Fact name="Retention">{retentionOf(spec)}</Fact>
-        <Fact name="Check">{spec.boot ? "Reads all backups, and boots each new one" : spec.check && "Reads all backups after each new one"}</Fact>
+        <Fact name="Check">
+          {spec.boot ? "Reads all backups, and boots each new one"
+            : `Reads all backups ${spec.check ? "after each new one" : "within a week"}`}
+        </Fact>
         <Fact name="Offsite copy"
           action={!spec.copyTo &&
             <Button needs="setSchedule" kind="link" onClick={() => editSchedule(spec, true)}>Add an offsite copy</Button>}>

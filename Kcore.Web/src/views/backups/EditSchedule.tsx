@@ -10,7 +10,11 @@ import { attempt, notify } from "../../kit/notices";
 import { directoryRemedy, useDirectoryTest } from "./DirectoryTest";
 import { DEFAULTS, commandOf, hasLogin, retentionOf, type Spec } from "./schedule";
 
-const CHECKS = [{ value: "", label: "Do nothing" }, { value: "read", label: "Read all backups" }, { value: "boot", label: "Also boot a temporary clone" }];
+const CHECKS = [
+  { value: "", label: "Read a part of the backups" },
+  { value: "read", label: "Read all backups" },
+  { value: "boot", label: "Also boot a temporary clone" },
+];
 
 /** A schedule has space for a limited number of names, and only one of its nodes works at a time. */
 const PRESELECTED_MAX = 16;

@@ -42,6 +42,7 @@ function SeriesCard({ of: series }: { of: LatestBackup }) {
                 { title: "Time", cell: backup => <Time of={backup.time} /> },
                 { title: "Disks", kind: "text", cell: ({ damage, disks }) => damage ? <><Badge tone="bad">Damaged</Badge> {damage}</> : disks.join(", ") },
                 { title: "Size", kind: "number", cell: backup => size(backup.bytes) },
+                { title: "Last read", cell: ({ readAt, damage }) => readAt ? <Time of={readAt} /> : !damage && "Not yet" },
               ]}
               actions={backup => <>
                 {!backup.damage && (
