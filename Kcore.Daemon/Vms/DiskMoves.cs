@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -120,8 +121,8 @@ internal sealed class DiskMoves(
     private async Task MoveLiveAsync(Move move, Action<TransferProgress> report, CancellationToken token)
     {
         var mirror = new StorageMirror(move.Local.Monitor as QmpMonitor ?? throw new IOException("its hypervisor does not answer yet"));
-        DiskSpace.Check([(_store.RootOf(move.To.Spec.Storage), move.From.DataBytes())], "the disk", isForGuests: true);
         NewDisks.CreateEmpty(move.To);
+        CheckSpace(move);
         bool hasEnded = false;
         try
         {
@@ -149,6 +150,16 @@ internal sealed class DiskMoves(
                 await EndAsync(move, mirror);
             }
         }
+    }
+
+    /// <summary>QEMU first clears its target. Where it cannot punch holes, as on NFS 3, it writes zeros over the whole size.</summary>
+    private void CheckSpace(Move move)
+    {
+        using HostFile empty = Host.Files.Open(move.To.Pending, OpenMode.Write);
+        (long bytes, string what) = empty.TryClear(0, move.To.Spec.Bytes)
+            ? (move.From.DataBytes(), "the disk")
+            : (move.To.Spec.Bytes, "the whole disk, which stays thin in this storage only if its VM is stopped for the move");
+        DiskSpace.Check([(_store.RootOf(move.To.Spec.Storage), bytes)], what, isForGuests: true);
     }
 
     /// <summary>Runs the short last part of a move. Nobody else starts or continues the guest meanwhile.</summary>

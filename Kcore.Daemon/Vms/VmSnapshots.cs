@@ -148,7 +148,7 @@ internal sealed class VmSnapshots(
             // A disk that was missing may be back, for example with its file system. It must not be taken for one of the snapshot.
             VmRecord present = locals.Edit(vm, _files.WithUnknown);
             ImmutableArray<VmDisk> dataDisks = SnapshotDisks.Of(wanted);
-            var disks = RollbackDisks.Of(present, dataDisks, d => _files.Kept.NameFor(name, d.Name));
+            var disks = RollbackDisks.Of(present, dataDisks, d => _files.Kept.NameFor(name, d.Name), d => _files.Of(name, d).Exists);
             ImmutableArray<string> boot = Host.Files.Exists(files.Disk) && Host.Files.LengthOf(files.Disk) is > 0 and var bytes
                 ? RollbackDisks.Shrinking(VmDisk.Boot, bytes, Host.Files.LengthOf(wanted.Disk))
                 : [$"disk '{VmDisk.Boot}' was lost, so it is empty in the snapshot of the previous state"];

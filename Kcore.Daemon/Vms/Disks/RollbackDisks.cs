@@ -15,13 +15,16 @@ internal sealed record RollbackDisks(ImmutableArray<VmDisk> Replaced, ImmutableA
 {
     /// <param name="snapshot">The data disks of the snapshot.</param>
     /// <param name="keptName">Returns the name that a disk gets if it is kept.</param>
-    public static RollbackDisks Of(VmRecord vm, ImmutableArray<VmDisk> snapshot, Func<VmDisk, string> keptName)
+    /// <param name="hasFile">An omitted disk stays as it is, unless its file is lost.</param>
+    public static RollbackDisks Of(VmRecord vm, ImmutableArray<VmDisk> snapshot, Func<VmDisk, string> keptName, Func<VmDisk, bool> hasFile)
     {
         var replaced = ImmutableArray.CreateBuilder<VmDisk>();
         var next = ImmutableArray.CreateBuilder<VmDisk>();
         var warnings = ImmutableArray.CreateBuilder<string>();
         Queue<int> ports = new(vm.FreePorts);
-        foreach (VmDisk disk in snapshot)
+        VmDisk[] spared = [.. vm.Disks.Where(d => d.IsOmitted && !d.IsLeaving && snapshot.Any(d.IsSameAs) && hasFile(d))];
+        warnings.AddRange(spared.Select(d => $"disk '{d.Name}' has --backup=false, and stays as it is"));
+        foreach (VmDisk disk in snapshot.Where(disk => !spared.Any(disk.IsSameAs)))
         {
             VmDisk? present = vm.Disks.FirstOrDefault(d => d.Name == disk.Name);
             if (present is { IsLeaving: false } && present.IsSameAs(disk))
@@ -43,7 +46,7 @@ internal sealed record RollbackDisks(ImmutableArray<VmDisk> Replaced, ImmutableA
             }
         }
 
-        IEnumerable<VmDisk> untouched = vm.Disks.Except(replaced).Where(d => !d.IsLeaving);
+        IEnumerable<VmDisk> untouched = vm.Disks.Except(replaced).Except(spared).Where(d => !d.IsLeaving);
         warnings.AddRange(untouched.Select(d => $"disk '{d.Name}' is not in the snapshot, and stays as it is"));
         return new RollbackDisks(replaced.ToImmutable(), next.ToImmutable(), warnings.ToImmutable());
     }

@@ -26,7 +26,11 @@ internal sealed class StorageMirror(QmpMonitor guest)
     {
         string name = disk.Own(Prefix);
         var progress = new MirrorProgress(disk);
-        await AddFileAsync(name, file, token);
+
+        // With high availability, the source is a quorum, which reports no holes.
+        JsonObject target = FileNode(name, file);
+        target["detect-zeroes"] = "unmap";
+        await guest.ExecuteAsync("blockdev-add", target, token);
         await guest.Mirrors.BeginAsync(name, disk, name, copiesAll: true, bytesPerSecond, token);
         await guest.Mirrors.UntilAsync(
             jobs =>
@@ -128,14 +132,14 @@ internal sealed class StorageMirror(QmpMonitor guest)
         string node = open?.Name ?? Enumerable.Range(0, nodes.Length + 1)
             .Select(number => FilePrefix + number.ToString(CultureInfo.InvariantCulture))
             .First(free => nodes.All(n => n.Name != free));
-        await (open is null ? AddFileAsync(node, disk.Path, token) : Task.CompletedTask);
+        await (open is null ? guest.ExecuteAsync("blockdev-add", FileNode(node, disk.Path), token) : Task.CompletedTask);
         await guest.Graph.UseAsync([(disk, node)], token);
     }
 
-    private async Task AddFileAsync(string node, string file, CancellationToken token)
+    private static JsonObject FileNode(string node, string file)
     {
         JsonObject options = HotPlug.FileNode(file, Host.Files.HasDirectIo(file));
         (options["node-name"], options["discard"]) = (node, "unmap");
-        await guest.ExecuteAsync("blockdev-add", options, token);
+        return options;
     }
 }

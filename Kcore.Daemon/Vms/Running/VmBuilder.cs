@@ -404,6 +404,9 @@ internal sealed class VmBuilder(
 
         OwnFiles.Delete(boot.Pending);
         await ImageStore.CreateDiskAsync(image, boot.Pending, size, p => report(VmState.Creating, p), token);
+
+        // A snapshot or a backup can follow at once, and its program does not run as root.
+        HypervisorUser.Give(boot.Pending);
         NewDisks.Commit(boot);
     }
 

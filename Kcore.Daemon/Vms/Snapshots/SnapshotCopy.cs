@@ -36,7 +36,7 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
     public async Task PrepareRollbackAsync(
         SnapshotFiles snapshot, IEnumerable<VmDisk> next, Action<TransferProgress> report, CancellationToken token)
     {
-        DiskSet disks = _snapshots.SetOf(snapshot);
+        DiskSet disks = new(_snapshots.SetOf(snapshot).Where(disk => disk.Spec.IsBoot || next.Any(d => d.Name == disk.Name)));
         ShortDisk.ThrowIfAny(disks);
         using var copies = new DiskPairs();
         copies.Open(disks, new DiskSet(next.Prepend(disks.Boot.Spec).Select(d => _files.Of(snapshot.Vm.Name, d))));

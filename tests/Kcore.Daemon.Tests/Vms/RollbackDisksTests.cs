@@ -57,9 +57,9 @@ public sealed class RollbackDisksTests
     {
         VmRecord vm = VmNicRules.WithPorts(VmSample.Record with { Disks = [.. Enumerable.Range(0, 8).Select(i => new VmDisk($"disk{i + 1}", 1, i))] });
         Assert.Equal([8, 9], vm.Nics.Select(n => n.Port));
-        Assert.Equal(10, Assert.Single(RollbackDisks.Of(vm, [_data], d => d.Name).Next).Port);
+        Assert.Equal(10, Assert.Single(RollbackDisks.Of(vm, [_data], d => d.Name, _ => true).Next).Port);
     }
 
     private static RollbackDisks Of(ImmutableArray<VmDisk> present, params ImmutableArray<VmDisk> snapshot) =>
-        RollbackDisks.Of(VmSample.Record with { Disks = present }, snapshot, d => "kept-" + d.Name);
+        RollbackDisks.Of(VmSample.Record with { Disks = present }, snapshot, d => "kept-" + d.Name, _ => true);
 }

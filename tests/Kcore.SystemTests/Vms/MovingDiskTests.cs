@@ -5,6 +5,7 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
@@ -61,6 +62,12 @@ public sealed class MovingDiskTests(ITestOutputHelper output)
             DiskReport all = (await holder.KctlAsync("get", "disks", "-o", "json")).OrThrow().Read(ApiJson.Default.DiskReport);
             Assert.Equal(["data Attached", "disk0 Attached"], all.Disks.Select(d => $"{d.Name} {d.State}").Order(StringComparer.Ordinal));
             output.WriteLine($"{count} records");
+
+            (await owner.KctlAsync("attach", "disk", vm.Name, "--name", "thin", "--size", "64M")).OrThrow();
+            await ProtectedCluster.ProtectedAsync(owner, vm.Name);
+            (await owner.KctlAsync("move", "disk", vm.Name, "thin", "--storage", "fast")).OrThrow();
+            string thin = Path.Combine(Path.GetDirectoryName(moved)!, "attached-thin.raw");
+            Assert.InRange(int.Parse(await Command.OutputAsync("stat", "--format=%b", thin), CultureInfo.InvariantCulture), 0, 2048);
         });
     }
 

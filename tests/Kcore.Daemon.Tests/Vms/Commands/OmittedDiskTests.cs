@@ -45,6 +45,31 @@ public sealed class OmittedDiskTests
     }
 
     [SkippableFact]
+    public async Task A_snapshot_or_backup_from_before_the_choice_sets_the_disk_back_only_if_it_is_lost()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync("attach disk db --size 8M --name films");
+        await bench.RunAsync("attach disk db --size 8M --name later");
+        await bench.WriteAsync("db", "first");
+        await bench.RunAsync("snapshot vm db --name one");
+        await bench.RunAsync($"backup vm db --to {share} --new");
+        await bench.RunAsync("set disk db films --backup=no");
+
+        foreach (string command in (string[])["rollback vm db/one", $"restore vm db --from {share} --replace"])
+        {
+            await bench.WriteAsync("db", "second");
+            Assert.Contains("disk 'films' has --backup=false", (await bench.RunAsync(command)).Stderr, StringComparison.Ordinal);
+            Assert.Equal(["disk0 first", "films second", "later first"], await bench.TextsAsync("db"));
+        }
+
+        File.Delete((await bench.DisksAsync("db")).Single(disk => disk.Name == "films").Path!);
+        await bench.RunAsync("rollback vm db/one");
+        Assert.Equal(["disk0 first", "films first", "later first"], await bench.TextsAsync("db"));
+    }
+
+    [SkippableFact]
     public async Task A_manifest_changes_the_choice_only_if_it_names_one()
     {
         await using VmBench bench = await VmBench.StartAsync();
