@@ -17,7 +17,15 @@ public sealed record GuestFile(string Name, string Kind, long Bytes, DateTimeOff
 /// <param name="OmittedFiles">The number of further files in a directory that is too large for the list.</param>
 /// <param name="FileSystems">All file systems in the backup.</param>
 public sealed record GuestFileList(
-    string Path, GuestFile Entry, ImmutableArray<GuestFile> Files, int OmittedFiles, ImmutableArray<GuestFileSystem> FileSystems);
+    string Path, GuestFile Entry, ImmutableArray<GuestFile> Files, int OmittedFiles, ImmutableArray<GuestFileSystem> FileSystems)
+{
+    /// <summary>The directories below the path whose files a download lacks. Null from a node of 0.4.0.</summary>
+    public ImmutableArray<UnmountedDirectory>? Unmounted { get; init; }
+}
+
+/// <summary>A directory at which the guest mounts something that the backup lacks or cannot mount, such as a share.</summary>
+/// <param name="Source">As in the guest's <c>/etc/fstab</c>.</param>
+public sealed record UnmountedDirectory(string Path, string Source);
 
 /// <param name="Device">Its name for <c>--filesystem</c>, such as <c>/dev/sdb1</c>. The boot disk is <c>/dev/sda</c>.</param>
 /// <param name="Type">Such as <c>ext4</c>.</param>

@@ -20,6 +20,7 @@ create_hosts() {
   key=$(od -An -v -N32 -tx1 /dev/urandom | tr -d ' \n')
   for host in "${HOSTS[@]}"; do
     mkdir -p "$STATE/$host"/var/{lib,tmp}
+    chmod 1777 "$STATE/$host/var/tmp"
     ln -s /run "$STATE/$host/var/run"
     cp -a /etc "$STATE/$host"
     echo "nameserver $(router_of "$host")" > "$STATE/$host/etc/resolv.conf"

@@ -61,15 +61,36 @@ internal sealed class GuestFileCommands
                 ? given
                 : throw CommandFailure.Invalid("the path in the guest is required", parsed.HelpCommand()));
             string target = FetchedFiles.TargetOf(directory, path);
-            PrintFetched(session, target, LocalJob.Run(session, Fetch));
-
-            FetchedFiles Fetch(TransferContext context) => flags.Open(parsed, session, context, hasContent: false, (list, content) =>
-            {
-                var files = new FetchedFiles(context.Report, list.Entry);
-                files.Store(target, content.Invoke);
-                return files;
-            });
+            (FetchedFiles fetched, GuestFileList found) = LocalJob.Run(
+                session, context => flags.Open(parsed, session, context, hasContent: false, (list, content) =>
+                {
+                    var files = new FetchedFiles(context.Report, list.Entry);
+                    files.Store(target, content.Invoke);
+                    return (files, list);
+                }));
+            PrintFetched(session, target, fetched);
+            FailIfIncomplete(target, fetched, found);
         });
+    }
+
+    private static void FailIfIncomplete(string target, FetchedFiles fetched, GuestFileList found)
+    {
+        List<string> gaps = [.. (found.Unmounted ?? []).Select(GuestPath.Describe)];
+        if (gaps.Count > 0)
+        {
+            gaps.Add("--filesystem reads one file system of the backup, and kctl backup files lists them");
+        }
+
+        if (fetched.LeftOut > 0)
+        {
+            gaps.Add($"the warnings name what is left out ({fetched.LeftOut})");
+        }
+
+        if (gaps.Count > 0)
+        {
+            var problem = new Problem(ErrorCode.FailedPrecondition, $"{target} lacks files of the guest", [.. gaps], null);
+            throw new CommandFailure(problem, ExitCode.Partial);
+        }
     }
 
     private static void PrintFetched(Session session, string target, FetchedFiles fetched)
@@ -97,6 +118,11 @@ internal sealed class GuestFileCommands
         if (session.IsText && list.OmittedFiles > 0)
         {
             session.Surroundings.Error.WriteLine($"The directory has {list.OmittedFiles} further files. kctl restore file fetches all.");
+        }
+
+        if (session.IsText)
+        {
+            VmReceipts.Warn(session, (list.Unmounted ?? []).Select(GuestPath.Describe));
         }
 
         if (session.IsText && list is { Path: "/", FileSystems.Length: > 1 })

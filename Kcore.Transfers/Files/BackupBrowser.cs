@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Restores;
@@ -46,6 +47,11 @@ public sealed class BackupBrowser : IDisposable
             throw;
         }
     }
+
+    /// <summary>True after a reader has left during <see cref="Read"/>. This object then reads nothing more.</summary>
+    public bool HasEnded => _shell?.WasKilled == true;
+
+    private GuestDevices Disks => new(_backup.Stored.AllDisks, _backup.Stored.Disks);
 
     /// <param name="path">As the user has typed it.</param>
     /// <param name="fileSystem">As <see cref="GuestFileSystem.Device"/>. Null for the directories as the guest sees them.</param>
@@ -104,7 +110,7 @@ public sealed class BackupBrowser : IDisposable
         _shell = new GuestFish(context, _directory.FullName, _user, isEmulated: false);
         try
         {
-            return GuestFileSystems.Start(_shell, sockets, StartLimit);
+            return GuestFileSystems.Start(_shell, Disks, sockets, StartLimit);
         }
         catch (GuestFishException)
         {
@@ -121,7 +127,7 @@ public sealed class BackupBrowser : IDisposable
         _shell = new GuestFish(context, _directory.FullName, _user, isEmulated: true);
         try
         {
-            return GuestFileSystems.Start(_shell, sockets, EmulatedStartLimit);
+            return GuestFileSystems.Start(_shell, Disks, sockets, EmulatedStartLimit);
         }
         catch (GuestFishException e)
         {
@@ -140,8 +146,11 @@ public sealed class BackupBrowser : IDisposable
     {
         bool isMissing = e.Message.EndsWith("No such file or directory", StringComparison.Ordinal)
             || e.Message.EndsWith("Not a directory", StringComparison.Ordinal);
+
+        // The path may lead through a link into a directory that is not mounted.
+        ImmutableArray<string> hints = ["upper and lower case matter", .. _fileSystems.Unmounted.Select(GuestPath.Describe)];
         return Damage() ?? new ProblemException(isMissing
-            ? new Problem(ErrorCode.NotFound, $"the backup of VM '{_backup.Vm}' has no {path}", ["upper and lower case matter"], null)
+            ? new Problem(ErrorCode.NotFound, $"the backup of VM '{_backup.Vm}' has no {path}", hints, null)
             : new Problem(ErrorCode.FailedPrecondition, $"{path} cannot be read in the backup: {e.Message}", [], null));
     }
 }

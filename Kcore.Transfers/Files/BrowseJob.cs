@@ -11,10 +11,12 @@ using Kcore.Transfers.Store;
 namespace Kcore.Transfers.Files;
 
 /// <summary>The first frame of a connection to a <see cref="BrowseJob"/>.</summary>
-/// <param name="IsDownload">Whether frames with the content follow the answer. An empty frame ends a complete content.</param>
+/// <param name="IsDownload">
+/// Whether frames with the content follow the answer. An empty frame ends them. A further answer then has the problem, if there was one.
+/// </param>
 public sealed record FileQuestion(string? Path, string? FileSystem, bool IsDownload);
 
-/// <summary>The first frame that a <see cref="BrowseJob"/> sends. It has one member.</summary>
+/// <summary>The first frame that a <see cref="BrowseJob"/> sends, and the last one of a download.</summary>
 public sealed record FileAnswer(GuestFileList? List, Problem? Problem);
 
 [JsonSerializable(typeof(FileQuestion))]
@@ -56,7 +58,7 @@ public sealed record BrowseJob(BackupOrigin Origin, VmIdentity Vm, string Backup
     {
         using var browser = new BackupBrowser(context, Origin, Vm, Backup);
         using Socket listener = UnixListener.Open(Socket);
-        for (long asked = context.Time.GetTimestamp(); context.Time.GetElapsedTime(asked) < IdleMax;)
+        for (long asked = context.Time.GetTimestamp(); context.Time.GetElapsedTime(asked) < IdleMax && !browser.HasEnded;)
         {
             context.Token.ThrowIfCancellationRequested();
             if (!listener.Poll(Poll, SelectMode.SelectRead))
@@ -82,13 +84,27 @@ public sealed record BrowseJob(BackupOrigin Origin, VmIdentity Vm, string Backup
             Send(JsonSerializer.SerializeToUtf8Bytes(answer, BrowseJson.Default.FileAnswer));
             if (question.IsDownload && answer.List is not null)
             {
-                browser.Read(answer.List, SendAll);
+                var end = new FileAnswer(null, Download(answer.List));
                 Send(default);
+                Send(JsonSerializer.SerializeToUtf8Bytes(end, BrowseJson.Default.FileAnswer));
             }
         }
-        catch (Exception e) when (e is IOException or ProblemException)
+        catch (IOException)
         {
-            // The client has left. Or the content is damaged, which the client sees because the empty frame is missing.
+            // The client has left.
+        }
+
+        Problem? Download(GuestFileList found)
+        {
+            try
+            {
+                browser.Read(found, SendAll);
+                return null;
+            }
+            catch (ProblemException failure)
+            {
+                return failure.Problem;
+            }
         }
 
         void SendAll(Stream content)

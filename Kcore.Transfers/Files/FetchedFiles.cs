@@ -2,6 +2,7 @@ using System.Formats.Tar;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Formats;
+using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Transfers.Files;
 
@@ -17,10 +18,21 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
     private const UnixFileMode Kept =
         Private | UnixFileMode.GroupRead | UnixFileMode.GroupExecute | UnixFileMode.OtherRead | UnixFileMode.OtherExecute;
 
+    /// <summary>The free space is checked after this much was written.</summary>
+    private const int SpaceInterval = 8 << 20;
+
+    /// <summary>The <see cref="RawPaths"/> of all new files and directories, in the order of their creation.</summary>
+    private readonly Stack<string> _created = [];
     private readonly HashSet<string> _directories = new(StringComparer.Ordinal);
     private readonly HashSet<string> _regular = new(StringComparer.Ordinal);
+    private readonly byte[] _piece = new byte[BlockSum.BlockBytes];
+    private string _work = "";
+    private long _untilSpaceCheck = SpaceInterval;
 
     public long Bytes { get; private set; }
+
+    /// <summary>The number of files, links and directories that could not be stored. Devices do not count.</summary>
+    public int LeftOut { get; private set; }
 
     /// <summary>The number of regular files.</summary>
     public int Count => _regular.Count;
@@ -42,16 +54,23 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
     /// <exception cref="ProblemException">Nothing was stored.</exception>
     public void Store(string target, Action<Action<Stream>> open)
     {
-        string work = Path.Combine(Path.GetDirectoryName(target)!, $".kcore-{Guid.NewGuid():n}"), top = Path.Combine(work, "content");
-        Checked(target, () => Directory.CreateDirectory(work, Private));
+        _work = Path.Combine(Path.GetDirectoryName(target)!, $".kcore-{Guid.NewGuid():n}");
+        string top = Path.Combine(_work, "content");
+        Checked(target, () => Directory.CreateDirectory(_work, Private));
         try
         {
-            open(content => Checked(target, () => Write(top, content)));
+            open(content => Checked(target, () => Write(RawPaths.Of(top), content)));
             Checked(target, () => Directory.Move(top, target));
+            _created.Clear();
         }
         finally
         {
-            Directory.Delete(work, recursive: true);
+            while (_created.TryPop(out string? path))
+            {
+                RawPaths.Delete(path);
+            }
+
+            Directory.Delete(_work);
         }
     }
 
@@ -61,32 +80,9 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
         {
             work();
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException or FormatException
-            or OverflowException or ArgumentException or NotSupportedException or InvalidOperationException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            // TarReader reports a damaged header with any of these.
             throw new ProblemException(new Problem(ErrorCode.Unavailable, $"{target} was not restored: {e.Message}", [], null));
-        }
-    }
-
-    private void Write(string top, Stream content)
-    {
-        if (entry.Kind != GuestFile.Directory)
-        {
-            WriteFile(top, content, UnixFileMode.UserRead | UnixFileMode.UserWrite, entry.ChangedAt);
-            return;
-        }
-
-        // The directory stays private, because the owners of its files in the guest are lost.
-        _directories.Add(Directory.CreateDirectory(top, Private).FullName);
-        using var archive = new TarReader(content, leaveOpen: true);
-        for (TarEntry? file = archive.GetNextEntry(); file is not null; file = archive.GetNextEntry())
-        {
-            string? path = PathOf(top, file.Name);
-            if (path != top && (path is null || !TryAdd(top, path, file)))
-            {
-                report.Warn($"{file.Name} is left out, because it is a device, or has no place in the directory");
-            }
         }
     }
 
@@ -94,57 +90,134 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
     private static string? PathOf(string top, string name)
     {
         string[] parts = [.. name.Split('/').Where(part => part is not ("" or "."))];
-        return parts.Contains("..") || name.Contains('\0', StringComparison.Ordinal) ? null : string.Join('/', parts.Prepend(top));
+        return parts.Contains("..") ? null : string.Join('/', parts.Prepend(top));
     }
 
-    private bool TryAdd(string top, string path, TarEntry file)
+    private void Write(string top, Stream content)
+    {
+        if (entry.Kind != GuestFile.Directory)
+        {
+            using SafeFileHandle file = RawPaths.CreateFile(top, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+            _created.Push(top);
+            _regular.Add(top);
+            Fill(file, content, entry.ChangedAt);
+            return;
+        }
+
+        // The directory stays private, because the owners of its files in the guest are lost.
+        RawPaths.CreateDirectory(top, Private);
+        _created.Push(top);
+        _directories.Add(top);
+        foreach (GuestEntry file in GuestArchive.Read(content).Where(file => PathOf(top, file.Name) != top))
+        {
+            if (file.Type is TarEntryType.BlockDevice or TarEntryType.CharacterDevice or TarEntryType.Fifo)
+            {
+                report.Warn($"{RawPaths.Shown(file.Name)} is left out, because it is a device or a pipe");
+                continue;
+            }
+
+            string? obstacle = Add(top, file);
+            if (obstacle is not null)
+            {
+                LeftOut++;
+                report.Warn($"{RawPaths.Shown(file.Name)} is left out: {obstacle}");
+            }
+        }
+    }
+
+    /// <returns>Why the file was not created. Null if it was.</returns>
+    private string? Add(string top, GuestEntry file)
     {
         // A link is no directory of this object, so nothing is written through one.
-        if (!_directories.Contains(Path.GetDirectoryName(path)!) || Path.Exists(path))
+        string? path = PathOf(top, file.Name), first = PathOf(top, file.LinkName);
+        if (path is null || !_directories.Contains(path[..path.LastIndexOf('/')]))
         {
-            return false;
+            return "it has no place in the directory";
         }
 
-        switch (file.EntryType)
+        SafeFileHandle? created = null;
+        try
         {
-            case TarEntryType.Directory:
-                Directory.CreateDirectory(path, (file.Mode & Kept) | Private);
-                return _directories.Add(path);
-            case TarEntryType.RegularFile or TarEntryType.V7RegularFile:
-                WriteFile(path, file.DataStream ?? Stream.Null, (file.Mode & Kept) | UnixFileMode.UserRead, file.ModificationTime);
-                return true;
-            case TarEntryType.HardLink when PathOf(top, file.LinkName) is { } first && _regular.Contains(first):
-                using (FileStream same = File.OpenRead(first))
-                {
-                    WriteFile(path, same, File.GetUnixFileMode(first), file.ModificationTime);
-                }
-
-                return true;
-            case TarEntryType.SymbolicLink when file.LinkName.Length > 0:
-                File.CreateSymbolicLink(path, file.LinkName);
-                return true;
-            default:
-                return false;
+            switch (file.Type)
+            {
+                case TarEntryType.Directory:
+                    RawPaths.CreateDirectory(path, (file.Mode & Kept) | Private);
+                    _directories.Add(path);
+                    break;
+                case TarEntryType.RegularFile or TarEntryType.V7RegularFile:
+                    created = RawPaths.CreateFile(path, (file.Mode & Kept) | UnixFileMode.UserRead);
+                    _regular.Add(path);
+                    break;
+                case TarEntryType.HardLink when first is not null && _regular.Contains(first):
+                    RawPaths.CreateHardLink(path, first);
+                    _regular.Add(path);
+                    break;
+                case TarEntryType.SymbolicLink when file.LinkName.Length > 0:
+                    RawPaths.CreateSymbolicLink(path, file.LinkName);
+                    break;
+                default:
+                    return "it is no file, no directory and no link to one";
+            }
         }
+        catch (IOException e) when (RawPaths.IsRefusal(e))
+        {
+            return e.Message;
+        }
+
+        _created.Push(path);
+        using (created)
+        {
+            if (created is not null)
+            {
+                Fill(created, file.Content, file.ChangedAt);
+            }
+        }
+
+        return null;
     }
 
-    private void WriteFile(string path, Stream content, UnixFileMode mode, DateTimeOffset? changedAt)
+    /// <summary>Zeros become holes. A file such as <c>/var/log/lastlog</c> can have a terabyte of them.</summary>
+    private void Fill(SafeFileHandle file, Stream content, DateTimeOffset? changedAt)
     {
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = mode, BufferSize = 0 };
-        using var file = new FileStream(path, options);
-        byte[] piece = new byte[BlockSum.BlockBytes];
-        for (int count = content.Read(piece); count > 0; count = content.Read(piece))
+        long length = 0;
+        for (int count = Next(); count > 0; count = Next())
         {
-            file.Write(piece, 0, count);
-            Bytes += count;
+            if (_piece.AsSpan(0, count).ContainsAnyExcept((byte)0))
+            {
+                CheckSpace(count);
+                RandomAccess.Write(file, _piece.AsSpan(0, count), length);
+            }
+
+            (length, Bytes) = (length + count, Bytes + count);
             report.Progress(new TransferProgress(entry.Name, Bytes, entry.Kind == GuestFile.Directory ? null : entry.Bytes));
         }
 
+        RandomAccess.SetLength(file, length);
         if (changedAt is { } time)
         {
-            File.SetLastWriteTimeUtc(file.SafeFileHandle, time.UtcDateTime);
+            File.SetLastWriteTimeUtc(file, time.UtcDateTime);
         }
 
-        _regular.Add(path);
+        int Next() => content.ReadAtLeast(_piece, _piece.Length, throwOnEndOfStream: false);
+    }
+
+    /// <summary>
+    /// The usual target is a directory of a host, whose guests would be paused if their disks were on a full file system.
+    /// </summary>
+    private void CheckSpace(int bytes)
+    {
+        _untilSpaceCheck -= bytes;
+        if (_untilSpaceCheck > 0)
+        {
+            return;
+        }
+
+        _untilSpaceCheck = SpaceInterval;
+        var drive = new DriveInfo(_work);
+        if (drive.AvailableFreeSpace < Math.Min(ByteSize.GiB, drive.TotalSize / 50))
+        {
+            throw new IOException(
+                $"its file system has only {ByteSize.Text(drive.AvailableFreeSpace)} left; --to names another directory");
+        }
     }
 }

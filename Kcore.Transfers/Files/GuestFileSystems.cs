@@ -7,7 +7,7 @@ using Kcore.Contracts;
 namespace Kcore.Transfers.Files;
 
 /// <summary>The file systems on the disks of a guest. All methods throw a <see cref="GuestFishException"/> if libguestfs fails.</summary>
-internal sealed class GuestFileSystems(GuestFish shell, ImmutableArray<GuestFileSystem> all)
+internal sealed class GuestFileSystems(GuestFish shell, GuestDevices disks, ImmutableArray<GuestFileSystem> all)
 {
     /// <summary>Each file of a list needs one request.</summary>
     public const int FilesMax = 2000;
@@ -20,9 +20,14 @@ internal sealed class GuestFileSystems(GuestFish shell, ImmutableArray<GuestFile
     /// <summary>The argument of the last successful <see cref="Mount"/>, with an empty text for null.</summary>
     private string? _mounted;
 
+    /// <summary>The directories at which the last <see cref="Mount"/> has not mounted what the guest does.</summary>
+    public ImmutableArray<UnmountedDirectory> Unmounted { get; private set; } = [];
+
+    private string Listed => string.Join(", ", all.Select(f => $"{f.Device} ({f.Type})"));
+
     /// <summary>Starts the VM of libguestfs with the disks. This takes seconds, and the first time a minute.</summary>
     /// <param name="sockets">NBD servers.</param>
-    public static GuestFileSystems Start(GuestFish shell, IEnumerable<string> sockets, TimeSpan limit)
+    public static GuestFileSystems Start(GuestFish shell, GuestDevices disks, IEnumerable<string> sockets, TimeSpan limit)
     {
         foreach (string socket in sockets)
         {
@@ -30,8 +35,8 @@ internal sealed class GuestFileSystems(GuestFish shell, ImmutableArray<GuestFile
         }
 
         shell.Launch(limit);
-        IEnumerable<GuestFileSystem> found = Pairs(shell.Run("list-filesystems")).Select(p => new GuestFileSystem(p.Key, p.Value));
-        return new GuestFileSystems(shell, [.. found.Where(f => f.Type is not ("swap" or "unknown"))]);
+        IEnumerable<GuestFileSystem> found = shell.Pairs("list-filesystems").Select(p => new GuestFileSystem(p.Key, p.Value));
+        return new GuestFileSystems(shell, disks, [.. found.Where(f => f.Type is not ("swap" or "unknown"))]);
     }
 
     /// <summary>Makes one file system the top directory.</summary>
@@ -44,19 +49,16 @@ internal sealed class GuestFileSystems(GuestFish shell, ImmutableArray<GuestFile
             return;
         }
 
-        _mounted = null;
+        (_mounted, Unmounted) = (null, []);
         shell.Run("umount-all");
-        (string Key, string Value)[] mounts = device is null ? UsualMounts() : [("/", Find(device).Device)];
-        foreach ((string point, string source) in mounts.OrderBy(mount => mount.Key.Length))
+        string? root = device is null ? shell.Run("inspect-os").FirstOrDefault() : null;
+        if (root is null)
         {
-            try
-            {
-                shell.Run($"mount-ro {GuestPath.Quoted(source)} {GuestPath.Quoted(point)}");
-            }
-            catch (GuestFishException) when (point != "/")
-            {
-                // The guest may also mount a disk that the backup leaves out.
-            }
+            shell.Run($"mount-ro {GuestPath.Quoted(Find(device).Device)} /");
+        }
+        else
+        {
+            Unmounted = new GuestMounts(shell, disks, all).Mount(root);
         }
 
         _mounted = device ?? "";
@@ -64,28 +66,36 @@ internal sealed class GuestFileSystems(GuestFish shell, ImmutableArray<GuestFile
 
     /// <param name="path">From <see cref="GuestPath.Of"/>.</param>
     /// <param name="hasContent">False leaves the files of a directory out.</param>
+    /// <exception cref="ProblemException">The path is in one of <see cref="Unmounted"/>.</exception>
     public GuestFileList List(string path, bool hasContent)
     {
-        GuestFile entry = Describe(GuestPath.NameOf(path), shell.Run($"statns {GuestPath.Quoted(path)}"));
+        RefuseUnmounted(path);
+        string real = Encoding.UTF8.GetString(shell.RealPath(path));
+        RefuseUnmounted(real);
+        GuestFile entry = Describe(GuestPath.NameOf(path), shell.Pairs($"statns {GuestPath.Quoted(path)}"));
         byte[][] names = hasContent && entry.Kind == GuestFile.Directory ? NamesIn(path) : [];
         byte[] prefix = Encoding.UTF8.GetBytes(path.TrimEnd('/') + "/");
         IEnumerable<GuestFile> files =
             from name in names.OrderBy(Encoding.UTF8.GetString, StringComparer.Ordinal).Take(FilesMax)
             select Describe(Encoding.UTF8.GetString(name), TryStatusOf([.. prefix, .. name]));
-        return new GuestFileList(path, entry, [.. files], Math.Max(0, names.Length - FilesMax), all);
+        return new GuestFileList(path, entry, [.. files], Math.Max(0, names.Length - FilesMax), all)
+        {
+            Unmounted = [.. Unmounted.Where(directory => GuestPath.Contains(real, directory.Path))],
+        };
     }
 
     /// <summary>Passes on the content of a file, or a tar archive with the content of a directory.</summary>
-    public void Read(GuestFileList found, Action<Stream> read) =>
-        shell.Read($"{(found.Entry.Kind == GuestFile.Directory ? "tar-out" : "download")} {GuestPath.Quoted(found.Path)}", read);
+    public void Read(GuestFileList found, Action<Stream> read)
+    {
+        // tar-out would resolve an absolute link in the system of libguestfs, and return the files there.
+        string real = GuestPath.Quoted(shell.RealPath(found.Path));
+        shell.Read($"{(found.Entry.Kind == GuestFile.Directory ? "tar-out" : "download")} {real} -", read);
+    }
 
-    private static (string Key, string Value)[] Pairs(string[] lines) =>
-        [.. from line in lines let parts = line.Split(": ", 2) where parts.Length == 2 select (parts[0], parts[1])];
-
-    private static GuestFile Describe(string name, string[] status)
+    private static GuestFile Describe(string name, (string Key, string Value)[] status)
     {
         long Number(string key) =>
-            long.TryParse(Array.Find(Pairs(status), p => p.Key == key).Value, CultureInfo.InvariantCulture, out long value) ? value : 0;
+            long.TryParse(Array.Find(status, p => p.Key == key).Value, CultureInfo.InvariantCulture, out long value) ? value : 0;
 
         string kind = (Number("st_mode") & TypeMask) switch
         {
@@ -101,11 +111,11 @@ internal sealed class GuestFileSystems(GuestFish shell, ImmutableArray<GuestFile
     }
 
     /// <summary>One damaged file must not hide the others.</summary>
-    private string[] TryStatusOf(byte[] path)
+    private (string Key, string Value)[] TryStatusOf(byte[] path)
     {
         try
         {
-            return shell.Run($"lstatns {GuestPath.Quoted(path)}");
+            return shell.Pairs($"lstatns {GuestPath.Quoted(path)}");
         }
         catch (GuestFishException)
         {
@@ -115,11 +125,9 @@ internal sealed class GuestFileSystems(GuestFish shell, ImmutableArray<GuestFile
 
     private byte[][] NamesIn(string path)
     {
-        byte[] buffer = new byte[NameBytesMax];
-        int length = 0;
-        shell.Read($"ls0 {GuestPath.Quoted(path)}", names => length = names.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false));
+        byte[] buffer = shell.Bytes($"ls0 {GuestPath.Quoted(path)} -", NameBytesMax);
         List<byte[]> found = [];
-        foreach (Range name in buffer.AsSpan(0, length).Split((byte)0))
+        foreach (Range name in buffer.AsSpan().Split((byte)0))
         {
             // A name of Windows has up to 255 characters of three bytes.
             if (buffer.AsSpan(name).Length is > 0 and <= 765)
@@ -131,11 +139,17 @@ internal sealed class GuestFileSystems(GuestFish shell, ImmutableArray<GuestFile
         return [.. found];
     }
 
-    private (string Key, string Value)[] UsualMounts()
+    private void RefuseUnmounted(string path)
     {
-        string? root = shell.Run("inspect-os").FirstOrDefault();
-        (string, string)[] ofSystem = root is null ? [] : Pairs(shell.Run($"inspect-get-mountpoints {GuestPath.Quoted(root)}"));
-        return ofSystem.Length > 0 ? ofSystem : [("/", Find(device: null).Device)];
+        UnmountedDirectory? above = Unmounted.FirstOrDefault(directory => GuestPath.Contains(directory.Path, path));
+        if (above is not null)
+        {
+            throw new ProblemException(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"{path} cannot be read, because {GuestPath.Describe(above)}",
+                [$"--filesystem reads one of the file systems of the backup: {Listed}"],
+                null));
+        }
     }
 
     /// <param name="device">Null means the first one.</param>
@@ -145,6 +159,6 @@ internal sealed class GuestFileSystems(GuestFish shell, ImmutableArray<GuestFile
             device is null ? "the backup has no file system that libguestfs can read" : $"the backup has no file system '{device}'",
             [all.IsEmpty
                 ? "kctl restore disk --read-only lets a VM read the disk, for example an encrypted one"
-                : $"it has {string.Join(", ", all.Select(f => $"{f.Device} ({f.Type})"))}"],
+                : $"it has {Listed}"],
             null));
 }

@@ -67,6 +67,8 @@ internal sealed class GuestFish : IDisposable
         _cancellation = _token.Register(Kill);
     }
 
+    public bool WasKilled { get; private set; }
+
     /// <exception cref="ProblemException">libguestfs is not installed.</exception>
     public static void CheckInstalled() => _ = ProgramPath.Find(Program) ?? throw new ProblemException(new Problem(
         ErrorCode.FailedPrecondition,
@@ -103,27 +105,57 @@ internal sealed class GuestFish : IDisposable
         return error is null ? lines : throw new GuestFishException(error);
     }
 
-    /// <summary>Runs a command whose last argument is a file that it writes, and passes the content of that file on.</summary>
+    /// <summary>Runs a command that prints lines such as <c>key: value</c>.</summary>
+    /// <inheritdoc cref="Run" path="/exception"/>
+    public (string Key, string Value)[] Pairs(string command) =>
+        [.. from line in Run(command) let parts = line.Split(": ", 2) where parts.Length == 2 select (parts[0], parts[1])];
+
+    /// <summary>
+    /// Passes the output of a command on. If <paramref name="read"/> fails, this ends the program, because the rest can take hours.
+    /// </summary>
     /// <inheritdoc cref="Run" path="/exception"/>
     public void Read(string command, Action<Stream> read)
     {
         // In Base64, no content can look like a message or like the end.
-        using IEnumerator<string> lines = Lines($"{command} - | base64 --wrap=65536").GetEnumerator();
+        using IEnumerator<string> lines = Lines($"{command} | base64 --wrap=65536").GetEnumerator();
         try
         {
             using var content = new PieceStream(() => lines.MoveNext() ? Decoded(lines.Current) : null);
             read(content);
             content.CopyTo(Stream.Null);
         }
-        finally
+        catch (GuestFishException)
         {
             // The next command must not get the rest of this one.
             while (lines.MoveNext())
             {
                 _token.ThrowIfCancellationRequested();
             }
+
+            throw;
+        }
+        catch
+        {
+            Kill();
+            throw;
         }
     }
+
+    /// <summary>Returns the first bytes of the output of a command.</summary>
+    /// <inheritdoc cref="Run" path="/exception"/>
+    public byte[] Bytes(string command, int lengthMax)
+    {
+        byte[] buffer = new byte[lengthMax];
+        int length = 0;
+        Read(command, output => length = output.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false));
+        return buffer[..length];
+    }
+
+    /// <summary>Resolves the links in a path, as the guest does.</summary>
+    /// <inheritdoc cref="Run" path="/exception"/>
+    public byte[] RealPath(string path) => Bytes($"realpath {GuestPath.Quoted(path)}", GuestPath.BytesMax + 1) is [.. var real, (byte)'\n']
+        ? real
+        : throw new GuestFishException($"its links lead to a path of more than {GuestPath.BytesMax} bytes");
 
     public void Dispose()
     {
@@ -148,7 +180,11 @@ internal sealed class GuestFish : IDisposable
         ? Convert.FromBase64String(line)
         : throw new GuestFishException(ErrorIn(line) ?? line[Math.Max(0, line.Length - 200)..]);
 
-    private void Kill() => _process.Kill(entireProcessTree: true);
+    private void Kill()
+    {
+        WasKilled = true;
+        _process.Kill(entireProcessTree: true);
+    }
 
     private IEnumerable<string> Lines(string command)
     {

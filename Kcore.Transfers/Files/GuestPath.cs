@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Kcore.Client;
+using Kcore.Contracts;
 
 namespace Kcore.Transfers.Files;
 
@@ -22,7 +23,8 @@ public static class GuestPath
 
         if (path is [_, ':'] or [_, ':', '\\' or '/', ..] && char.IsAsciiLetter(path[0]))
         {
-            path = path[2..].Replace('\\', '/');
+            path = path[0] is 'C' or 'c' ? path[2..].Replace('\\', '/') : throw ProblemException.Invalid(
+                $"a backup does not say which file system is drive {path[..2]}; name it with --filesystem, and begin the path with C:");
         }
 
         List<string> parts = [];
@@ -43,6 +45,13 @@ public static class GuestPath
 
     /// <summary>Returns the last part of a path of <see cref="Of"/>. That of the top directory is <c>root</c>.</summary>
     public static string NameOf(string path) => path == "/" ? "root" : path[(path.LastIndexOf('/') + 1)..];
+
+    /// <summary>True if a path is a directory, or is below it.</summary>
+    internal static bool Contains(string directory, string path) =>
+        (path + "/").StartsWith(directory.TrimEnd('/') + "/", StringComparison.Ordinal);
+
+    public static string Describe(UnmountedDirectory directory) =>
+        $"the guest mounts {directory.Source} at {directory.Path}, which the backup lacks or cannot mount";
 
     /// <summary>Returns one argument of guestfish, in which no byte has a meaning (guestfish(1), "Quoting").</summary>
     internal static string Quoted(IEnumerable<byte> bytes) =>

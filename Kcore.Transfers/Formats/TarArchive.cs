@@ -20,23 +20,23 @@ public readonly record struct ArchivedPart(long At, long Source, long Length);
 /// </summary>
 public static class TarArchive
 {
-    private const int Block = 512;
+    internal const int Block = 512;
 
     /// <summary>An archive with more files is no image.</summary>
     private const int HeadersMax = 10_000;
 
     /// <summary>Largest size of a name or of the records of pax.</summary>
-    private const int RecordsMax = 1 << 20;
+    internal const int RecordsMax = 1 << 20;
 
     private const int PartsMax = 1 << 20;
 
     // Lengths and offsets of the fields of a header.
-    private const int NameBytes = 100;
-    private const int SizeOffset = 124;
-    private const int NumberBytes = 12;
+    internal const int NameBytes = 100;
+    internal const int SizeOffset = 124;
+    internal const int NumberBytes = 12;
     private const int SumOffset = 148;
     private const int SumBytes = 8;
-    private const int TypeOffset = 156;
+    internal const int TypeOffset = 156;
     private const int MagicOffset = 257;
 
     // Sparse files of GNU tar. The list of parts continues in further blocks if it does not fit into the header.
@@ -230,7 +230,7 @@ public static class TarArchive
 
     /// <summary>Reads an octal number, or a binary one, which GNU tar writes if the octal one has too many digits.</summary>
     /// <returns>-1 if the field contains no positive number.</returns>
-    private static long Number(ReadOnlySpan<byte> field)
+    internal static long Number(ReadOnlySpan<byte> field)
     {
         const int IsBinary = 0x80;
         long number = 0;

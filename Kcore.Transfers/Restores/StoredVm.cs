@@ -21,6 +21,9 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     public ImmutableArray<string> Disks =>
         [NbdClient.BootDisk, .. RemoteDisk.Further(Request).Where(d => d.Backup != false).Select(d => d.Name!)];
 
+    /// <summary>As <see cref="Disks"/>, with <see cref="OmittedDisks"/> in their places.</summary>
+    public ImmutableArray<string> AllDisks => [NbdClient.BootDisk, .. RemoteDisk.Further(Request).Select(d => d.Name!)];
+
     /// <summary>The data disks that the VM had, and that the backup leaves out.</summary>
     public IEnumerable<string> OmittedDisks => RemoteDisk.Further(Request).Where(d => d.Backup == false).Select(d => d.Name!);
 

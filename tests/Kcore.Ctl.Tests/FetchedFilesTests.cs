@@ -1,6 +1,8 @@
 using System.Formats.Tar;
+using System.Text;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.TestKit.Processes;
 using Kcore.Transfers.Files;
 
 namespace Kcore.Ctl.Tests;
@@ -19,6 +21,53 @@ public sealed class FetchedFilesTests : IDisposable
     [InlineData(@"C:\Users\me", "/Users/me")]
     [InlineData(@"/srv/a\b ", @"/srv/a\b ")]
     public void A_path_is_accepted_as_people_type_it(string? typed, string expected) => Assert.Equal(expected, GuestPath.Of(typed));
+
+    [Fact]
+    public void Another_drive_of_Windows_is_not_taken_for_the_first() => Assert.Throws<ProblemException>(() => GuestPath.Of(@"D:\etc"));
+
+    [Fact]
+    public async Task What_tar_has_packed_returns_with_its_names_holes_and_hard_links()
+    {
+        string guest = _root.CreateSubdirectory("guest").FullName, archive = Path.Combine(_root.FullName, "guest.tar");
+        string target = FetchedFiles.TargetOf(_root.FullName, "/www");
+        await Command.OutputAsync("bash", "-ec", """
+            cd "$0"
+            long=$(printf '\xe4\xee\xea%.0s' {1..80})
+            mkdir "$long"
+            echo one > $'M\xfcller.doc'
+            echo two > $'M\xf6ller.doc'
+            echo three > "$long/$long"
+            ln -s "$long/$long" link
+            ln "$long/$long" same
+            echo last | dd of=sparse bs=1M seek=16 status=none
+            truncate -s 32M sparse
+            tar -cf "$1" .
+            """, guest, archive);
+        var files = new FetchedFiles(_report, new GuestFile("www", GuestFile.Directory, 0));
+        byte[] packed = await File.ReadAllBytesAsync(archive);
+
+        Assert.Throws<ProblemException>(() => new FetchedFiles(_report, new GuestFile("www", GuestFile.Directory, 0))
+            .Store(target, read => read(new MemoryStream(packed[..^(64 << 10)]))));
+        Assert.Equal(2, _root.GetFileSystemInfos().Length);
+        files.Store(target, read => read(new MemoryStream(packed)));
+
+        string seen = await Command.OutputAsync("bash", "-ec", """
+            trap 'rm -r "$0" "$1"' EXIT
+            diff -r --no-dereference "$0" "$1"
+            echo "$(stat -c %h "$1/same") $(($(stat -c %b "$1/sparse") < 2048))"
+            """, guest, target);
+        Assert.Equal("2 1", seen.Trim());
+        Assert.Equal((5, 0), (files.Count, files.LeftOut));
+    }
+
+    [Fact]
+    public void A_name_that_the_target_cannot_store_costs_only_its_file()
+    {
+        string target = Fetch(FileOf("./" + new string('\u4e2d', 100), UnixFileMode.UserRead), FileOf("./next", UnixFileMode.UserRead));
+
+        Assert.Equal("guest", File.ReadAllText(Assert.Single(Directory.GetFiles(target)), Encoding.UTF8));
+        Assert.EndsWith("is left out: File name too long", Assert.Single(_report.Lines), StringComparison.Ordinal);
+    }
 
     [Fact]
     public void A_directory_returns_with_its_links_but_without_dangerous_modes()

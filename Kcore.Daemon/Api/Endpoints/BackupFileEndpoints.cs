@@ -1,4 +1,5 @@
 using System.Net.Http.Headers;
+using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
@@ -11,15 +12,16 @@ using Kcore.Transfers.Files;
 using Kcore.Transfers.Restores;
 using Kcore.Transfers.Store;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging;
 using static Kcore.Daemon.Api.Requests.Audience;
 using static Kcore.Daemon.Api.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes of the files that a guest had at a backup. A live node that has the backup answers them.</summary>
-internal sealed class BackupFileEndpoints(
-    BackupSchedules schedules, BackupRestore restores, BackupVisits visits, LocalNode self, CatalogHub catalog, NodeProxy proxy)
-    : IApiEndpoints
+internal sealed partial class BackupFileEndpoints(
+    BackupSchedules schedules, BackupRestore restores, BackupVisits visits, LocalNode self, CatalogHub catalog, NodeProxy proxy,
+    ILogger<BackupFileEndpoints> logger) : IApiEndpoints
 {
     private readonly BackupHolders _holders = new(restores, self, catalog, proxy);
 
@@ -30,31 +32,49 @@ internal sealed class BackupFileEndpoints(
             .Writes(call => AskAsync(call, isDownload: false, (list, _) => call.ReplyAsync(list))).Through(HolderAsync),
         Get<Stream>(Admin, "/v1/backups/{name}/vms/{vm}/{backup}/file?path&filesystem", "getBackupFile",
             "Returns a file of the guest in a backup, or a directory as a tar archive. After an error, the connection breaks off.")
-            .Writes(call => AskAsync(call, isDownload: true, (list, job) => SendAsync(call, list.Entry, job))).Through(HolderAsync),
+            .Writes(call => AskAsync(call, isDownload: true, (list, job) => SendAsync(call, list, job))).Through(HolderAsync),
     ];
 
     private static string VmOf(ApiCall call) => BackupRestore.CheckVm(call.Value("vm"));
 
     private static string BackupOf(ApiCall call) => ObjectName.Check(call.Value("backup"), "backup");
 
-    private static async Task SendAsync(ApiCall call, GuestFile entry, Stream job)
+    private async Task SendAsync(ApiCall call, GuestFileList found, Stream job)
     {
         // A browser must never show what a guest has written as a page of this node.
-        string name = entry.Kind == GuestFile.Directory ? entry.Name + ".tar" : entry.Name;
+        string name = found.Entry.Kind == GuestFile.Directory ? found.Entry.Name + ".tar" : found.Entry.Name;
         HttpResponse response = call.Http.Response;
         response.ContentType = "application/octet-stream";
         response.Headers.ContentDisposition = new ContentDispositionHeaderValue("attachment") { FileNameStar = name }.ToString();
+        Problem? problem;
         try
         {
             for (byte[] piece = await Frames.ReadAsync(job, call.Token); piece.Length > 0; piece = await Frames.ReadAsync(job, call.Token))
             {
                 await response.Body.WriteAsync(piece, call.Token);
             }
+
+            problem = JsonSerializer.Deserialize(await Frames.ReadAsync(job, call.Token), BrowseJson.Default.FileAnswer)!.Problem;
         }
         catch (IOException)
         {
             call.Http.Abort();
+            return;
         }
+
+        if (problem is null)
+        {
+            return;
+        }
+
+        if (!response.HasStarted)
+        {
+            response.Headers.Remove("Content-Disposition");
+            throw new RefusedException(problem.OfJob());
+        }
+
+        Log.BrokenOff(logger, VmOf(call), problem.Message);
+        call.Http.Abort();
     }
 
     private Task AskAsync(ApiCall call, bool isDownload, Func<GuestFileList, Stream, Task> use)
@@ -71,5 +91,11 @@ internal sealed class BackupFileEndpoints(
         NodeId node = await _holders.FindAsync(context, schedules.StateOf(call.Name), VmOf(call), BackupOf(call));
         catalog.Current.Current.Require(Feature.BackupsInPlace, on: node);
         await (node == self.Id ? serve(context) : proxy.ForwardAsync(context, node, $"the backups of VM '{VmOf(call)}'"));
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1568, LogLevel.Warning, "A download from a backup of VM {Vm} has broken off: {Cause}")]
+        public static partial void BrokenOff(ILogger logger, string vm, string cause);
     }
 }

@@ -7,6 +7,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Fuzz.Mutators;
+using Kcore.Transfers.Files;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Fuzz.Targets;
@@ -15,7 +16,7 @@ namespace Kcore.Fuzz.Targets;
 internal static class ImageTargets
 {
     public static readonly Func<FuzzTarget>[] All =
-        [Checksums, Catalogue, Head, Archive, Info, Map, Partitions, Iso, Upload, Blocks, Urls, NoProxy];
+        [Checksums, Catalogue, Head, Archive, GuestFiles, Fstab, Info, Map, Partitions, Iso, Upload, Blocks, Urls, NoProxy];
 
     private const int InfoBytes = 4096;
 
@@ -140,6 +141,32 @@ internal static class ImageTargets
         IsRefusal = exception => exception is InvalidDataException,
         AllocationBase = 256 * 1024,
         Cost = 2,
+    };
+
+    private static FuzzTarget GuestFiles() => new(
+        "guest-archive",
+        new ByteMutator(isBigEndian: true),
+        [Tar(TarEntryFormat.Gnu, new string('n', 200)), Tar(TarEntryFormat.Gnu, "n")],
+        bytes =>
+        {
+            CorrectSums(bytes);
+            return GuestArchive.Read(new MemoryStream(bytes)).Count();
+        })
+    {
+        IsRefusal = exception => exception is InvalidDataException or EndOfStreamException,
+        AllocationBase = 4 << 20,
+        Cost = 2,
+    };
+
+    private static FuzzTarget Fstab() => new(
+        "guest-fstab",
+        new ByteMutator(isBigEndian: true),
+        ["PARTUUID=1 / ext4 rw 0 1\n/dev/disk/by-id/virtio-data-part1 /srv/a\\040b btrfs subvol=x\n/dev/vdb2 /mnt\n"u8.ToArray()],
+        bytes => FstabEntry.BelowRoot(Encoding.UTF8.GetString(bytes))
+            .Count(entry => new GuestDevices(["disk0", "data"], ["disk0", "data"]).Find(entry.Source) is not null))
+    {
+        AllocationBase = 256 * 1024,
+        AllocationPerByte = 512,
     };
 
     private static byte[] Tar(TarEntryFormat format, string name)

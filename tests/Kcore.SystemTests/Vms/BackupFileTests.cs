@@ -43,6 +43,14 @@ public sealed class BackupFileTests(ITestOutputHelper output)
         KctlResult missing = await other.KctlAsync(["backup", "files", "db", "/nowhere", .. scheduled]);
         Assert.Contains("has no /nowhere", missing.Stderr, StringComparison.Ordinal);
 
+        await RunAsync(other, ["restore", "file", "db", "/conf", "--to", fetched, .. scheduled]);
+        Assert.Equal("on ext4", await File.ReadAllTextAsync($"{fetched}/conf/app.conf"));
+        KctlResult below = await other.KctlAsync(["restore", "file", "db", "/mnt/omitted", "--to", fetched, .. scheduled]);
+        KctlResult above = await other.KctlAsync(["restore", "file", "db", "/mnt", "--to", fetched, .. scheduled]);
+        Assert.All([below, above], each => Assert.Contains("mounts LABEL=omitted at /mnt/omitted", each.Stderr, StringComparison.Ordinal));
+        Assert.Equal((4, 8), (below.ExitCode, above.ExitCode));
+        Assert.Equal("on NTFS", await File.ReadAllTextAsync($"{fetched}/mnt/notes/notes.txt"));
+
         await using (Browser page = await Browser.OpenAsync(other.Socket, root))
         {
             page.Driver.ExecuteCdpCommand("Browser.setDownloadBehavior", new() { ["behavior"] = "allow", ["downloadPath"] = fetched });
@@ -101,7 +109,11 @@ public sealed class BackupFileTests(ITestOutputHelper output)
             mkdir /bin
             mkdir /srv
             mkdir /etc
-            write /etc/fstab "/dev/sda1 / ext4 defaults\n/dev/data/files /srv xfs defaults\nLABEL=omitted /mnt ext4 defaults\n"
+            mkdir-p /mnt/omitted
+            mkdir /mnt/notes
+            ln-s /etc /conf
+            write /etc/fstab "PARTUUID=unknown / ext4 defaults\n/dev/data/files /srv xfs defaults\nLABEL=omitted /mnt/omitted ext4\n"
+            write-append /etc/fstab "/dev/disk/by-id/virtio-ntfs-part1 /mnt/notes ntfs defaults\n"
             write /etc/app.conf "on ext4"
             write "/etc/{Odd.Replace("\"", "\\\"", StringComparison.Ordinal).Replace("\n", "\\n", StringComparison.Ordinal)}" odd
             umount /

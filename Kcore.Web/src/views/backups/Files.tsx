@@ -92,6 +92,12 @@ function Files({ schedule, vm, backup }: Props) {
           ]}
           actions={file => (file.kind === "file" || file.kind === "directory") && <DownloadButton place={place} file={file} />} />
       )}
+      {value?.unmounted?.map(directory => (
+        <Warning key={directory.path}>
+          A download lacks the files in {directory.path}.
+          The guest mounts {directory.source} there, which the backup lacks or cannot mount.
+        </Warning>
+      ))}
       {value && value.omittedFiles > 0 && (
         <Warning>The list leaves out {count(value.omittedFiles, "file")}. A download of the directory has all.</Warning>
       )}
