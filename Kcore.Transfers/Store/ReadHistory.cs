@@ -55,7 +55,7 @@ internal sealed class ReadHistory
             history[disk] = new DiskReading(now, 0);
         }
 
-        history.Save();
+        history.Save(chain.Files);
     }
 
     public static void Delete(BackupFiles files) => files.Delete(Path.Combine(files.Folder, Name));
@@ -68,8 +68,9 @@ internal sealed class ReadHistory
     public DateTimeOffset? Of(string backup) => BackupFolder.DisksOf(backup).Select(WithBases).Aggregate(Earlier);
 
     /// <summary>Ignores a failure, because a full share still needs its merges.</summary>
-    public void Save() => _ = BackupFiles.Try(() =>
+    public void Save(BackupFiles locked) => _ = BackupFiles.Try(() =>
     {
+        locked.Confirm();
         string path = Path.Combine(_folder, Name);
         var present = _disks.Where(disk => File.Exists(Path.Combine(_folder, disk.Key))).ToDictionary(StringComparer.Ordinal);
         using FileStream file = File.Exists(path) ? File.Open(path, FileMode.Truncate) : PrivateFiles.Create(path);

@@ -45,7 +45,7 @@ internal sealed class RollingCheck(TransferContext context, BackupChain chain, S
         }
 
         _history.LastRun = _now;
-        _history.Save();
+        _history.Save(chain.Files);
         return first;
     }
 

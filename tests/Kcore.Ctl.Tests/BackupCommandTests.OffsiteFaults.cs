@@ -47,7 +47,10 @@ public sealed partial class BackupCommandTests
 
         Assert.Contains("VM 'scratch'", AssertRestores(intact).Error, StringComparison.Ordinal);
 
-        BackUp("scratch", Change(8), 1, CopyOptions());
+        // The copy of the next day is still made, and its sample finds the damage.
+        (ExitCode code, _, string error) = Run(1, ["backup", "vm", "scratch", "--to", Share, .. CopyOptions()]);
+        Assert.Equal((ExitCode.Partial, 3), (code, SnapshotCount));
+        Assert.Contains("has failed its check", error, StringComparison.Ordinal);
     }
 
     [Trait("Category", "long")]
