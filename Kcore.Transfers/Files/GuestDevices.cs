@@ -20,7 +20,7 @@ internal sealed partial record GuestDevices(ImmutableArray<string> All, Immutabl
     /// <summary>What blkid says about each file system.</summary>
     public ImmutableArray<(string Device, string Key, string Value)> Properties { get; init; } = [];
 
-    /// <summary>True for a name of which libguestfs only guesses the disk. It does not know that a backup can leave disks out.</summary>
+    /// <summary>True for a name of which libguestfs only guesses the disk. It could mount another disk there.</summary>
     public static bool NamesDisk(string source) =>
         source.StartsWith("/dev/disk/by-id/virtio-", StringComparison.Ordinal) || ByLetter().IsMatch(source);
 
@@ -30,7 +30,9 @@ internal sealed partial record GuestDevices(ImmutableArray<string> All, Immutabl
         Match letter = ByLetter().Match(source);
         if (letter.Success)
         {
-            return DeviceOf(All.ElementAtOrDefault(letter.Groups["letter"].Value[0] - 'a'), letter.Groups["part"].Value);
+            // The seed of cloud-init and the order of attachments shift the letters, so only the first one and a single data disk are sure.
+            string? onlyDataDisk = All.Length == 2 ? All[1] : null;
+            return DeviceOf(letter.Groups["letter"].Value == "a" ? All[0] : onlyDataDisk, letter.Groups["part"].Value);
         }
 
         Match serial = BySerial().Match(source);

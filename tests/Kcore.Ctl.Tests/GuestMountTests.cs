@@ -19,12 +19,18 @@ public sealed class GuestMountTests
     [InlineData("/dev/disk/by-id/virtio-data-part1", "/dev/sdb1")]
     [InlineData("/dev/disk/by-id/virtio-old-part2", "/dev/sdc")]
     [InlineData("/dev/disk/by-id/virtio-films-part1", null)]
-    [InlineData("/dev/vdb1", null)]
-    [InlineData("/dev/vdc1", "/dev/sdb1")]
-    [InlineData("/dev/sdz", null)]
+    [InlineData("/dev/vda2", "/dev/sda2")]
+    [InlineData("/dev/vdc1", null)]
     [InlineData("nas:/export", null)]
     public void A_device_is_found_only_on_the_disk_that_the_guest_means(string source, string? expected) =>
         Assert.Equal(expected, _devices.Find(source));
+
+    [Fact]
+    public void Any_later_letter_is_the_only_data_disk_unless_the_backup_omits_it()
+    {
+        Assert.Equal("/dev/sdb1", new GuestDevices(["disk0", "data"], ["disk0", "data"]).Find("/dev/vdc1"));
+        Assert.Null(new GuestDevices(["disk0", "data"], ["disk0"]).Find("/dev/vdb1"));
+    }
 
     [Fact]
     public void An_fstab_gives_the_lasting_file_systems_below_the_root()
