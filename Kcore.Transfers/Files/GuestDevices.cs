@@ -30,7 +30,7 @@ internal sealed partial record GuestDevices(ImmutableArray<string> All, Immutabl
         Match letter = ByLetter().Match(source);
         if (letter.Success)
         {
-            // The seed of cloud-init and the order of attachments shift the letters, so only the first one and a single data disk are sure.
+            // The seed of cloud-init and the order of attachments shift the letters, so only "a" and a single data disk are sure.
             string? onlyDataDisk = All.Length == 2 ? All[1] : null;
             return DeviceOf(letter.Groups["letter"].Value == "a" ? All[0] : onlyDataDisk, letter.Groups["part"].Value);
         }

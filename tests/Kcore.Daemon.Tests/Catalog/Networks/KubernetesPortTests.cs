@@ -23,10 +23,12 @@ public sealed class KubernetesPortTests
         await FollowAsync(Pods, "kctl set network private --unpublish 30053/udp");
         await bench.RunAsync(Pods);
 
-        await FollowAsync("publish 30000:web:80", "kctl publish 20000:web:80/tcp --network private");
+        // The advice skips ports that are in use, and the servers of other tests take theirs from 20000 upwards.
+        Assert.Contains("Kubernetes", (await bench.TryAsync("publish 30000:web:80")).Stderr, StringComparison.Ordinal);
+        await FollowAsync("publish 32700:web:80", "kctl publish 22700:web:80/tcp --network private");
         await FollowAsync("set network private --publish 32767:web:53/udp", "kctl publish 22767:web:53/udp --network private");
-        KctlResult created = await bench.TryAsync("create network lab --gateway-ip 10.213.78.1 --publish 30080:web:80");
-        Assert.Contains("--publish 20080:web:80\n", created.Stderr, StringComparison.Ordinal);
+        KctlResult created = await bench.TryAsync("create network lab --gateway-ip 10.213.78.1 --publish 32680:web:80");
+        Assert.Contains("--publish 22680:web:80\n", created.Stderr, StringComparison.Ordinal);
         await bench.RunAsync("publish 29999:web:80 32768:web:80");
 
         async Task FollowAsync(string command, string next)
