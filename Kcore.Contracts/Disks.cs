@@ -6,7 +6,10 @@ namespace Kcore.Contracts;
 /// <summary>Request of <c>kctl attach disk</c>: gives a VM a new empty disk, or one that was kept.</summary>
 public sealed record AttachDiskRequest
 {
-    /// <summary>Name of the disk, unique in the VM, with at most 20 characters. Null means <c>disk1</c>, <c>disk2</c> and so on.</summary>
+    /// <summary>
+    /// Name of the disk, unique in the VM, with at most 20 characters. Null means the former name of a detached disk if it is free, and
+    /// otherwise <c>disk1</c>, <c>disk2</c> and so on.
+    /// </summary>
     public string? Name { get; init; }
 
     /// <summary>Size in bytes. Required for an empty disk. A kept disk can only grow.</summary>

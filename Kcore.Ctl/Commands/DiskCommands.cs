@@ -12,7 +12,11 @@ internal static class DiskCommands
     {
         Argument<string?> vm = Vm();
         var size = new Option<string?>("--size") { Description = "100G; a bare number is GiB", HelpName = "SIZE" };
-        var name = new Option<string?>("--name") { Description = "name of the disk, by which the guest finds it, too (default: disk1, disk2, ...)", HelpName = "NEW" };
+        var name = new Option<string?>("--name")
+        {
+            Description = "name of the disk, by which the guest finds it, too (default: its former name, or disk1, disk2, ...)",
+            HelpName = "NEW",
+        };
         var storage = new Option<string?>("--storage") { Description = "directory for the disk, by its name in the configuration of the VM's node", HelpName = "STORAGE" };
         var from = new Option<string?>("--from") { Description = "attach this detached disk instead of a new one (kctl get disks)", HelpName = "DISK" };
         Option<bool?> backup = Backup();

@@ -11,7 +11,7 @@ internal static class DiskText
     public static void WriteAttached(TextWriter output, DiskInfo disk)
     {
         output.WriteLine(Printable.Of($"attached disk '{disk.Name}' {(disk.ReadOnly == true ? "read-only " : "")}to VM '{disk.Vm}' on node {disk.Node}"));
-        new Labels("  ").Add("Size", ByteSize.Text(disk.SizeBytes)).Add("Linux", $"/dev/disk/by-id/virtio-{disk.Name}").Write(output);
+        new Labels("  ").Add("Size", FactsOf(disk)).Add("Linux", $"/dev/disk/by-id/virtio-{disk.Name}").Write(output);
     }
 
     public static void WriteDetached(TextWriter output, DiskInfo disk) => output.WriteLine(Printable.Of(
@@ -20,14 +20,15 @@ internal static class DiskText
         : disk.Vm is null ? $"detached a disk, which is kept as '{disk.Name}' on node {disk.Node}"
         : $"disk '{disk.Name}' will be detached from VM '{disk.Vm}' on node {disk.Node}"));
 
-    public static void WriteChanged(TextWriter output, DiskInfo disk)
-    {
-        string facts = ByteSize.Text(disk.SizeBytes) + (disk.Backup == false ? ", left out of backups and snapshots" : "");
-        output.WriteLine(Printable.Of($"updated disk '{disk.Name}' of VM '{disk.Vm}' on node {disk.Node} ({facts})"));
-    }
+    public static void WriteChanged(TextWriter output, DiskInfo disk) =>
+        output.WriteLine(Printable.Of($"updated disk '{disk.Name}' of VM '{disk.Vm}' on node {disk.Node} ({FactsOf(disk)})"));
 
     public static void WriteMoved(TextWriter output, DiskInfo disk) => output.WriteLine(
         Printable.Of($"disk '{disk.Name}' of VM '{disk.Vm}' is in storage {disk.StorageName ?? StorageUsage.Default} on node {disk.Node}"));
+
+    /// <summary>No backup has a read-only disk, which comes from one.</summary>
+    private static string FactsOf(DiskInfo disk) =>
+        ByteSize.Text(disk.SizeBytes) + (disk is { Backup: false, ReadOnly: not true } ? ", left out of backups and snapshots" : "");
 
     private static string StateOf(TextWriter output, DiskInfo disk)
     {

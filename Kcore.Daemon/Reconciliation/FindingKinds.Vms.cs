@@ -66,6 +66,17 @@ internal static partial class FindingKinds
         Advice = "Turn high availability off and on, or name the node with `kctl set vm --replica-on`",
     });
 
+    public static readonly FindingKind DiskMisplaced = Declare(new("vms", "disk-misplaced", Severity.Warning)
+    {
+        Title = "a disk of VM {name} is not in its chosen storage",
+        Rank = 1208,
+        ObjectType = "vm",
+        Nature = FindingNature.Note,
+        Topic = FindingTopic.Vms,
+        Meaning = "The VM runs on a replica that was made before its disk [moved](vms.md#move-a-disk-to-another-storage)",
+        Advice = "Move the disk again. To leave it where it is, name its present storage instead",
+    });
+
     public static readonly FindingKind StartNotPrepared = Declare(new("vms", "start-not-prepared", Severity.Warning)
     {
         Title = "the next start of VM {name} is not prepared",

@@ -95,6 +95,7 @@ internal static class VmRoom
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<VmHealth>())
             .AddSingleton<IFindingSource, LostVms>()
             .AddSingleton<IFindingSource, ApartFindings>()
+            .AddSingleton<IFindingSource, StorageFindings>()
             .AddSingleton<NextStart>()
             .AddSingleton<SizeWarnings>()
             .AddSingleton<VmAdmission>()

@@ -40,6 +40,10 @@ internal sealed class DiskMoves(
             await RunAsync(new Move(vm, locals.Of(vm), from, to), report, token);
             locals.Of(vm).Event(EventTypes.VmDiskMoved, $" has moved its disk {disk} from storage {NameOf(from)} to {NameOf(to)}");
         }
+        else if (from.Spec.MissingStorage is not null)
+        {
+            locals.Edit(vm, present => present.WithDisk(disk, d => d with { MissingStorage = null }));
+        }
 
         return service.Describe(vm, disk);
     }

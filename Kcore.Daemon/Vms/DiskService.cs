@@ -65,14 +65,27 @@ internal sealed class DiskService(
         }
 
         VmDisk.CheckPossible(vm);
-        CheckOmission(request.Backup == false);
-        var planned = VmDisk.New(name, vm.Disks, request.Name, bytes, storage, vm.OtherPorts);
-        ImmutableArray<string>? warnings =
-            request.BackupFile is null ? WarningsOf(vm with { Disks = [planned with { Bytes = length }] }, planned) : null;
+        FormerSettings? former = kept is null ? null : FormerSettings.Read(kept);
+        AttachDiskRequest wanted = Reattachment.Completed(request, former, vm);
+        CheckOmission(wanted.Backup == false);
+        var planned = VmDisk.New(name, vm.Disks, wanted.Name, bytes, storage, vm.OtherPorts);
+        ImmutableArray<string> growth =
+            request.BackupFile is null ? WarningsOf(vm with { Disks = [planned with { Bytes = length }] }, planned) ?? [] : [];
+        ImmutableArray<string> all = [.. growth, .. Reattachment.Warnings(request, former, planned.Name)];
+        ImmutableArray<string>? warnings = all.IsEmpty ? null : all;
         if (dryRun)
         {
             return new DiskInfo(planned.Name, name, self.Name, "Waiting", bytes, 0, "") { StorageName = storage, Warnings = warnings };
         }
+
+        return await AddAsync(vm, wanted, bytes, storage, kept, token) with { Warnings = warnings };
+    }
+
+    /// <summary>Attaches a disk that has passed all checks, and waits for the guest.</summary>
+    private async Task<DiskInfo> AddAsync(
+        VmRecord vm, AttachDiskRequest request, long bytes, string? storage, DiskFile? kept, CancellationToken token)
+    {
+        string name = vm.Name;
 
         // A disk that was missing may be back, for example with its file system. A new disk of the same name must not get its data.
         await ChangeAsync(vm, _files.WithUnknown, token);
@@ -108,7 +121,7 @@ internal sealed class DiskService(
         LocalVm local = locals.Of(vm);
         local.Event(EventTypes.VmDiskAttached, $" has a new disk {added!.Name}");
         await TimeLimit.TryAsync(t => local.Status.WhenAsync(IsSettled, t), Timeout, time, token);
-        return Describe(vm, added.Name) with { Warnings = warnings };
+        return Describe(vm, added.Name);
 
         // The guest gets a disk in a backup when its server has started.
         bool IsSettled(VmStatus status) => status.Disks is { } guest && guest.Wanted.Contains(added)

@@ -102,7 +102,7 @@ internal sealed class VmHealth(
     /// <summary>Whether another node runs a VM while a drive of this one has failed. The finding of the drive then says enough.</summary>
     private static bool IsLeftOnFailedDrive(VmRecord vm, CatalogSnapshot now) =>
         now.View.Protections.GetValueOrDefault(vm.Id) is { } row && row.Owner != now.Gossip.Members.Self
-        && FailedDrives.FaultOf(now.Gossip.Members.Self, vm.ChosenStorages(), now) is not null;
+        && FailedDrives.FaultOf(now.Gossip.Members.Self, vm.PresentStorages(), now) is not null;
 
     /// <summary>Reports a disk that is lost or unreadable. It looks at the files again, because late advice could undo a repair.</summary>
     private Finding? DiskTrouble(VmRecord vm, VmStatus status)

@@ -43,7 +43,7 @@ internal sealed class VmRelocation(
         string? storage = directories.StorageNamed(storageName);
         if (storage == before.Storage)
         {
-            return Unchanged(before);
+            return Unchanged(locals.Edit(before, present => present.Storage == storage ? present with { MissingStorage = null } : present));
         }
 
         LocalVm local = locals.Of(before);

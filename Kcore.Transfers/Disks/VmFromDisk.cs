@@ -119,7 +119,7 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
 
     private CreateVmRequest Checkable(CreateVmRequest request) => MakeWay is null ? request : StandIn(request);
 
-    /// <summary>Asks the node whether it would create the VM. If it lacks a storage of the original, all disks go to one place.</summary>
+    /// <summary>Asks the node whether it would create the VM. The disks whose storage it lacks get another one.</summary>
     /// <exception cref="ProblemException">The node refuses.</exception>
     private CreateVmRequest Placed(TransferContext context, CreateVmRequest request)
     {
@@ -128,17 +128,35 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
             Check(context, Checkable(request));
             return request;
         }
-        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound && HasStorages(request))
+        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound && request.NamedStorages().Any())
         {
-            CreateVmRequest placed = request.WithoutStorages() with { StorageName = NeedsStorage ? request.StorageName : null };
+            // This refuses what else is missing, so that each of the next refusals is about one storage.
+            CreateVmRequest plain = Checkable(request).WithoutStorages();
+            Check(context, plain with { StorageName = NeedsStorage ? request.StorageName : null });
+            string[] missing = [.. request.NamedStorages().Where(storage => Lacks(context, plain with { StorageName = storage }))];
+            string substitute = NeedsStorage ? request.StorageName! : StorageUsage.Default;
+            CreateVmRequest placed = request.Replacing(missing, substitute);
             Check(context, Checkable(placed));
-            string disks = request.StorageName == placed.StorageName ? "data disks" : "disks";
-            string place = placed.StorageName is null ? "the usual directory" : $"storage '{placed.StorageName}'";
-            context.Report.Warn($"the {disks} of VM '{request.Name}' are placed in {place}: {failure.Problem.Message}");
+            foreach ((string disk, string? storage) in request.StoragesOfDisks().Where(d => missing.Contains(d.Storage)))
+            {
+                context.Report.Warn(
+                    $"disk '{disk}' of VM '{request.Name}' is in storage '{substitute}', because its node has no storage '{storage}'");
+            }
+
             return placed;
         }
     }
 
-    private static bool HasStorages(CreateVmRequest request) =>
-        request.StorageName is not null || RemoteDisk.Further(request).Any(d => d.StorageName is not null);
+    private static bool Lacks(TransferContext context, CreateVmRequest request)
+    {
+        try
+        {
+            Check(context, request);
+            return false;
+        }
+        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound)
+        {
+            return true;
+        }
+    }
 }

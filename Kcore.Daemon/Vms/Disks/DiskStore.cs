@@ -233,16 +233,11 @@ internal sealed partial class DiskStore(VmDirectories directories)
     }
 
     /// <summary>Returns a disk of another node as it will be on this one.</summary>
-    public VmDisk Place(VmDisk disk)
-    {
-        string? chosen = disk.ChosenStorage;
-        bool isMissing = chosen is not null && !directories.Storages.ContainsKey(chosen);
-        return disk with { Storage = isMissing ? null : chosen, MissingStorage = isMissing ? chosen : null };
-    }
+    public VmDisk Place(VmDisk disk) => disk.PlacedIn(Storages.Contains(disk.ChosenStorage) ? disk.ChosenStorage : null);
 
     /// <summary>
-    /// Returns a VM of another node with the storages that it gets on this one. If the other node has moved a disk to another storage, its
-    /// replica stays.
+    /// Returns a VM of another node with the storages that it gets on this one. A replica stays where it is, also if the other node has
+    /// moved the disk to another storage.
     /// </summary>
     /// <param name="known">This node's record with the name of the VM. Null if there is none.</param>
     public VmRecord Place(VmRecord vm, VmRecord? known)
@@ -252,13 +247,9 @@ internal sealed partial class DiskStore(VmDirectories directories)
         [
             .. from disk in vm.AllDisks
                let replica = present.FirstOrDefault(disk.IsSameAs)
-               let stays = replica is not null && HasStorageOf(replica) && (disk.IsBoot || replica.ChosenStorage != disk.ChosenStorage)
-               select stays ? disk with { Storage = replica.Storage, MissingStorage = MissingOf(disk, replica) } : Place(disk),
+               select replica is not null && HasStorageOf(replica) ? disk.PlacedIn(replica.Storage) : Place(disk),
         ];
         return vm with { Storage = placed[0].Storage, MissingStorage = placed[0].MissingStorage, Disks = [.. placed.Skip(1)] };
-
-        static string? MissingOf(VmDisk disk, VmDisk replica) =>
-            replica.ChosenStorage == disk.ChosenStorage ? replica.MissingStorage : null;
     }
 
     /// <summary>Returns the directories that a VM can have, beginning with the usual one.</summary>

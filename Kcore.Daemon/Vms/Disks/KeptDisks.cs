@@ -61,13 +61,15 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
 
     /// <summary>Makes a disk of a VM a kept one.</summary>
     /// <param name="name">The wanted name. A later kept disk may have taken it meanwhile.</param>
+    /// <param name="spec">The disk in the record of its VM. Null if that is not known.</param>
     /// <returns>The name that it got.</returns>
-    public string Keep(DiskFile disk, string vm, string name)
+    public string Keep(DiskFile disk, string vm, string name, VmDisk? spec = null)
     {
         string folder = KeptIn(disk.Storage), free = Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? name : $"{name}-{i}").First(n => All().All(k => k.Name != n));
         Host.Files.CreateDirectory(folder, Owner);
         var kept = new DiskFile(free, disk.Storage, Path.Combine(folder, free + DiskStore.Extension));
         FormerVm.Write(kept, vm);
+        new FormerSettings(disk.Name, spec?.IsOmitted == true, spec?.IsReadOnly == true).Write(kept);
         Move(disk.Path, kept.Path);
         return free;
     }
@@ -88,11 +90,12 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
     }
 
     /// <summary>Keeps all data disks of a VM that is deleted.</summary>
-    public void KeepAll(string vm)
+    /// <param name="known">The disks in its record, if there is one.</param>
+    public void KeepAll(string vm, params ImmutableArray<VmDisk> known)
     {
         foreach (DiskFile disk in store.Of(vm))
         {
-            Keep(disk, vm, NameFor(vm, disk.Name));
+            Keep(disk, vm, NameFor(vm, disk.Name), known.FirstOrDefault(d => (d.Name, d.Storage) == (disk.Name, disk.Storage)));
         }
 
         foreach (string? storage in store.OwnStorages(vm))

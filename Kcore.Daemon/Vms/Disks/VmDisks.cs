@@ -249,7 +249,8 @@ internal sealed partial class VmDisks(VmDirectories directories)
         _store.DeletePlaceholders(vm);
         foreach (Disk disk in _store.Of(vm).Reachable.Where(d => d.Spec.IsReadOnly && d.Exists))
         {
-            _store.Kept.Keep(new DiskFile(disk.Name, disk.Spec.Storage, disk.Path), vm.Name, _store.Kept.NameFor(vm.Name, disk.Name));
+            var file = new DiskFile(disk.Name, disk.Spec.Storage, disk.Path);
+            _store.Kept.Keep(file, vm.Name, _store.Kept.NameFor(vm.Name, disk.Name), disk.Spec);
         }
 
         return vm.Replicated();
@@ -287,7 +288,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
         if (IsForeign(files))
         {
             // The data disks in unshared storages are those of this node.
-            _store.Kept.KeepAll(vm.Name);
+            _store.Kept.KeepAll(vm.Name, vm.Disks);
             OwnFiles.DeleteSockets(files);
             return;
         }
@@ -311,7 +312,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
             }
 
             _snapshots.DeleteAll(files);
-            _store.Kept.KeepAll(vm.Name);
+            _store.Kept.KeepAll(vm.Name, vm.Disks);
         }
 
         OwnFiles.Delete(files, vm.Id, warrant);

@@ -47,7 +47,8 @@ internal static partial class OwnFiles
     }
 
     /// <summary>Deletes the notes beside a kept disk. Does nothing if there are none.</summary>
-    public static void DeleteNote(DiskFile disk) => Array.ForEach([KeptNote.PathOf(disk), FormerVm.PathOf(disk)], Host.Files.Delete);
+    public static void DeleteNote(DiskFile disk) =>
+        Array.ForEach([KeptNote.PathOf(disk), FormerVm.PathOf(disk), FormerSettings.PathOf(disk)], Host.Files.Delete);
 
     /// <summary>Deletes a file of a snapshot that is deleted. Does nothing if it does not exist.</summary>
     /// <exception cref="InvalidOperationException">The file is not part of a snapshot.</exception>

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Copies;
@@ -33,14 +34,14 @@ internal sealed class ArrivalFiles(
     }
 
     /// <summary>Names the disks that do not get the storage that the user expects.</summary>
-    public ImmutableArray<string> WarningsOf(VmRecord wanted, VmRecord placed) =>
+    public ImmutableArray<string> WarningsOf(VmRecord placed) =>
     [
         .. from disk in placed.AllDisks
            where disk.MissingStorage is not null
-           select $"disk '{disk.Name}' is in {directories.Data}, because node {self.Name} has no storage '{disk.MissingStorage}'",
-        .. from pair in wanted.AllDisks.Zip(placed.AllDisks)
-           where wanted.Move?.Storage is not null && pair.First.Storage == wanted.Storage && pair.Second.Storage != wanted.Storage
-           select $"disk '{pair.First.Name}' is in {_store.RootOf(pair.Second.Storage)}, because its replica was there",
+           let cause = _store.Storages.Contains(disk.ChosenStorage)
+               ? $"its replica was there; its storage is '{disk.ChosenStorage ?? StorageUsage.Default}'"
+               : $"node {self.Name} has no storage '{disk.ChosenStorage}'"
+           select $"disk '{disk.Name}' is in {_store.RootOf(disk.Storage)}, because {cause}",
     ];
 
     /// <summary>Deletes what a move that has failed has left. Idempotent.</summary>

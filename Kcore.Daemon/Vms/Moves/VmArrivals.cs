@@ -167,7 +167,7 @@ internal sealed class VmArrivals(
             };
         });
         await (arriving is null ? Task.CompletedTask : copies.CloseAsync(vm.Id));
-        return Files.WarningsOf(vm, placed);
+        return Files.WarningsOf(placed);
     }
 
     /// <summary>Serves <see cref="IVmDestination.OfferCopyAsync"/>.</summary>

@@ -111,7 +111,7 @@ internal sealed class DriveFailover(
         return IsDue() && await drives.WorkAsync(replica, token) && IsDue();
 
         bool IsDue() => CauseOf(replica, catalog.Current.Current) is not null
-            && drives.Fact?.Affects(replica.ChosenStorages()) != true
+            && drives.Fact?.Affects(replica.PresentStorages()) != true
             && (!IsPausing(replica) || IsHeldByMark(replica, catalog.Current.Current));
     }
 

@@ -218,7 +218,10 @@ internal sealed class ReplicaIntake(
 
     private static bool HasSameDisks(VmRecord present, VmRecord copy) =>
         (present.Protection?.Peer, present.Protection?.Copy, present.DiskBytes) == (copy.Protection!.Peer, copy.Protection.Copy, copy.DiskBytes)
-        && present.Storage == copy.Storage && present.Disks.SequenceEqual(copy.Disks);
+        && present.Storage == copy.Storage && present.Disks.Select(WithoutChoice).SequenceEqual(copy.Disks.Select(WithoutChoice));
+
+    /// <summary>A move of the disk on the other node changes nothing in the replica.</summary>
+    private static VmDisk WithoutChoice(VmDisk disk) => disk with { MissingStorage = null };
 
     /// <summary>Whether two records mean the same disk, which was not detached meanwhile.</summary>
     private static bool IsSame(VmDisk one, VmDisk other) => (one.Name, one.AttachedAt, one.Storage) == (other.Name, other.AttachedAt, other.Storage);

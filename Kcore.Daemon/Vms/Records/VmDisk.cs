@@ -31,7 +31,8 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     public DateTimeOffset? AttachedAt { get; init; }
 
     /// <summary>
-    /// The storage that a user chose, if the present node does not have it. The disk is then in the usual directory, and returns to the storage when the VM moves to a node that has it.
+    /// The storage that a user chose, while the disk is in another one: the node lacks it, or had the replica elsewhere. Each new file of
+    /// the disk goes to the chosen storage. Empty for the usual directory.
     /// </summary>
     public string? MissingStorage { get; init; }
 
@@ -53,12 +54,13 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? BackupFile { get; init; }
 
-    /// <summary>The storage that a user chose, whether the present node has it or not.</summary>
+    /// <summary>The storage that a user chose, whether the disk is in it or not.</summary>
     [JsonIgnore]
-    public string? ChosenStorage => MissingStorage ?? Storage;
+    public string? ChosenStorage => MissingStorage is "" ? null : MissingStorage ?? Storage;
 
-    /// <summary>Returns the storages that these disks use on each node that has them.</summary>
-    public static IEnumerable<string> StoragesOf(IEnumerable<VmDisk> disks) => disks.Select(d => d.ChosenStorage).OfType<string>();
+    /// <summary>Returns the storages that these disks or their replicas may use on a node that has them.</summary>
+    public static IEnumerable<string> StoragesOf(IEnumerable<VmDisk> disks) =>
+        disks.SelectMany(d => (string?[])[d.ChosenStorage, d.Storage]).OfType<string>().Distinct(StringComparer.Ordinal);
 
     [JsonIgnore]
     public bool IsLeaving => KeptAs is not null;
@@ -72,6 +74,10 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
 
     /// <summary>Whether both mean the same disk, which may have been resized or moved, but was not detached.</summary>
     public bool IsSameAs(VmDisk other) => (Name, AttachedAt) == (other.Name, other.AttachedAt);
+
+    /// <summary>Returns the disk with its file in a storage. It keeps its <see cref="ChosenStorage"/>.</summary>
+    public VmDisk PlacedIn(string? storage) =>
+        this with { Storage = storage, MissingStorage = storage == ChosenStorage ? null : ChosenStorage ?? "" };
 
     public VmDiskRequest ToRequest() => new() { Name = Name, SizeBytes = Bytes, StorageName = Storage, Backup = IsOmitted ? false : null };
 

@@ -222,6 +222,9 @@ internal sealed record VmRecord
         }
     }
 
+    /// <summary>The storages in which this node has the files of the disks.</summary>
+    public IEnumerable<string> PresentStorages() => AllDisks.Select(d => d.Storage).OfType<string>();
+
     /// <summary>Returns the record with another storage. The data disks in the storage of the VM follow it.</summary>
     public VmRecord InStorage(string? storage) => this with
     {

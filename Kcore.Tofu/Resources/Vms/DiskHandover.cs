@@ -62,6 +62,7 @@ internal sealed class DiskHandover(Cluster cluster, string origin)
                 From = waiting.GetValueOrDefault(disk["name"].AsText!)?.Name,
                 SizeBytes = Succession.BytesOf(disk),
                 StorageName = disk["storage_name"].AsText,
+                Backup = disk["backup"] is not Value.Flag { Content: false },
             };
             _ = cluster.Forwarded(client => client.AttachDisk(vm, request));
         }

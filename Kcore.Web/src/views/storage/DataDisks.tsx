@@ -23,9 +23,15 @@ const REMARKS: Record<string, string> = {
 export const usageOf = (disk: Disk) =>
   [`${sizeOf(disk.usedBytes, disk.sizeBytes)} used`, disk.storageName && `storage ${disk.storageName}`].filter(Boolean).join(", ");
 
-export const DiskName = (field: Bound<string>) => (
-  <TextField label="Name in the guest" placeholder="disk1, disk2 …" error={field.value.trim().length > 20 && "Use at most 20 characters."} {...field} />
+export const DiskName = ({ isDetached, ...field }: Bound<string> & { isDetached: boolean }) => (
+  <TextField label="Name in the guest" placeholder={isDetached ? "Its former name" : "disk1, disk2 …"}
+    error={field.value.trim().length > 20 && "Use at most 20 characters."} {...field} />
 );
+
+/** Names the former settings that a detached disk has not got again. */
+export function reportAttached({ name, warnings }: Disk) {
+  if (warnings) notify(`${name} was attached`, warnings);
+}
 
 function AttachDisk({ vm }: { vm: Vm }) {
   const detached = useQuery("listDisks", {}).value?.disks.filter(disk => !disk.vm && disk.node === vm.node) ?? [];
@@ -34,10 +40,11 @@ function AttachDisk({ vm }: { vm: Vm }) {
   const request = { name: values.name || undefined, ...source };
   const send = (dryRun: boolean) => call("attachDisk", { name: addressOf(vm), dryRun }, request);
   const options = [{ value: "", label: "A new one" }, ...detached.map(d => ({ value: d.name, label: `${d.name}, ${size(d.sizeBytes)}, with its data` }))];
+  const attach = async () => { const disk = await send(false); if (values.from) reportAttached(disk); };
   return (
-    <Dialog title={`Attach a disk to ${vm.name}`} submit="Attach" onSubmit={async () => { await send(false); }}
+    <Dialog title={`Attach a disk to ${vm.name}`} submit="Attach" onSubmit={attach}
       dryRun={!values.from && { request, send: () => send(true) }}>
-      <Row><Select label="Disk" options={options} {...field("from")} /><DiskName {...field("name")} /></Row>
+      <Row><Select label="Disk" options={options} {...field("from")} /><DiskName isDetached={!!values.from} {...field("name")} /></Row>
       {!values.from && (
         <Row>
           <SizeField label="Size" required autofocus {...field("size")} />

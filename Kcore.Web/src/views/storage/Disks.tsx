@@ -11,7 +11,7 @@ import { Card, Empty, Incomplete, Link, Loaded } from "../../kit/Layout";
 import { List, Table, type Column } from "../../kit/Table";
 import { SectionTitle } from "../sections";
 import { createVm } from "../vms/CreateVm";
-import { DiskName, usageOf, type Disk } from "./DataDisks";
+import { DiskName, reportAttached, usageOf, type Disk } from "./DataDisks";
 
 const keyOf = (disk: Disk) => `${disk.node} ${disk.vm ?? ""} ${disk.name}`;
 
@@ -22,13 +22,13 @@ function AttachDetached({ disk }: { disk: Disk }) {
   if (names.length === 0) return <Dialog title={`${disk.name} cannot be attached`}><p>The disk stays on {disk.node}, which has no VM.</p></Dialog>;
 
   async function attach() {
-    await call("attachDisk", { name: `${values.vm}@${disk.node}` }, { name: values.name || undefined, from: disk.name });
+    reportAttached(await call("attachDisk", { name: `${values.vm}@${disk.node}` }, { name: values.name || undefined, from: disk.name }));
   }
 
   return (
     <Dialog title={`Attach ${disk.name}`} submit="Attach" onSubmit={attach}>
       <Select label="Virtual machine" options={names} hint={`The VMs of ${disk.node}, which has the disk.`} {...field("vm")} />
-      <DiskName {...field("name")} />
+      <DiskName isDetached {...field("name")} />
     </Dialog>
   );
 }

@@ -150,6 +150,10 @@ internal sealed class VmBench : IAsyncDisposable
     /// <summary>Restarts the daemon with a configuration that names no storage.</summary>
     public Task RestartWithoutStoragesAsync() => RestartAsync(() => _options = _options with { Storages = _options.Storages.Clear() });
 
+    /// <summary>Restarts the daemon with a further storage.</summary>
+    public Task RestartWithStorageAsync(string name) => RestartAsync(
+        () => _options = _options with { Storages = _options.Storages.Add(name, Directory.CreateDirectory(PathOf(name)).FullName) });
+
     public async ValueTask DisposeAsync()
     {
         await StopDaemonAsync();

@@ -64,6 +64,29 @@ public sealed class VmStorageTests
         }
     }
 
+    [SkippableTheory]
+    [InlineData("disk0", "data fast", "disk0 default")]
+    [InlineData("data", "data default", "disk0 fast")]
+    public async Task A_restore_replaces_only_the_storage_that_is_missing(string lost, params string[] expected)
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.RestartWithStorageAsync("slow");
+        await bench.CreateAsync("db", $"--stopped --storage {(lost == "disk0" ? "slow" : "fast")}");
+        await bench.RunAsync($"attach disk db --size 8M --name data --storage {(lost == "data" ? "slow" : "fast")}");
+        await bench.WriteAsync("db", "first");
+        await bench.RunAsync($"backup vm db --to {share} --new");
+        await bench.RunAsync("delete vm db");
+        await bench.RestartWithoutStoragesAsync();
+        await bench.RestartWithStorageAsync("fast");
+
+        string warnings = (await bench.RunAsync($"restore vm db --from {share}")).Stderr;
+
+        Assert.Contains($"disk '{lost}' of VM 'db' is in storage 'default', because its node has no storage 'slow'", warnings);
+        Assert.Equal(expected, await PlacesAsync(bench, "db"));
+        Assert.Equal(["data first", "disk0 first"], await bench.TextsAsync("db"));
+    }
+
     [SkippableFact]
     public async Task A_stopped_VM_moves_there_and_back_with_its_snapshots_and_its_chain_of_backups()
     {

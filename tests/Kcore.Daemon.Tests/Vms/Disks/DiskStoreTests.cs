@@ -133,6 +133,22 @@ public sealed class DiskStoreTests : IDisposable
         Assert.Equal(_db.Disks[0], _files.Place(_db.Disks[0]));
     }
 
+    [Theory]
+    [InlineData("fast", null)]
+    [InlineData(null, "fast")]
+    public void A_replica_stays_where_it_is_and_the_next_one_gets_the_storage_to_which_the_disk_was_moved(string? moved, string? former)
+    {
+        VmRecord owner = _db.WithDisk("log", d => d with { Storage = moved });
+        VmRecord replica = _db.WithDisk("log", d => d with { Storage = former }) with { Phase = VmPhase.Standby };
+        for (int announcement = 0; announcement < 2; announcement++)
+        {
+            replica = _files.Place(owner, replica) with { Phase = VmPhase.Standby };
+            Assert.Equal((former, moved), (replica.Disks[1].Storage, replica.Disks[1].ChosenStorage));
+        }
+
+        Assert.Equal(owner.Disks[1], _files.Place(VmJson.Read(VmJson.Write(replica))!, known: null).Disks[1]);
+    }
+
     [Fact]
     public void Kept_disks_are_found_by_the_name_of_their_VM()
     {
