@@ -10,6 +10,9 @@ internal sealed record SystemUser(uint UserId, uint GroupId)
     /// <summary>The limit of useradd(8).</summary>
     public const int NameLengthMax = 32;
 
+    /// <summary>The id of the user nobody, which owns no files.</summary>
+    public const uint NobodyId = 65534;
+
     /// <summary>For chown(2): leave the id as it is.</summary>
     private const uint Unchanged = uint.MaxValue;
 
@@ -86,6 +89,28 @@ internal sealed record SystemUser(uint UserId, uint GroupId)
         _ = ChangeMode(CurrentDirectory, directory, OwnerAndGroup, NoFollow);
     }
 
+    /// <summary>Whether the user may pass through a directory. The kernel decides, because an ACL may allow more than the mode.</summary>
+    /// <exception cref="IOException">The status of the directory cannot be read.</exception>
+    public bool MayEnter(string directory)
+    {
+        if (File.GetUnixFileMode(directory).HasFlag(UnixFileMode.OtherExecute))
+        {
+            return true;
+        }
+
+        // These calls change only the present thread, which also loses the privileges of root for files (setfsuid(2)).
+        (uint group, uint user) = (SetFileGroup(GroupId), SetFileUser(UserId));
+        try
+        {
+            return FileStatus.Of(directory + "/.") is not null;
+        }
+        finally
+        {
+            _ = SetFileUser(user);
+            _ = SetFileGroup(group);
+        }
+    }
+
     /// <summary>Sets the group of a file to the user's group. Root stays the owner.</summary>
     /// <exception cref="IOException">The kernel refused the change.</exception>
     public void Share(string path) => Change(path, 0, GroupId);
@@ -118,6 +143,12 @@ internal sealed record SystemUser(uint UserId, uint GroupId)
 
     [DllImport("libc", EntryPoint = "fchmodat")]
     private static extern int ChangeMode(int directory, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, uint mode, int flags);
+
+    [DllImport("libc", EntryPoint = "setfsuid")]
+    private static extern uint SetFileUser(uint user);
+
+    [DllImport("libc", EntryPoint = "setfsgid")]
+    private static extern uint SetFileGroup(uint group);
 
     [DllImport("libc", EntryPoint = "geteuid")]
     private static extern uint EffectiveUserId();

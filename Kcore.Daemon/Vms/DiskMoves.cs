@@ -1,8 +1,10 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Protection;
@@ -14,7 +16,7 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Moves a data disk to another storage of this node, also while its VM runs (docs/decisions/disk-moves.md).</summary>
 internal sealed class DiskMoves(
     LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, VmRunner runner, VmDisks disks, DiskService service,
-    ProtectionService protection, VmDirectories directories, CopyLimit limit, ICatalog catalog)
+    ProtectionService protection, VmDirectories directories, CopyLimit limit, ICatalog catalog, TimeProvider time)
 {
     private readonly DiskStore _store = new(directories);
     private readonly MovingDisks _moving = new(directories);
@@ -127,6 +129,7 @@ internal sealed class DiskMoves(
         var mirror = new StorageMirror(move.Local.Monitor as QmpMonitor ?? throw new IOException("its hypervisor does not answer yet"));
         NewDisks.CreateEmpty(move.To);
         CheckSpace(move);
+        await OpenFolderAsync(move, token);
         bool hasEnded = false;
         try
         {
@@ -153,6 +156,18 @@ internal sealed class DiskMoves(
                 hasEnded = true;
                 await EndAsync(move, mirror);
             }
+        }
+    }
+
+    private async Task OpenFolderAsync(Move move, CancellationToken token)
+    {
+        RunningProcess hypervisor = move.Local.Status.Current.Process ?? throw new IOException("its hypervisor has ended");
+        string? obstacle = await LateFolders.OpenAsync(
+            directories.Of(move.Vm), VmUnits.NameOf(move.Vm.Name), hypervisor, move.To.Folder, time, token);
+        if (obstacle is not null)
+        {
+            throw Errors.Precondition(
+                $"disk '{move.From.Name}' cannot move while VM '{move.Vm.Name}' runs: {obstacle}", Remedy.Stop(move.Vm.Name));
         }
     }
 

@@ -1,7 +1,7 @@
 namespace Kcore.Transfers.Formats;
 
 /// <summary>Tells a share from the empty directory on which it should be mounted, and NFS 3 from other shares.</summary>
-internal static class BackupMount
+public static class BackupMount
 {
     private static readonly string[] _system = ["/", "/home", "/opt", "/srv", "/tmp", "/usr", "/usr/local", "/var", "/var/lib"];
     private static readonly string[] _remote = ["nfs", "cifs", "smb", "ceph", "fuse.", "9p", "virtiofs", "lustre"];
@@ -13,15 +13,24 @@ internal static class BackupMount
     /// <returns>Null if the directory is on a share, or is a mount point itself. The doubt is strong if a backup should be refused.</returns>
     public static (string Reason, bool IsStrong, string? Unmounted)? Doubt(string directory, IEnumerable<string> mounts, IEnumerable<string> planned)
     {
-        (string point, string type) = MountOf(directory, mounts);
-        string? missing = planned.Select(line => line.Split((char[])[' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
-            .Select(fields => fields is [[not '#', ..], ['/', ..] place, ..] ? Path.TrimEndingDirectorySeparator(Unescaped(place)) : "")
-            .FirstOrDefault(place => place.Length > point.Length && Contains(place, directory));
+        string[] present = [.. mounts];
+        (string point, string type) = MountOf(directory, present);
+        string? missing = Unmounted(directory, present, planned);
         return missing is not null ? ($"belongs to {missing} in /etc/fstab, which is not mounted", true, missing)
             : point == "/" ? ("is on the system disk", true, null)
             : point == directory || Array.Exists(_remote, kind => type.StartsWith(kind, StringComparison.Ordinal)) ? null
             : _system.Contains(point, StringComparer.Ordinal) ? ($"is on the system's file system {point}", true, null)
             : ($"is on the local file system that is mounted at {point}", false, null);
+    }
+
+    /// <summary>Returns the mount point of a planned file system that would have the directory, and that is not mounted. Otherwise null.</summary>
+    /// <inheritdoc cref="Doubt" path="/param"/>
+    public static string? Unmounted(string directory, IEnumerable<string> mounts, IEnumerable<string> planned)
+    {
+        string point = MountOf(directory, mounts).Point;
+        return planned.Select(line => line.Split((char[])[' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
+            .Select(fields => fields is [[not '#', ..], ['/', ..] place, ..] ? Path.TrimEndingDirectorySeparator(Unescaped(place)) : "")
+            .FirstOrDefault(place => place.Length > point.Length && Contains(place, directory));
     }
 
     /// <summary>Returns whether a path is on NFS 3, whose server never notices that a client has died. NFS 4 has the type nfs4.</summary>

@@ -64,8 +64,11 @@ internal sealed class StorageLists(
         VmSet known = table.Current.Current;
         try
         {
+            // The usual directory appears with the first VM or image.
+            bool isMissing = !Host.Files.DirectoryExists(info.Path) && (storage is not null || _disks.SeemsUnmountedForReplicas(storage, known));
+
             // Without its own file system, the directory would show the space of another one.
-            return !Host.Files.DirectoryExists(info.Path) || _disks.SeemsUnmounted(storage, known)
+            return isMissing || _disks.SeemsUnmounted(storage, known) || new StorageRoot(_disks, storage).AwaitedMount(known) is not null
                 ? info with { Reason = $"{info.Path} is missing or lacks its disks, so its file system is probably not mounted" }
                 : info with { Space = new SpaceAccount(directories).Of(storage, known) };
         }

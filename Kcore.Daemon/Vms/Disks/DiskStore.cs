@@ -83,12 +83,12 @@ internal sealed partial class DiskStore(VmDirectories directories)
         }
     }
 
-    /// <summary>Refuses a storage that is not there, or that another node uses. Call this before disks arrive from elsewhere.</summary>
+    /// <summary>Refuses a storage that is not there, is closed, or is used by another node. Call this before disks arrive from elsewhere.</summary>
     /// <param name="storage">Null for the usual directory, which <see cref="VmDisks.CheckMounted"/> checks.</param>
     /// <exception cref="RefusedException">NotFound, or FailedPrecondition.</exception>
     public void CheckStorage(string? storage, VmSet known)
     {
-        CheckMounted(storage, known);
+        CheckUsable(storage, known);
         directories.Sharing.CheckOwn(storage);
     }
 
@@ -98,7 +98,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
     /// </summary>
     public void CheckStorageFor(VmRecord vm, string? storage, VmSet known)
     {
-        CheckMounted(storage, known);
+        CheckUsable(storage, known);
         directories.Sharing.Mark(storage);
         bool isTaken = directories.Sharing.IsForeign(vm.Name, storage) && Host.Files.FilesIn(FolderOf(vm.Name, storage)).Length > 0;
         if (isTaken || vm.Protection is not null)
@@ -117,10 +117,17 @@ internal sealed partial class DiskStore(VmDirectories directories)
         }
     }
 
+    private void CheckUsable(string? storage, VmSet known)
+    {
+        CheckMounted(storage, known);
+        new StorageRoot(this, storage).CheckOpen();
+    }
+
     /// <summary>A new disk would be hidden as soon as the file system of its storage is mounted.</summary>
     private void CheckMounted(string? storage, VmSet known)
     {
         string root = RootOf(storage);
+        new StorageRoot(this, storage).CheckMounted(known);
         if (storage is not null
             && (!Host.Files.DirectoryExists(root) || SeemsUnmounted(storage, known) || SeemsUnmountedForReplicas(storage, known)))
         {

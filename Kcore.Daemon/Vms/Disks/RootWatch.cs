@@ -78,7 +78,8 @@ internal sealed class RootWatch(
     private NodeId[] InspectIfMounted(string? storage)
     {
         VmSet known = table.Current.Current;
-        bool waits = _store.SeemsUnmounted(storage, known) || _store.SeemsUnmountedForReplicas(storage, known);
+        bool waits = _store.SeemsUnmounted(storage, known) || _store.SeemsUnmountedForReplicas(storage, known)
+            || new StorageRoot(_store, storage).AwaitedMount(known) is not null;
         return waits ? [] : roots.Inspect(storage);
     }
 

@@ -20,7 +20,7 @@ internal sealed class SpaceAccount(VmDirectories directories)
     public StorageSpace Of(string? storage, VmSet known)
     {
         string root = _disks.RootOf(storage);
-        (long size, long free) = Host.Files.SpaceOf(root);
+        (long size, long free) = Host.Files.SpaceOf(StorageRoot.Existing(root));
         ILookup<bool, VmRecord> vms = known.Records.Values.ToLookup(vm => vm.IsHere);
         return new StorageSpace(
             size,

@@ -41,6 +41,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
         }
 
         CheckReplicasMounted(storage: null, known);
+        new StorageRoot(_store, storage: null).CheckMounted(known);
         directories.Sharing.CheckOwn(storage: null);
     }
 

@@ -62,7 +62,7 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, VmDirectories dir
                     return;
                 }
 
-                await CompareAsync(guest, vm, waiting, token);
+                await CompareAsync(guest, process, vm, waiting, token);
             }
 
             foreach (VmDisk disk in vm.Disks.Where(d => d.IsLeaving && !waiting.ContainsKey(d.Name)))
@@ -136,7 +136,8 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, VmDirectories dir
         }
     }
 
-    private async Task CompareAsync(QmpMonitor guest, VmRecord vm, ImmutableDictionary<string, string>.Builder waiting, CancellationToken token)
+    private async Task CompareAsync(
+        QmpMonitor guest, RunningProcess process, VmRecord vm, ImmutableDictionary<string, string>.Builder waiting, CancellationToken token)
     {
         ImmutableHashSet<string> devices = await GuestDevices.ListAsync(guest, token);
         foreach (VmDisk disk in vm.Disks)
@@ -146,12 +147,20 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, VmDirectories dir
                 : disk.IsLeaving ? await UnplugAsync(guest, disk, devices.Contains(disk.Id), token)
                 : devices.Contains(disk.Id) ? null
                 : vm.Hardware is null && !devices.Contains(HotPlug.Port(disk.Port)) ? "the VM was started before it could get disks while it runs"
-                : await GuestDevices.PlugAsync(guest, PluggedOf(vm, disk), token);
+                : await PlugAsync(guest, process, vm, disk, token);
             if (reason is not null)
             {
                 waiting[disk.Name] = reason;
             }
         }
+    }
+
+    /// <returns>Why the guest does not have the disk. Null if it has.</returns>
+    private async Task<string?> PlugAsync(QmpMonitor guest, RunningProcess process, VmRecord vm, VmDisk disk, CancellationToken token)
+    {
+        string folder = _store.FolderOf(vm.Name, disk.Storage);
+        return await LateFolders.OpenAsync(directories.Of(vm), VmUnits.NameOf(vm.Name), process, folder, time, token)
+            ?? await GuestDevices.PlugAsync(guest, PluggedOf(vm, disk), token);
     }
 
     /// <returns>Why the guest still has the disk. Null if the hypervisor does not use its file any more.</returns>

@@ -41,6 +41,9 @@ internal sealed class HostImage
         ],
     };
 
+    // libguestfs builds its VM from the installed packages and a kernel, so it cannot be copied from this machine.
+    private static readonly string[] WithGuestFish = [.. Common, "qemu-system-x86", "qemu-utils", "guestfish", "linux-image-cloud-amd64"];
+
     // Timers, terminals and mounts that a short-lived host does not need.
     private static readonly string[] Masked =
     [
@@ -60,8 +63,10 @@ internal sealed class HostImage
     public string Root { get; }
 
     /// <summary>Returns the cached image, or creates it. That takes half a minute and is the only step that needs a Debian mirror.</summary>
-    public static async Task<HostImage> PrepareAsync(DebianRelease release)
+    /// <param name="hasGuestFish">Whether the image has QEMU and libguestfs instead of the tools of other tests.</param>
+    public static async Task<HostImage> PrepareAsync(DebianRelease release, bool hasGuestFish = false)
     {
+        string[] packages = hasGuestFish ? WithGuestFish : Packages[release];
         string cache = Environment.GetEnvironmentVariable(CacheVariable) is { Length: > 0 } chosen
             ? chosen
             : "/var/cache/kcore-test";
@@ -69,13 +74,17 @@ internal sealed class HostImage
 
         // If two test runs start at the same time, the second one waits and uses the image of the first.
         await using FileStream held = await LockAsync(Path.Combine(cache, "lock"));
-        string directory = Path.Combine(cache, NameOf(release));
+        string directory = Path.Combine(cache, NameOf(release, packages));
         if (!Directory.Exists(directory))
         {
             string unfinished = directory + ".new";
             await RemoveAsync(unfinished);
-            await BakeAsync(unfinished, release);
-            string[] current = [.. Packages.Keys.Select(NameOf), Path.GetFileName(unfinished)];
+            await BakeAsync(unfinished, release, packages);
+            string[] current =
+            [
+                .. Packages.SelectMany(image => (string[])[NameOf(image.Key, image.Value), NameOf(image.Key, WithGuestFish)]),
+                Path.GetFileName(unfinished),
+            ];
             foreach (string old in Directory.EnumerateDirectories(cache, "image-*").Where(d => !current.Contains(Path.GetFileName(d), StringComparer.Ordinal)))
             {
                 await RemoveAsync(old);
@@ -87,17 +96,17 @@ internal sealed class HostImage
         return new HostImage(directory);
     }
 
-    private static string NameOf(DebianRelease release)
+    private static string NameOf(DebianRelease release, string[] packages)
     {
-        string key = $"{Revision}\n{release}\n{string.Join('\n', Packages[release])}\n{string.Join('\n', Masked)}";
+        string key = $"{Revision}\n{release}\n{string.Join('\n', packages)}\n{string.Join('\n', Masked)}";
         return $"image-{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(key)))[..12]}";
     }
 
-    private static async Task BakeAsync(string root, DebianRelease release)
+    private static async Task BakeAsync(string root, DebianRelease release, string[] packages)
     {
         string[] arguments =
         [
-            "--quiet", "--variant=important", $"--include={string.Join(',', Packages[release])}", release.ToString().ToLowerInvariant(), root,
+            "--quiet", "--variant=important", $"--include={string.Join(',', packages)}", release.ToString().ToLowerInvariant(), root,
             .. DebianMirror.Arguments,
         ];
         Dictionary<string, string> environment = new(StringComparer.Ordinal) { ["DEBIAN_FRONTEND"] = "noninteractive" };

@@ -50,14 +50,15 @@ internal sealed class SystemdLan : IAsyncDisposable
 
     /// <param name="releases">One for each host.</param>
     /// <inheritdoc cref="SystemdHost.BootAsync" path="/param[@name='losesUnflushed']"/>
-    public static async Task<SystemdLan> BootAsync(IReadOnlyList<DebianRelease> releases, bool losesUnflushed = false)
+    /// <param name="hasGuestFish">As for <see cref="HostImage.PrepareAsync"/>.</param>
+    public static async Task<SystemdLan> BootAsync(IReadOnlyList<DebianRelease> releases, bool losesUnflushed = false, bool hasGuestFish = false)
     {
         ControlGroups groups = ControlGroups.Find() ?? throw new InvalidOperationException(WhyNot());
         groups.SweepAbandoned();
         Dictionary<DebianRelease, HostImage> images = [];
         foreach (DebianRelease release in releases.Distinct())
         {
-            images[release] = await HostImage.PrepareAsync(release);
+            images[release] = await HostImage.PrepareAsync(release, hasGuestFish);
         }
 
         OwnedProcess cable = OwnedProcess.Start(

@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
@@ -63,6 +64,31 @@ public sealed class DiskMoveTests
         Assert.Equal("of a user", await File.ReadAllTextAsync(foreign));
         Assert.Null((await bench.DisksAsync("db"))[0].StorageName);
         await bench.IsAsync("db", "Running");
+    }
+
+    [SkippableFact]
+    public async Task A_running_VM_needs_the_whole_size_of_its_disk_on_a_file_system_without_holes()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        string root = bench.PathOf("fast");
+
+        // Like NFS 3, ramfs cannot punch holes. It reports no free space, so the refusal tells what the move has counted.
+        await Command.OutputAsync("mount", "-t", "ramfs", "kcore-test", root);
+        try
+        {
+            await bench.CreateAsync("db");
+            await bench.RunAsync("attach disk db --size 64M --name data");
+
+            string refusal = (await bench.TryAsync("move disk db data --storage fast")).Stderr;
+
+            Assert.Matches("stays thin in this storage only if its VM is stopped for the move: 64 MiB needed", refusal);
+            Assert.Equal([(await bench.DisksAsync("db"))[0].Path], FilesOfData(bench));
+            await bench.IsAsync("db", "Running");
+        }
+        finally
+        {
+            await Command.OutputAsync("umount", "--lazy", root);
+        }
     }
 
     private static string[] FilesOfData(VmBench bench) =>

@@ -37,6 +37,17 @@ public sealed class StorageSpaceTests
         Assert.Equal((3, 0, 0, 0, 0), InMebibytes(await SpaceAsync(bench, "fast")));
     }
 
+    [SkippableFact]
+    public async Task A_new_node_shows_the_space_for_its_first_VM_but_not_that_of_a_missing_storage()
+    {
+        await using VmBench bench = await VmBench.StartAsync(storage: "fast");
+        Directory.Delete(bench.PathOf("fast"), recursive: true);
+        Assert.False(Directory.Exists(bench.Directories.Data));
+
+        Assert.InRange((await SpaceAsync(bench, StorageUsage.Default)).FreeBytes, 1, long.MaxValue);
+        Assert.Null(await SpaceAsync(bench, "fast"));
+    }
+
     private static (long, long, long, long, long) InMebibytes(StorageSpace space) =>
         (space.DiskBytes / MiB, space.SnapshotBytes / MiB, space.DetachedBytes / MiB, space.ReplicaBytes, space.ImageBytes);
 
