@@ -177,8 +177,7 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
                 Write(piece.Data.Span, (long)request.At);
                 break;
             case CopyCommand.Trim:
-                // The content is undefined afterwards.
-                disk.TryClear((long)request.At, request.Length);
+                Trim((long)request.At, request.Length);
                 break;
             case CopyCommand.WriteZeroes:
                 Clear(request);
@@ -248,6 +247,25 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         {
             _unflushed = 0;
             disk.Sync(isDataOnly: true);
+        }
+    }
+
+    /// <summary>Leaves zeros, as on the other node. On a file system that cannot punch holes, the file does not grow by them.</summary>
+    private void Trim(long at, long length)
+    {
+        if (disk.TryClear(at, length))
+        {
+            return;
+        }
+
+        byte[] piece = new byte[Zeros.Length];
+        for (long done = 0; done < length; done += piece.Length)
+        {
+            int read = disk.ReadAt(piece.AsSpan(0, (int)Math.Min(piece.Length, length - done)), at + done);
+            if (piece.AsSpan(0, read).ContainsAnyExcept((byte)0))
+            {
+                Write(Zeros.AsSpan(0, read), at + done);
+            }
         }
     }
 
