@@ -6,7 +6,7 @@ namespace Kcore.Transfers.Formats;
 /// <summary>What the header of a qcow2 file says (https://www.qemu.org/docs/master/interop/qcow2.html).</summary>
 /// <param name="Base">The name of the file on which this one is based. Null for a complete disk.</param>
 /// <param name="Bytes">The size of the disk that the file contains.</param>
-internal sealed record DiskLayer(string Path, string? Base, long Bytes)
+public sealed record DiskLayer(string Path, string? Base, long Bytes)
 {
     private const uint Magic = 0x514649fb; // QFI, 0xfb
     private const int HeaderBytes = 80;
@@ -25,6 +25,9 @@ internal sealed record DiskLayer(string Path, string? Base, long Bytes)
 
     /// <summary>Whether the file has an internal snapshot, which keeps overwritten data in its place.</summary>
     public bool HasSnapshot { get; init; }
+
+    /// <summary>Whether the L2 entries have another form, which <see cref="ReadWhole"/> refuses. Backups never have them.</summary>
+    public bool HasSubclusters { get; init; }
 
     /// <summary>How much of the file its present tables and their data need. Only <see cref="ReadWhole"/> counts this.</summary>
     public long LiveBytes { get; init; }
@@ -54,6 +57,17 @@ internal sealed record DiskLayer(string Path, string? Base, long Bytes)
         return Read(path, file, Take(path, file, 0, HeaderBytes));
     }
 
+    /// <summary>Checks a foreign file as <see cref="ReadWhole"/> does, unless it has subclusters.</summary>
+    /// <inheritdoc cref="ReadWhole" path="/exception"/>
+    public static void CheckWhole(string path)
+    {
+        if (!Read(path).HasSubclusters)
+        {
+            using FileStream file = File.OpenRead(path);
+            _ = ReadWhole(path, file);
+        }
+    }
+
     /// <summary>
     /// Reads the header, and checks that the file has all clusters that its tables name. <c>qemu-img check</c> accepts a file that lacks a part of its last
     /// cluster.
@@ -61,19 +75,17 @@ internal sealed record DiskLayer(string Path, string? Base, long Bytes)
     /// <param name="own">Receives the blocks that are not read from the base.</param>
     /// <exception cref="InvalidDataException">The file is truncated, or is not a qcow2 disk.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public static DiskLayer ReadWhole(string path, Stream file, BlockSet? own = null)
+    internal static DiskLayer ReadWhole(string path, Stream file, BlockSet? own = null)
     {
         byte[] header = Take(path, file, 0, HeaderBytes);
         DiskLayer layer = Read(path, file, header);
         long length = file.Length, bits = Number(header, 20);
-
-        // Bit 4 of the incompatible features of version 3 selects L2 entries of another form. Backups never have them.
-        if (bits is < 9 or > 21 || (Number(header, 4) >= 3 && (header[79] & 0x10) != 0))
+        if (bits is < 9 or > 21 || layer.HasSubclusters)
         {
             throw Foreign(path);
         }
 
-        long cluster = 1L << (int)bits, entries = cluster / sizeof(long), live = 0;
+        long cluster = 1L << (int)bits, entries = cluster / sizeof(long), live = 0, tables = 0;
         foreach (long block in Table(Long(header, 48), Number(header, 56) * cluster).Where(block => block != 0))
         {
             // Without a block of reference counts, a merge would overwrite clusters that are in use.
@@ -82,6 +94,8 @@ internal sealed record DiskLayer(string Path, string? Base, long Bytes)
 
         foreach ((int i, long table) in Table(Long(header, 40), Number(header, 36) * sizeof(long)).Index().Where(t => (t.Item & Position) != 0))
         {
+            // A foreign file could name one table millions of times.
+            Require(path, length, tables++ * cluster, cluster);
             live += cluster;
             foreach ((int j, long entry) in Table(table & Position, cluster).Index())
             {
@@ -123,6 +137,9 @@ internal sealed record DiskLayer(string Path, string? Base, long Bytes)
         {
             IsUsual = Number(header, 4) == 3 && Number(header, 20) == int.Log2(BlockSum.BlockBytes),
             HasSnapshot = Number(header, 60) > 0,
+
+            // Bit 4 of the incompatible features of version 3.
+            HasSubclusters = Number(header, 4) >= 3 && (header[79] & 0x10) != 0,
         };
     }
 

@@ -186,6 +186,11 @@ internal sealed class ImagePull(
 
         (string disk, DiskFormat format) = await UnpackAsync(progress, token);
         disk = format == DiskFormat.Raw ? disk : await ConvertAsync(disk, format, progress, token);
+        await using (FileStream raw = File.OpenRead(disk))
+        {
+            IsoFile.CheckWhole(raw, raw.Length, source.Name);
+        }
+
         var image = new ImageRecord
         {
             Names = [],

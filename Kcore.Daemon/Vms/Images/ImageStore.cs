@@ -88,6 +88,7 @@ internal sealed partial class ImageStore(
             {
                 CheckSize(file.Name, length, diskBytes);
                 using var head = new MemoryStream(ends);
+                IsoFile.CheckWhole(head, length, file.Name);
                 return IsoFile.Read(head) is not null;
             }
         }

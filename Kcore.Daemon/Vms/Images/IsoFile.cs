@@ -14,6 +14,11 @@ internal static class IsoFile
     private const int FirstDescriptor = 16;
     private const int IdentifierOffset = 1;
 
+    // The primary volume descriptor (ECMA-119, section 8.4).
+    private const byte Primary = 1;
+    private const int BlocksOffset = 80;
+    private const int BlockBytesOffset = 128;
+
     // El Torito, figures 7 and 2 to 5.
     private const int BootRecord = 17;
     private const int SystemOffset = 7;
@@ -48,6 +53,25 @@ internal static class IsoFile
     {
         using FileStream file = File.Open(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
         return Read(file);
+    }
+
+    /// <summary>Refuses an ISO file that is shorter than its file system. Any other file passes.</summary>
+    /// <param name="head">Has at least the first <see cref="HeadBytes"/> of the file.</param>
+    /// <exception cref="Catalog.RefusedException">InvalidArgument.</exception>
+    public static void CheckWhole(Stream head, long length, string image)
+    {
+        byte[] sector = new byte[Sector];
+        if (!TryRead(head, FirstDescriptor, sector) || sector[0] != Primary || !sector.AsSpan(IdentifierOffset).StartsWith("CD001"u8))
+        {
+            return;
+        }
+
+        long blocks = BinaryPrimitives.ReadUInt32LittleEndian(sector.AsSpan(BlocksOffset));
+        long needed = blocks * BinaryPrimitives.ReadUInt16LittleEndian(sector.AsSpan(BlockBytesOffset));
+        if (length < needed)
+        {
+            throw DiskFormats.Damaged(image, $"the file has {length} bytes, and its content needs {needed}");
+        }
     }
 
     /// <summary>The first entry names the platform of the second one. Sections follow: a header with their platform, and their entries.</summary>

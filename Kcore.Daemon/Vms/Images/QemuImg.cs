@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Transfers.Formats;
 using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Vms.Images;
@@ -49,7 +50,7 @@ internal sealed class QemuImg(TimeProvider time)
         await AskAsync(
             path, format, image, ["info", "--output=json"],
             async (output, silence) => answer = await ProgramRun.BeginningAsync(output, AnswerMax, silence.Token), token);
-        (long bytes, long cluster) = ReadInfo(answer, image);
+        long bytes = ReadInfo(answer, image);
         DiskMap map = new();
         try
         {
@@ -60,9 +61,14 @@ internal sealed class QemuImg(TimeProvider time)
             throw DiskFormats.Damaged(image, $"the answer of qemu-img cannot be read: {e.Message}");
         }
 
-        // qemu-img reads what is missing as zeros. Only qcow2 files may end within their last cluster.
+        if (format == DiskFormat.Qcow2)
+        {
+            CheckTables(path, image);
+        }
+
+        // qemu-img reads what is missing as zeros.
         long length = new FileInfo(path).Length;
-        return map.End >= length + (format == DiskFormat.Qcow2 ? Math.Max(cluster, 1) : 1)
+        return map.End > length
             ? throw DiskFormats.Damaged(image, $"the file has {length} bytes, and its content needs {map.End}")
 
             // For vhdx, the map has the whole disk as data.
@@ -91,19 +97,32 @@ internal sealed class QemuImg(TimeProvider time)
     }
 
     /// <summary>Parses the answer of <c>qemu-img info --output=json</c>.</summary>
-    /// <returns>Size of the disk, and of the units in which the image stores it. The latter is 0 if it is unknown.</returns>
+    /// <returns>Size of the disk.</returns>
     /// <inheritdoc cref="InspectAsync" path="/exception"/>
-    internal static (long Bytes, long Cluster) ReadInfo(string json, string image)
+    internal static long ReadInfo(string json, string image)
     {
         using JsonDocument answer = Parse(json, image);
         try
         {
-            return (SizeOf(answer.RootElement, image), Number(answer.RootElement, "cluster-size") ?? 0);
+            return SizeOf(answer.RootElement, image);
         }
         catch (InvalidOperationException e)
         {
             // A name with half a surrogate pair is valid JSON, but comparing it throws this exception.
             throw DiskFormats.Damaged(image, $"the answer of qemu-img cannot be read: {e.Message}");
+        }
+    }
+
+    /// <summary>The map lacks the data whose tables were cut off, so it looks like that of an empty disk.</summary>
+    private static void CheckTables(string path, string image)
+    {
+        try
+        {
+            DiskLayer.CheckWhole(path);
+        }
+        catch (InvalidDataException)
+        {
+            throw DiskFormats.Damaged(image, "its tables name parts that the file does not have");
         }
     }
 

@@ -53,6 +53,32 @@ public sealed class ImageFormatTests : IAsyncLifetime
         Assert.Equal([image.Sha256 + ".json", image.Sha256 + ".raw"], _lab.Files());
     }
 
+    /// <summary>A negative length counts from the end. The first three cuts leave tables that look like those of an empty disk.</summary>
+    [SkippableTheory]
+    [InlineData("qemu-img convert -c -O qcow2 disk.raw image", 196_608)]
+    [InlineData("qemu-img convert -O qcow2 disk.raw image", 200_000)]
+    [InlineData("qemu-img convert -O qcow2 -o compat=0.10 disk.raw image", 262_144)]
+    [InlineData("qemu-img convert -O qcow2 disk.raw image", -3000)]
+    [InlineData("qemu-img convert -O qcow2 -o extended_l2=on disk.raw image", 400_000)]
+    [InlineData("xorriso -as mkisofs -quiet -no-pad -o image disk.raw", 1 << 20)]
+    [InlineData("xorriso -as mkisofs -quiet -no-pad -o image disk.raw", -2048)]
+    public async Task A_truncated_file_is_no_image(string command, int length)
+    {
+        Skip.IfNot(File.Exists("/usr/bin/qemu-img") && File.Exists("/usr/bin/xorriso"), "needs qemu-img and xorriso (./dev setup installs them)");
+        await File.WriteAllBytesAsync(_lab.At("disk.raw"), ImageLab.Disk(4 * Mebibyte));
+        await ShellAsync(command);
+        string path = _lab.At("image");
+        byte[] content = await File.ReadAllBytesAsync(path);
+
+        await File.WriteAllBytesAsync(path, content[..(length < 0 ? content.Length + length : length)]);
+        Problem problem = await RefusedAsync(_lab.EnsureAsync(path, caller: ImageLab.Self));
+        Assert.Contains("is damaged or incomplete", problem.Message, StringComparison.Ordinal);
+        Assert.Empty(_lab.Files());
+
+        await File.WriteAllBytesAsync(path, content);
+        Assert.Equal(ImageLab.Sha256(content), (await _lab.EnsureAsync(path, caller: ImageLab.Self)).Sha256);
+    }
+
     [SkippableFact]
     public async Task A_VHD_of_fixed_size_has_the_size_of_its_disk()
     {
