@@ -23,6 +23,16 @@ public sealed record Retention(int Daily, int Weekly, int Monthly, int Last = 0)
         $"command{(Last > 0 ? "/last" : "")}{(Daily > 0 ? "/daily" : "")}{(Weekly > 0 ? "/weekly" : "")}{(Monthly > 0 ? "/monthly" : "")}";
 
     /// <summary>
+    /// Returns the retention for a clock that may have leapt ahead. Skipped periods have no backup and do not count, so a leap of any
+    /// length shortens only two periods of each kind: those in which it begins and ends.
+    /// </summary>
+    public Retention AfterLeap()
+    {
+        static int Widened(int periods) => periods == 0 ? 0 : periods + 2;
+        return this with { Daily = Widened(Daily), Weekly = Widened(Weekly), Monthly = Widened(Monthly) };
+    }
+
+    /// <summary>
     /// Returns the indexes of the backups to keep. The last one is always among them. If a clock was wrong, the times disagree with the order. A backup is
     /// then kept if either of the two says so.
     /// </summary>

@@ -17,6 +17,21 @@ public sealed class RetentionTests
             Kept(new Retention(3, 2, 3), nightly, TimeZoneInfo.Utc).Select(b => $"{b:yyyy-MM-dd}"));
     }
 
+    /// <summary>The clock leaps on the 100th night, and stays ahead.</summary>
+    [Fact]
+    public void After_a_leap_of_the_clock_the_backups_reach_as_far_back_as_with_the_true_time()
+    {
+        var keep = new Retention(3, 2, 3);
+        var first = new DateTimeOffset(2026, 9, 14, 1, 0, 0, TimeSpan.Zero);
+        int Oldest(Retention retention, int nights, int leap) =>
+            retention.Kept([.. Enumerable.Range(0, nights).Select(n => first.AddDays(n < 100 ? n : n + leap))], TimeZoneInfo.Utc).Min();
+
+        Assert.True(Oldest(keep, 101, leap: 20) > Oldest(keep, 101, leap: 0));
+        Assert.All(
+            from leap in Enumerable.Range(1, 70) from nights in Enumerable.Range(101, 40) select (Leap: leap, Nights: nights),
+            run => Assert.InRange(Oldest(keep.AfterLeap(), run.Nights, run.Leap), 0, Oldest(keep, run.Nights, leap: 0)));
+    }
+
     /// <summary>In UTC, the backups of two nights at 01:00 fall on one day when the summer time begins.</summary>
     [Fact]
     public void A_day_begins_at_midnight_of_the_host()

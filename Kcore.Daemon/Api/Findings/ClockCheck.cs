@@ -94,7 +94,8 @@ internal sealed class ClockCheck(LocalNode self, CatalogHub catalog, NodeProxy p
         Member[] successors = [.. alive.OrderBy(m => (m.Id.CompareTo(self.Id) < 0, m.Id))];
         _peers = await SurveyAsync(IsDoubtful() ? [] : _peers, successors, Agrees, node => AskAsync(node, token));
 
-        bool isSynchronised = IsDoubtful() && await IsSynchronisedAsync(token);
+        bool needsProof = IsDoubtful() || clock.Judge(PeerTimes, isSynchronised: false).Unconfirmed > TimeSpan.Zero;
+        bool isSynchronised = needsProof && await IsSynchronisedAsync(token);
         _findings = [.. FindingsOf(clock.Update(PeerTimes, isSynchronised), time.GetUtcNow(), isSynchronised)];
     }
 

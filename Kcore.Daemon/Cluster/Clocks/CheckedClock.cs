@@ -9,6 +9,7 @@ namespace Kcore.Daemon.Cluster.Clocks;
 internal sealed class CheckedClock : TimeProvider
 {
     private const string TimeKey = "clock", DoubtedKey = "clock-doubted", FromKey = "clock-skipped-from", ToKey = "clock-skipped-to";
+    private const string UnconfirmedKey = "clock-unconfirmed";
 
     private readonly MetaStore _meta;
     private readonly TimeProvider _host;
@@ -20,6 +21,7 @@ internal sealed class CheckedClock : TimeProvider
         var stored = new ClockState(Read(TimeKey) ?? host.GetUtcNow())
         {
             Doubted = TimeSpan.FromTicks((long)(_meta.Number(DoubtedKey) ?? 0)),
+            Unconfirmed = TimeSpan.FromTicks((long)(_meta.Number(UnconfirmedKey) ?? 0)),
             Skipped = (Read(FromKey) ?? default, Read(ToKey) ?? default),
         };
         _last = new Reading(stored.Next(TimeSpan.Zero, host.GetUtcNow(), [], isSynchronised: false), host.GetTimestamp());
@@ -28,6 +30,9 @@ internal sealed class CheckedClock : TimeProvider
     }
 
     public override long TimestampFrequency => _host.TimestampFrequency;
+
+    /// <summary>By how many days the clock of the host may be ahead, because it has leapt or is outvoted.</summary>
+    public int DaysAhead => (int)Math.Max(0, Math.Round((_last.State.Unconfirmed + (_host.GetUtcNow() - GetUtcNow())).TotalDays));
 
     /// <summary>Follows the monotonic clock between two updates, so that a jump counts only after it was checked.</summary>
     public override DateTimeOffset GetUtcNow()
@@ -60,6 +65,7 @@ internal sealed class CheckedClock : TimeProvider
             _meta.Set(
                 (TimeKey, (ulong)GetUtcNow().UtcTicks),
                 (DoubtedKey, (ulong)state.Doubted.Ticks),
+                (UnconfirmedKey, (ulong)state.Unconfirmed.Ticks),
                 (FromKey, (ulong)state.Skipped.From.UtcTicks),
                 (ToKey, (ulong)state.Skipped.To.UtcTicks));
         }

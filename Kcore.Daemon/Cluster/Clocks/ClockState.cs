@@ -37,6 +37,11 @@ internal sealed record ClockState(DateTimeOffset Time)
     /// <summary>The part of the latest leap that has not passed since. A return to it is a correction.</summary>
     public (DateTimeOffset From, DateTimeOffset To) Skipped { get; init; }
 
+    /// <summary>
+    /// The sum of the leaps that neither a time server nor a majority has confirmed. A host cannot tell a leap from a time without power.
+    /// </summary>
+    public TimeSpan Unconfirmed { get; init; }
+
     /// <param name="elapsed">Monotonic time since this state.</param>
     /// <param name="host">The clock of this host.</param>
     /// <param name="peers">The clocks of other hosts at the same moment.</param>
@@ -47,12 +52,12 @@ internal sealed record ClockState(DateTimeOffset Time)
         DateTimeOffset[] others = [.. peers.Where(peer => peer >= Earliest)], votes = host >= Earliest ? [host, .. others] : others;
         if (others.Length > 0 && HasMajority(host))
         {
-            return Accept(host, ClockFault.None);
+            return Accept(host, ClockFault.None) with { Unconfirmed = TimeSpan.Zero };
         }
 
         if (!isSynchronised && Array.FindAll(others, HasMajority) is [var agreed, ..])
         {
-            return Accept(agreed, ClockFault.Outvoted);
+            return Accept(agreed, ClockFault.Outvoted) with { Unconfirmed = TimeSpan.Zero };
         }
 
         bool isCorrection = !ClockSkew.IsFuture(passed, host) && host < Skipped.To;
@@ -63,9 +68,13 @@ internal sealed record ClockState(DateTimeOffset Time)
 
         bool HasMajority(DateTimeOffset time) => 2 * votes.Count(vote => ClockSkew.Agree(vote, time)) > votes.Length;
 
+        TimeSpan UnconfirmedAfter(TimeSpan jump) =>
+            jump.Duration() > Leap ? TimeSpan.FromTicks(Math.Max(0, (Unconfirmed + jump).Ticks)) : Unconfirmed;
+
         ClockState Accept(DateTimeOffset time, ClockFault fault) => new(time)
         {
             Fault = fault,
+            Unconfirmed = isSynchronised ? TimeSpan.Zero : UnconfirmedAfter(time - expected),
             Skipped = time - expected > Leap ? (expected, time)
                 : passed < Skipped.To && Skipped.To <= time ? (passed, Skipped.To) : default,
         };

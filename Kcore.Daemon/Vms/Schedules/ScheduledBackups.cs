@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms.Records;
@@ -12,7 +13,8 @@ using Kcore.Transfers.Store;
 namespace Kcore.Daemon.Vms.Schedules;
 
 /// <summary>Makes and checks the backups of a schedule, one VM after the other. A failure is published, so that another node takes over.</summary>
-internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules, TransferWorkers workers, EventLog events, TimeProvider time)
+internal sealed class ScheduledBackups(
+    LocalNode self, BackupSchedules schedules, TransferWorkers workers, EventLog events, CheckedClock clock, TimeProvider time)
 {
     private static readonly TimeSpan BootTimeout = TimeSpan.FromMinutes(10);
 
@@ -106,7 +108,9 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
     private async Task BackUpAsync(BackupSchedule schedule, VmBackupState vm, DaemonTask task, CancellationToken token)
     {
         (DateTimeOffset begun, ulong serial) = (time.GetUtcNow(), schedules.NextSerial);
-        MadeBackup made = (await workers.RunAsync(new WorkerOrder { Backup = JobOf(schedule, vm) }, JobGrant.OfDaemon, task, token)).Backup!;
+        BackupJob job = JobOf(schedule, vm);
+        job = clock.DaysAhead > 0 ? job with { Keep = job.Keep?.AfterLeap() } : job;
+        MadeBackup made = (await workers.RunAsync(new WorkerOrder { Backup = job }, JobGrant.OfDaemon, task, token)).Backup!;
         VmIdentity identity = IdentityOf(vm);
         Problem? failedCheck = null;
         try

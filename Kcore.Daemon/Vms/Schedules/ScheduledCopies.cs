@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms.Records;
@@ -12,7 +13,8 @@ namespace Kcore.Daemon.Vms.Schedules;
 
 /// <summary>Copies the backups of a schedule to its repository, and publishes the result.</summary>
 internal sealed class ScheduledCopies(
-    LocalNode self, CatalogHub catalog, BackupSchedules schedules, TransferWorkers workers, EventLog events, TimeProvider time)
+    LocalNode self, CatalogHub catalog, BackupSchedules schedules, TransferWorkers workers, EventLog events, CheckedClock clock,
+    TimeProvider time)
 {
     /// <exception cref="RefusedException">The other site lacks a backup, or the schedule was deleted.</exception>
     public async Task RunAsync(string name, DaemonTask task, CancellationToken token)
@@ -80,7 +82,7 @@ internal sealed class ScheduledCopies(
         var repository = new ResticRepository(schedule.Spec.CopyTo!, secret);
         var job = new CopyJob(schedule.Spec.To!, [.. due.Select(vm => new VmIdentity(vm.Vm, vm.Instance))], repository)
         {
-            KeepDays = schedule.Spec.CopyKeepDays,
+            KeepDays = schedule.Spec.CopyKeepDays + clock.DaysAhead,
             Series = schedule.Name,
             Checks = schedule.Spec.Check == true,
             Continues = due.Any(vm => vm.Copy.Copied is not null),

@@ -32,6 +32,17 @@ public sealed class ClockStateTests
         Assert.Equal(new ClockState(_now.AddDays(3)), Alone(Alone(_right, 0, _now.AddYears(1)), 3, _now.AddDays(3)));
 
     [Fact]
+    public void A_leap_stays_unconfirmed_until_a_time_server_or_a_majority_agrees()
+    {
+        DateTimeOffset later = _now.AddDays(120);
+        ClockState leapt = Alone(Alone(_right, 0, _now.AddDays(20)), 100, later);
+
+        Assert.Equal(TimeSpan.FromDays(20), leapt.Unconfirmed);
+        Assert.Equal(TimeSpan.Zero, leapt.Next(TimeSpan.Zero, later, [], isSynchronised: true).Unconfirmed);
+        Assert.Equal(TimeSpan.Zero, leapt.Next(TimeSpan.Zero, later, [later], isSynchronised: false).Unconfirmed);
+    }
+
+    [Fact]
     public void A_clock_that_was_ahead_from_the_start_is_right_after_a_confirmation_or_a_week()
     {
         ClockState doubted = Alone(new ClockState(_now.AddYears(1)), 0, _now);
