@@ -23,4 +23,6 @@ internal interface IFileOperations
 
     /// <summary>Returns whether a path is on NFS 3, whose server never notices that a client has died.</summary>
     bool IsOnNfs3(string path);
+
+    bool IsOnSmb(string path);
 }

@@ -260,10 +260,7 @@ internal sealed partial class BackupChain : IDisposable
     private void Merge(DiskLayer layer, DiskLayer? successor, bool appends)
     {
         // A base has no checksums once a merge into it has begun.
-        if (successor is not null && File.Exists(Files.ExpiredMergeFile) && !File.Exists(BackupFolder.SumsOf(layer.Path)))
-        {
-            LayerMerge.ReplaceWithCopy(_context, Files, layer.Path);
-        }
+        bool isContested = File.Exists(Files.ExpiredMergeFile) && !File.Exists(BackupFolder.SumsOf(layer.Path));
 
         // The checksums no longer describe the file once it changes. Their space may be needed.
         Files.Delete(BackupFolder.SumsOf(layer.Path));
@@ -282,9 +279,19 @@ internal sealed partial class BackupChain : IDisposable
 
         // The file gets the data of its successor, and an older version may have created it for all users.
         _ = PrivateFiles.Restrict(layer.Path);
-        LayerMerge.Run(_context, Files, layer, successor, appends);
-        Files.Delete(BackupFolder.ManifestOf(layer.Path));
-        Files.Replace(successor.Path, layer.Path);
+        if (isContested)
+        {
+            LayerMerge.RunOnCopy(_context, Files, layer, successor, appends);
+            Files.Delete(BackupFolder.ManifestOf(layer.Path));
+            Files.Delete(layer.Path);
+        }
+        else
+        {
+            LayerMerge.Run(_context, Files, layer, successor, appends);
+            Files.Delete(BackupFolder.ManifestOf(layer.Path));
+            Files.Replace(successor.Path, layer.Path);
+        }
+
         BackupDamage.NoteWhole(successor.Path, BackupFolder.SumsOf(successor.Path));
         if (BackupFolder.IsBackup(BackupFolder.BackupOf(successor.Path)))
         {

@@ -217,7 +217,7 @@ internal sealed class BackupFiles : IDisposable
         Confirm();
         string time = Path.GetFileName(path).Split('.')[0], random = RandomNumberGenerator.GetHexString(8, lowercase: true);
         string discarded = Path.Combine(Path.GetDirectoryName(path)!, $"{time}{BackupFolder.Discarded}{random}");
-        bool needsName = Path.GetExtension(path) is ".qcow2" or BackupFolder.Draft;
+        bool needsName = Path.GetExtension(path) is ".qcow2";
         bool isRenamed = needsName && Try(() => Rename(Files, path, discarded));
         Files.Delete(isRenamed ? discarded : path);
     }

@@ -12,7 +12,7 @@ internal sealed partial class BackupLock
     /// <summary>The files of the kernel locks.</summary>
     public const string WriterFile = "lock", ReadersFile = "readers";
 
-    /// <summary>Says that the lock of a merge has expired on NFS 3. The host of that merge may still write to the base.</summary>
+    /// <summary>Says that the lock of a merge has expired on NFS 3 or SMB. The host of that merge may still write to the base.</summary>
     public const string ExpiredMergeFile = "expired-merge";
 
     /// <summary>Two commands that have withdrawn for each other must not try again at the same moment.</summary>
@@ -143,8 +143,11 @@ internal sealed partial class BackupLock
     {
         // NFS 3 takes nothing from a host that has stopped answering: neither its open files nor its kernel locks.
         bool keepsFiles = isOnNfs3 && !IsLocal(entry);
+
+        // An SMB client opens its files again by their names when it reconnects.
+        bool mayWriteLate = keepsFiles || (Files.IsOnSmb(_folder) && !IsLocal(entry));
         string expiredMerge = Path.Combine(_folder, ExpiredMergeFile);
-        if (keepsFiles && entry.Kind == LockKind.Merge && !File.Exists(expiredMerge))
+        if (mayWriteLate && entry.Kind == LockKind.Merge && !File.Exists(expiredMerge))
         {
             Files.Create(expiredMerge);
         }

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Kcore.Contracts;
 using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
@@ -77,38 +78,52 @@ internal static class LayerMerge
     }
 
     /// <summary>
-    /// Replaces a base that a stalled host may still have open. The late writes of that host would otherwise damage the merged file.
-    /// They change only blocks that the successor hides, so the copy is good for another merge.
+    /// Merges into a copy of a base that a stalled host may still write, through an open file or by its name. The copy then replaces the
+    /// successor. Late writes change only blocks that the successor hides, but the copy may be torn, so all its data is read back.
     /// </summary>
     /// <exception cref="IOException">The file system has no space for the copy, or a file cannot be read or written.</exception>
-    public static void ReplaceWithCopy(TransferContext context, BackupFiles files, string disk)
+    /// <exception cref="InvalidDataException">A file is damaged.</exception>
+    public static void RunOnCopy(TransferContext context, BackupFiles files, DiskLayer basis, DiskLayer successor, bool appends)
     {
-        long bytes = new FileInfo(disk).Length;
-        if (new DriveInfo(disk).AvailableFreeSpace < bytes)
+        long bytes = new FileInfo(basis.Path).Length;
+        string? lack = !basis.IsUsual || !successor.IsUsual ? "files that no other program has converted"
+            : new DriveInfo(basis.Path).AvailableFreeSpace < bytes ? $"{ByteSize.Text(bytes)} for a copy"
+            : null;
+        if (lack is not null)
         {
             throw new IOException(
-                $"a host has stopped answering while it merged into {disk}, and a safe merge needs {ByteSize.Text(bytes)} for a copy; "
+                $"a host has stopped answering while it merged into {basis.Path}, and a safe merge needs {lack}; "
                 + $"if that host is off or has restarted, delete {files.ExpiredMergeFile}");
         }
 
-        ReplaceWithDraft(files, disk, draft =>
+        ReplaceWithDraft(files, successor.Path, draft =>
         {
-            using FileStream source = File.OpenRead(disk), copy = PrivateFiles.Create(draft);
-            byte[] buffer = new byte[NbdClient.PieceMax];
-            for (int count = source.Read(buffer); count > 0; count = source.Read(buffer))
-            {
-                context.Token.ThrowIfCancellationRequested();
-                copy.Write(buffer, 0, count);
-                context.Report.Progress(new TransferProgress($"copy of {Path.GetFileName(disk)}", Math.Min(source.Position, bytes), bytes));
-            }
-
-            FileSync.Flush(copy);
+            Copy(context, basis.Path, draft);
+            Run(context, files, DiskLayer.Read(draft), successor, appends);
+            using var merged = new StoredDisk(context, successor.Path, draft, withBases: true);
+            _ = merged.ReadWatched(context, $"check of {Path.GetFileName(successor.Path)}", only: null).Count();
         });
     }
 
+    private static void Copy(TransferContext context, string from, string to)
+    {
+        using FileStream source = File.OpenRead(from), copy = PrivateFiles.Create(to);
+        long bytes = source.Length;
+        byte[] buffer = new byte[NbdClient.PieceMax];
+        for (int count = source.Read(buffer); count > 0; count = source.Read(buffer))
+        {
+            context.Token.ThrowIfCancellationRequested();
+            copy.Write(buffer, 0, count);
+            context.Report.Progress(new TransferProgress($"copy of {Path.GetFileName(from)}", Math.Min(source.Position, bytes), bytes));
+        }
+
+        FileSync.Flush(copy);
+    }
+
+    /// <summary>Each draft has a new name, so that a stalled host cannot open that of another command.</summary>
     private static void ReplaceWithDraft(BackupFiles files, string disk, Action<string> write)
     {
-        string draft = Path.ChangeExtension(disk, BackupFolder.Draft);
+        string draft = Path.ChangeExtension(disk, $"{BackupFolder.Draft}-{RandomNumberGenerator.GetHexString(8, lowercase: true)}");
         try
         {
             write(draft);

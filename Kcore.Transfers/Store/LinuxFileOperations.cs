@@ -49,6 +49,8 @@ internal sealed class LinuxFileOperations : IFileOperations
 
     public bool IsOnNfs3(string path) => BackupMount.IsOnNfs3(path);
 
+    public bool IsOnSmb(string path) => FileLock.IsOnSmb(path);
+
     private static byte[] Terminated(string path) => Encoding.UTF8.GetBytes(path + '\0');
 
     [DllImport("libc", EntryPoint = "renameat2", SetLastError = true)]

@@ -12,13 +12,14 @@ internal sealed class StoredDisk : IDisposable
     /// <exception cref="InvalidDataException">The checksums are damaged, or belong to another disk.</exception>
     /// <exception cref="IOException">A file cannot be opened.</exception>
     /// <param name="layer">A single file that is read instead of the disk and its bases. Only its own blocks can be read then.</param>
-    public StoredDisk(TransferContext context, string file, string? layer = null)
+    /// <param name="withBases">Whether the bases of that single file are read too.</param>
+    public StoredDisk(TransferContext context, string file, string? layer = null, bool withBases = false)
     {
         _file = file;
         Sums = BackupDamage.CheckedSums(file);
         try
         {
-            _disk = LocalDisk.Read(context, layer ?? file, hasBases: layer is null);
+            _disk = LocalDisk.Read(context, layer ?? file, hasBases: layer is null || withBases);
         }
         catch
         {

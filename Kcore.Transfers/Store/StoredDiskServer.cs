@@ -20,7 +20,7 @@ internal sealed class StoredDiskServer : IDisposable
 
     /// <param name="file">As from <see cref="BackupFolder.DiskOf"/>. The caller holds its folder.</param>
     /// <param name="socket">A path in a directory that only the clients can enter.</param>
-    /// <inheritdoc cref="StoredDisk(TransferContext, string, string)" path="/exception"/>
+    /// <inheritdoc cref="StoredDisk(TransferContext, string, string, bool)" path="/exception"/>
     public StoredDiskServer(TransferContext context, string file, string socket)
     {
         (_context, _file, _disk) = (context, file, new StoredDisk(context, file));

@@ -49,7 +49,7 @@ public sealed partial class BackupFaultTests : IDisposable
 
     private string Template => Path.Combine(_root.FullName, "template");
 
-    [GeneratedRegex(@"\d{8}T\d{6}Z|(?<=deleted-)\w+|\..*kcore-lock", RegexOptions.None, Timeout.Infinite)]
+    [GeneratedRegex(@"\d{8}T\d{6}Z|(?<=deleted-|draft-)\w+|\..*kcore-lock", RegexOptions.None, Timeout.Infinite)]
     private static partial Regex VaryingPart { get; }
 
     public void Dispose()
@@ -73,7 +73,7 @@ public sealed partial class BackupFaultTests : IDisposable
             operations.AddRange(operation.IsRenewal ? [] : [operation]);
             perform();
         }))!.NotMerged);
-        Assert.Contains(operations, operation => operation.Path.EndsWith(BackupFolder.Draft, StringComparison.Ordinal));
+        Assert.Contains(operations, operation => operation.Path.Contains(BackupFolder.Draft, StringComparison.Ordinal));
 
         // A failed renewal only keeps the next operation from beginning. All locks have the same operations, so two locks suffice.
         int lockOperations = 0;
@@ -205,6 +205,35 @@ public sealed partial class BackupFaultTests : IDisposable
 
         Assert.Null(made!.NotMerged);
         Assert.False(File.Exists(Path.Combine(Folder, BackupLock.ExpiredMergeFile)));
+        AssertRecoverable("after the late writes", made);
+    }
+
+    /// <summary>The client reconnects when the repeated merge is about to give its result the name of the successor.</summary>
+    [SkippableFact]
+    public void The_late_writes_of_an_SMB_client_that_opens_the_base_again_reach_no_backup()
+    {
+        Prepare();
+        File.WriteAllText(BackupFolder.ManifestOf(_earlier[0]), "");
+        File.Delete(BackupFolder.SumsOf(_earlier[0]));
+        File.WriteAllText(Path.Combine(Folder, new LockEntry(LockKind.Merge, "node-b", 7, "other", "a", 3).Name), "");
+        bool hasWritten = false;
+        void Intercept(FileOperation operation, Action perform)
+        {
+            if (!hasWritten && operation == new FileOperation(nameof(IFileOperations.Rename), _earlier[1]))
+            {
+                using FileStream reopened = File.OpenWrite(_earlier[0]);
+                reopened.Position = 1 << 16;
+                reopened.Write(new byte[reopened.Length - reopened.Position]);
+                hasWritten = true;
+            }
+
+            perform();
+        }
+
+        var smb = new FaultyFileOperations { IsSmb = true, Intercept = Intercept };
+        MadeBackup? made = BackUp(new JobRecorder().Context(_daemon.Path) with { FileOperations = smb });
+
+        Assert.Equal((true, null), (hasWritten, made!.NotMerged));
         AssertRecoverable("after the late writes", made);
     }
 

@@ -203,6 +203,22 @@ public sealed class BackupLockTests : IDisposable
     }
 
     [Fact]
+    public void Nothing_is_pruned_on_NFS_3_without_the_file_of_a_lock()
+    {
+        var operations = new FaultyFileOperations
+        {
+            IsNfs3 = true,
+            Intercept = (operation, perform) =>
+                (operation.Verb == nameof(IFileOperations.Delete) ? perform : throw new IOException("full", NoSpace))(),
+        };
+        using var files = BackupFiles.ForWriting(Context() with { FileOperations = operations }, Folder);
+
+        IOException refusal = Assert.Throws<IOException>(() => files.WithoutReaders(() => Assert.Fail("another host may prune too")));
+
+        Assert.Contains("no space for the empty file of a lock", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_holder_renews_its_lock_by_itself()
     {
         using var files = BackupFiles.ForWriting(Context(), Folder);

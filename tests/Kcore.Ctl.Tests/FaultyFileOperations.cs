@@ -13,6 +13,8 @@ internal sealed class FaultyFileOperations : IFileOperations
 
     public bool IsNfs3 { get; init; }
 
+    public bool IsSmb { get; init; }
+
     public void Create(string path) => Intercept(new(nameof(Create), path), () => _real.Create(path));
 
     public void Truncate(string path) => Intercept(new(nameof(Truncate), path), () => _real.Truncate(path));
@@ -29,6 +31,8 @@ internal sealed class FaultyFileOperations : IFileOperations
     public void DeleteDirectory(string path) => Intercept(new(nameof(DeleteDirectory), path), () => _real.DeleteDirectory(path));
 
     public bool IsOnNfs3(string path) => IsNfs3;
+
+    public bool IsOnSmb(string path) => IsSmb;
 }
 
 /// <param name="Verb">The name of the method of <see cref="IFileOperations"/>.</param>
