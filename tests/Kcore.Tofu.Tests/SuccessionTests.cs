@@ -78,6 +78,22 @@ public sealed class SuccessionTests
             "web", ["data"], new([.. names.Select(name => new DiskInfo(name, null, "a", "Kept", 1, 1, "") { FormerVm = "web" })], []));
     }
 
+    [Fact]
+    public void A_new_VM_gets_no_empty_disk_while_a_silent_node_may_have_its_data()
+    {
+        var handover = new DiskHandover(new(new SocketEndpoint("/nonexistent"), TimeProvider.System, CancellationToken.None), "here");
+        var silent = new DiskReport([], ["node b does not answer"]);
+        var left = new DiskInfo($"db-data-{CreationMark.DigestOf("here")}", null, "a", "Kept", 1, 1, "") { FormerVm = "db" };
+
+        Assert.Contains("node b does not answer", Assert.Throws<ProblemException>(() => handover.NodeFor("web", ["data"], silent)).Problem.Details);
+        Assert.Null(handover.NodeFor("web", ["data"], new([], [])));
+        Assert.Equal("a", handover.NodeFor("db", ["data", "logs"], silent with { Disks = [left] }));
+
+        handover.NoteDeletion("web");
+
+        Assert.Null(handover.NodeFor("web", ["data"], silent));
+    }
+
     [Theory]
     [InlineData("{'name': 'shop'}", "same name")]
     [InlineData("{'name': '?'}", "same name")]

@@ -14,6 +14,7 @@ internal sealed class DiskHandover(Cluster cluster, string origin)
 {
     private readonly string _suffix = CreationMark.DigestOf(origin);
     private readonly ConcurrentBag<(string Vm, string Disk)> _released = [];
+    private readonly ConcurrentBag<string> _deleted = [];
 
     /// <summary>The disks that a list has shown as waiting. A later list lacks them if their node does not answer in time.</summary>
     private readonly ConcurrentBag<(string Vm, string Disk)> _seen = [];
@@ -44,9 +45,33 @@ internal sealed class DiskHandover(Cluster cluster, string origin)
         _released.Add((vm, disk));
     }
 
+    /// <summary>Notes that this apply has found the VM. No earlier apply can then have left disks for its successor.</summary>
+    public void NoteDeletion(string vm) => _deleted.Add(vm);
+
     /// <summary>Returns the node on which disks wait for a new VM, or null.</summary>
-    public string? NodeFor(CreateVmRequest vm) =>
-        Waiting(vm.Name, [.. (vm.Disks ?? []).Select(disk => disk.Name).OfType<string>()]).Values.FirstOrDefault()?.Node;
+    /// <inheritdoc cref="NodeFor(string, string[], DiskReport)" path="/exception"/>
+    public string? NodeFor(CreateVmRequest vm)
+    {
+        string[] disks = [.. (vm.Disks ?? []).Where(disk => disk.Image is null).Select(disk => disk.Name).OfType<string>()];
+        return NodeFor(vm.Name, disks, ReportFor(disks));
+    }
+
+    /// <exception cref="ProblemException">The disks may wait on a node that does not answer.</exception>
+    public string? NodeFor(string vm, string[] disks, DiskReport report)
+    {
+        // The disks of a VM wait on one node.
+        string? node = Waiting(vm, disks, report).Values.FirstOrDefault()?.Node;
+        if (node is not null || report.Missing.IsEmpty || _deleted.Contains(vm, StringComparer.Ordinal))
+        {
+            return node;
+        }
+
+        throw new ProblemException(new Problem(
+            ErrorCode.FailedPrecondition,
+            $"VM '{vm}' gets no empty data disks, because an unfinished replacement may have left its disks on a node that does not answer",
+            [.. report.Missing, "wait for that node, or remove it; if the VM is new, apply without its data disks first, and then add them"],
+            Remedy.ListNodes));
+    }
 
     /// <summary>If disks wait for a VM, attaches all that it lacks, so that the guest sees them in the configured order.</summary>
     public void Attach(Value prior, Value planned)

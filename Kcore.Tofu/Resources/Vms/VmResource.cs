@@ -217,6 +217,7 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
             warn($"the data disks of VM '{vm.Summary.Name}' stay as detached disks on node {vm.Summary.Node}: {string.Join(", ", kept)}");
         }
 
+        _handover.NoteDeletion(vm.Summary.Name);
         _finder.AwaitRemoval(vm.Summary);
     }
 
