@@ -47,6 +47,9 @@ public static class ArpFrame
             ? (new PhysicalAddress(frame[22..28].ToArray()), new IPAddress(frame[28..32]))
             : null;
 
+    /// <summary>Whether an ARP frame is a reply (RFC 826).</summary>
+    public static bool IsReply(ReadOnlySpan<byte> frame) => frame.Length >= 22 && BinaryPrimitives.ReadUInt16BigEndian(frame[20..]) == 2;
+
     /// <summary>
     /// Builds a reverse ARP request (RFC 903) for the sender's own MAC address. No host answers it, but every switch on the way learns the location of the MAC
     /// address.

@@ -20,17 +20,19 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <remarks>The units of systemd wait while <see cref="VmDirectories.StartsWait"/> exists. At a boot, they begin after the loops of the daemon.</remarks>
 internal sealed class StartGate(
     LocalNode self, ICatalog catalog, IConfirmedCatalog log, VmTable table, LocalVms locals, ProtectedVms protectedVms, VmRunner runner,
-    VmDirectories directories, IOwnFacts cluster, TimeProvider time, ILogger logger)
+    VmNics nics, HomeNamespace home, VmDirectories directories, IOwnFacts cluster, TimeProvider time, ILogger logger)
     : Upkeep<StartGate>("the first start of the virtual machines", time, logger), IRunPermit
 {
     /// <summary>The longest wait of a unit. It matters only if the daemon ends before it has opened the gate.</summary>
     public static readonly TimeSpan UnitLimit = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan LogLimit = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan HoldLimit = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan GateLimit = TimeSpan.FromSeconds(14);
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(100);
 
     private volatile ImmutableHashSet<UInt128> _waiting = [.. table.Current.Current.Records.Values.Where(v => v.IsHere).Select(v => v.Id)];
+
+    public LanTwins Twins { get; } = new(table, nics, home, time);
 
     public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) => protectedVms.Obstacle(vm, hypervisor);
 
@@ -53,6 +55,7 @@ internal sealed class StartGate(
     {
         if (!_waiting.IsEmpty)
         {
+            long begun = Time.GetTimestamp();
             TryDelayUnits();
             await ReadLogAsync(token);
             _waiting = [];
@@ -61,7 +64,7 @@ internal sealed class StartGate(
                 locals.Of(vm).Wake();
             }
 
-            await TimeLimit.TryAsync(UntilHeldAsync, HoldLimit, Time, token);
+            await UntilHeldAsync(begun, token);
         }
 
         OwnFiles.Delete(directories.StartsWait);
@@ -108,11 +111,13 @@ internal sealed class StartGate(
         static bool IsKnown(ClusterState state) => state is { Phase: ClusterPhase.Member or ClusterPhase.Removed, MayBeOutdated: false };
     }
 
-    /// <summary>Waits until no unit can start a VM that was given up. <see cref="VmSupervision"/> holds such a VM.</summary>
-    private async Task UntilHeldAsync(CancellationToken token)
+    /// <summary>Waits until no unit can start a VM that may run elsewhere. <see cref="VmSupervision"/> holds such a VM.</summary>
+    private async Task UntilHeldAsync(long begun, CancellationToken token)
     {
-        while (runner.Restarts && table.Current.Current.Records.Values
-            .Any(vm => WhyGivenUp(vm) is not null && VmRunner.IsStartable(directories.Of(vm))))
+        bool MayRunElsewhere(VmRecord vm) => WhyGivenUp(vm) is not null || Twins.IsDue(vm) || LanTwins.ReasonOf(vm) is not null;
+
+        while (runner.Restarts && Time.GetElapsedTime(begun) < GateLimit
+            && table.Current.Current.Records.Values.Any(vm => MayRunElsewhere(vm) && VmRunner.IsStartable(directories.Of(vm))))
         {
             await Task.Delay(Look, Time, token);
         }

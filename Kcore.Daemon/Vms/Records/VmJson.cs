@@ -77,7 +77,7 @@ internal static class VmJson
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
             (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
             r.Identity, r.NewName, r.Hardware, r.Devices.IsEmpty ? null : [.. r.Devices], r.IsTunedForWindows,
-            r.Storage, r.MissingStorage, r.Relocation, r.IsTunedForLinux);
+            r.Storage, r.MissingStorage, r.Relocation, r.IsTunedForLinux, r.Twin);
 
     /// <summary>Returns null if the data is damaged or has a format that this version does not know.</summary>
     public static VmRecord? Read(ReadOnlySpan<byte> json)
@@ -133,6 +133,7 @@ internal static class VmJson
                 IsTunedForWindows = row.IsTunedForWindows,
                 IsTunedForLinux = row.IsTunedForLinux,
                 Starts = row.Starts,
+                Twin = row.Twin,
                 Os = (GuestSystem?)row.Os,
                 Isos = [.. (row.Isos ?? []).Select(ImageOf)],
                 BootsFromIso = row.BootsFromIso,
@@ -225,7 +226,7 @@ internal static class VmJson
         int? Os = null, ImageRow[]? Isos = null, bool BootsFromIso = false, bool IsFirmwareRequested = false, string? Predecessor = null,
         MachineIdentity? Identity = null, string? NewName = null, VmHardware? Hardware = null, VmDevice[]? Devices = null,
         bool IsTunedForWindows = false, string? Storage = null, string? MissingStorage = null, Relocation? Relocation = null,
-        bool IsTunedForLinux = false);
+        bool IsTunedForLinux = false, LanTwin? Twin = null);
 
     internal sealed record ImageRow(
         string Asked, string? Format, uint? UserId, uint? GroupId, string? Sha256, string? Source,

@@ -181,6 +181,9 @@ internal sealed record VmRecord
     /// <summary>Number of starts that users requested. A new one makes the daemon try again after it has given up.</summary>
     public int Starts { get; init; }
 
+    /// <summary>Set if the VM was found to run elsewhere in its LAN.</summary>
+    public LanTwin? Twin { get; init; }
+
     /// <summary>Whether this node has the VM. False while it only receives it or keeps a copy of its disk.</summary>
     public bool IsHere => Phase is not (VmPhase.Arriving or VmPhase.Standby);
 
@@ -246,6 +249,10 @@ internal sealed record VmRecord
 
 /// <summary>Two storages of a node. <see cref="VmRecord.Storage"/> is one of them, and decides which has the VM.</summary>
 internal sealed record Relocation(string? From, string? To);
+
+/// <summary>A machine in a LAN that has answered with the MAC and the address of a VM.</summary>
+/// <param name="Starts">The value of <see cref="VmRecord.Starts"/> at that time. A later start asks again.</param>
+internal sealed record LanTwin(string Network, string Address, int Starts);
 
 /// <summary>A hypervisor that continues a guest of another node, so the guest has booted earlier than this process.</summary>
 /// <param name="Pid">Together with <paramref name="StartTime"/>, identifies the process (<see cref="Programs.RunningProcess"/>).</param>

@@ -7,6 +7,9 @@ namespace Kcore.Daemon.Vms.Running;
 /// <summary>Keeps a guest off or paused while another node may run its VM.</summary>
 internal interface IRunPermit
 {
+    /// <summary>Finds the VMs that another cluster runs.</summary>
+    LanTwins Twins { get; }
+
     /// <summary>Returns why the guest may not run at the moment. Null if no other node can have started the VM.</summary>
     /// <param name="hypervisor">The process that has the guest.</param>
     string? Obstacle(VmRecord vm, RunningProcess? hypervisor);

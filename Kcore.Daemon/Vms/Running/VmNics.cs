@@ -134,6 +134,9 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
     /// <summary>Whether cloud-init configures a static address. This is the case on overlays.</summary>
     public bool IsStatic(NicInfo nic) => NetworkOf(nic) is { Spec.Type: NetworkType.Vxlan };
 
+    /// <summary>Whether machines outside of the cluster can be on the network of the NIC.</summary>
+    public bool IsInLan(NicInfo nic) => NetworkOf(nic) is { Spec: { Type: NetworkType.Bridge, IsTranslated: false } };
+
     /// <summary>Whether the user has chosen an address in a LAN. Its DHCP server does not know this address, so cloud-init configures it.</summary>
     public bool IsFixedInLan(NicInfo nic) => nic.Address is not null && NetworkOf(nic) is { Spec: { Type: NetworkType.Bridge, HasGateway: true } };
 

@@ -25,6 +25,7 @@ internal sealed partial class VmSupervision(
     IRunPermit protection, GuestPing ping, HomeNamespace home, HostDevices hostDevices, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private const long ComfortableSpace = 1L << 30;
+    private const string NetworksPending = "its networks are not ready yet (kctl get nics)";
 
     private static readonly TimeSpan Soon = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan GuestLook = TimeSpan.FromSeconds(2);
@@ -83,7 +84,7 @@ internal sealed partial class VmSupervision(
         VmRun run = await LookAsync(vm, token);
         if (protection.WhyGivenUp(vm, local.Watch) is { } reason)
         {
-            return await KeepOffAsync(vm, reason, token);
+            return await KeepOffAsync(vm, VmState.Stopped, reason, token);
         }
 
         _shortDisks.Look(vm);
@@ -124,6 +125,11 @@ internal sealed partial class VmSupervision(
                 // The VM may have other disks, NICs and devices now, and must start with them.
                 return TimeSpan.Zero;
             }
+        }
+
+        if (await AvoidTwinAsync(vm, run, token) is { } wait)
+        {
+            return wait;
         }
 
         switch (step)
@@ -304,7 +310,7 @@ internal sealed partial class VmSupervision(
 
         if (await PrepareAsync(vm, isStarting: true, token) is not { } start)
         {
-            local.Report(s => s with { State = VmState.Starting, Reason = "its networks are not ready yet (kctl get nics)" });
+            local.Report(s => s with { State = VmState.Starting, Reason = NetworksPending });
             return;
         }
 
@@ -325,8 +331,8 @@ internal sealed partial class VmSupervision(
         local.Report(s => s with { State = VmState.Starting, Reason = null, Progress = null });
     }
 
-    /// <summary>Ends a VM that was given up. Its record may stay for long, so its files must prevent the next start.</summary>
-    private async Task<TimeSpan> KeepOffAsync(VmRecord vm, string reason, CancellationToken token)
+    /// <summary>Ends a VM that may run elsewhere. Its record may stay for long, so its files must prevent the next start.</summary>
+    private async Task<TimeSpan> KeepOffAsync(VmRecord vm, VmState state, string reason, CancellationToken token)
     {
         if (VmRunner.IsStartable(Files))
         {
@@ -338,7 +344,7 @@ internal sealed partial class VmSupervision(
 
         // After a reset of the node, the socket of a killed hypervisor would be taken for a running one.
         OwnFiles.DeleteSockets(Files);
-        local.Report(s => s with { State = VmState.Stopped, Reason = reason, Process = null, Prepared = null });
+        local.Report(s => s with { State = state, Reason = reason, Process = null, Prepared = null });
         return GuestLook;
     }
 

@@ -53,7 +53,7 @@ public sealed class VmJsonTests
     {
         // Version 0.2.0 did not have the added members.
         VmRecord added = Read(Most) with { IsTunedForWindows = true, Storage = "a", MissingStorage = "b", Relocation = new("a", "c") };
-        VmRecord most = VmJson.Read(VmJson.Write(added with { IsTunedForLinux = true }))!;
+        VmRecord most = VmJson.Read(VmJson.Write(added with { Twin = new("lan", "10.0.0.9", 4), IsTunedForLinux = true }))!;
 
         Assert.Empty(
             from member in typeof(VmRecord).GetProperties()

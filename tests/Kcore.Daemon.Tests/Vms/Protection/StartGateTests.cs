@@ -23,7 +23,7 @@ namespace Kcore.Daemon.Tests.Vms.Protection;
 /// <summary>A daemon starts on a host with systemd and one VM. Time passes only if a test advances it.</summary>
 public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAsyncLifetime, IDisposable
 {
-    private static readonly VmRecord Existing = VmSample.Record;
+    private static readonly VmRecord Existing = VmSample.Record with { Nics = [] };
     private static readonly ClusterState Member = new(ClusterPhase.Member, new ClusterRef(9, 1), [], null);
 
     private readonly TestDatabase _database = new();
@@ -33,6 +33,7 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAs
     private readonly Published<ClusterState> _state = new(Member with { MayBeOutdated = true });
     private readonly TaskCompletionSource<ConfirmedView> _answer = new();
     private readonly VmDirectories _directories;
+    private readonly VmTable _table;
     private readonly VmRunner _runner;
     private readonly StartGate _gate;
     private Task _running = Task.CompletedTask;
@@ -41,13 +42,13 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAs
     {
         string folder = Path.GetDirectoryName(_database.File)!;
         _directories = new VmDirectories(Path.Combine(folder, "data"), Path.Combine(folder, "run"));
-        var table = new VmTable(_database.Database);
+        VmTable table = _table = new VmTable(_database.Database);
         table.Change(_ => Existing);
         _runner = new VmRunner(new AcceptingSystemd(), new VmUnits("/usr/sbin/kcored", _directories), _time);
         var self = new LocalNode(A, "node-a", false, "0.1.0");
         _gate = new StartGate(
-            self, this, this, table, VmSample.OwnerOf(table), new ProtectedVms(table), _runner, _directories, this, _time,
-            NullLogger.Instance);
+            self, this, this, table, VmSample.OwnerOf(table), new ProtectedVms(table), _runner, new VmNics(self, this, null!, null!),
+            HomeNamespace.OfProcess, _directories, this, _time, NullLogger.Instance);
     }
 
     Published<CatalogSnapshot> ICatalog.Current => _catalog;
@@ -150,6 +151,25 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAs
         Assert.Equal((true, true), (_gate.WhyGivenUp(Existing) is not null, File.Exists(_directories.StartsWait)));
 
         await _runner.HoldAsync(Existing, files, "it was deleted", default);
+        _time.Advance(TimeSpan.FromSeconds(1));
+
+        await OpensAsync();
+    }
+
+    [Fact]
+    public async Task The_units_wait_until_a_VM_that_has_answered_in_its_LAN_is_held()
+    {
+        VmFiles files = _directories.Of(Existing.Name);
+        Directory.CreateDirectory(files.Directory);
+        await _runner.PrepareAsync(Existing, files, new VmStart(Existing.Name, Existing.Hypervisor, 1, [], [], files.Sockets, "qemu", []), default);
+        _gate.Twins.Settle(Existing, new LanTwin("lan", "192.0.2.9", Existing.Starts));
+        _catalog.Replace(Snapshot([Admitted(A)]));
+        await Until.SeenAsync("the log was read", () => Task.FromResult(_gate.IsWaiting(Existing) ? "not yet" : null));
+        VmRecord marked = _table.Current.Current.Find(Existing.Id)!;
+        Assert.Equal((true, true), (LanTwins.ReasonOf(marked) is not null, File.Exists(_directories.StartsWait)));
+        Assert.Null(LanTwins.ReasonOf(marked.Started()));
+
+        await _runner.HoldAsync(Existing, files, "it runs elsewhere", default);
         _time.Advance(TimeSpan.FromSeconds(1));
 
         await OpensAsync();
