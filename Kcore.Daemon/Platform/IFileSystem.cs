@@ -39,6 +39,9 @@ internal interface IFileSystem
     /// <summary>In UTC. A time in the distant past if the file does not exist.</summary>
     DateTime LastWriteOf(string path);
 
+    /// <summary>Ends when this host next writes or truncates a file. It may never end, so callers must also poll.</summary>
+    Task NextChangeOf(string path);
+
     /// <summary>Returns the space that a file occupies. Zero if it cannot be read.</summary>
     long UsedBytes(string path);
 

@@ -22,7 +22,11 @@ internal sealed class LinuxFileSystem : IFileSystem
 
     private static readonly int NoFollow = RuntimeInformation.ProcessArchitecture == Architecture.Arm64 ? 0x8000 : 0x20000;
 
+    private static readonly FileChanges Changes = new();
+
     public bool Exists(string path) => File.Exists(path);
+
+    public Task NextChangeOf(string path) => Changes.NextOf(path);
 
     public bool DirectoryExists(string path) => Directory.Exists(path);
 

@@ -40,6 +40,9 @@ internal sealed class Watch(TimeProvider time)
     /// <summary>The next wait also ends when this task ends.</summary>
     public void Until(Task task) => _changes.Add(task.WaitAsync);
 
+    /// <summary>The next wait also ends with this one, which begins with it and is cancelled at its end.</summary>
+    public void Until(Func<CancellationToken, Task> wait) => _changes.Add(wait);
+
     /// <summary>The next wait lasts no longer than this, for rules that depend on time or on the host, which sends no notification.</summary>
     public void Within(TimeSpan limit) => _limit = _limit == Timeout.InfiniteTimeSpan || limit < _limit ? limit : _limit;
 

@@ -1,4 +1,6 @@
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -8,8 +10,11 @@ using Kcore.Daemon.Vms.Records;
 namespace Kcore.Daemon.Vms.Running;
 
 /// <summary>Notices a <see cref="ShortDisk"/>, and keeps the guest from spreading the damage to other disks and replicas.</summary>
-internal sealed class ShortDiskWatch(LocalVm local, VmDirectories directories)
+internal sealed class ShortDiskWatch(LocalVm local, VmDirectories directories, TimeProvider time)
 {
+    /// <summary>inotify does not tell a truncation from a write, so this limits the work for a guest that writes.</summary>
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
+
     private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
     private bool _hasNewHistory;
@@ -39,6 +44,16 @@ internal sealed class ShortDiskWatch(LocalVm local, VmDirectories directories)
         local.Report(s => s with { ShortDisk = found, LacksDisk = lacksDisk });
     }
 
+    /// <summary>Begins the next turn as soon as a disk of a running guest has shrunk.</summary>
+    public void Follow(VmRecord vm)
+    {
+        Disk[] disks = [.. _store.Of(vm).Reachable];
+        if (local.Status.Current.ShortDisk is null && disks.Length > 0)
+        {
+            local.Watch.Until(token => UntilShortAsync(disks, token));
+        }
+    }
+
     /// <summary>Pauses a guest whose disk has shrunk. A guest that an earlier version has started with the short file runs on.</summary>
     /// <returns>Why the guest must not continue. Null if it may.</returns>
     public async Task<string?> HoldAsync(VmRecord vm, VmStatus status, QmpMonitor guest, GuestState state, CancellationToken token)
@@ -58,5 +73,26 @@ internal sealed class ShortDiskWatch(LocalVm local, VmDirectories directories)
 
         await (state == GuestState.Running ? guest.PauseAsync(token) : Task.CompletedTask);
         return status.ShortDisk?.Fault ?? $"a disk was too short while the guest had it (kctl restart vm {vm.Name} --force)";
+    }
+
+    private async Task UntilShortAsync(Disk[] disks, CancellationToken token)
+    {
+        while (true)
+        {
+            // The watches begin before the check, so that no change is missed.
+            Task[] changes = [.. disks.Select(disk => Host.Files.NextChangeOf(disk.Path))];
+            if (ShortDisk.Among(disks) is not null)
+            {
+                return;
+            }
+
+            await FirstOf.WaitAsync(over => changes.Select(change => change.WaitAsync(over)), Timeout.InfiniteTimeSpan, time, token);
+            if (ShortDisk.Among(disks) is not null)
+            {
+                return;
+            }
+
+            await Task.Delay(Pause, time, token);
+        }
     }
 }

@@ -43,7 +43,7 @@ internal sealed partial class VmSupervision(
     private readonly StartBudget _budget = new();
     private readonly StartDelay _delay = new(local, ping, time);
     private readonly CrashWatch _crashes = new(local);
-    private readonly ShortDiskWatch _shortDisks = new(local, directories);
+    private readonly ShortDiskWatch _shortDisks = new(local, directories, time);
     private readonly GuestDisks _disks = new(local, table, directories, time);
     private readonly GuestNics _nics = new(local, table, directories, nics, runner, time);
     private readonly GuestAddresses _addresses = new(local, table, directories, addresses, jobs, runner, time);
@@ -171,6 +171,7 @@ internal sealed partial class VmSupervision(
                 await RenewAsync(vm, token);
                 if (run.Process is { } process)
                 {
+                    _shortDisks.Follow(vm);
                     await _disks.TurnAsync(vm, process, token);
                     await _disks.ResizeAsync(vm, process, jobs, token);
                     await _nics.TurnAsync(vm, process, token);

@@ -18,6 +18,9 @@ internal sealed class SimulatedFiles(SimulatedProcess process) : IFileSystem
 
     public long LengthOf(string path) => Get(path).Content.Length;
 
+    /// <summary>As on a share, whose server reports no change.</summary>
+    public Task NextChangeOf(string path) => new TaskCompletionSource().Task;
+
     public DateTime LastWriteOf(string path) => Find(path)?.Content.LastWrite ?? DateTime.UnixEpoch;
 
     public long UsedBytes(string path) => Find(path)?.Content.Pages.Count * FileContent.PageBytes ?? 0;
