@@ -155,6 +155,12 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
         }
 
         HypervisorKind hypervisor = VmStart.Read(files.Start).Hypervisor;
+        if (hypervisor == HypervisorKind.CloudHypervisor && await IsOffAsync(hypervisor, files, token))
+        {
+            // The guest has powered itself off while the daemon was down.
+            VmEnds.NoteGuestOff(files);
+        }
+
         long begun = time.GetTimestamp();
         var clock = new StopClock(TimeSpan.Zero);
         while (Directory.Exists(string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}")))
@@ -179,6 +185,19 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
         if (!devices.IsEmpty && ClaimOf(vm).Take(vm, devices, SystemUser.OwnerOf(FilesOf(vm).Sockets)) is { } obstacle)
         {
             throw new VmStartException($"VM '{vm}' is not started: {obstacle}");
+        }
+    }
+
+    private async Task<bool> IsOffAsync(HypervisorKind hypervisor, VmFiles files, CancellationToken token)
+    {
+        try
+        {
+            await using IVmMonitor monitor = await VmMonitors.ConnectAsync(hypervisor, files.PowerOf(hypervisor), time, token);
+            return (await monitor.ReportAsync(token)).State == GuestState.Off;
+        }
+        catch (IOException)
+        {
+            return false;
         }
     }
 

@@ -12,6 +12,13 @@ internal static class CloudHypervisorCommand
     /// <summary>Id of the boot disk in requests to Cloud Hypervisor's API.</summary>
     public const string DiskId = "disk0";
 
+    /// <summary>
+    /// Keeps the process after a shutdown of its guest. Without it, that looks like an error of a vCPU or a device, which also exits with 0.
+    /// </summary>
+    public const string OutlivesGuest = "--no-shutdown";
+
+    private const int FirstToOutliveGuest = 52, FirstWithSystemUuid = 53;
+
     /// <summary>Returns the file name of the UEFI firmware (docs/uefi.md in the sources of Cloud Hypervisor).</summary>
     public static string FirmwareName(Architecture architecture) => architecture == Architecture.Arm64 ? "CLOUDHV_EFI.fd" : "CLOUDHV.fd";
 
@@ -30,6 +37,7 @@ internal static class CloudHypervisorCommand
 
         string Path(string path) => Quote(path) ?? throw Refused(launch, $"Cloud Hypervisor cannot take the path '{path}': it holds a quote, a bracket or a blank at its end");
 
+        string uuid = program.Version.Major >= FirstWithSystemUuid ? "system_uuid" : "uuid";
         return new VmCommand(
             program.Path,
             [
@@ -45,7 +53,8 @@ internal static class CloudHypervisorCommand
                 .. launch.Nics.IsEmpty ? [] : launch.Nics.Select(nic => $"tap={Path(nic.Device)},mac={DerivedNames.MacText(nic.Mac)}").Prepend("--net"),
                 "--serial", $"socket={Path(System.IO.Path.Combine(launch.Sockets, VmSockets.Console))}",
                 "--console", "off",
-                .. launch.Identity is { } identity ? (string[])["--platform", $"uuid={identity.Uuid}", "--balloon", "size=0,free_page_reporting=on"] : [],
+                .. program.Version.Major >= FirstToOutliveGuest ? (string[])[OutlivesGuest] : [],
+                .. launch.Identity is { } identity ? (string[])["--platform", $"{uuid}={identity.Uuid}", "--balloon", "size=0,free_page_reporting=on"] : [],
             ]);
     }
 

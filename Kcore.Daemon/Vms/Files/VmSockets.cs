@@ -22,6 +22,9 @@ internal static class VmSockets
     /// <summary>The channel to the program qemu-guest-agent in the guest. Only for QEMU.</summary>
     public const string Agent = "agent";
 
+    /// <summary>An empty file that says that Cloud Hypervisor was ended because its guest was off.</summary>
+    public const string GuestOff = "guest-off";
+
     /// <summary>Returns the control socket for <c>kcored vm-shutdown</c>. Cloud Hypervisor has one socket for any number of clients.</summary>
     public static string PowerOf(HypervisorKind kind) => kind == HypervisorKind.CloudHypervisor ? Control : Power;
 }

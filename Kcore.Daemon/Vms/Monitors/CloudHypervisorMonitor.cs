@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Monitors;
 
@@ -12,6 +13,13 @@ internal sealed class CloudHypervisorMonitor : IVmMonitor
     /// <summary>Maximum size of an answer in bytes. The answer to vm.info describes every device and usually has about 20 KiB.</summary>
     private const int MaxAnswer = 1024 * 1024;
 
+    /// <summary>The state without a guest: after its shutdown, and for a moment before its boot.</summary>
+    private const string NoGuest = "Created";
+
+    /// <summary>Longer than the moment before the boot.</summary>
+    private static readonly TimeSpan Settling = TimeSpan.FromSeconds(1);
+
+    private readonly string _guestOff;
     private readonly HttpClient _http;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _closing = new();
@@ -20,6 +28,7 @@ internal sealed class CloudHypervisorMonitor : IVmMonitor
     private CloudHypervisorMonitor(string socketPath, Stream idle, TimeProvider time)
     {
         _time = time;
+        _guestOff = Path.Combine(Path.GetDirectoryName(socketPath)!, VmSockets.GuestOff);
         _http = new HttpClient(new SocketsHttpHandler { ConnectCallback = async (_, token) => await Host.Current.ConnectAsync(socketPath, token), UseProxy = false })
         {
             BaseAddress = new Uri("http://localhost/api/v1/"),
@@ -30,7 +39,7 @@ internal sealed class CloudHypervisorMonitor : IVmMonitor
     }
 
     /// <summary>
-    /// Always completes with <see cref="GuestEnd.Unknown"/>, because Cloud Hypervisor gives no reason. Its exit code distinguishes a crash from an orderly end.
+    /// Always completes with <see cref="GuestEnd.Unknown"/>, because Cloud Hypervisor gives no reason (see <see cref="VmSockets.GuestOff"/>).
     /// </summary>
     public Task<GuestEnd> Ended { get; }
 
@@ -54,9 +63,16 @@ internal sealed class CloudHypervisorMonitor : IVmMonitor
 
     public async Task<GuestReport> ReportAsync(CancellationToken token)
     {
-        string state = Text(await SendAsync(HttpMethod.Get, "vm.info", null, token), "state");
+        string state = await StateAsync(token);
+        if (state == NoGuest)
+        {
+            await Task.Delay(Settling, _time, token);
+            state = await StateAsync(token);
+        }
+
         return state switch
         {
+            NoGuest => new GuestReport(GuestState.Off, null, _version),
             "Running" => new GuestReport(GuestState.Running, null, _version),
             _ => new GuestReport(GuestState.Paused, $"Cloud Hypervisor reports '{state}'", _version),
         };
@@ -64,7 +80,17 @@ internal sealed class CloudHypervisorMonitor : IVmMonitor
 
     public Task<string?> MachineAsync(CancellationToken token) => Task.FromResult<string?>(null);
 
-    public Task PressPowerButtonAsync(CancellationToken token) => SendAsync(HttpMethod.Put, "vm.power-button", null, token);
+    public async Task PressPowerButtonAsync(CancellationToken token)
+    {
+        if ((await ReportAsync(token)).State != GuestState.Off)
+        {
+            await SendAsync(HttpMethod.Put, "vm.power-button", null, token);
+            return;
+        }
+
+        Host.Files.Open(_guestOff, OpenMode.Append).Dispose();
+        await SendAsync(HttpMethod.Put, "vmm.shutdown", null, token);
+    }
 
     public Task ContinueAsync(CancellationToken token) => SendAsync(HttpMethod.Put, "vm.resume", null, token);
 
@@ -78,6 +104,8 @@ internal sealed class CloudHypervisorMonitor : IVmMonitor
         _http.Dispose();
         _closing.Dispose();
     }
+
+    private async Task<string> StateAsync(CancellationToken token) => Text(await SendAsync(HttpMethod.Get, "vm.info", null, token), "state");
 
     private async Task<JsonElement> SendAsync(HttpMethod method, string command, JsonObject? arguments, CancellationToken token)
     {

@@ -16,6 +16,9 @@ internal enum GuestState
 
     /// <summary>The hypervisor was started with a paused guest (<see cref="Drivers.VmLaunch.IsPaused"/>).</summary>
     Waiting = 4,
+
+    /// <summary>The guest has shut down, and its hypervisor waits for <see cref="IVmMonitor.PressPowerButtonAsync"/> to end.</summary>
+    Off = 5,
 }
 
 /// <summary>Why the connection to a hypervisor ended.</summary>

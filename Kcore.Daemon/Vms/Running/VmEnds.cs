@@ -1,5 +1,6 @@
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
@@ -35,31 +36,46 @@ internal static class VmEnds
 
     /// <summary>Returns the end of a VM that is a child of the daemon. Such a guest gets the power button only from a command of the user.</summary>
     /// <inheritdoc cref="OfUnit"/>
-    public static VmEnd OfChild(HypervisorKind hypervisor, ProgramState child, GuestEnd reported) => (child.ExitStatus, reported) switch
+    public static VmEnd OfChild(VmFiles files, HypervisorKind hypervisor, ProgramState child, GuestEnd reported) => (child.ExitStatus, reported) switch
     {
         (null or 0, GuestEnd.PoweredOff) => VmEnd.GuestOff,
 
         // Cloud Hypervisor reports no reason.
-        (0, _) when hypervisor == HypervisorKind.CloudHypervisor => VmEnd.GuestOff,
+        (0, _) when hypervisor == HypervisorKind.CloudHypervisor && !IsUnexplained(files) => VmEnd.GuestOff,
         (null, _) => VmEnd.Unknown,
         _ => VmEnd.Failed,
     };
 
-    /// <summary>The event for <see cref="VmEnd.GuestOff"/>. Cloud Hypervisor ends in the same way after SIGTERM.</summary>
-    public static string OfGuest(HypervisorKind hypervisor) =>
-        " was switched off by its guest" + (hypervisor == HypervisorKind.CloudHypervisor ? ", or by a SIGTERM to Cloud Hypervisor" : "");
+    /// <summary>The event for <see cref="VmEnd.GuestOff"/>. Version 51 of Cloud Hypervisor ends in the same way after SIGTERM.</summary>
+    public static string OfGuest(VmFiles files, HypervisorKind hypervisor) => " was switched off by its guest"
+        + (hypervisor == HypervisorKind.CloudHypervisor && !OutlivesGuest(files) ? ", or by a SIGTERM to Cloud Hypervisor" : "");
 
     /// <summary>Stores the evidence if a hypervisor has exited without an error before its unit was stopped.</summary>
     /// <param name="exitCode">EXIT_CODE of systemd.exec(5). Null while the hypervisor runs.</param>
     /// <param name="exitStatus">EXIT_STATUS of systemd.exec(5).</param>
     /// <exception cref="IOException">The file cannot be created.</exception>
+    /// <exception cref="VmStartException">The exit is a failure. systemd restarts a unit whose command for the stop has failed.</exception>
     public static void Note(VmFiles files, string? exitCode, string? exitStatus)
     {
-        if ((exitCode, exitStatus) is ("exited", "0"))
+        if ((exitCode, exitStatus) is not ("exited", "0"))
         {
-            Host.Files.Open(files.PoweredOff, OpenMode.Append).Dispose();
-            Host.Files.FlushDirectory(files.Directory);
+            return;
         }
+
+        if (IsUnexplained(files))
+        {
+            throw new VmStartException("Cloud Hypervisor has ended although its guest has not shut down");
+        }
+
+        NoteGuestOff(files);
+    }
+
+    /// <summary>Stores the evidence that the guest has powered itself off.</summary>
+    /// <exception cref="IOException">The file cannot be created.</exception>
+    public static void NoteGuestOff(VmFiles files)
+    {
+        Host.Files.Open(files.PoweredOff, OpenMode.Append).Dispose();
+        Host.Files.FlushDirectory(files.Directory);
     }
 
     /// <summary>Removes the evidence durably, because the VM is about to start or to leave this node. Idempotent.</summary>
@@ -69,6 +85,22 @@ internal static class VmEnds
         {
             OwnFiles.Delete(files.PoweredOff);
             Host.Files.FlushDirectory(files.Directory);
+        }
+    }
+
+    /// <summary>Whether an exit without an error is a failure.</summary>
+    private static bool IsUnexplained(VmFiles files) =>
+        OutlivesGuest(files) && !Host.Files.Exists(Path.Combine(files.Sockets, VmSockets.GuestOff));
+
+    private static bool OutlivesGuest(VmFiles files)
+    {
+        try
+        {
+            return VmStart.Read(files.Start).Arguments.Contains(CloudHypervisorCommand.OutlivesGuest, StringComparer.Ordinal);
+        }
+        catch (VmStartException)
+        {
+            return false;
         }
     }
 }

@@ -24,7 +24,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
         RunningProcess? process = state.Pid == 0 ? null : Host.Current.FindProcess(state.Pid);
         VmEnd end = process is not null ? VmEnd.Unknown
             : Restarts ? VmEnds.OfUnit(files, state, reported)
-            : VmEnds.OfChild(vm.Hypervisor, state, reported);
+            : VmEnds.OfChild(files, vm.Hypervisor, state, reported);
         bool hasFailed = process is null && (end is VmEnd.GivenUp or VmEnd.Failed || (state.Activity == ProgramActivity.Starting && state.Restarts > 0) || !Restarts);
         return new VmRun(process, process is null && state.Activity == ProgramActivity.Starting, end, state.Restarts)
         {
@@ -76,6 +76,12 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
         VmEnds.Clear(files);
         if (!Restarts)
         {
+            if (vm.Hypervisor == HypervisorKind.CloudHypervisor)
+            {
+                // Cloud Hypervisor does not replace the sockets that a killed process has left.
+                OwnFiles.DeleteSockets(files);
+            }
+
             // A unit does this itself, because it also starts without the daemon.
             MakeSocketDirectory(files, HypervisorUser.Find());
             GuestTaps.Give(files, start.Devices);

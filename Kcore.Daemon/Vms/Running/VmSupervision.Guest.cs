@@ -40,6 +40,12 @@ internal sealed partial class VmSupervision
                 return before;
             }
 
+            if (report.State == GuestState.Off)
+            {
+                await monitor.PressPowerButtonAsync(token);
+                return before with { State = VmState.Stopping, Reason = null };
+            }
+
             if (monitor is QmpMonitor held && await _shortDisks.HoldAsync(vm, before, held, report.State, token) is { } damage)
             {
                 return before with { State = VmState.Paused, Reason = damage };

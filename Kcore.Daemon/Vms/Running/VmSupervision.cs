@@ -157,7 +157,7 @@ internal sealed partial class VmSupervision(
                 return Soon;
             case VmStep.AcceptEnd:
                 table.Change(vm, r => r.Starts == vm.Starts ? r with { IsWanted = false } : r);
-                local.Event(EventTypes.VmStopped, VmEnds.OfGuest(vm.Hypervisor));
+                local.Event(EventTypes.VmStopped, VmEnds.OfGuest(Files, vm.Hypervisor));
                 return TimeSpan.Zero;
             case VmStep.AcceptRestart:
                 // Clear the old end first. Otherwise, it would cancel the requested start if the daemon restarts in between.

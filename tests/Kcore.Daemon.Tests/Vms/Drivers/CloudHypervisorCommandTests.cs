@@ -3,6 +3,7 @@ using FsCheck.Fluent;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Tests.Vms.Monitors;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 
@@ -19,12 +20,27 @@ public sealed class CloudHypervisorCommandTests
             "--net", "tap=tap-0b9d9f06,mac=52:54:00:0b:9d:9f",
             "--serial", "socket=/run/kcore-vm/web-01/console",
             "--console", "off",
+            "--no-shutdown",
         ],
         CloudHypervisorCommand.For(Launches.Web with { Firmware = Launches.Full.CloudHypervisorFirmware }, Launches.Full).Arguments.ToArray());
 
     [Fact]
     public void A_VM_without_a_network_has_no_such_option() =>
         Assert.DoesNotContain("--net", CloudHypervisorCommand.For(Launches.Web with { Nics = [] }, Launches.Full).Arguments);
+
+    [Theory]
+    [InlineData(51, false, "uuid=")]
+    [InlineData(52, true, "uuid=")]
+    [InlineData(53, true, "system_uuid=")]
+    public void Each_version_gets_the_options_that_it_knows(int version, bool outlivesGuest, string uuid)
+    {
+        HostCapabilities host = Launches.Full with { CloudHypervisor = new InstalledProgram("/c", new Version(version, 0)) };
+
+        string[] arguments = [.. CloudHypervisorCommand.For(Launches.Web with { Identity = MachineIdentity.New() }, host).Arguments];
+
+        Assert.Equal(outlivesGuest, arguments.Contains("--no-shutdown", StringComparer.Ordinal));
+        Assert.StartsWith(uuid, arguments[Array.IndexOf(arguments, "--platform") + 1], StringComparison.Ordinal);
+    }
 
     [Fact]
     public void A_version_that_guesses_formats_is_refused()

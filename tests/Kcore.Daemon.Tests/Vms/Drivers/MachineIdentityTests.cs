@@ -65,7 +65,7 @@ public sealed class MachineIdentityTests : IDisposable
     {
         var options = CloudHypervisorMock.Read(CloudHypervisorCommand.For(Launches.Web with { Identity = Identity }, Launches.Full));
 
-        Assert.Equal(Identity.Uuid.ToString(), options["--platform"].Single()["uuid"]);
+        Assert.Equal(Identity.Uuid.ToString(), options["--platform"].Single()["system_uuid"]);
         Assert.Equal("on", options["--balloon"].Single()["free_page_reporting"]);
         Assert.Equal("2", options["--disk"].First()["num_queues"]);
     }

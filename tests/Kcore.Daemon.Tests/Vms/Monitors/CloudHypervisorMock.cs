@@ -24,9 +24,10 @@ internal sealed class CloudHypervisorMock : IAsyncDisposable
         ["--net"] = ["tap", "ip", "mask", "mac", "host_mac", "mtu", "iommu", "num_queues", "queue_size", "id"],
         ["--serial"] = ["socket", "file", "off", "null", "pty", "tty"],
         ["--console"] = ["off", "null", "pty", "tty", "file"],
-        ["--platform"] = ["num_pci_segments", "iommu_segments", "serial_number", "uuid", "oem_strings"],
+        ["--platform"] = ["num_pci_segments", "iommu_segments", "system_serial_number", "system_uuid", "oem_strings"],
         ["--balloon"] = ["size", "deflate_on_oom", "free_page_reporting"],
         ["--firmware"] = [],
+        ["--no-shutdown"] = [],
     };
 
     private readonly WebApplication _server;
@@ -143,12 +144,12 @@ internal sealed class CloudHypervisorMock : IAsyncDisposable
             case "GET /api/v1/vm.info":
                 return (200, $$"""{"state":"{{State}}","config":{"cpus":{"boot_vcpus":2} },"memory_actual_size":536870912}""");
             case "PUT /api/v1/vm.power-button" when State == "Running":
-                if (_ignoredPresses-- <= 0)
-                {
-                    End(request);
-                }
-
+                // With --no-shutdown, the process stays.
+                State = _ignoredPresses-- <= 0 ? "Created" : State;
                 return (204, "");
+            case "PUT /api/v1/vmm.shutdown":
+                End(request);
+                return (200, "");
             case "PUT /api/v1/vm.resume" when State == "Paused":
                 State = "Running";
                 return (204, "");

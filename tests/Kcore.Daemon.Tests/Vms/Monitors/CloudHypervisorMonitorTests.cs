@@ -25,7 +25,11 @@ public sealed class CloudHypervisorMonitorTests : IDisposable
         await monitor.PressPowerButtonAsync(CancellationToken.None);
         Assert.Equal(new GuestReport(GuestState.Running, null, "Cloud Hypervisor 53.0"), await monitor.ReportAsync(CancellationToken.None));
         await monitor.PressPowerButtonAsync(CancellationToken.None);
+        Assert.Equal(GuestState.Off, (await monitor.ReportAsync(CancellationToken.None)).State);
+        Assert.False(File.Exists(Path.Combine(_directory, VmSockets.GuestOff)));
+        await monitor.PressPowerButtonAsync(CancellationToken.None);
 
+        Assert.True(File.Exists(Path.Combine(_directory, VmSockets.GuestOff)));
         Assert.Equal(GuestEnd.Unknown, await monitor.Ended.WaitAsync(Patience));
         await Assert.ThrowsAsync<IOException>(() => monitor.ReportAsync(CancellationToken.None));
     }

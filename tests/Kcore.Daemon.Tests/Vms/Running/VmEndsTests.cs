@@ -36,6 +36,24 @@ public sealed class VmEndsTests : IDisposable
     }
 
     [Fact]
+    public void Cloud_Hypervisor_has_failed_if_it_exits_without_an_error_while_its_guest_runs()
+    {
+        const HypervisorKind Kind = HypervisorKind.CloudHypervisor;
+        VmFiles files = _files with { Sockets = _files.Directory };
+        File.WriteAllBytes(files.Start, new VmStart("web", Kind, 1, [], [], files.Sockets, "cloud-hypervisor", ["--no-shutdown"]).Write());
+
+        Assert.Equal(VmEnd.Failed, VmEnds.OfChild(files, Kind, Exited, GuestEnd.Unknown));
+        Assert.Throws<VmStartException>(() => VmEnds.Note(files, "exited", "0"));
+        Assert.False(File.Exists(files.PoweredOff));
+
+        File.WriteAllText(Path.Combine(files.Sockets, VmSockets.GuestOff), "");
+        VmEnds.Note(files, "exited", "0");
+
+        Assert.Equal(VmEnd.GuestOff, VmEnds.OfChild(files, Kind, Exited, GuestEnd.Unknown));
+        Assert.Equal(VmEnd.GuestOff, VmEnds.OfUnit(files, Exited, GuestEnd.Unknown));
+    }
+
+    [Fact]
     public void Nothing_is_decided_until_the_unit_has_stored_its_evidence()
     {
         ProgramState stopping = Exited with { Activity = ProgramActivity.Stopping };
@@ -67,7 +85,7 @@ public sealed class VmEndsTests : IDisposable
 
     [Fact]
     public void With_Cloud_Hypervisor_the_event_does_not_claim_that_only_the_guest_can_have_ended_it() =>
-        Assert.Contains("SIGTERM", VmEnds.OfGuest(HypervisorKind.CloudHypervisor), StringComparison.Ordinal);
+        Assert.Contains("SIGTERM", VmEnds.OfGuest(_files, HypervisorKind.CloudHypervisor), StringComparison.Ordinal);
 
     [Theory]
     [InlineData(HypervisorKind.QemuTcg, 0, GuestEnd.PoweredOff, VmEnd.GuestOff)]
@@ -78,7 +96,7 @@ public sealed class VmEndsTests : IDisposable
     [InlineData(HypervisorKind.CloudHypervisor, 0, GuestEnd.Unknown, VmEnd.GuestOff)]
     [InlineData(HypervisorKind.CloudHypervisor, 9, GuestEnd.Unknown, VmEnd.Failed)]
     public void Without_systemd_the_hypervisor_gives_the_evidence(object hypervisor, int? status, object reported, object end) =>
-        Assert.Equal((VmEnd)end, VmEnds.OfChild((HypervisorKind)hypervisor, ProgramState.Unknown with { ExitStatus = status }, (GuestEnd)reported));
+        Assert.Equal((VmEnd)end, VmEnds.OfChild(_files, (HypervisorKind)hypervisor, ProgramState.Unknown with { ExitStatus = status }, (GuestEnd)reported));
 
     private VmStep Next(VmRecord vm, ProgramState unit, GuestEnd reported) =>
         VmRules.Next(vm, new VmRun(null, unit.Activity == ProgramActivity.Starting, VmEnds.OfUnit(_files, unit, reported)), isAsked: false);
