@@ -143,7 +143,7 @@ public sealed record NicInfo(
     /// <summary>Further names of the guest in the DNS. Null if there are none.</summary>
     public ImmutableArray<string>? Aliases { get; init; }
 
-    /// <summary>Why the guest may be unable to use the NIC. Only in the answer to attaching a NIC to a VM. Null if there are none.</summary>
+    /// <summary>What the user should know. Only in the answer to attaching or detaching the NIC of a VM. Else null.</summary>
     public ImmutableArray<string>? Warnings { get; init; }
 
     /// <summary>Frames from the guest that were dropped at its port, grouped by reason. Empty for a NIC on another node.</summary>

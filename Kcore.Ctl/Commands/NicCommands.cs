@@ -101,9 +101,11 @@ internal static class NicCommands
         {
             if (VmIn(parsed, vm, Remedy.Run("kctl detach nic --help"), keep) is { } owner)
             {
-                session.Print(
-                    session.Client.DetachVmNic(owner, NetworkIn(parsed, name, network, Remedy.Run("kctl detach nic --help"))),
-                    NicText.WriteDetached, n => n.Name);
+                Reply<NicInfo> detached =
+                    session.Client.DetachVmNic(owner, NetworkIn(parsed, name, network, Remedy.Run("kctl detach nic --help")));
+                session.Print(detached, NicText.WriteDetached, n => n.Name);
+                session.Out.Flush();
+                VmReceipts.Warn(session, detached.Value.Warnings ?? []);
                 return ExitCode.Done;
             }
 

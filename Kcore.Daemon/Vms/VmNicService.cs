@@ -40,7 +40,8 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
         string? instanceId = InstanceOf(vm);
         locals.Edit(vm, v => VmNicRules.Remove(v, found.Key, instanceId));
         await TimeLimit.TryAsync(t => table.Current.WhenAsync(s => s.Find(name)?.Nics.Any(n => n.Key == found.Key) != true, t), Timeout, time, token);
-        return InfoOf(locals.Find(name), found) ?? before with { State = "Detached", Reason = null };
+        NicInfo after = InfoOf(locals.Find(name), found) ?? before with { State = "Detached", Reason = null };
+        return after with { Warnings = DetachedNic.Warnings(name, found, before.Mac) };
     }
 
     /// <summary>Returns the request of a manifest with the numbers of the NICs that the VM has. Without such a VM, it is the same one.</summary>

@@ -133,7 +133,7 @@ internal sealed class VmService(
         bool hasStorage = _store.HasStorageOf(vm.BootDisk);
         VmReceipt receipt = reports.Receipt("deleted", vm, []) with
         {
-            Warnings = hasStorage ? [] : [$"its files stay in storage '{vm.Storage}', which node {self.Name} no longer has"],
+            Warnings = [.. WarningsOfDeleting(vm)],
             KeptDisk = keepDisk && hasStorage ? disks.KeptPathOf(vm) : null,
             Snapshots = snapshots == 0 ? null : snapshots,
             KeptDisks = dataDisks.IsEmpty ? null : dataDisks,
@@ -147,6 +147,20 @@ internal sealed class VmService(
         }
 
         return receipt;
+    }
+
+    /// <summary>No text names another VM, which an operator may not see.</summary>
+    private IEnumerable<string> WarningsOfDeleting(VmRecord vm)
+    {
+        if (!_store.HasStorageOf(vm.BootDisk))
+        {
+            yield return $"its files stay in storage '{vm.Storage}', which node {self.Name} no longer has";
+        }
+
+        if (catalog.Current.Current.View.Vms.Any(other => other.Fact.After == vm.Name))
+        {
+            yield return $"another VM has --after {vm.Name}, so each of its starts waits in vain";
+        }
     }
 
     /// <summary>Waits until a VM and its NICs are removed, so that the caller can use the name again at once.</summary>

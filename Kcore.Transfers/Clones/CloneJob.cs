@@ -25,12 +25,13 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
         }
 
         ImmutableArray<VmDiskRequest> present = known.Disks ?? [];
-        IEnumerable<VmDiskRequest> ofSnapshot = RemoteDisk.FurtherOf(client, source).Select(InPresentStorage);
+        IEnumerable<VmDiskRequest> ofSnapshot = RemoteDisk.FurtherOf(client, source).Select(WithPresentSettings);
         return RequestFor(known with { Disks = [.. present.Where(d => d.Name is null), .. ofSnapshot] }, given);
 
         // A snapshot names no storage for the usual directory. In a request, that would mean the storage of the VM.
-        VmDiskRequest InPresentStorage(VmDiskRequest disk) =>
-            disk with { StorageName = disk.StorageName ?? present.FirstOrDefault(d => d.Name == disk.Name)?.StorageName };
+        VmDiskRequest WithPresentSettings(VmDiskRequest disk) => present.FirstOrDefault(d => d.Name == disk.Name) is { } now
+            ? disk with { StorageName = disk.StorageName ?? now.StorageName, Backup = now.Backup }
+            : disk;
     }
 
     internal static CreateVmRequest RequestFor(CreateVmRequest known, CreateVmRequest given) =>
@@ -92,14 +93,25 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
         disks = disks with { NeedsStorage = Settings.StorageName is not null };
         disks = disks with { LocalSource = IsOnServingNode(context.Client, request) ? Source : null };
         var warnings = new ReceiptWarnings(context.Report);
-        foreach (VmDeviceRequest device in original.Devices ?? [])
-        {
-            warnings.Warn($"the clone '{request.Name}' lacks the device {device.Id} of its original, and any data on it");
-        }
-
+        NameLosses(context.Client, original, request, warnings);
         Reply<VmReceipt> receipt = disks.Create(context with { Report = warnings }, request);
         Array.ForEach(precautions, warnings.Warn);
         return warnings.AddTo(receipt);
+    }
+
+    private static void NameLosses(KcoreClient client, CreateVmRequest original, CreateVmRequest clone, IReport report)
+    {
+        CreateBackupRequest[] schedules = [.. client.ListSchedules().Value.Select(schedule => schedule.Spec)];
+        IEnumerable<string> unscheduled = CloneLosses.OfSchedules(schedules, original.Name, schedules, clone.Name);
+        foreach (string loss in CloneLosses.Of(original, clone).Concat(unscheduled))
+        {
+            report.Warn(loss);
+        }
+
+        if (CloneLosses.NoteOfAddresses(original, clone) is { } note)
+        {
+            report.Note(note);
+        }
     }
 
     /// <summary>Whether the serving node has the original, and gets the clone.</summary>

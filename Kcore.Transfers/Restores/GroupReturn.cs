@@ -19,10 +19,18 @@ internal sealed class GroupReturn(TransferContext context, ReceiptWarnings notes
         ImmutableArray<CreateGroupRequest> own = GuestOf(stored).GroupsIn(GroupsOf(stored));
         GroupChoice choice = Choose(stored, own, original: vm, vm);
         string[] memberships = [.. own.Where(g => Includes(g, stored.NameInGroups)).Select(g => g.Name)];
-        foreach (CreateGroupRequest left in Present().Where(g => memberships.Contains(g.Name) && !Includes(g, vm)))
+        ImmutableArray<CreateGroupRequest> present = Present();
+        foreach (CreateGroupRequest left in present.Where(g => memberships.Contains(g.Name) && !Includes(g, vm)))
         {
             notes.Warn(
                 $"VM '{vm}' is no longer a member of firewall group '{left.Name}'; to add it: kctl set group {left.Name} --member {vm}");
+        }
+
+        IEnumerable<string> naming = GroupsOf(stored).Where(g => NamesGuest(g, stored.NameInGroups, present)).Select(g => g.Name);
+        foreach (string group in present.Where(g => naming.Contains(g.Name) && !NamesGuest(g, vm, present)).Select(g => g.Name))
+        {
+            notes.Warn(
+                $"no rule of firewall group '{group}' names VM '{vm}' any more; {BackupFolder.ManifestOf(stored.Backup)} has its rules");
         }
 
         return choice;
@@ -61,6 +69,12 @@ internal sealed class GroupReturn(TransferContext context, ReceiptWarnings notes
         HashSet<string> named = [.. own.SelectMany(g => (g.Allow ?? []).Concat(g.Outgoing ?? [])).Select(rule => rule.Split(':')[0])];
         return [.. all.Where(g => own.Contains(g) || named.Contains(g.Name))];
     }
+
+    /// <summary>Whether a rule of a group names a guest. In a rule, a group of the same name takes its place.</summary>
+    private static bool NamesGuest(CreateGroupRequest group, string guest, ImmutableArray<CreateGroupRequest> all) =>
+        all.All(other => other.Name != guest)
+        && (group.Allow ?? []).Concat(group.Outgoing ?? [])
+            .Any(rule => rule.Split(':')[0].Equals(guest, StringComparison.OrdinalIgnoreCase));
 
     private static GroupedGuest GuestOf(StoredVm stored) => new(stored.NameInGroups, GroupList.Read(stored.Request.InheritedGroups));
 

@@ -3,6 +3,7 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Clones;
 using Kcore.Transfers.Disks;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Transfers.Restores;
 
@@ -89,6 +90,7 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
             notes.Warn($"VM '{request.Name}' is not protected as before: {unprotected.Message}");
         }
 
+        NameLostReferences(stored, request);
         NameLosses(stored, request, lacksGroups: isElsewhere && !(plan?.Newest ?? stored).Record.HasGroupsAndSchedules);
         if (wouldRun && obstacle is not null)
         {
@@ -176,6 +178,21 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         catch (ProblemException failure) when (lost is null && failure.Problem.Code == ErrorCode.NotFound)
         {
             // No dead node has the VM.
+        }
+    }
+
+    private void NameLostReferences(StoredVm stored, CreateVmRequest request)
+    {
+        CreateBackupRequest[] was = [.. stored.Manifests.OfType<Manifest.Backup>().Select(schedule => schedule.Request)];
+        IEnumerable<CreateBackupRequest> present = was.Length == 0 ? [] : context.Client.ListSchedules().Value.Select(s => s.Spec);
+        foreach (string loss in CloneLosses.OfSchedules(was, stored.NameInGroups, present, request.Name))
+        {
+            notes.Warn(loss);
+        }
+
+        if (job.As is not null && CloneLosses.NoteOfAddresses(stored.Request, request) is { } note)
+        {
+            notes.Note(note);
         }
     }
 
