@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 namespace Kcore.Contracts;
 
 /// <summary>A file in a backup. Its name comes from the guest, and may have any character except the slash.</summary>
+/// <param name="Name">As in a path: <c>\xfc</c> stands for a byte that is no part of UTF-8, and <c>\x5c</c> for a backslash.</param>
 /// <param name="Kind"><c>file</c>, <c>directory</c>, <c>link</c> or <c>other</c>.</param>
 /// <param name="ChangedAt">Null if the guest has stored an impossible time.</param>
 public sealed record GuestFile(string Name, string Kind, long Bytes, DateTimeOffset? ChangedAt = null)

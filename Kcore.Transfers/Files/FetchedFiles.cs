@@ -1,4 +1,5 @@
 using System.Formats.Tar;
+using System.Text;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Formats;
@@ -18,8 +19,11 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
     private const UnixFileMode Kept =
         Private | UnixFileMode.GroupRead | UnixFileMode.GroupExecute | UnixFileMode.OtherRead | UnixFileMode.OtherExecute;
 
-    /// <summary>The free space is checked after this much was written.</summary>
+    /// <summary>The free space is checked after this much was written, and more often on a small file system.</summary>
     private const int SpaceInterval = 8 << 20;
+
+    /// <summary>The space that a directory or the last block of a file takes.</summary>
+    private const int EntryBytes = 4096;
 
     /// <summary>The <see cref="RawPaths"/> of all new files and directories, in the order of their creation.</summary>
     private readonly Stack<string> _created = [];
@@ -27,7 +31,7 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
     private readonly HashSet<string> _regular = new(StringComparer.Ordinal);
     private readonly byte[] _piece = new byte[BlockSum.BlockBytes];
     private string _work = "";
-    private long _untilSpaceCheck = SpaceInterval;
+    private long _reserve, _uncheckedBytes;
 
     public long Bytes { get; private set; }
 
@@ -37,14 +41,14 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
     /// <summary>The number of regular files.</summary>
     public int Count => _regular.Count;
 
-    /// <summary>Returns the path of the result.</summary>
+    /// <summary>Returns the path of the result. Its last part is written as in <see cref="GuestPath"/>.</summary>
     /// <param name="path">From <see cref="GuestPath.Of"/>.</param>
     /// <exception cref="ProblemException">The directory is missing, or has the name already.</exception>
     public static string TargetOf(string directory, string path)
     {
         string target = Path.Combine(Path.GetFullPath(directory), GuestPath.NameOf(path));
         return !Directory.Exists(directory) ? throw ProblemException.Invalid($"the directory {directory} does not exist")
-            : Path.Exists(target) ? throw new ProblemException(new Problem(
+            : RawPaths.Exists(RawOf(target)) ? throw new ProblemException(new Problem(
                 ErrorCode.AlreadyExists, $"{target} exists already", ["nothing is overwritten; --to names another directory"], null))
             : target;
     }
@@ -60,7 +64,7 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
         try
         {
             open(content => Checked(target, () => Write(RawPaths.Of(top), content)));
-            Checked(target, () => Directory.Move(top, target));
+            Checked(target, () => RawPaths.Move(RawPaths.Of(top), RawOf(target)));
             _created.Clear();
         }
         finally
@@ -73,6 +77,9 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
             Directory.Delete(_work);
         }
     }
+
+    private static string RawOf(string target) =>
+        Path.Join(RawPaths.Of(Path.GetDirectoryName(target)!), Encoding.Latin1.GetString(GuestPath.BytesOf(Path.GetFileName(target))));
 
     private static void Checked(string target, Action work)
     {
@@ -95,6 +102,7 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
 
     private void Write(string top, Stream content)
     {
+        _reserve = Math.Min(ByteSize.GiB, new DriveInfo(_work).TotalSize / 50);
         if (entry.Kind != GuestFile.Directory)
         {
             using SafeFileHandle file = RawPaths.CreateFile(top, UnixFileMode.UserRead | UnixFileMode.UserWrite);
@@ -135,6 +143,7 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
             return "it has no place in the directory";
         }
 
+        CheckSpace(EntryBytes);
         SafeFileHandle? created = null;
         try
         {
@@ -206,18 +215,17 @@ public sealed class FetchedFiles(IReport report, GuestFile entry)
     /// </summary>
     private void CheckSpace(int bytes)
     {
-        _untilSpaceCheck -= bytes;
-        if (_untilSpaceCheck > 0)
+        _uncheckedBytes += bytes;
+        if (_uncheckedBytes < Math.Min(SpaceInterval, _reserve / 4))
         {
             return;
         }
 
-        _untilSpaceCheck = SpaceInterval;
-        var drive = new DriveInfo(_work);
-        if (drive.AvailableFreeSpace < Math.Min(ByteSize.GiB, drive.TotalSize / 50))
+        _uncheckedBytes = 0;
+        long free = new DriveInfo(_work).AvailableFreeSpace;
+        if (free < _reserve)
         {
-            throw new IOException(
-                $"its file system has only {ByteSize.Text(drive.AvailableFreeSpace)} left; --to names another directory");
+            throw new IOException($"its file system has only {ByteSize.Text(free)} left; --to names another directory");
         }
     }
 }

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using System.Text;
 using Kcore.Client;
 using Kcore.Contracts;
 
@@ -70,14 +69,15 @@ internal sealed class GuestFileSystems(GuestFish shell, GuestDevices disks, Immu
     public GuestFileList List(string path, bool hasContent)
     {
         RefuseUnmounted(path);
-        string real = Encoding.UTF8.GetString(shell.RealPath(path));
+        byte[] raw = GuestPath.BytesOf(path);
+        string real = GuestPath.TextOf(shell.RealPath(raw));
         RefuseUnmounted(real);
-        GuestFile entry = Describe(GuestPath.NameOf(path), shell.Pairs($"statns {GuestPath.Quoted(path)}"));
-        byte[][] names = hasContent && entry.Kind == GuestFile.Directory ? NamesIn(path) : [];
-        byte[] prefix = Encoding.UTF8.GetBytes(path.TrimEnd('/') + "/");
+        GuestFile entry = Describe(GuestPath.NameOf(path), shell.Pairs($"statns {GuestPath.Quoted(raw)}"));
+        byte[][] names = hasContent && entry.Kind == GuestFile.Directory ? NamesIn(raw) : [];
+        byte[] prefix = GuestPath.BytesOf(path.TrimEnd('/') + "/");
         IEnumerable<GuestFile> files =
-            from name in names.OrderBy(Encoding.UTF8.GetString, StringComparer.Ordinal).Take(FilesMax)
-            select Describe(Encoding.UTF8.GetString(name), TryStatusOf([.. prefix, .. name]));
+            from name in names.OrderBy(GuestPath.TextOf, StringComparer.Ordinal).Take(FilesMax)
+            select Describe(GuestPath.TextOf(name), TryStatusOf([.. prefix, .. name]));
         return new GuestFileList(path, entry, [.. files], Math.Max(0, names.Length - FilesMax), all)
         {
             Unmounted = [.. Unmounted.Where(directory => GuestPath.Contains(real, directory.Path))],
@@ -88,7 +88,7 @@ internal sealed class GuestFileSystems(GuestFish shell, GuestDevices disks, Immu
     public void Read(GuestFileList found, Action<Stream> read)
     {
         // tar-out would resolve an absolute link in the system of libguestfs, and return the files there.
-        string real = GuestPath.Quoted(shell.RealPath(found.Path));
+        string real = GuestPath.Quoted(shell.RealPath(GuestPath.BytesOf(found.Path)));
         shell.Read($"{(found.Entry.Kind == GuestFile.Directory ? "tar-out" : "download")} {real} -", read);
     }
 
@@ -123,7 +123,7 @@ internal sealed class GuestFileSystems(GuestFish shell, GuestDevices disks, Immu
         }
     }
 
-    private byte[][] NamesIn(string path)
+    private byte[][] NamesIn(byte[] path)
     {
         byte[] buffer = shell.Bytes($"ls0 {GuestPath.Quoted(path)} -", NameBytesMax);
         List<byte[]> found = [];

@@ -153,7 +153,7 @@ internal sealed class GuestFish : IDisposable
 
     /// <summary>Resolves the links in a path, as the guest does.</summary>
     /// <inheritdoc cref="Run" path="/exception"/>
-    public byte[] RealPath(string path) => Bytes($"realpath {GuestPath.Quoted(path)}", GuestPath.BytesMax + 1) is [.. var real, (byte)'\n']
+    public byte[] RealPath(byte[] path) => Bytes($"realpath {GuestPath.Quoted(path)}", GuestPath.BytesMax + 1) is [.. var real, (byte)'\n']
         ? real
         : throw new GuestFishException($"its links lead to a path of more than {GuestPath.BytesMax} bytes");
 

@@ -25,12 +25,12 @@ internal sealed class GuestMounts(GuestFish shell, GuestDevices disks, Immutable
         {
             string? guessed = GuestDevices.NamesDisk(entry.Source) ? null : Array.Find(inspected, m => m.Point == entry.Point).Device;
             string? device = devices.Find(entry.Source) ?? guessed;
-            byte[] point = Try(() => shell.RealPath(entry.Point)) ?? Encoding.UTF8.GetBytes(entry.Point);
+            byte[] named = Encoding.UTF8.GetBytes(entry.Point), point = Try(() => shell.RealPath(named)) ?? named;
             string options = GuestPath.Quoted(string.Join(',', entry.Subvolume.Prepend("ro")));
             string[] Attempt(string source) => shell.Run($"mount-options {options} {GuestPath.Quoted(source)} {GuestPath.Quoted(point)}");
             if (device is null || Try(() => Attempt(device)) is null)
             {
-                unmounted.Add(new UnmountedDirectory(Encoding.UTF8.GetString(point), entry.Source));
+                unmounted.Add(new UnmountedDirectory(GuestPath.TextOf(point), entry.Source));
             }
         }
 

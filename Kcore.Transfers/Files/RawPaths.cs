@@ -15,7 +15,7 @@ internal static class RawPaths
     public static string Of(string path) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(path));
 
     /// <summary>Returns a raw path as text for people.</summary>
-    public static string Shown(string raw) => Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(raw));
+    public static string Shown(string raw) => GuestPath.TextOf(Encoding.Latin1.GetBytes(raw));
 
     /// <summary>
     /// True if a file system refuses only this file: EPERM, EEXIST, EINVAL, EMLINK, ENAMETOOLONG, EILSEQ or EOPNOTSUPP.
@@ -30,6 +30,13 @@ internal static class RawPaths
     public static void CreateHardLink(string path, string file) => Checked(Link(Terminated(file), Terminated(path)));
 
     public static void CreateSymbolicLink(string path, string target) => Checked(SymbolicLink(Terminated(target), Terminated(path)));
+
+    /// <summary>True also for a link that leads nowhere.</summary>
+    public static bool Exists(string path) => Access(Terminated(path), mode: 0) == 0 || ReadLink(Terminated(path), new byte[1], 1) >= 0;
+
+    /// <summary>Not all file systems can refuse an existing target themselves, so this asks first.</summary>
+    public static void Move(string from, string to) =>
+        Checked(Exists(to) ? throw new IOException("it exists already") : Rename(Terminated(from), Terminated(to)));
 
     /// <summary>Deletes a file or an empty directory.</summary>
     public static void Delete(string path) => Checked(Remove(Terminated(path)));
@@ -53,6 +60,15 @@ internal static class RawPaths
 
     [DllImport("libc", EntryPoint = "symlink", SetLastError = true)]
     private static extern int SymbolicLink(byte[] target, byte[] path);
+
+    [DllImport("libc", EntryPoint = "access")]
+    private static extern int Access(byte[] path, int mode);
+
+    [DllImport("libc", EntryPoint = "readlink")]
+    private static extern nint ReadLink(byte[] path, byte[] target, nuint size);
+
+    [DllImport("libc", EntryPoint = "rename", SetLastError = true)]
+    private static extern int Rename(byte[] from, byte[] to);
 
     [DllImport("libc", EntryPoint = "remove", SetLastError = true)]
     private static extern int Remove(byte[] path);

@@ -22,6 +22,64 @@ public sealed class FetchedFilesTests : IDisposable
     [InlineData(@"/srv/a\b ", @"/srv/a\b ")]
     public void A_path_is_accepted_as_people_type_it(string? typed, string expected) => Assert.Equal(expected, GuestPath.Of(typed));
 
+    [Theory]
+    [InlineData("M\u00fcller.doc", @"M\xfcller.doc")]
+    [InlineData("M\u00c3\u00bcller\u00c3", "M\u00fcller\\xc3")]
+    [InlineData(@"a\x2db.mount", @"a\x2db.mount")]
+    [InlineData(@"\xfc\x5c\", @"\x5cxfc\x5cx5c\")]
+    public void The_text_of_a_name_has_all_its_bytes(string latin1, string text)
+    {
+        Assert.Equal(text, GuestPath.TextOf(Encoding.Latin1.GetBytes(latin1)));
+        Assert.Equal(Encoding.Latin1.GetBytes(latin1), GuestPath.BytesOf(GuestPath.NameOf(GuestPath.Of($"/srv/{text}"))));
+    }
+
+    [Fact]
+    public async Task A_single_file_keeps_the_bytes_of_its_name_and_is_not_overwritten()
+    {
+        string directory = _root.CreateSubdirectory(@"to\xe4").FullName, path = @"/srv/M\xfcller.doc";
+        var files = new FetchedFiles(_report, new GuestFile(GuestPath.NameOf(path), GuestFile.Regular, 5));
+
+        files.Store(FetchedFiles.TargetOf(directory, path), read => read(new MemoryStream("guest"u8.ToArray())));
+
+        Assert.Throws<ProblemException>(() => FetchedFiles.TargetOf(directory, path));
+        Assert.Equal("guest", await Command.OutputAsync("bash", "-ec", @"cd ""$0""; cat $'M\xfcller.doc'; rm ./*", directory));
+    }
+
+    [SkippableTheory]
+    [InlineData(1, 40 << 20)]
+    [InlineData(10_000, 1)]
+    public async Task A_fetch_stops_before_its_file_system_is_full_and_leaves_nothing(int count, int bytes)
+    {
+        Skip.IfNot(Environment.IsPrivilegedProcess, "needs root, to mount a small file system");
+        byte[] content = [.. Enumerable.Repeat((byte)1, bytes)];
+        using MemoryStream archive = ArchiveOf(Enumerable.Range(0, count).Select(
+            i => new GnuTarEntry(TarEntryType.RegularFile, $"./{i}") { DataStream = new MemoryStream(content) }));
+        await Command.OutputAsync("mount", "-t", "tmpfs", "-o", "size=30m,nr_inodes=20k", "kcore-test", _root.FullName);
+        try
+        {
+            var drive = new DriveInfo(_root.FullName);
+            long leastFree = long.MaxValue;
+            using var watched = new PieceStream(() =>
+            {
+                byte[] piece = new byte[4096];
+                leastFree = Math.Min(leastFree, drive.AvailableFreeSpace);
+                return archive.Read(piece) is > 0 and var length ? piece[..length] : null;
+            });
+            var files = new FetchedFiles(_report, new GuestFile("www", GuestFile.Directory, 0));
+
+            ProblemException failure = Assert.Throws<ProblemException>(
+                () => files.Store(FetchedFiles.TargetOf(_root.FullName, "/www"), read => read(watched)));
+
+            Assert.EndsWith("left; --to names another directory", failure.Problem.Message, StringComparison.Ordinal);
+            Assert.InRange(leastFree, drive.TotalSize / 100, drive.TotalSize / 50);
+            Assert.Empty(_root.GetFileSystemInfos());
+        }
+        finally
+        {
+            await Command.OutputAsync("umount", "--lazy", _root.FullName);
+        }
+    }
+
     [Fact]
     public void Another_drive_of_Windows_is_not_taken_for_the_first() => Assert.Throws<ProblemException>(() => GuestPath.Of(@"D:\etc"));
 
@@ -131,15 +189,21 @@ public sealed class FetchedFilesTests : IDisposable
     private static GnuTarEntry FileOf(string name, UnixFileMode mode) =>
         new(TarEntryType.RegularFile, name) { DataStream = new MemoryStream("guest"u8.ToArray()), Mode = mode };
 
-    private string Fetch(params TarEntry[] entries)
+    private static MemoryStream ArchiveOf(IEnumerable<TarEntry> entries)
     {
-        using var archive = new MemoryStream();
+        var archive = new MemoryStream();
         using (var writer = new TarWriter(archive, leaveOpen: true))
         {
-            Array.ForEach(entries, writer.WriteEntry);
+            entries.ToList().ForEach(writer.WriteEntry);
         }
 
         archive.Position = 0;
+        return archive;
+    }
+
+    private string Fetch(params TarEntry[] entries)
+    {
+        using MemoryStream archive = ArchiveOf(entries);
         string target = FetchedFiles.TargetOf(_root.FullName, "/var/www");
         new FetchedFiles(_report, new GuestFile("www", GuestFile.Directory, 0)).Store(target, read => read(archive));
         return target;

@@ -30,8 +30,9 @@ internal sealed partial class BackupFileEndpoints(
         Get<GuestFileList>(Admin, "/v1/backups/{name}/vms/{vm}/{backup}/files?path&filesystem", "listBackupFiles",
             "Lists a directory of the guest in a backup. The first request can take a minute.")
             .Writes(call => AskAsync(call, isDownload: false, (list, _) => call.ReplyAsync(list))).Through(HolderAsync),
-        Get<Stream>(Admin, "/v1/backups/{name}/vms/{vm}/{backup}/file?path&filesystem", "getBackupFile",
-            "Returns a file of the guest in a backup, or a directory as a tar archive. After an error, the connection breaks off.")
+        Get<Stream>(Admin, "/v1/backups/{name}/vms/{vm}/{backup}/file?path&filesystem&end", "getBackupFile",
+            "Returns a file of the guest in a backup, or a directory as a tar archive. After an error, the connection breaks off. "
+                + "A proxy can hide that, so the text of `end` follows the content if you give one, and then the problem if there is one.")
             .Writes(call => AskAsync(call, isDownload: true, (list, job) => SendAsync(call, list, job))).Through(HolderAsync),
     ];
 
@@ -62,19 +63,26 @@ internal sealed partial class BackupFileEndpoints(
             return;
         }
 
-        if (problem is null)
-        {
-            return;
-        }
-
-        if (!response.HasStarted)
+        if (problem is not null && !response.HasStarted)
         {
             response.Headers.Remove("Content-Disposition");
             throw new RefusedException(problem.OfJob());
         }
 
-        Log.BrokenOff(logger, VmOf(call), problem.Message);
-        call.Http.Abort();
+        if (problem is not null)
+        {
+            Log.BrokenOff(logger, VmOf(call), problem.Message);
+        }
+
+        if (call.Text("end") is { } end)
+        {
+            string verdict = problem is null ? "" : JsonSerializer.Serialize(problem.OfJob(), ApiJson.Default.Problem);
+            await response.WriteAsync(end + verdict, call.Token);
+        }
+        else if (problem is not null)
+        {
+            call.Http.Abort();
+        }
     }
 
     private Task AskAsync(ApiCall call, bool isDownload, Func<GuestFileList, Stream, Task> use)

@@ -50,6 +50,7 @@ public sealed class DemoTests(ITestOutputHelper output)
                 await DemoPictures.WriteAsync(demo);
             }
 
+            await BrowseBackupAsync(page, "app");
             await SeeFailoverAsync(demo, page);
             await page.SeesAsync("via node-a", ".sidebar");
             await RunningDemo.RunAsync("demo/power off node-a");
@@ -70,6 +71,19 @@ public sealed class DemoTests(ITestOutputHelper output)
         await page.SeesAsync(TestVm.ReadyLine, Terminal);
         page.Type("echo $(hostname) reaches $(wget -qO- web)" + Keys.Enter);
         await page.SeesAsync($"{vm} reaches web", Terminal);
+    }
+
+    private static async Task BrowseBackupAsync(Browser page, string vm)
+    {
+        await RunningDemo.RunAsync($"demo/kctl create schedule nightly --to /var/backups --new --vm {vm}");
+        await RunningDemo.RunAsync($"demo/kctl backup vm {vm} --schedule nightly --wait");
+
+        // The page would not wait for the start of libguestfs on a busy machine.
+        Assert.Contains("EFI", await RunningDemo.RunAsync($"demo/kctl backup files {vm} --schedule nightly"), StringComparison.Ordinal);
+        await page.GoAsync($"vms/{vm}/backups");
+        await page.PressAsync("Files", "Open EFI");
+        await page.SeesAsync("/EFI", "dialog");
+        await page.PressAsync("Close");
     }
 
     private static async Task SeeFailoverAsync(RunningDemo demo, Browser page)

@@ -1,10 +1,10 @@
 // The dialog that shows the files of a guest in a backup, and downloads them.
 
 import { Download } from "lucide-preact";
-import { useEffect, useState } from "preact/hooks";
-import { get, send } from "../../api/client";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { Refusal, get, send } from "../../api/client";
 import type { Answer } from "../../api/query";
-import type { Schema } from "../../api/types";
+import type { Problem, Schema } from "../../api/types";
 import { Button } from "../../kit/Button";
 import { Dialog, openDialog } from "../../kit/Dialog";
 import { Failure, Warning } from "../../kit/Failure";
@@ -24,9 +24,21 @@ const below = (path: string, name: string) => `${path === "/" ? "" : path}/${nam
 
 const above = (path: string) => path.slice(0, path.lastIndexOf("/")) || "/";
 
-/** The request needs a token in a header, so a link cannot make it. A download that breaks off saves nothing. */
+/** More than the mark at the end of a download and a problem need. */
+const END_BYTES = 65_536;
+
+/** A proxy, such as that of `kctl ui`, can end a broken answer like a complete one. So the node repeats a mark that no guest knows. */
+async function contentOf(place: Place, file: Schema<"GuestFile">) {
+  const end = crypto.randomUUID(), response = await send("getBackupFile", { ...place, path: below(place.path, file.name), end });
+  const answer = await response.blob().catch(() => new Blob()), [, verdict] = (await answer.slice(-END_BYTES).text()).split(end);
+  if (verdict === "") return answer.slice(0, -end.length);
+  const cause = verdict === undefined ? { message: "the download has broken off" } : JSON.parse(verdict) as Problem;
+  throw new Refusal({ ...cause, message: `${file.name} was not saved: ${cause.message}` });
+}
+
+/** The request needs a token in a header, so a link cannot make it. */
 async function download(place: Place, file: Schema<"GuestFile">) {
-  const content = await (await send("getBackupFile", { ...place, path: below(place.path, file.name) })).blob();
+  const content = await contentOf(place, file);
   const link = document.createElement("a");
   link.href = URL.createObjectURL(content);
   link.download = file.kind === "directory" ? `${file.name}.tar` : file.name;
@@ -34,11 +46,14 @@ async function download(place: Place, file: Schema<"GuestFile">) {
   URL.revokeObjectURL(link.href);
 }
 
-function DownloadButton({ place, file }: { place: Place; file: Schema<"GuestFile"> }) {
+interface DownloadProps { place: Place; file: Schema<"GuestFile">; onFailure: (error: Error | undefined) => void }
+
+function DownloadButton({ place, file, onFailure }: DownloadProps) {
   const [isBusy, setBusy] = useState(false);
   function start() {
     setBusy(true);
-    void download(place, file).catch(notifyError).finally(() => setBusy(false));
+    onFailure(undefined);
+    void download(place, file).catch(onFailure).finally(() => setBusy(false));
   }
 
   return (
@@ -65,6 +80,11 @@ function Files({ schedule, vm, backup }: Props) {
   const [path, setPath] = useState("/"), [filesystem, setFilesystem] = useState("");
   const place = { name: schedule, vm, backup: backup.name, path, filesystem: filesystem || undefined }, { value, error } = useFiles(place);
   const options = value?.fileSystems.map(({ device, type }) => ({ value: device, label: `${device} (${type})` })) ?? [];
+  const [failure, setFailure] = useState<Error>(), alert = useRef<HTMLDivElement>(null);
+  useEffect(() => { if (failure) alert.current?.scrollIntoView({ block: "nearest" }); }, [failure]);
+
+  // A download goes on after the dialog was closed.
+  const fail = (cause: Error | undefined) => alert.current?.isConnected ? setFailure(cause) : notifyError(cause);
   const chosen = filesystem ? ["--filesystem", filesystem] : [];
   return (
     <Dialog title={`Files of ${vm}, ${moment(backup.time)}`} isWide outcome="A directory is downloaded as a tar archive."
@@ -78,6 +98,7 @@ function Files({ schedule, vm, backup }: Props) {
         <Button disabled={path === "/" && !filesystem} onClick={() => path === "/" ? setFilesystem("") : setPath(above(path))}>Up</Button>
       </div>
       {error && <Failure error={error} />}
+      <div ref={alert} hidden={!failure}>{failure && <Failure error={failure} />}</div>
       {!value && !error && <p role="status">Reading the backup. The first directory can take a minute.</p>}
       {value && (
         <Table label="Files" rows={value.files} keyOf={file => file.name} empty={<Empty title="The directory is empty" />}
@@ -90,7 +111,8 @@ function Files({ schedule, vm, backup }: Props) {
             { title: "Size", kind: "number", cell: ({ kind, bytes }) => kind === "file" ? size(bytes) : kind },
             { title: "Changed", cell: ({ changedAt }) => changedAt && <Time of={changedAt} /> },
           ]}
-          actions={file => (file.kind === "file" || file.kind === "directory") && <DownloadButton place={place} file={file} />} />
+          actions={file => (file.kind === "file" || file.kind === "directory")
+            && <DownloadButton place={place} file={file} onFailure={fail} />} />
       )}
       {value?.unmounted?.map(directory => (
         <Warning key={directory.path}>
