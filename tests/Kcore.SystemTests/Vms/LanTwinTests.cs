@@ -1,5 +1,4 @@
 using Kcore.SystemTests.Lab;
-using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
