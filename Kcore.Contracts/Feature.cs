@@ -125,6 +125,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature InheritedGroups = new(Unreleased, "leaves copies of a VM without the limits of its firewall groups");
     public static readonly Feature ForwardedPortRules = new(Unreleased, "does not apply firewall groups to forwarded ports");
     public static readonly Feature TokensOfUsers = new(Unreleased, "does not limit tokens to the rights of their users");
+    public static readonly Feature NextReplicas = new(Unreleased, "takes a replica only after the former one has stopped counting");
     public static readonly Feature AutomaticMesh = new(Unreleased, "does not wait for the mesh before it sends over a public network");
 
     /// <summary>The lowest feature level of a node that has the feature.</summary>

@@ -163,6 +163,9 @@ public sealed record VmPortInfo(string Network, string Rule)
 public sealed record VmCopyInfo(string? Node, bool IsComplete, string? Reason)
 {
     public TransferProgress? Progress { get; init; }
+
+    /// <summary>The node to which the replica is moving. The present one counts until that node has the data.</summary>
+    public string? NextNode { get; init; }
 }
 
 /// <param name="Assignment">How the guest gets its address: <c>dhcp</c>, or from cloud-init: <c>static</c> on an overlay, <c>fixed</c> in a LAN.</param>

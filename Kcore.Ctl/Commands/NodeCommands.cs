@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;
@@ -35,10 +36,34 @@ internal static class NodeCommands
     private static Command Leave(Func<ParseResult, Session> open)
     {
         Argument<string?> node = new("NODE") { Arity = ArgumentArity.ZeroOrOne, Description = "the node (default: this one)" };
-        var force = new Option<bool>("--force") { Description = "also if it has guests. They keep running, but without their networks" };
+        var force = new Option<bool>("--force")
+        {
+            Description = "also if it has guests, which keep running without their networks, and before its replicas have moved",
+        };
         var command = new CommandWithExamples("leave", "Remove a running node from its cluster.", "kctl node leave", "kctl node leave node-b") { node, force };
         return command.Does(open, (parsed, session) => session.PrintReceipt(
-            session.Client.LeaveCluster(new LeaveRequest { Force = parsed.GetValue(force) }, parsed.GetValue(node))));
+            LeaveAfterReplicas(session, new LeaveRequest { Force = parsed.GetValue(force) }, parsed.GetValue(node))));
+    }
+
+    /// <summary>Repeats the request while replicas move off the node. The daemon waits some seconds each time.</summary>
+    private static Reply<ChangeReceipt> LeaveAfterReplicas(Session session, LeaveRequest request, string? node)
+    {
+        string? shown = null;
+        while (true)
+        {
+            try
+            {
+                return session.Client.LeaveCluster(request, node);
+            }
+            catch (ProblemException e) when (e.Problem.Reason == Reasons.Busy)
+            {
+                if (e.Problem.Message != shown)
+                {
+                    shown = e.Problem.Message;
+                    session.Surroundings.Error.WriteLine($"waiting: {shown}");
+                }
+            }
+        }
     }
 
     private static Command Remove(Func<ParseResult, Session> open)

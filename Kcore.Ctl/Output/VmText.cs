@@ -203,6 +203,11 @@ internal static class VmText
         if (vm.Copy is { } copy)
         {
             labels.Add("Protected", ProtectionOf(copy));
+            if (copy.NextNode is not null)
+            {
+                string done = copy.Progress is { TotalBytes: { } total } sent ? $" ({ByteSize.Text(sent.DoneBytes, total)})" : "";
+                labels.Add("Replica", $"moving to node {copy.NextNode}{done}");
+            }
         }
 
         if (summary.Ha is { } ha)

@@ -129,7 +129,7 @@ internal static class MoveCheck
         Witnesses.Exclude(to, now, "NICs", "--to");
         CheckPresence(to, now);
         NodeFact node = now.View.Nodes[to];
-        if (node.Drained && !now.View.NeedsNicsOf(nic, to))
+        if (node.Drained && !now.View.NeedsNic(nic, to))
         {
             throw Precondition(
                 $"node {node.Name} is in maintenance mode and takes no NICs", Remedy.EndMaintenance(node.Name),

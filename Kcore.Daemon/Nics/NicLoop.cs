@@ -94,7 +94,7 @@ internal sealed partial class NicLoop(
         {
             // Check this inside the change, as for an attach, so that the state cannot change in between. A NIC that already belongs to this node is always
             // created. Two NICs with the same name or MAC cannot be distinguished on a bridge, so an existing NIC takes precedence.
-            bool isRefused = move.IsPending && (self.IsWitness || !identity.TakesGuests) && !view.NeedsNicsOf(nic.Name, self.Id);
+            bool isRefused = move.IsPending && (self.IsWitness || !identity.TakesGuests) && !view.NeedsNic(nic.Name, self.Id);
             if (isRefused || set.On(nic.Network).Any(r => r.Id != nic.Attachment && (r.Name == nic.Name || r.Mac.Equals(nic.Mac))))
             {
                 return null;

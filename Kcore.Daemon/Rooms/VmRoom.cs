@@ -151,6 +151,8 @@ internal static class VmRoom
             .AddUpkeep<ProtectionLoop>()
             .AddSingleton(ComparisonRules.Usual)
             .AddUpkeep<ComparisonLoop>()
+            .AddUpkeep<ReplicaSuccession>()
+            .AddUpkeep<ExpiredBlocks>()
             .AddSingleton<ProtectionEnd>()
             .AddHostedService(p => new ProtectionStop(p.GetRequiredService<ProtectionEnd>))
             .AddUpkeep<ProcessorFacts>()

@@ -50,7 +50,10 @@ internal sealed class VmFacts(
         read.Within(Look);
         read.Read(drives.Failed);
         IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere)
-            .Select(v => FactOf(v, read.Read(locals.Of(v).Status), HaStatusOf(v, read), FailoverCauseOf(v, read)));
+            .Select(v => FactOf(v, read.Read(locals.Of(v).Status), HaStatusOf(v, read), FailoverCauseOf(v, read)) with
+            {
+                NextReplica = v.Protection is null ? null : read.Read(vms.Of(v).Successor).Node,
+            });
         CatalogView view = read.Read(catalog.Current, s => (s.View.Origins.Find(self.Id)?.Vms, s.View.Protections)).View;
         ImmutableArray<LocalWrite> writes = Difference(self.Id, view, wanted);
         return writes.IsEmpty ? [] : [writes];

@@ -149,7 +149,8 @@ internal sealed class VmReports(
             Warnings = [.. WarningsOf(vm), .. new[] { OrderWarning(vm), addresses.ProblemOf(vm) }.OfType<string>()],
             Devices = devices.Of(vm),
             Progress = status.Progress,
-            Spec = vm.Phase == VmPhase.Unreadable ? null : VmRequest.Of(vm, self.Name, vm.Protection is { IsChosen: true, Peer: { } copy } ? catalog.Current.Current.NameOf(copy) : null),
+            Spec = vm.Phase == VmPhase.Unreadable ? null
+                : VmRequest.Of(vm, self.Name, vm.Protection?.Chosen is { } copy ? catalog.Current.Current.NameOf(copy) : null),
             InstanceId = nics.InstanceOf(vm),
             Uuid = vm.Identity?.Uuid.ToString(),
             Layout = now.AnyLacks(Feature.VmLayouts) ? null : VmLayouts.Of(vm),

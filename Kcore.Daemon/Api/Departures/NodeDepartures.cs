@@ -43,6 +43,10 @@ internal sealed class NodeDepartures(
     /// <summary>After a partition or the death of a leader, this node may need some time to learn of the new leader.</summary>
     private static readonly TimeSpan QuorumPatience = TimeSpan.FromSeconds(8);
 
+    /// <summary>Within this time, each owner has published whether its replica moves.</summary>
+    private static readonly TimeSpan OwnersPatience = TimeSpan.FromSeconds(5);
+
+    private static readonly TimeSpan ReplicasPatience = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan VotePatience = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan LogPatience = TimeSpan.FromSeconds(8);
@@ -104,6 +108,7 @@ internal sealed class NodeDepartures(
         }
 
         Duty before = identity.Duty;
+        await (request.Force ? Task.CompletedTask : PassReplicasOnAsync(token));
         identity.Duty = Duty.Leaving;
         await PrepareAsync(request.Force, before, token);
         await RemoveAsync(request.Force, before);
@@ -159,6 +164,50 @@ internal sealed class NodeDepartures(
         return true;
     }
 
+    /// <summary>Begins the leave, and waits for the replicas that move to other nodes. The duty stays, so that they keep moving.</summary>
+    /// <exception cref="RefusedException">The reason is <see cref="Reasons.Busy"/> while replicas move.</exception>
+    private async Task PassReplicasOnAsync(CancellationToken token)
+    {
+        if (!ReplicasIn(catalog.Current.Current).Any())
+        {
+            return;
+        }
+
+        ThrowIfInUse([.. Present()]);
+        await CheckQuorumAsync(token);
+        identity.Duty = Duty.Leaving;
+        await TryAsync(t => catalog.Current.WhenAsync(s => ReplicasIn(s).All(row => IsMoving(row, s)), t), OwnersPatience, token);
+        await TryAsync(t => catalog.Current.WhenAsync(s => !ReplicasIn(s).Any(row => IsMoving(row, s)), t), ReplicasPatience, token);
+        CatalogSnapshot now = catalog.Current.Current;
+        string[] moving = [.. ReplicasIn(now).Where(row => IsMoving(row, now)).Select(row => row.Name).Order(StringComparer.Ordinal)];
+        if (moving is not [])
+        {
+            string message = $"node {self.Name} has replicas that are still moving to other nodes: {string.Join(", ", moving)}";
+            string undo = $"kctl node drain {self.Name} --undo lets the node stay";
+            throw new RefusedException(
+                new Problem(ErrorCode.FailedPrecondition, message, [undo], Remedy.Run($"kctl node leave {self.Name}"))
+                {
+                    Reason = Reasons.Busy,
+                    Retry = Retries.Safe,
+                });
+        }
+
+        static bool IsMoving(ProtectionFact row, CatalogSnapshot now) =>
+            now.View.NextReplicaOf(row) is not null && now.MemberOf(row.Owner) is { IsActive: true };
+    }
+
+    private IEnumerable<ProtectionFact> ReplicasIn(CatalogSnapshot now) =>
+        now.View.Protections.Values.Where(row => row is { IsComplete: true, Ending: CopyEnding.None } && row.Copy == self.Id);
+
+    /// <summary>Asks the leader: a node that was killed after it gave up its vote may still consider itself a voter.</summary>
+    private async Task CheckQuorumAsync(CancellationToken token)
+    {
+        if (!await TryAsync(QuorumSeenAsync, QuorumPatience, token))
+        {
+            throw quorum.NoQuorum($"the cluster cannot let node {self.Name} go now", "");
+        }
+    }
+
     /// <summary>Removes NICs, leases and the vote of this node. Restores the previous duty if a step fails.</summary>
     private async Task PrepareAsync(bool force, Duty before, CancellationToken token)
     {
@@ -170,11 +219,7 @@ internal sealed class NodeDepartures(
                 ThrowIfInUse(left);
             }
 
-            // Ask the leader: a node that was killed after it gave up its vote may still consider itself a voter.
-            if (!await TryAsync(QuorumSeenAsync, QuorumPatience, token))
-            {
-                throw quorum.NoQuorum($"the cluster cannot let node {self.Name} go now", "");
-            }
+            await CheckQuorumAsync(token);
 
             // Do not let the addresses of ended containers rest, because the node could not leave meanwhile.
             foreach (AttachmentId id in attachments.Current.Current.Records.Keys)

@@ -77,17 +77,10 @@ internal sealed class HostReboot(
             yield return "the cluster may have no quorum while the host is down";
         }
 
-        if (others.Count(node => node is { Drained: false, Witness: not true }) < 2 && vms.List().Any(vm => vm.Protected is not null))
+        // The VMs of this node migrate to their replicas, and their disks here become the replicas.
+        if (vms.List().Any(vm => vm.Protected is not null && (vm.ReplicaNode == self.Name || vm.Node == self.Name)))
         {
-            yield return "protected VMs have no replica while the host is down";
-        }
-        else
-        {
-            // A replica whose node the user has named does not leave a node in maintenance mode.
-            foreach (VmSummary vm in vms.List().Where(vm => vm.ReplicaNode == self.Name && client.DetailOf(vm).Spec?.CopyOn is not null))
-            {
-                yield return $"VM '{vm.Name}' has no replica while the host is down, because --replica-on has named this node";
-            }
+            yield return "VMs with their replica on this node are not protected while the host is down";
         }
 
         if (identity.Duty == Duty.Drained)

@@ -49,7 +49,7 @@ internal static class RebootFindings
         {
             ProtectionFact? row = now.View.Protections.Values.FirstOrDefault(r => r.Name == vm.Name && !r.IsDeleted);
 
-            // A node in maintenance mode has given up its replicas, and no other node may have taken them.
+            // A node in maintenance mode takes no new replica, and it may be the only other server.
             bool hasNoPlace = row is null || now.MemberOf(row.Copy) is null;
             bool isDrained = now.View.Nodes.GetValueOrDefault(node.Id) is { Drained: true };
             return hasNoPlace ? isDrained : row!.Owner == node.Id || row.Copy == node.Id;

@@ -33,7 +33,8 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
             NodeId named = MoveCheck.FindNode(request.To, catalog.Current.Current);
 
             // The end of a drain may not be known here yet, because `kctl node drain --undo --move` moves the VMs at once.
-            await TimeLimit.TryAsync(t => catalog.Current.WhenAsync(s => s.View.Nodes.GetValueOrDefault(named) is not { Drained: true }, t), NewsPatience, time, token);
+            // A busy node can be suspect for a moment, until it has refuted this.
+            await catalog.Current.WhenAsync(s => !IsPassingObstacle(named, s), NewsPatience, time, token);
             return named;
         }
 
@@ -119,6 +120,9 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
     /// <summary>Refuses if the present node of a VM has an older version, which moves only stopped VMs, and only to a node that the request names.</summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public void CheckVersion(NodeId present) => catalog.Current.Current.Require(Feature.LiveMigration, on: present);
+
+    private static bool IsPassingObstacle(NodeId node, CatalogSnapshot now) =>
+        now.View.Nodes.GetValueOrDefault(node) is { Drained: true } || now.MemberOf(node) is { Status: MemberStatus.Suspect };
 
     private bool HasLeases(VmRecord vm, CatalogView view)
     {

@@ -266,6 +266,7 @@ internal static partial class FactCodec
             HaCause = f.OptionalText(23, v?.HaCause),
             FailoverCause = f.OptionalText(24, v?.FailoverCause),
             LacksMirror = f.OptionalFlag(25, v?.LacksMirror),
+            NextReplica = f.OptionalId(26, v?.NextReplica?.Value) is { } next ? new NodeId(next) : null,
         };
 
         // Validate the name, because nodes that the VM moves to use it in unit and file names.

@@ -87,13 +87,16 @@ internal sealed record VmFact(
     /// <summary>The node to which the VM is moving, so that the choices of all nodes count it there.</summary>
     public NodeId? Destination { get; init; }
 
+    /// <summary>The node that gets a replica while the one in the Raft log still counts.</summary>
+    public NodeId? NextReplica { get; init; }
+
     public bool Equals(VmFact? other) =>
         other is not null
         && (Id, Name, Cpus, MemoryBytes, DiskBytes, State, Reason, CreatedAt, DrainedFrom, UntilRestart)
             == (other.Id, other.Name, other.Cpus, other.MemoryBytes, other.DiskBytes, other.State, other.Reason, other.CreatedAt, other.DrainedFrom, other.UntilRestart)
         && (Description, Labels, Cover, StartedAt, After, Instance, SeeksFailover)
             == (other.Description, other.Labels, other.Cover, other.StartedAt, other.After, other.Instance, other.SeeksFailover)
-        && (FailoverCause, LacksMirror) == (other.FailoverCause, other.LacksMirror)
+        && (FailoverCause, LacksMirror, NextReplica) == (other.FailoverCause, other.LacksMirror, other.NextReplica)
         && (Apart, Destination, HaState, HaCause) == (other.Apart, other.Destination, other.HaState, other.HaCause)
         && Attachments.AsSpan().SequenceEqual(other.Attachments.AsSpan());
 

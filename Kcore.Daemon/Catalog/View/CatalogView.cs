@@ -123,11 +123,16 @@ internal sealed record CatalogView
     public FrozenDictionary<UInt128, ProtectionFact> Protections { get; init; } = FrozenDictionary<UInt128, ProtectionFact>.Empty;
 
     /// <summary>
-    /// Whether a node takes the NICs of a VM even while it is drained. If a VM cannot leave a drained node, its NICs must return there. If its own node fails,
-    /// the copy of its disk may be on a drained one.
+    /// Whether a node takes a NIC of a VM even while it is drained. If a VM cannot leave a drained node, its NICs must return
+    /// there. If its own node fails, the copy of its disk may be on a drained one.
     /// </summary>
-    public bool NeedsNicsOf(string vm, NodeId node) =>
-        Vms.Any(v => v.Node == node && v.Fact.Name == vm) || Protections.Values.Any(p => p.Copy == node && p.Name == vm && p.Ending == CopyEnding.None);
+    public bool NeedsNic(string nic, NodeId node) =>
+        Vms.Any(v => v.Node == node && GuestPattern.IsNicOf(nic, v.Fact.Name))
+        || Protections.Values.Any(p => p.Copy == node && GuestPattern.IsNicOf(nic, p.Name) && p.Ending == CopyEnding.None);
+
+    /// <summary>Returns the node to which the owner of a VM is moving its replica. Null if the replica stays.</summary>
+    public NodeId? NextReplicaOf(ProtectionFact row) =>
+        Origins.Find(row.Owner)?.Vms.FirstOrDefault(v => v.Fact.Id == row.Vm)?.Fact.NextReplica;
 
     /// <summary>NICs that the target node of a move publishes already, although the source node still owns them. Each attachment occurs once.</summary>
     public FrozenDictionary<AttachmentId, HostedNic> Arriving => NicTables.Arriving;

@@ -1,4 +1,6 @@
 using System.Text;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Copies;
@@ -7,7 +9,19 @@ namespace Kcore.Daemon.Vms.Copies;
 internal sealed record AskedSums(ulong Cookie, byte[] Reply);
 
 /// <param name="Bases">As <see cref="Files.DiskLabel.Bases"/>. A disk without a base must be compared completely.</param>
-internal sealed record CopyBases(SortedDictionary<string, string> Bases);
+internal sealed record CopyBases(SortedDictionary<string, string> Bases)
+{
+    /// <summary>The id of the epoch in which the copy was last complete. Null if it is new or damaged, and from older versions.</summary>
+    public long? Epoch { get; init; }
+
+    public static CopyBases Of(SortedDictionary<string, string> bases, DiskLabel? copy) =>
+        new(bases) { Epoch = copy?.FlushedAt is null ? null : copy.History?.Last.Id };
+
+    /// <summary>Whether a disk needs <see cref="DiskSender.SaveAndSendAsync"/>, because its copy counted until the guest crashed.</summary>
+    /// <param name="own">The label of the disks.</param>
+    public bool MustMatch(string disk, DiskLabel? own) =>
+        Epoch is not null && Epoch == own?.StoppedIn && !DiskStamp.IsExact(Bases.GetValueOrDefault(disk));
+}
 
 /// <summary>
 /// Writes a copy on another node (<see cref="CopyServer"/>). A call returns when its request is sent, so that many small requests do not wait for each other's replies.
@@ -17,6 +31,9 @@ internal sealed class CopyClient
 {
     /// <summary>The number of requests without a reply. Their replies fit into the buffers of a connection.</summary>
     private const int AheadMax = 32;
+
+    /// <summary>The longest range of a request without data.</summary>
+    private const long RangeMax = 1 << 30;
 
     private readonly Stream _server;
     private readonly byte[] _header = new byte[CopyRequest.HeaderBytes];
@@ -53,10 +70,9 @@ internal sealed class CopyClient
 
     public async Task WriteZeroesAsync(long at, long length, CancellationToken token)
     {
-        const long Most = 1 << 30;
-        for (; length > 0; at += Most, length -= Most)
+        for (; length > 0; at += RangeMax, length -= RangeMax)
         {
-            await SendAsync(CopyCommand.WriteZeroes, at, (uint)Math.Min(length, Most), default, token);
+            await SendAsync(CopyCommand.WriteZeroes, at, (uint)Math.Min(length, RangeMax), default, token);
         }
     }
 
@@ -81,13 +97,18 @@ internal sealed class CopyClient
         return asked.Reply;
     }
 
-    /// <summary>Returns when the other node has durably saved what its copy has in these blocks.</summary>
-    public async Task KeepAsync(DiskRange[] blocks, CancellationToken token)
+    /// <summary>Returns when the other node has durably saved what its copy has in these ranges.</summary>
+    /// <param name="ranges">Whole blocks. On a connection for checksums, each range is one block.</param>
+    public async Task KeepAsync(DiskRange[] ranges, CancellationToken token)
     {
-        foreach (DiskRange block in blocks)
+        foreach (DiskRange range in ranges)
         {
-            ushort flags = block == blocks[^1] ? CopyRequest.Flushes : default;
-            await SendAsync(CopyCommand.Keep, block.From, (uint)block.Bytes, default, token, flags);
+            for (long at = range.From; at < range.To; at += RangeMax)
+            {
+                long length = Math.Min(RangeMax, range.To - at);
+                ushort flags = at + length == ranges[^1].To ? CopyRequest.Flushes : default;
+                await SendAsync(CopyCommand.Keep, at, (uint)length, default, token, flags);
+            }
         }
 
         await SettleAsync(token);

@@ -60,11 +60,14 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     /// <summary>For one block at a time. Null until the first comparison.</summary>
     private byte[]? _block;
 
+    /// <summary>The data of the copy that was not saved yet. Null until an update saves blocks, before its first write.</summary>
+    private RangeSet? _unsaved;
+
     /// <summary>Whether the client may only ask for checksums.</summary>
     public bool IsReadOnly { get; init; }
 
-    /// <summary>As <see cref="KeptBlocks.Add"/>. Null if the client may not ask for that.</summary>
-    public Action<ReadOnlySpan<byte>, long, bool>? Keep { get; init; }
+    /// <summary>Null if the client may not ask to save blocks.</summary>
+    public IBlockKeeper? Keeper { get; init; }
 
     /// <summary>
     /// Called before a client can write. The argument is true if it begins to make the copy equal to the disk. Until that is done, the copy may mix
@@ -124,11 +127,11 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         ReadOnlyMemory<byte> rest = received;
         while (_requests.TryRead(ref rest, out RequestPiece piece))
         {
-            if (piece.Request is { Command: CopyCommand.Keep, Length: <= BlockSum.BlockBytes } kept && Keep is not null)
+            if (piece.Request.Command == CopyCommand.Keep && Keeper is not null)
             {
                 // Not in Use: a copy that has failed is overwritten, together with the block that could not be saved.
-                Keep(ReadBlock((long)kept.At, kept.Length), (long)kept.At, kept.Flags == CopyRequest.Flushes);
-                new CopyReply(0, kept.Cookie).Write(_replies);
+                Keep(piece.Request, Keeper);
+                new CopyReply(0, piece.Request.Cookie).Write(_replies);
                 continue;
             }
 
@@ -193,6 +196,42 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         }
     }
 
+    private void Keep(CopyRequest request, IBlockKeeper keeper)
+    {
+        var range = new DiskRange((long)request.At, (long)request.At + request.Length);
+        if (IsReadOnly)
+        {
+            keeper.Add(ReadBlock(range.From, Math.Min(range.Bytes, BlockSum.BlockBytes)), range.From);
+        }
+        else
+        {
+            KeepData(range, keeper);
+        }
+
+        if (request.Flags == CopyRequest.Flushes)
+        {
+            keeper.Flush();
+        }
+    }
+
+    /// <summary>An update also names all holes of the disk. So this skips zeros, and blocks that the copy has lost anyway.</summary>
+    private void KeepData(DiskRange range, IBlockKeeper keeper)
+    {
+        _unsaved ??= new RangeSet(disk.DataRanges().Select(data => new DiskRange(data.From, data.To)));
+        long at = range.From;
+        foreach (DiskRange data in _unsaved.Remove(range).Select(found => found.InWholeBlocks(bytes)).OrderBy(found => found.From))
+        {
+            for (at = Math.Max(at, data.From); at < data.To; at += BlockSum.BlockBytes)
+            {
+                Span<byte> block = ReadUnlessBad(at, Math.Min(BlockSum.BlockBytes, data.To - at));
+                if (block.ContainsAnyExcept((byte)0))
+                {
+                    keeper.Add(block, at);
+                }
+            }
+        }
+    }
+
     private byte[] SumsOf(CopyRequest request, UInt128 key)
     {
         if (_block is null)
@@ -206,19 +245,25 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         byte[] sums = new byte[SumBytesOf(request.Length)];
         for (int done = 0; done < request.Length; done += BlockSum.BlockBytes)
         {
-            try
-            {
-                Span<byte> block = ReadBlock((long)request.At + done, Math.Min(BlockSum.BlockBytes, request.Length - done));
-                BinaryPrimitives.WriteUInt128BigEndian(sums.AsSpan(SumBytesOf(done)), sum.Of(block));
-            }
-            catch (IOException e) when (!IsReadOnly && DriveErrors.FaultIn(e) is not null)
-            {
-                // The sum stays zero, so the update overwrites the block. A drive replaces a bad sector when it is written.
-            }
+            Span<byte> block = ReadUnlessBad((long)request.At + done, Math.Min(BlockSum.BlockBytes, request.Length - done));
+            BinaryPrimitives.WriteUInt128BigEndian(sums.AsSpan(SumBytesOf(done)), sum.Of(block));
         }
 
         disk.NoteCopied(request.Length);
         return sums;
+    }
+
+    /// <summary>For an update, an unreadable block is empty, so that it is overwritten. A drive then replaces its bad sector.</summary>
+    private Span<byte> ReadUnlessBad(long at, long length)
+    {
+        try
+        {
+            return ReadBlock(at, length);
+        }
+        catch (IOException e) when (!IsReadOnly && DriveErrors.FaultIn(e) is not null)
+        {
+            return [];
+        }
     }
 
     private Span<byte> ReadBlock(long at, long length)

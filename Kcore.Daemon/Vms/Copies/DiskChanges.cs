@@ -15,18 +15,25 @@ namespace Kcore.Daemon.Vms.Copies;
 /// interrupted round loses nothing.
 /// </summary>
 /// <param name="copy">Names the copy. Its bitmaps are part of no other copy.</param>
-internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy, Disk disk)
+/// <param name="purpose">Precedes the names of bitmaps and of the export, so that other work can run beside the mirror.</param>
+internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy, Disk disk, string purpose = "")
 {
+    /// <summary>The purpose of the bitmaps of a <see cref="Protection.ReplicaSuccession"/>.</summary>
+    public const string ForSuccessor = "next.";
+
+    /// <summary>The purpose of the bitmaps of <see cref="Protection.StoredSums"/>.</summary>
+    public const string ForSums = "sums.";
+
     /// <summary>The first bitmap of a new copy. It is never the base of a copy, which lacks older data until its first flush.</summary>
     public const string Unfinished = DirtyBitmaps.Mirrored + "unfinished";
 
     /// <summary>How long QEMU may take to read a part of the disk.</summary>
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(30);
 
-    private readonly string _name = NameOf(copy);
+    private readonly string _name = purpose + NameOf(copy);
 
     /// <summary>The id of the export while the disk is copied.</summary>
-    private readonly string _reading = disk.Own("mirror");
+    private readonly string _reading = disk.Own(purpose + "mirror");
     private readonly DirtyBitmaps _bitmaps = new(guest, disk.Node);
     private readonly DiskExports _exports = new(guest, files);
 
@@ -45,10 +52,11 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     {
         string next = await BeginAsync(token);
         await ExportAsync(since, token);
-        long size = await SendAsync(since, to, pace, report, token);
+        long size = await SendAsync(since, to, pace, report, (sender, parts) => sender.SendAsync(parts, compares: false, token), token);
         await EndReadingAsync(token);
         await to.CheckpointAsync(next, token);
         await KeepAsync(1, token);
+        await (since.StartsWith(ForSuccessor, StringComparison.Ordinal) ? _bitmaps.RemoveAsync(since, token) : Task.CompletedTask);
         return (next, size);
     }
 
@@ -62,39 +70,75 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
 
     /// <summary>Returns the bitmap of what must be copied next. If there is none, compares the whole disk with the copy first.</summary>
     /// <param name="stored">The name that the other node has stored after the last flush of the copy. Null if there is none.</param>
-    public async Task<string> FirstAsync(string? stored, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
+    /// <param name="mustMatch">As <see cref="CopyBases.MustMatch"/>.</param>
+    public async Task<string> FirstAsync(
+        string? stored, bool mustMatch, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
     {
-        DirtyBitmap[] all = await _bitmaps.AllAsync(token);
-        string? since = stored is not null && DiskStamp.Is(stored) ? DiskStamp.BitmapOf(stored) : BitmapsIn(all).FirstOrDefault(r => r == stored);
-        if (since is not null && all.Any(m => m.Name == since))
+        string[] all = [.. (await _bitmaps.AllAsync(token)).Select(m => m.Name)];
+        string? since = BitmapAfter(stored);
+        if (since is not null && all.Contains(since, StringComparer.Ordinal))
         {
             return since;
         }
 
-        foreach (DirtyBitmap old in all.Where(m => m.Name.StartsWith(DirtyBitmaps.Mirrored, StringComparison.Ordinal)))
-        {
-            await _bitmaps.RemoveAsync(old.Name, token);
-        }
-
+        // The other bitmaps stay until the new copy is flushed, because the former replica may return first.
+        await (all.Contains(Unfinished, StringComparer.Ordinal) ? _bitmaps.RemoveAsync(Unfinished, token) : Task.CompletedTask);
         await _bitmaps.AddAsync(Unfinished, DirtyBitmaps.MirrorBlockBytes, isRecording: true, token);
         await _exports.AddAsync(_reading, disk.Node, _reading, null, null, token);
-        await SendAsync(null, to, pace, report, token);
+        await SendAsync(null, to, pace, report, SendAllAsync, token);
         await _exports.RemoveAsync(_reading, token);
         return Unfinished;
+
+        Task<long> SendAllAsync(DiskSender sender, IEnumerable<DiskPart> parts) =>
+            mustMatch ? sender.SaveAndSendAsync(parts, ListWrittenAsync, token) : sender.SendAsync(parts, compares: true, token);
+
+        Task<RangeSet> ListWrittenAsync() => new DiskChanges(guest, files, copy, disk, "written.")
+            .ListAloneAsync(Array.Find(all, DiskStamp.IsSinceStart) ?? Unfinished, to.Bytes, token);
+    }
+
+    /// <summary>As <see cref="ListAsync"/>, for work whose remains the end of a mirror does not remove.</summary>
+    public async Task<RangeSet> ListAloneAsync(string since, long bytes, CancellationToken token)
+    {
+        await RemoveRemainsAsync(token);
+        try
+        {
+            await ExportAsync(since, token);
+            return await ReadChangesAsync(since, bytes, token);
+        }
+        finally
+        {
+            await RemoveRemainsAsync(CancellationToken.None);
+        }
+
+        async Task RemoveRemainsAsync(CancellationToken ended)
+        {
+            await _exports.RemoveAsync(_reading, ended);
+            await RemoveAsync(name => name == DirtyBitmaps.Frozen + since, ended);
+        }
     }
 
     /// <summary>Returns the ranges in a bitmap. The caller keeps the bitmap until the copy has them and is flushed.</summary>
     public async Task<RangeSet> ListAsync(string since, long bytes, CancellationToken token)
     {
         await ExportAsync(since, token);
-        RangeSet changes;
-        await using (Stream stream = await Host.Current.ConnectAsync(files.Reading, token))
-        {
-            changes = new RangeSet(Open(stream, since, bytes).Changes().Select(c => new DiskRange(c.At, c.At + c.Length)));
-        }
-
+        RangeSet changes = await ReadChangesAsync(since, bytes, token);
         await EndReadingAsync(token);
         return changes;
+    }
+
+    /// <summary>Returns the bitmap that has all changes since the base of a copy. Null if the base is not of this copy.</summary>
+    private string? BitmapAfter(string? stored) => stored switch
+    {
+        null => null,
+        _ when DiskStamp.Is(stored) => DiskStamp.BitmapOf(stored),
+        _ when IsOwn(stored) || stored.StartsWith($"{ForSuccessor}{_name}.", StringComparison.Ordinal) => stored,
+        _ => null,
+    };
+
+    private async Task<RangeSet> ReadChangesAsync(string since, long bytes, CancellationToken token)
+    {
+        await using Stream stream = await Host.Current.ConnectAsync(files.Reading, token);
+        return new RangeSet(Open(stream, since, bytes).Changes().Select(c => new DiskRange(c.At, c.At + c.Length)));
     }
 
     private async Task ExportAsync(string since, CancellationToken token)
@@ -114,12 +158,13 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
 
     /// <param name="since">A bitmap whose frozen copy is exported. Null for the whole disk.</param>
     /// <returns>The number of copied bytes.</returns>
-    private async Task<long> SendAsync(string? since, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
+    private async Task<long> SendAsync(
+        string? since, CopyClient to, SendingPace? pace, Action<TransferProgress> report,
+        Func<DiskSender, IEnumerable<DiskPart>, Task<long>> send, CancellationToken token)
     {
         await using Stream stream = await Host.Current.ConnectAsync(files.Reading, token);
         NbdClient from = Open(stream, since, to.Bytes);
-        return await new DiskSender(disk, ReadAsync, to, pace, report)
-            .SendAsync(from.Changes().SelectMany(c => from.Parts(c.At, c.Length)), compares: since is null, token);
+        return await send(new DiskSender(disk, ReadAsync, to, pace, report), from.Changes().SelectMany(c => from.Parts(c.At, c.Length)));
 
         async ValueTask ReadAsync(long at, Memory<byte> data)
         {
@@ -140,10 +185,8 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     public async Task EndReadingAsync(CancellationToken token)
     {
         await _exports.RemoveAsync(_reading, token);
-        foreach (DirtyBitmap frozen in (await _bitmaps.AllAsync(token)).Where(m => m.Name.StartsWith(DirtyBitmaps.Frozen + DirtyBitmaps.Mirrored, StringComparison.Ordinal)))
-        {
-            await _bitmaps.RemoveAsync(frozen.Name, token);
-        }
+        await RemoveAsync(name => name.StartsWith(DirtyBitmaps.Frozen + purpose + DirtyBitmaps.Mirrored, StringComparison.Ordinal)
+            || (purpose is "" && name.StartsWith(DirtyBitmaps.Frozen + ForSuccessor, StringComparison.Ordinal)), token);
     }
 
     /// <summary>Begins a new bitmap beside the present ones.</summary>
@@ -160,18 +203,28 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     public async Task<string> PreviousAsync(CancellationToken token) => BitmapsIn(await _bitmaps.AllAsync(token)).TakeLast(2).First();
 
     /// <summary>Removes all bitmaps except the newest ones. The copy must be flushed.</summary>
-    public async Task KeepAsync(int newest, CancellationToken token)
+    public async Task KeepAsync(int newest, CancellationToken token) =>
+        await KeepAsync([.. BitmapsIn(await _bitmaps.AllAsync(token)).TakeLast(newest)], token);
+
+    /// <summary>Removes all bitmaps of this purpose except some.</summary>
+    public Task KeepAsync(string?[] kept, CancellationToken token) => RemoveAsync(
+        name => name.StartsWith(purpose + DirtyBitmaps.Mirrored, StringComparison.Ordinal) && !kept.Contains(name, StringComparer.Ordinal),
+        token);
+
+    public async Task<bool> HasAsync(string bitmap, CancellationToken token) => (await _bitmaps.AllAsync(token)).Any(m => m.Name == bitmap);
+
+    private async Task RemoveAsync(Func<string, bool> isMeant, CancellationToken token)
     {
-        DirtyBitmap[] all = await _bitmaps.AllAsync(token);
-        string[] kept = [.. BitmapsIn(all).TakeLast(newest)];
-        foreach (DirtyBitmap old in all.Where(m => m.Name.StartsWith(DirtyBitmaps.Mirrored, StringComparison.Ordinal) && !kept.Contains(m.Name, StringComparer.Ordinal)))
+        foreach (DirtyBitmap old in (await _bitmaps.AllAsync(token)).Where(m => isMeant(m.Name)))
         {
             await _bitmaps.RemoveAsync(old.Name, token);
         }
     }
 
+    private bool IsOwn(string bitmap) => bitmap.StartsWith(_name + ".", StringComparison.Ordinal);
+
     /// <summary>Returns the bitmaps of this copy, beginning with the oldest. Each has all changes since it began.</summary>
-    private IEnumerable<string> BitmapsIn(IEnumerable<DirtyBitmap> all) => all.Select(m => m.Name).Where(n => n.StartsWith(_name + ".", StringComparison.Ordinal)).OrderBy(NumberOf);
+    private IEnumerable<string> BitmapsIn(IEnumerable<DirtyBitmap> all) => all.Select(m => m.Name).Where(IsOwn).OrderBy(NumberOf);
 
     private static long NumberOf(string bitmap) => long.Parse(bitmap.AsSpan(bitmap.LastIndexOf('.') + 1), CultureInfo.InvariantCulture);
 }

@@ -23,31 +23,64 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
     /// <param name="parts">In ascending order.</param>
     /// <param name="compares">Whether the copy may have some of the data already. Only blocks whose checksums differ are sent then.</param>
     /// <returns>The number of bytes that were read.</returns>
-    public async Task<long> SendAsync(IEnumerable<DiskPart> parts, bool compares, CancellationToken token)
+    public Task<long> SendAsync(IEnumerable<DiskPart> parts, bool compares, CancellationToken token) =>
+        ScanAsync(Measure(parts, token), compares, (part, data) => WriteAsync(part, data, token), token);
+
+    /// <summary>
+    /// Updates a copy that must equal the disk except where the guest has written. A drive has changed any other block that differs, and
+    /// nobody knows on which side. So the other node saves all these blocks before the first one is overwritten.
+    /// </summary>
+    /// <param name="parts">All parts of the disk, in ascending order.</param>
+    /// <param name="listWritten">Returns what the guest has written until now.</param>
+    /// <inheritdoc cref="SendAsync" path="/returns"/>
+    public async Task<long> SaveAndSendAsync(IEnumerable<DiskPart> parts, Func<Task<RangeSet>> listWritten, CancellationToken token)
     {
-        (List<DiskPart> listed, long total) = Measure(parts, token);
+        List<DiskPart> differing = [];
+        await ScanAsync(InWholeBlocks(Measure(parts, token)), compares: true, NoteAsync, token);
+        var unexplained = new RangeSet(differing.Select(part => new DiskRange(part.At, part.At + part.Length)));
+        foreach (DiskRange written in (await listWritten()).All)
+        {
+            unexplained.Remove(written.InWholeBlocks(to.Bytes));
+        }
+
+        await to.KeepAsync([.. unexplained.All], token);
+        return await SendAsync(differing.OrderBy(part => part.At), compares: false, token);
+
+        Task NoteAsync(DiskPart part, ReadOnlyMemory<byte> data)
+        {
+            differing.Add(part);
+            return Task.CompletedTask;
+        }
+    }
+
+    /// <summary>Reads the parts, and passes on what the copy may lack: all zeros, and the data that has no equal checksum.</summary>
+    /// <returns>The number of bytes that were read.</returns>
+    private async Task<long> ScanAsync(
+        List<DiskPart> parts, bool compares, Func<DiskPart, ReadOnlyMemory<byte>, Task> lacks, CancellationToken token)
+    {
+        long total = parts.Where(part => !part.IsZero).Sum(part => part.Length);
         Queue<(DiskPart Piece, AskedSums? Sums)> ahead = [];
         byte[] buffer = ArrayPool<byte>.Shared.Rent(NbdClient.PieceMax);
         UInt128 key = Uid.NewRandom();
         using var sum = new BlockSum(key);
         long bytes = 0;
-        foreach (DiskPart part in listed)
+        foreach (DiskPart part in parts)
         {
             ShortDisk.ThrowIfAny(disk);
-            await to.WriteZeroesAsync(part.At, part.IsZero ? part.Length : 0, token);
+            await (part.IsZero ? lacks(part, default) : Task.CompletedTask);
             for (long at = part.At; !part.IsZero && at < part.At + part.Length; at += NbdClient.PieceMax)
             {
                 int length = (int)Math.Min(NbdClient.PieceMax, part.At + part.Length - at);
                 ahead.Enqueue((new DiskPart(at, length, IsZero: false), compares && to.HasSums ? await to.AskSumsAsync(key, at, length, token) : null));
-                await SendAllButAsync(PiecesAhead);
+                await ScanAllButAsync(PiecesAhead);
             }
         }
 
-        await SendAllButAsync(0);
+        await ScanAllButAsync(0);
         ArrayPool<byte>.Shared.Return(buffer);
         return bytes;
 
-        async Task SendAllButAsync(int pieces)
+        async Task ScanAllButAsync(int pieces)
         {
             while (ahead.Count > pieces)
             {
@@ -55,7 +88,11 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
                 Memory<byte> data = buffer.AsMemory(0, (int)piece.Length);
                 await read(piece.At, data);
                 ShortDisk.ThrowIfAny(disk);
-                await WriteAsync(piece.At, data, sum, asked is null ? null : await to.SumsAsync(asked, token), token);
+                foreach (DiskPart run in LackedIn(data, sum, asked is null ? null : await to.SumsAsync(asked, token)))
+                {
+                    await lacks(run with { At = piece.At + run.At }, data.Slice((int)run.At, (int)run.Length));
+                }
+
                 bytes += data.Length;
                 report(ProgressOf(disk, bytes, total));
                 await (pace?.WaitAsync(data.Length, token) ?? Task.CompletedTask);
@@ -63,8 +100,8 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
         }
     }
 
-    /// <summary>Lists the parts, and counts their data. This is slow on a fragmented disk, so reports prevent a timeout.</summary>
-    private (List<DiskPart> Parts, long DataBytes) Measure(IEnumerable<DiskPart> parts, CancellationToken token)
+    /// <summary>Lists the parts. This is slow on a fragmented disk, so reports prevent a timeout.</summary>
+    private List<DiskPart> Measure(IEnumerable<DiskPart> parts, CancellationToken token)
     {
         List<DiskPart> listed = [];
         long bytes = 0;
@@ -82,32 +119,55 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
             }
         }
 
-        return (listed, bytes);
+        return listed;
     }
 
-    /// <summary>Sends the blocks of a piece that the copy lacks. Neighbours of the same kind share a request.</summary>
+    /// <summary>Extends the parts with data to whole blocks, at the expense of the zeros between them.</summary>
+    private List<DiskPart> InWholeBlocks(List<DiskPart> parts)
+    {
+        List<DiskPart> whole = [];
+        long at = 0;
+        foreach (DiskPart part in parts.Where(part => part is { IsZero: false, Length: > 0 }))
+        {
+            DiskRange blocks = new DiskRange(part.At, part.At + part.Length).InWholeBlocks(to.Bytes);
+            long from = Math.Max(at, blocks.From);
+            whole.AddRange(new DiskPart(at, from - at, IsZero: true), new DiskPart(from, blocks.To - from, IsZero: false));
+            at = blocks.To;
+        }
+
+        whole.Add(new DiskPart(at, to.Bytes - at, IsZero: true));
+        return whole.FindAll(part => part.Length > 0);
+    }
+
+    private Task WriteAsync(DiskPart part, ReadOnlyMemory<byte> data, CancellationToken token) =>
+        part.IsZero ? to.WriteZeroesAsync(part.At, part.Length, token) : to.WriteAsync(part.At, data, token);
+
+    /// <summary>Returns the blocks of a piece that the copy lacks, by their offsets. Neighbours of the same kind are one part.</summary>
     /// <param name="sums">Those of the copy. Null if they are unknown.</param>
-    private async Task WriteAsync(long at, ReadOnlyMemory<byte> data, BlockSum sum, byte[]? sums, CancellationToken token)
+    private static IEnumerable<DiskPart> LackedIn(ReadOnlyMemory<byte> data, BlockSum sum, byte[]? sums)
     {
         (int from, Need kind) = (0, Need.Nothing);
         for (int offset = 0; offset < data.Length; offset += BlockSum.BlockBytes)
         {
             UInt128? present = sums is null ? null : BinaryPrimitives.ReadUInt128BigEndian(sums.AsSpan(CopyServer.SumBytesOf(offset)));
-            if (NeedOf(data.Span[offset..Math.Min(offset + BlockSum.BlockBytes, data.Length)], sum, present) is var next && next != kind)
+            Need next = NeedOf(data.Span[offset..Math.Min(offset + BlockSum.BlockBytes, data.Length)], sum, present);
+            if (next == kind)
             {
-                await WriteUntilAsync(offset);
-                (from, kind) = (offset, next);
+                continue;
             }
+
+            if (kind != Need.Nothing)
+            {
+                yield return new DiskPart(from, offset - from, kind == Need.Zeros);
+            }
+
+            (from, kind) = (offset, next);
         }
 
-        await WriteUntilAsync(data.Length);
-
-        Task WriteUntilAsync(int end) => kind switch
+        if (kind != Need.Nothing)
         {
-            Need.Data => to.WriteAsync(at + from, data[from..end], token),
-            Need.Zeros => to.WriteZeroesAsync(at + from, end - from, token),
-            _ => Task.CompletedTask,
-        };
+            yield return new DiskPart(from, data.Length - from, kind == Need.Zeros);
+        }
     }
 
     /// <summary>A block of zeros is always cleared, because this also frees its space. A new copy costs no checksums.</summary>

@@ -18,6 +18,13 @@ internal sealed class GuestCopy(QmpMonitor guest, ImmutableArray<(DiskChanges Ch
     /// <summary>For each disk, the bitmap of what its copy lacks.</summary>
     private readonly string[] _since = new string[disks.Length];
 
+    /// <summary>As <see cref="CopyBases.MustMatch"/>, by the name of the disk.</summary>
+    public Func<string, bool>? MustMatch { get; init; }
+
+    /// <param name="bytes">What the last round has copied.</param>
+    /// <param name="bytesBefore">What the round before it has copied.</param>
+    public static bool IsWorthAnotherRound(long bytes, long bytesBefore) => bytes > SmallRound && bytes <= bytesBefore / 2;
+
     /// <summary>Copies the disks while the guest uses them. All are copied in the same rounds, so that little is left of each of them at the end.</summary>
     /// <param name="bases">As <see cref="Files.DiskLabel.Bases"/>. A disk is compared completely unless QEMU still has the bitmap that its copy names.</param>
     /// <param name="pace">Limits the old data. Later rounds have only what the guest writes meanwhile, and would never end if they were slower.</param>
@@ -25,7 +32,8 @@ internal sealed class GuestCopy(QmpMonitor guest, ImmutableArray<(DiskChanges Ch
     {
         foreach ((int i, (DiskChanges changes, CopyClient to)) in disks.Index())
         {
-            _since[i] = await changes.FirstAsync(bases.GetValueOrDefault(changes.Disk.Name), to, pace, report, token);
+            string name = changes.Disk.Name;
+            _since[i] = await changes.FirstAsync(bases.GetValueOrDefault(name), MustMatch?.Invoke(name) == true, to, pace, report, token);
         }
 
         long last, size = long.MaxValue;
@@ -39,7 +47,7 @@ internal sealed class GuestCopy(QmpMonitor guest, ImmutableArray<(DiskChanges Ch
                 size += copied;
             }
         }
-        while (size > SmallRound && size <= last / 2);
+        while (IsWorthAnotherRound(size, last));
 
         foreach ((DiskChanges changes, _) in disks)
         {

@@ -4,30 +4,54 @@ using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Copies;
 
-/// <summary>
-/// Saves the blocks of a replica that a comparison is about to overwrite, because nobody knows which side is damaged. They become a sparse
-/// kept disk with each block at its own position. The note of that disk is a finding until a user deletes it.
-/// </summary>
-internal sealed class KeptBlocks(KeptDisks kept, string vm, Disk replica)
+/// <summary>Saves blocks of a copy before they are overwritten. After an <see cref="IOException"/>, they must stay in the copy.</summary>
+internal interface IBlockKeeper
 {
-    private const string Reason = "its replica differed from its disks, and these blocks of the replica were overwritten";
+    void Add(ReadOnlySpan<byte> block, long at);
+
+    /// <summary>Makes all added blocks durable.</summary>
+    void Flush();
+}
+
+/// <summary>
+/// Saves the blocks in which a replica differs from its disk without an explanation, because the disk may be the damaged side. They become
+/// a sparse kept disk with each block at its own position. The note of that disk is a finding until a user deletes it.
+/// </summary>
+/// <param name="quietUntil">As <see cref="KeptNote.ExpiresAt"/>, for up to <see cref="InFlightMax"/> blocks. Null for none.</param>
+internal sealed class KeptBlocks(KeptDisks kept, string vm, Disk replica, DateTimeOffset? quietUntil) : IBlockKeeper
+{
+    /// <summary>Writes that were in flight explain this many differing blocks of a disk. More mean damage.</summary>
+    public const int InFlightMax = 16;
+
+    public static readonly TimeSpan QuietFor = TimeSpan.FromDays(30);
+
+    private readonly KeptNote _note = new(vm, "its replica differed from its disks in these blocks");
 
     private DiskFile? _target;
+    private int _blocks;
 
-    /// <param name="flushes">Whether this block and all earlier ones must be durable when the call returns.</param>
-    /// <exception cref="IOException">The block is not saved, so it must stay in the replica.</exception>
-    public void Add(ReadOnlySpan<byte> block, long at, bool flushes)
+    public void Add(ReadOnlySpan<byte> block, long at)
     {
         if (Host.Files.SpaceOf(replica.Folder).Free < DiskSpace.ForGuests(replica.Folder))
         {
             throw new IOException($"{replica.Folder} has only the space left that its guests need", DiskSpace.NoSpace);
         }
 
-        _target ??= kept.Create(replica.Spec, kept.NameFor(vm, replica.Name + "-blocks"), new KeptNote(vm, Reason));
+        _target ??= kept.Create(replica.Spec, kept.NameFor(vm, replica.Name + "-blocks"), _note with { ExpiresAt = quietUntil });
+        if (_blocks++ == InFlightMax && quietUntil is not null)
+        {
+            _note.Write(_target);
+        }
+
         using HostFile file = Host.Files.Open(_target.Path, OpenMode.Write);
         file.WriteAt(block, at);
-        if (flushes)
+    }
+
+    public void Flush()
+    {
+        if (_target is not null)
         {
+            using HostFile file = Host.Files.Open(_target.Path, OpenMode.Write);
             file.Sync();
         }
     }

@@ -1,9 +1,19 @@
+using Kcore.Transfers.Formats;
+
 namespace Kcore.Daemon.Vms.Copies;
 
 /// <summary>The bytes of a disk from <paramref name="From"/> up to, but without, <paramref name="To"/>.</summary>
 internal readonly record struct DiskRange(long From, long To)
 {
     public long Bytes => To - From;
+
+    /// <summary>Returns the blocks of <see cref="BlockSum"/> that have a byte of this range.</summary>
+    /// <param name="diskBytes">The last block of a disk may be shorter.</param>
+    public DiskRange InWholeBlocks(long diskBytes)
+    {
+        const int Block = BlockSum.BlockBytes;
+        return new DiskRange(From / Block * Block, Math.Min((To + Block - 1) / Block * Block, diskBytes));
+    }
 }
 
 /// <summary>Ranges of a disk from which parts can be removed. Not thread-safe.</summary>
@@ -15,6 +25,9 @@ internal sealed class RangeSet(IEnumerable<DiskRange> ranges)
     /// <summary>Ranges that overlap compare as equal, so a search finds any range that has a byte of the given one.</summary>
     private readonly SortedSet<DiskRange> _ranges = new(ranges.Where(r => r.Bytes > 0), ByPosition);
 
+    /// <summary>In ascending order.</summary>
+    public IReadOnlyCollection<DiskRange> All => _ranges;
+
     /// <summary>Returns the number of bytes in all ranges.</summary>
     public long CountBytes() => _ranges.Sum(range => range.Bytes);
 
@@ -23,6 +36,8 @@ internal sealed class RangeSet(IEnumerable<DiskRange> ranges)
 
     /// <summary>Whether one range of the set has all these bytes.</summary>
     public bool Contains(DiskRange range) => _ranges.TryGetValue(range, out DiskRange found) && found.From <= range.From && found.To >= range.To;
+
+    public bool Overlaps(DiskRange range) => _ranges.Contains(range);
 
     /// <summary>Removes all bytes of a range.</summary>
     /// <returns>The parts of the range that were in the set.</returns>

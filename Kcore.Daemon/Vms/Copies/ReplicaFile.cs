@@ -13,7 +13,10 @@ internal sealed class ReplicaFile(Disk disk, Action<Func<DiskLabel, DiskLabel>> 
     /// <summary>As for <see cref="CopyServer"/>.</summary>
     public bool IsSound { get; init; }
 
-    /// <summary>Null unless the connection is that of a comparison, which cannot write the replica.</summary>
+    /// <summary>Whether the connection is that of a comparison, which cannot write the replica.</summary>
+    public bool IsReadOnly { get; init; }
+
+    /// <inheritdoc cref="CopyServer.Keeper"/>
     public KeptBlocks? Kept { get; init; }
 
     /// <summary>Whether the file stops growing when only the space for guests is left (<see cref="DiskSpace.ForGuests"/>).</summary>
@@ -27,8 +30,8 @@ internal sealed class ReplicaFile(Disk disk, Action<Func<DiskLabel, DiskLabel>> 
         _usedBytes = Host.Files.UsedBytes(disk.Path);
         var server = new CopyServer(file, file.Length, IsSound)
         {
-            IsReadOnly = Kept is not null,
-            Keep = Kept is null ? null : Kept.Add,
+            IsReadOnly = IsReadOnly,
+            Keeper = Kept,
             BeforeWrites = isUpdate =>
             {
                 Open(isUpdate);

@@ -26,7 +26,7 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
                 [
                     .. from disk in _files.Kept.All()
                        let note = KeptNote.Read(disk)
-                       where note is not null
+                       where note is { ExpiresAt: null }
                        orderby disk.Name
                        group disk.Name by (note.Vm, note.Reason) into kept
                        select FindingKinds.DetachedDisk.For(

@@ -46,16 +46,18 @@ internal sealed class DiskLabels(VmDirectories directories)
 
     /// <summary>Labels the disks as those of the VM itself. Disks without a history get a new one. Skips directories that are not there.</summary>
     /// <param name="change">Receives the present history. Null keeps it.</param>
+    /// <param name="hasStopped">Whether the present epoch becomes <see cref="DiskLabel.StoppedIn"/>.</param>
     /// <returns>The history in the labels.</returns>
-    public DiskHistory Own(VmRecord vm, Func<DiskHistory, DiskHistory>? change = null)
+    public DiskHistory Own(VmRecord vm, Func<DiskHistory, DiskHistory>? change = null, bool hasStopped = false)
     {
         lock (TurnOf(vm))
         {
             DiskLabel? known = Of(vm);
             DiskHistory history = known?.History ?? DiskHistory.New();
+            DiskLabel? own = known?.Role == DiskRole.Disk ? known : null;
+            long? stoppedIn = hasStopped ? history.Last.Id : own?.StoppedIn;
             history = change?.Invoke(history) ?? history;
-            string? error = known?.Role == DiskRole.Disk ? known.Error : null;
-            DiskLabel label = DiskLabel.Of(vm) with { Role = DiskRole.Disk, History = history, Error = error };
+            DiskLabel label = DiskLabel.Of(vm) with { Role = DiskRole.Disk, History = history, Error = own?.Error, StoppedIn = stoppedIn };
 
             // The label of the boot disk is written last, because it is the one that other nodes get.
             IEnumerable<string> others = _store.LabelsOf(vm).Where(p => Host.Files.DirectoryExists(Path.GetDirectoryName(p)!));

@@ -74,6 +74,12 @@ internal sealed record DiskLabel(
     /// <summary>A request that the disks have failed (<see cref="Running.DiskErrorMark"/>). Counts only for the role Disk.</summary>
     public string? Error { get; init; }
 
+    /// <summary>
+    /// The id of the last epoch whose replica counted until its guest stopped or crashed. Only the writes of the next guest explain a
+    /// difference from this replica. Counts only for the role Disk.
+    /// </summary>
+    public long? StoppedIn { get; init; }
+
     /// <summary>The UUID that the guest on the disk knows (<see cref="VmRecord.Identity"/>). Null if it knows none.</summary>
     public Guid? Uuid { get; init; }
 

@@ -14,6 +14,9 @@ internal abstract record DiskWarrant
     /// <summary>A move or a restore has created the disk, and has failed.</summary>
     public static DiskWarrant Unused { get; } = new ByFailure();
 
+    /// <summary>The disk has only writes that a crash has interrupted, and its <see cref="KeptNote.ExpiresAt"/> has passed.</summary>
+    public static DiskWarrant Expired { get; } = new ByExpiry();
+
     /// <summary>The node that has the VM has found all its disks, and has sent their history.</summary>
     public sealed record Newer(DiskHistory History) : DiskWarrant;
 
@@ -26,6 +29,8 @@ internal abstract record DiskWarrant
     internal sealed record ByDeletion : DiskWarrant;
 
     internal sealed record ByFailure : DiskWarrant;
+
+    internal sealed record ByExpiry : DiskWarrant;
 }
 
 /// <summary>
@@ -38,6 +43,7 @@ internal static class DiskRules
     public static bool Permit(DiskWarrant warrant, DiskLabel? label, bool wasStarted) => (warrant, label?.History) switch
     {
         (DiskWarrant.ByUser, _) => true,
+        (DiskWarrant.ByExpiry, _) => label is null && !wasStarted,
         (DiskWarrant.ByDeletion or DiskWarrant.Newer, null) => !wasStarted,
         (DiskWarrant.ByFailure or DiskWarrant.Moved, null) => true,
         (DiskWarrant.ByDeletion, _) => label.Role is DiskRole.Copy or DiskRole.OutdatedCopy,

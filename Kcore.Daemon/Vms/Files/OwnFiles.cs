@@ -180,6 +180,7 @@ internal static partial class OwnFiles
             + @"|hypervisor\.log|stopped-by-host|powered-off|moving-(disk|memory|[0-9]{1,2})|mirror(-[0-9]{1,2})?|reading(-file|-[0-9]{1,2})?|copying"
             + @"|kcore-guard\.[0-9A-Za-z_-]{1,63}|overwritten\.tmp|tpm\.state(\.new)?|disks\.json(\.new)?|[0-9a-f]{64}\.iso(\.part)?"
             + @"|(disk0|disks|start)\.json\.(spare(\.new)?|swap)|seed\.iso\.spare(\.new)?"
+            + @"|compared-[0-9A-Za-z_-]{1,63}\.sums(\.new)?"
             + @"|\.kcore-node-[0-9a-f]{32}-[0-9]{1,10}|\.probe-[0-9a-f]{32}\.raw"
         + @"|starts\.wait|[0-9A-Za-z_-]{1,63}\.(devices|start-due)|[0-9a-f:]{10,14}\.[0-7]\.devices)\z",
         RegexOptions.ExplicitCapture,

@@ -68,6 +68,9 @@ internal sealed record VmFiles(string Directory, string Sockets)
     /// <summary>What the guest has overwritten since the disk began to be read. The names of data disks are behind that of this file.</summary>
     public string Overwritten => Path.Combine(Directory, "overwritten.tmp");
 
+    /// <summary>The checksums of the last comparison of a disk with its replica (<see cref="Protection.StoredSums"/>).</summary>
+    public string SumsOf(VmDisk disk) => Path.Combine(Directory, $"compared-{disk.Name}.sums");
+
     public string Control => Path.Combine(Sockets, VmSockets.Control);
 
     /// <summary>The control socket for pressing the power button while the daemon uses <see cref="Control"/>.</summary>

@@ -182,7 +182,8 @@ internal sealed class GuestTransfer(
             connected.Add((disk, await CopyClient.ConnectAsync(connection.Stream, token), connection));
         }
 
-        var copying = new GuestCopy(guest, [.. connected.Select(c => (c.Changes, c.To))]);
+        var own = DiskLabel.Read(files.Label);
+        var copying = new GuestCopy(guest, [.. connected.Select(c => (c.Changes, c.To))]) { MustMatch = d => present.MustMatch(d, own) };
         try
         {
             await copying.CatchUpAsync(present.Bases, move.Limits?.Pace(time), report, token);

@@ -11,7 +11,7 @@ namespace Kcore.Daemon.Vms.Moves;
 /// Lets a move use a <see cref="HeldCopy"/>, so that only the differences are sent. The source node updates the copy as protection does, and the disks that
 /// arrive are hard links to its files. If the move fails, only the links are deleted.
 /// </summary>
-internal sealed class ReusedCopy(VmDirectories directories, VmDisks disks)
+internal sealed class ReusedCopy(VmDirectories directories, VmDisks disks, TimeProvider time)
 {
     private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
@@ -34,7 +34,7 @@ internal sealed class ReusedCopy(VmDirectories directories, VmDisks disks)
         DiskLabel checkedLabel = CopyLabels.Checked(label, CopiesOf(vm));
         Relabel(vm, _ => checkedLabel);
         _accesses.TryAdd(vm.Id, new CopyAccess());
-        return new CopyBases(checkedLabel.Bases ?? []);
+        return CopyBases.Of(checkedLabel.Bases ?? [], checkedLabel);
     }
 
     /// <summary>Ends all connections, and waits for their last writes. Idempotent.</summary>
@@ -48,7 +48,8 @@ internal sealed class ReusedCopy(VmDirectories directories, VmDisks disks)
             async ended =>
             {
                 await using Stream client = await accept();
-                await new ReplicaFile(disk, change => Relabel(vm, change)).ServeAsync(client, ended);
+                var kept = new KeptBlocks(_store.Kept, vm.Name, disk, time.GetUtcNow() + KeptBlocks.QuietFor);
+                await new ReplicaFile(disk, change => Relabel(vm, change)) { Kept = kept }.ServeAsync(client, ended);
             },
             token);
 

@@ -39,7 +39,7 @@ internal sealed class VmArrivals(
     private readonly SemaphoreSlim _taking = new(1, 1);
     private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
-    private readonly ReusedCopy _reused = new(directories, disks);
+    private readonly ReusedCopy _reused = new(directories, disks, time);
 
     /// <summary>When the other node last sent something.</summary>
     private readonly ConcurrentDictionary<UInt128, long> _heardAt = [];
@@ -47,13 +47,16 @@ internal sealed class VmArrivals(
     private ArrivalFiles Files => new(self, table, directories, disks, disposal, held, _reused);
 
     /// <summary>Checks whether this node can run the VM.</summary>
+    /// <param name="isReplica">Whether only the replica arrives. A node in maintenance mode keeps those that it has.</param>
     /// <returns>The hypervisor for the VM on this node.</returns>
     /// <exception cref="RefusedException">This node cannot take the VM.</exception>
-    public async Task<HypervisorKind> CheckAsync(VmRecord vm, bool hasTpm, Architecture architecture, CancellationToken token)
+    public async Task<HypervisorKind> CheckAsync(
+        VmRecord vm, bool hasTpm, Architecture architecture, CancellationToken token, bool isReplica = false)
     {
         Witnesses.Exclude(self, "VMs");
         FailedDrives.Exclude(self.Id, vm.ChosenStorages(), catalog.Current.Current);
-        if (identity.Duty != Duty.Serving || identity.Departure != Departure.None)
+        bool isKept = isReplica && identity.Duty == Duty.Drained && table.Current.Current.Find(vm.Id) is not null;
+        if ((identity.Duty != Duty.Serving && !isKept) || identity.Departure != Departure.None)
         {
             throw Errors.Precondition(
                 $"node {self.Name} is in maintenance mode and takes no VMs",

@@ -80,6 +80,7 @@ internal sealed class ComparisonLoop(
             return;
         }
 
+        VmFiles files = directories.Of(vm);
         int? repaired = 0;
         foreach ((Disk disk, MirrorRelay? relay) in all)
         {
@@ -87,7 +88,13 @@ internal sealed class ComparisonLoop(
             (QmpMonitor, MirrorRelay)? running = relay is null ? null : (mirror!.Guest, relay);
             SendingPace? pace = repaired is null ? null : new SendingPace(rules.BytesPerSecond, Time);
             CopyClient replica = await CopyClient.ConnectAsync(connection.Stream, token);
-            repaired += await new ReplicaComparison(disk, replica, running, pace, Time) { Mark = local.DiskMark }.RunAsync(token);
+            DiskChanges? changes = mirror is null ? null : new(mirror.Guest, files, mirror.Copy, disk, DiskChanges.ForSums);
+            using StoredSums sums = await StoredSums.BeginAsync(files.SumsOf(disk.Spec), disk, changes, token);
+
+            // A replica with a damaged disk is no better than the disks.
+            StoredSums? stored = repaired is null ? null : sums;
+            var comparison = new ReplicaComparison(disk, replica, running, pace, Time) { Mark = local.DiskMark, Stored = stored };
+            repaired += await comparison.RunAsync(token);
         }
 
         token.ThrowIfCancellationRequested();

@@ -63,7 +63,7 @@ internal sealed record HaCause(string Reason, string Text)
     public static HaCause Unconfirmed(string node, string when) =>
         new(nameof(Unconfirmed), $"node {node} has not confirmed its replica {when}");
 
-    public static HaCause Maintenance(string node) => new(nameof(Maintenance), $"node {node} with its replica is in maintenance mode");
+    public static HaCause ReplicaMoves(string node) => new(nameof(ReplicaMoves), $"its new replica on node {node} gets the last changes");
 
     public static HaCause ReplicaLost(string loss) => new(nameof(ReplicaLost), loss);
 

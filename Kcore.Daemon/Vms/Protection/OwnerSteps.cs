@@ -140,7 +140,11 @@ internal sealed class OwnerSteps(
                 return;
         }
 
-        source.Diverge(vm);
+        // A command that changes the disks explains their differences from the replica.
+        bool isUntouched = vm is { Phase: VmPhase.Ready, Protection.IsAlone: false } && !jobs.Has(vm.Name, Job.Change);
+        bool hasStopped = isUntouched && !known.IsMirroring;
+        source.Diverge(vm, hasStopped);
+        known.MayPeerBoot |= hasStopped && known.Confirmation.PeerEpoch is null;
 
         // The Raft log has the decision, so the guest need not wait for free space. After a crash, the rules degrade the VM again.
         VmRecord? degraded = table.ChangeEvenIfFull(vm, Degraded);
@@ -156,7 +160,7 @@ internal sealed class OwnerSteps(
         }
 
         VmRecord Degraded(VmRecord v) => v is { IsHere: true, Protection: not null } && !jobs.Has(vm.Name, Job.Failover)
-            ? v with { Protection = v.Protection with { IsAlone = true } }
+            ? v with { Protection = v.Protection.Degraded() }
             : v;
     }
 }

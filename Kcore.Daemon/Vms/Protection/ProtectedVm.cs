@@ -55,6 +55,17 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     public Synchronization Synchronization { get; } = new();
 
+    /// <summary>The attempts of <see cref="ReplicaSuccession"/>.</summary>
+    public Synchronization Succession { get; } = new();
+
+    public Published<Successor> Successor { get; } = new(Protection.Successor.None);
+
+    /// <summary>The node that was expected back with the last complete replica. Null once the VM has a complete one again.</summary>
+    public NodeId? Awaited { get; set; }
+
+    /// <summary>Whether this host has booted with a replica that counted. After a power cut, the other host may boot later.</summary>
+    public bool MayPeerBoot { get; set; }
+
     public ReplicaReview Review => _review;
 
     /// <summary>As <see cref="Degradation.FirstCause"/>.</summary>
@@ -172,8 +183,17 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     {
         NoteMirror(hypervisor, isInSync: true);
         (_flushedAt, Loss) = (Host.Uptime, null);
-        HasTransferred = true;
+        (HasTransferred, Awaited, MayPeerBoot) = (true, null, false);
         Synchronization.Succeed();
+        ForgetSuccessor();
+    }
+
+    public void ForgetSuccessor()
+    {
+        if (Successor.Current.Node is not null)
+        {
+            Successor.Replace(Protection.Successor.None);
+        }
     }
 
     public void ChangeReview(Func<ReplicaReview, ReplicaReview> change) => ImmutableInterlocked.Update(ref _review, change);

@@ -25,6 +25,8 @@ internal sealed partial class ProtectionLoop(
     /// <summary>The announced stops of daemons that the last turn has seen.</summary>
     private (object? Others, bool Own) _stops;
 
+    private int _aliveNodes;
+
     protected override int AtOnce => int.MaxValue;
 
     /// <summary>The finding of the unprotected VM names the problem.</summary>
@@ -40,6 +42,7 @@ internal sealed partial class ProtectionLoop(
         CatalogSnapshot now = read.Read(catalog.Current, s => s.View.Protections);
         vms.ForgetExcept(all);
         WatchStops(read);
+        WatchReturns(now);
         VmRecord[] here = [.. all.Records.Values.Where(v => v is { IsHere: true, Phase: not VmPhase.Unreadable })];
         foreach (ProtectionStep step in here.SelectMany(vm => DueOf(vm, now, read)))
         {
@@ -106,6 +109,18 @@ internal sealed partial class ProtectionLoop(
             _stops = stops;
             RetryFailed();
         }
+    }
+
+    /// <summary>Retries failed steps at once when a node returns, because VMs may wait for their replicas there.</summary>
+    private void WatchReturns(CatalogSnapshot now)
+    {
+        int alive = now.Gossip.Members.Members.Count(member => member.Status == MemberStatus.Alive);
+        if (alive > _aliveNodes)
+        {
+            RetryFailed();
+        }
+
+        _aliveNodes = alive;
     }
 
     private IEnumerable<ProtectionStep> DueOf(VmRecord vm, CatalogSnapshot now, Watch read)

@@ -78,7 +78,7 @@ internal sealed class ProtectionService(
         VmProtection? wanted = protect == false
             ? null
             : Begin(vm.Name, vm.Nics.Select(n => n.Network), vm.Disks, protect ?? (isProtected ? true : null), copyOn, isProtected);
-        bool isSame = (wanted is null) == (vm.Protection is null) && (copyOn is null || vm.Protection is { IsChosen: true } p && p.Peer == wanted?.Peer);
+        bool isSame = (wanted is null) == (vm.Protection is null) && (copyOn is null || vm.Protection?.Chosen == wanted?.Peer);
         if (isSame || (protect is null && copyOn is null))
         {
             return [];
@@ -94,7 +94,7 @@ internal sealed class ProtectionService(
             }
         }
 
-        if (!dryRun)
+        if (!dryRun && !TryChooseNext(vm, wanted?.Peer))
         {
             ProtectedVm known = vms.Of(vm);
             known.IsUnprotecting = wanted is null;
@@ -138,6 +138,25 @@ internal sealed class ProtectionService(
         await change();
     }
 
+    /// <summary>Names another node for a replica that counts. It keeps counting until <see cref="ReplicaSuccession"/> is done.</summary>
+    /// <returns>False if the VM has no such replica.</returns>
+    private bool TryChooseNext(VmRecord vm, NodeId? node)
+    {
+        if (node is null || vm.Protection is not { IsAlone: false } || catalog.Current.Current.Lacks(node.Value, Feature.NextReplicas))
+        {
+            return false;
+        }
+
+        locals.Of(vm).DiskMark.CheckNeedsNoReplica(vm);
+        VmRecord stored = locals.EditUnlessLeaving(vm, v => v.Protection switch
+        {
+            { IsAlone: false } p when p.Peer == node => v with { Protection = p with { IsChosen = true, Next = null } },
+            { IsAlone: false } p => v with { Protection = p with { Next = node } },
+            _ => v,
+        });
+        return stored.Protection?.Chosen == node;
+    }
+
     private async Task ReleasedAsync(VmRecord vm, ProtectedVm known, CancellationToken token)
     {
         await table.Current.WhenAsync(s => s.Find(vm.Name)?.Protection is null or { IsAlone: true }, token);
@@ -172,7 +191,10 @@ internal sealed class ProtectionService(
         var described = new VmCopyInfo(name, status.State == HaState.Protected, status.Cause?.Text);
         if (!protection.IsAlone)
         {
-            return described;
+            NodeId? next = protection.Next ?? known.Successor.Current.Node;
+            return next is null
+                ? described
+                : described with { NextNode = catalog.Current.Current.NameOf(next.Value), Progress = known.Succession.Progress };
         }
 
         // The first cause of a degraded VM is in its state. This is what keeps it from getting a replica now.
@@ -189,7 +211,7 @@ internal sealed class ProtectionService(
         copy.Reason == HaCause.UnknownToLog.Text ? Remedy.Unprotect(vm.Name) : Remedy.ShowVm(vm.Name)) with
     {
         // A replica that is being made needs nobody.
-        Nature = copy.Progress is null ? FindingNature.Problem : FindingNature.Note,
+        Nature = copy is { Progress: null } or { NextNode: not null } ? FindingNature.Problem : FindingNature.Note,
     };
 
     private Finding? DelayFinding(VmRecord vm) => vm.Protection is not { IsAlone: false, Peer: { } peer } || !(vms.Of(vm).Disk?.LongestDelay >= Slow) ? null

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
@@ -36,8 +37,8 @@ internal sealed class ReplicaIntake(
     {
         bool isClosed = table.Current.Current.Find(vm.Name) is { Phase: VmPhase.Standby or VmPhase.Leaving } held && held.Id == vm.Id
             && (held.Phase == VmPhase.Leaving || !store.IsOpen(vm.Id));
-        if (catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id) is not { } row || row.Owner != from || row.Copy != self.Id
-            || vm.Protection is null || isClosed || (row.IsComplete && announcement.History is not null))
+        if (catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id) is not { } row || row.Owner != from
+            || vm.Protection is null || isClosed || !IsMeant(row, isTransfer: announcement.History is not null))
         {
             throw Errors.Unavailable(
                 $"node {self.Name} is not ready for the replica of VM '{vm.Name}' yet",
@@ -52,7 +53,7 @@ internal sealed class ReplicaIntake(
         }
 
         await directories.Sharing.ProbeAsync(from, token);
-        HypervisorKind kind = await arrivals.CheckAsync(vm, announcement.HasTpm, announcement.Architecture, token);
+        HypervisorKind kind = await arrivals.CheckAsync(vm, announcement.HasTpm, announcement.Architecture, token, isReplica: true);
         Array.ForEach([.. _store.StoragesOf(copy).OfType<string>()], s => _store.CheckStorage(s, table.Current.Current));
         await (store.IsOpen(vm.Id) ? store.DisconnectAsync(vm.Id) : Task.CompletedTask);
         SortedDictionary<string, string> bases = [];
@@ -62,8 +63,13 @@ internal sealed class ReplicaIntake(
             return prepared;
         });
         store.Open(vm.Id);
-        return new CopyBases(bases);
+        return CopyBases.Of(bases, _labels.Of(copy));
     }
+
+    /// <summary>Whether this node is to keep the replica. A transfer must not change a replica that counts.</summary>
+    private bool IsMeant(ProtectionFact row, bool isTransfer) => row.Copy == self.Id
+        ? !(row.IsComplete && isTransfer)
+        : isTransfer && catalog.Current.Current.View.NextReplicaOf(row) == self.Id;
 
     /// <summary>Stores another configuration of the VM. The disks stay as they are.</summary>
     private VmRecord Reconfigure(VmRecord? present, VmRecord copy, byte[] uefiVariables)

@@ -10,10 +10,12 @@ namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
 /// Takes replicas away from nodes that are alive. A node with a failed drive or without a direct connection cannot keep a replica. A node
-/// with one of the faults of <see cref="ReplicaReview"/> can, so it keeps the replica unless a better node exists.
+/// with one of the faults of <see cref="ReplicaReview"/> can, so it keeps the replica unless a better node exists. A node that is away for
+/// planned work keeps it too, because it then needs only the changes.
 /// </summary>
 internal sealed class ReplicaMoves(
-    LocalNode self, ICatalog catalog, ProtectedVms vms, Detours detours, AutomaticSteps steps, VmOwnership ownership, TimeProvider time)
+    LocalNode self, ICatalog catalog, ProtectedVms vms, Detours detours, AutomaticSteps steps, VmOwnership ownership,
+    StoppingNodes stopping, TimeProvider time)
 {
     /// <summary>How long a node with a failed drive may take to answer. A replica on another drive of this node can still count.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(5);
@@ -44,6 +46,12 @@ internal sealed class ReplicaMoves(
         NodeId Choose(CatalogSnapshot now)
         {
             NodeId? present = vm.Protection?.Peer;
+            NodeId? planned = PlannedNodeOf(vm, refused, now);
+            if (planned is not null)
+            {
+                return planned.Value;
+            }
+
             fault = present is null ? null : WhyLeave(vm, present.Value, now);
             if (former is not null && ReplicaPlacement.FallsBackTo(former.Value, vm, self.Id, refused, now, detours.IsCut))
             {
@@ -83,9 +91,10 @@ internal sealed class ReplicaMoves(
             return null;
         }
 
-        if (ReplicaPlacement.IsLeaving(vm, self.Id, now))
+        Successor successor = vms.Of(vm).Successor.Current;
+        if (ReferenceEquals(successor.CompleteFor, vm.Protection) && ReplicaSuccession.IsWanted(vm, now))
         {
-            return HaCause.Maintenance(now.NameOf(peer));
+            return HaCause.ReplicaMoves(now.NameOf(successor.Node!.Value));
         }
 
         string? drive = DriveFaultOf(vm, peer, now);
@@ -100,10 +109,33 @@ internal sealed class ReplicaMoves(
 
     /// <summary>Performs requests to a node. With a hanging drive, that node would neither answer them nor end them.</summary>
     /// <exception cref="IOException">A drive of the node has failed, and the requests have not ended in time.</exception>
-    public async Task<T> WhileDriveWorksAsync<T>(VmRecord vm, NodeId peer, Func<CancellationToken, Task<T>> work, CancellationToken token)
+    public Task<T> WhileDriveWorksAsync<T>(VmRecord vm, NodeId peer, Func<CancellationToken, Task<T>> work, CancellationToken token) =>
+        UnlessAsync(now => DriveFaultOf(vm, peer, now), work, token);
+
+    /// <summary>As <see cref="WhileDriveWorksAsync"/>, for a transfer. It also ends if the last complete replica returns.</summary>
+    public Task<T> WhileBestAsync<T>(VmRecord vm, NodeId peer, Func<CancellationToken, Task<T>> work, CancellationToken token)
+    {
+        ProtectedVm known = vms.Of(vm);
+        NodeId? awaited = vm.Protection is { IsChosen: false } ? known.Awaited : null;
+        if (awaited == peer || known.Synchronization.Refused.Any(node => node == awaited))
+        {
+            awaited = null;
+        }
+
+        return UnlessAsync(now => DriveFaultOf(vm, peer, now) ?? ReturnOf(now), work, token);
+
+        string? ReturnOf(CatalogSnapshot now) => awaited is not null && CanKeep(vm, awaited.Value, now)
+            ? $"node {now.NameOf(awaited.Value)} is back, and needs only the changes"
+            : null;
+    }
+
+    /// <summary>Performs requests to a node until the catalog shows a cause to end them.</summary>
+    /// <exception cref="IOException">The requests have not ended in time after such a cause.</exception>
+    public async Task<T> UnlessAsync<T>(
+        Func<CatalogSnapshot, string?> causeOf, Func<CancellationToken, Task<T>> work, CancellationToken token)
     {
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(token);
-        Task<CatalogSnapshot> failed = catalog.Current.WhenAsync(now => DriveFaultOf(vm, peer, now) is not null, over.Token);
+        Task<CatalogSnapshot> failed = catalog.Current.WhenAsync(now => causeOf(now) is not null, over.Token);
         Task<T> working = work(over.Token);
         await Task.WhenAny(failed, working);
         await ((Task)working).WaitAsync(Grace, time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -114,7 +146,7 @@ internal sealed class ReplicaMoves(
         }
         catch (OperationCanceledException e) when (failed.IsCompletedSuccessfully && !token.IsCancellationRequested)
         {
-            throw new IOException(DriveFaultOf(vm, peer, await failed), e);
+            throw new IOException(causeOf(await failed), e);
         }
     }
 
@@ -124,6 +156,41 @@ internal sealed class ReplicaMoves(
         string? fault = FailedDrives.FaultOf(peer, vm.Replicated().ChosenStorages(), now);
         return fault is null ? null : $"node {now.NameOf(peer)} reports that {fault}";
     }
+
+    /// <summary>Returns the node that planned work has left with most of the data. Null if there is none.</summary>
+    /// <exception cref="RefusedException">Unavailable: the VM waits for that node.</exception>
+    private NodeId? PlannedNodeOf(VmRecord vm, ISet<NodeId> refused, CatalogSnapshot now)
+    {
+        ProtectedVm known = vms.Of(vm);
+        if (vm.Protection is not { IsChosen: false, Peer: { } present })
+        {
+            return null;
+        }
+
+        if (known.Awaited is null && IsExpectedBack(vm, present, now))
+        {
+            known.Awaited = present;
+        }
+
+        NodeId?[] planned = [known.Successor.Current.Node, known.Awaited];
+        NodeId? ready = planned.FirstOrDefault(node => node is not null && !refused.Contains(node.Value) && CanKeep(vm, node.Value, now));
+        bool waits = known.Awaited == present && !refused.Contains(present) && IsExpectedBack(vm, present, now)
+            && Host.Uptime - known.Confirmation.At < StoppingNodes.Grace;
+        return ready is null && waits
+            ? throw Errors.Unavailable($"node {now.NameOf(present)} with its replica is expected back", Remedy.ListNodes)
+            : ready;
+    }
+
+    private bool IsExpectedBack(VmRecord vm, NodeId node, CatalogSnapshot now)
+    {
+        bool isTemporary = now.View.Nodes.GetValueOrDefault(node) is { InMaintenance: true } || vms.Of(vm).MayPeerBoot
+            || stopping.HasStoppedInOrder(node, vms.Of(vm).Confirmation.At);
+        bool isGone = ReplicaPlacement.IsLeaving(node, now) || now.View.Removals.ContainsKey(node);
+        return isTemporary && !isGone && DriveFaultOf(vm, node, now) is null && !CanKeep(vm, node, now);
+    }
+
+    private bool CanKeep(VmRecord vm, NodeId node, CatalogSnapshot now) =>
+        !detours.IsCut(node) && !stopping.IsStopping(node) && ReplicaPlacement.Able(vm, self.Id, now).Contains(node);
 
     /// <summary>Returns why the next replica is not on the present node. Null if it stays there.</summary>
     /// <exception cref="RefusedException">The node cannot keep the replica, which may not move either.</exception>

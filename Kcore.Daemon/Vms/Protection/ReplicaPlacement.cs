@@ -104,7 +104,7 @@ internal static class ReplicaPlacement
         VmRecord vm, NodeId self, ISet<NodeId> refused, CatalogSnapshot now, Func<NodeId, bool>? isExcluded = null)
     {
         CheckVersions(vm.Name, now);
-        if (vm.Protection is { IsChosen: true, Peer: { } chosen })
+        if (vm.Protection?.Chosen is { } chosen)
         {
             if (now.MemberOf(chosen) is not { Status: MemberStatus.Alive })
             {
@@ -161,15 +161,19 @@ internal static class ReplicaPlacement
             && Able(vm, self, now).All(node => refused.Contains(node) || isCut(node));
     }
 
-    /// <summary>Whether the node with the replica is being emptied for maintenance, and another node can keep the replica.</summary>
-    public static bool IsLeaving(VmRecord vm, NodeId self, CatalogSnapshot now) =>
-        vm.Protection is { IsChosen: false, Peer: { } peer } && now.View.Nodes.GetValueOrDefault(peer) is { Drained: true }
-        && !now.AnyLacks(Feature.DiskLabels) && Able(vm, self, now).Any();
+    /// <summary>Whether a node is leaving the cluster. A node in maintenance mode keeps its replicas.</summary>
+    public static bool IsLeaving(NodeId node, CatalogSnapshot now) =>
+        now.View.Nodes.GetValueOrDefault(node) is { Drained: true, InMaintenance: false };
 
     /// <summary>Checks whether a node can keep the replicas of all disks of a VM.</summary>
     /// <exception cref="RefusedException">It cannot.</exception>
     private static void CheckNode(VmRecord vm, NodeId self, NodeId node, CatalogSnapshot now)
     {
+        if (IsLeaving(node, now))
+        {
+            throw Errors.Precondition($"node {now.NameOf(node)} is leaving the cluster", Remedy.ListNodes);
+        }
+
         // A move needs the ISO files, and an address for each NIC. The replica needs neither.
         VmPlacement.Check(
             vm.Replicated() with { Isos = [], Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Joining)] }, self, node, now);

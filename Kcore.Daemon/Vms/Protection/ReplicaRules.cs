@@ -32,6 +32,9 @@ internal sealed record ReplicaInputs(NodeId Self, ProtectionFact? Row, TimeSpan 
     /// </summary>
     public bool MayBeNewer { get; init; }
 
+    /// <summary>The owner fills this replica to replace the one that counts (<see cref="ReplicaSuccession"/>).</summary>
+    public bool IsNext { get; init; }
+
     /// <summary>As from <see cref="ReplicaRules.Track"/>.</summary>
     public SeenClaim? Claim { get; init; }
 }
@@ -95,6 +98,7 @@ internal static class ReplicaRules
         _ when s.IsOwnerRemoved => ReplicaStep.Drop,
 
         // A replica stays until its successor on another node is complete. A renamed VM gets a new one.
+        { IsComplete: true } row when row.Copy != s.Self && s.IsNext && !s.MayBeNewer => ReplicaStep.Rest,
         { IsComplete: true } row when row.Copy != s.Self => ReplicaStep.Drop,
         { IsComplete: false } when s.IsRenamed => ReplicaStep.Drop,
         { IsComplete: true, IsClaimed: false } when s.IsSound && WhyClaim(s) is not null =>

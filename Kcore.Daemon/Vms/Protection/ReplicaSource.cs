@@ -88,7 +88,7 @@ internal sealed class ReplicaSource(
 
             if (known.IsEpochDue)
             {
-                BeginEpoch(vm);
+                BeginEpoch(vm, hasStopped: false);
             }
 
             NodeId peer = await moves.PlaceAsync(vm, known.Synchronization.Refused, token);
@@ -98,7 +98,7 @@ internal sealed class ReplicaSource(
                 return null;
             }
 
-            return await moves.WhileDriveWorksAsync(vm, peer, t => TransferAsync(peer, vm, isOff, t), token);
+            return await moves.WhileBestAsync(vm, peer, t => TransferAsync(peer, vm, isOff, t), token);
         }
         catch (Exception e) when (e is RefusedException or IOException)
         {
@@ -117,12 +117,13 @@ internal sealed class ReplicaSource(
         await runner.LookAsync(vm, directories.Of(vm), token) is { Process: null, IsStarting: false } && StampsOf(vm).SequenceEqual(stamps);
 
     /// <summary>Begins a new epoch of the disks. Call this before the guest can write without its replica.</summary>
-    public void Diverge(VmRecord vm)
+    /// <param name="hasStopped">As for <see cref="DiskLabels.Own"/>.</param>
+    public void Diverge(VmRecord vm, bool hasStopped)
     {
         try
         {
             vms.Of(vm).IsEpochDue = true;
-            BeginEpoch(vm);
+            BeginEpoch(vm, hasStopped);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -254,12 +255,12 @@ internal sealed class ReplicaSource(
         vm.Protection!.IsAlone && local.Monitor is null or { Ended.IsCompleted: true }
         && (known.IsMirroring || vm.Phase is VmPhase.Leaving or VmPhase.RollingBack || local.Status.Current.State is VmState.Running or VmState.Stopping);
 
-    private void BeginEpoch(VmRecord vm)
+    private void BeginEpoch(VmRecord vm, bool hasStopped)
     {
         // A disk that is lost or about to be deleted gets no more writes, and its file system may not work any more.
         if (vm.Phase != VmPhase.Deleting && Host.Files.Exists(directories.Of(vm).Disk) && _labels.Of(vm)?.Role == DiskRole.Disk)
         {
-            _labels.Own(vm, h => h.NextEpoch());
+            _labels.Own(vm, h => h.NextEpoch(), hasStopped);
         }
 
         vms.Of(vm).IsEpochDue = false;
@@ -386,7 +387,9 @@ internal sealed class ReplicaSource(
     private async Task MirrorAsync(VmRecord vm, LocalVm local, CopyBases present, CancellationToken token)
     {
         DiskMirror mirror = await MirrorOfAsync(vm) ?? throw new IOException("its hypervisor does not answer");
-        await mirror.SynchronizeAsync(present.Bases, local.HoldAsync, vms.Of(vm).Synchronization.Report, token, limit.Pace(time));
+        DiskLabel? own = _labels.Of(vm);
+        await mirror.SynchronizeAsync(
+            present.Bases, local.HoldAsync, vms.Of(vm).Synchronization.Report, token, limit.Pace(time), d => present.MustMatch(d, own));
     }
 
     private async Task ReplicateStoppedAsync(
@@ -397,7 +400,8 @@ internal sealed class ReplicaSource(
         {
             await using PeerConnection connection = await replicas.ConnectAsync(peer, vm, disk.Name, isComparison: false, token);
             await StoppedDisk.CopyAsync(
-                disk, stamps[disk.Name], connection.Stream, limit.Pace(time), vms.Of(vm).Synchronization.Report, time, token);
+                disk, stamps[disk.Name], connection.Stream, limit.Pace(time), vms.Of(vm).Synchronization.Report, time, token,
+                present.MustMatch(disk.Name, _labels.Of(vm)));
         }
     }
 

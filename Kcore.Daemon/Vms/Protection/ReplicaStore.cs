@@ -134,7 +134,8 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
             var file = new ReplicaFile(disk, change => Relabel(vm, change))
             {
                 IsSound = SoundLabel(vm) is { } label && !IsAtRest(label) && IsOfThisBoot(vm),
-                Kept = request.IsComparison ? new KeptBlocks(_store.Kept, vm.Name, disk) : null,
+                IsReadOnly = request.IsComparison,
+                Kept = new KeptBlocks(_store.Kept, vm.Name, disk, request.IsComparison ? null : time.GetUtcNow() + KeptBlocks.QuietFor),
                 LeavesSpace = true,
             };
             await using Stream client = await accept();

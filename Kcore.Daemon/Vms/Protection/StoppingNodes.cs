@@ -16,7 +16,7 @@ internal sealed record StopNote(TimeSpan At, uint? Epoch);
 /// <summary>Knows which other daemons stop in order, and what this means for protected VMs. Never stored.</summary>
 internal sealed class StoppingNodes(ICatalog catalog, IQuorum quorum)
 {
-    /// <summary>How long the node of a replica waits for an owner that has stopped in order. A reboot of a server is shorter.</summary>
+    /// <summary>How long the two nodes of a VM wait for each other after a stop in order. A reboot of a server is shorter.</summary>
     public static readonly TimeSpan Grace = TimeSpan.FromMinutes(5);
 
     /// <summary>After this time, gossip shows that the node is gone.</summary>
@@ -51,7 +51,11 @@ internal sealed class StoppingNodes(ICatalog catalog, IQuorum quorum)
             || (voters.Any(v => IsStopping(v.Node)) && voters.Count(v => v.IsSeen && !IsStopping(v.Node)) <= voters.Length / 2);
     }
 
-    private bool IsStopping(NodeId node) => SinceStop(node) < Stopping;
+    /// <summary>Whether a node has announced a stop before it went silent. It may have started again since.</summary>
+    /// <param name="heardAt">When the node last answered, as <see cref="Host.Uptime"/>.</param>
+    public bool HasStoppedInOrder(NodeId node, TimeSpan heardAt) => Notes.Current.GetValueOrDefault(node)?.At > heardAt - Stopping;
+
+    public bool IsStopping(NodeId node) => SinceStop(node) < Stopping;
 
     private TimeSpan? SinceStop(NodeId node) =>
         Notes.Current.GetValueOrDefault(node) is { } note && note.Epoch == EpochOf(node) ? Host.Uptime - note.At : null;

@@ -94,7 +94,7 @@ internal sealed class VmStandby(
     private async Task<TimeSpan> StepAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
         CatalogSnapshot now = local.Watch.Read(
-            catalog.Current, s => (OwnerOf(vm, s), DriveFailover.CauseOf(vm, s), DriveFailover.IsHeldByMark(vm, s)));
+            catalog.Current, s => (OwnerOf(vm, s), DriveFailover.CauseOf(vm, s), DriveFailover.IsHeldByMark(vm, s), IsNext(vm, s)));
         ReplicaInputs inputs = await InputsOfAsync(vm, now, token);
         ProtectionFact? row = inputs.Row;
         switch (ReplicaRules.Next(inputs))
@@ -136,6 +136,7 @@ internal sealed class VmStandby(
             IsOwnerRemoved = row is not null && now.View.Removals.ContainsKey(row.Owner),
             IsOwnerAwaited = row is not null && stopping.Awaits(row.Owner, vm),
             OwnerFault = fault,
+            IsNext = IsNext(vm, now),
             IsRenamed = row is not null && row.Name != vm.Name,
             MayBeNewer = isAlive && (!isListed || _labels.Of(vm)?.Role == DiskRole.Disk),
         };
@@ -147,6 +148,9 @@ internal sealed class VmStandby(
 
         return inputs with { Claim = claim };
     }
+
+    private bool IsNext(VmRecord vm, CatalogSnapshot now) =>
+        now.View.Protections.GetValueOrDefault(vm.Id) is { } row && row.Name == vm.Name && now.View.NextReplicaOf(row) == self.Id;
 
     private TimeSpan? TrackSilence(VmRecord vm, bool isOwnerAlive)
     {

@@ -73,7 +73,9 @@ internal static class VmJson
                 m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History, m.Limits,
                 m.Storage) : null,
             r.IsRestarting, r.InstanceId, r.StopSeconds, r.Machine, (int?)r.Firmware, r.DrainedFrom?.ToString(), r.Continued, r.RollbackSnapshot,
-            r.Protection is { } p ? new ProtectionRow(p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot) : null,
+            r.Protection is not { } p ? null : new ProtectionRow(
+                p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot,
+                p.Next?.ToString()),
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
             (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
             r.Identity, r.NewName, r.Hardware, r.Devices.IsEmpty ? null : [.. r.Devices], r.IsTunedForWindows,
@@ -145,6 +147,7 @@ internal static class VmJson
                     ? new VmProtection(NodeOf(protection.Peer), UInt128.Parse(protection.Copy, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture))
                     {
                         IsChosen = protection.IsChosen,
+                        Next = NodeOf(protection.Next),
                         IsAlone = protection.IsAlone,
                         FlushedSinceBoot = protection.FlushedSinceBoot,
                     }
@@ -239,7 +242,9 @@ internal static class VmJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] MoveLimits? Limits = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Storage = null);
 
-    internal sealed record ProtectionRow(string? Peer, string Copy, bool IsChosen, bool IsAlone, string? FlushedSinceBoot);
+    internal sealed record ProtectionRow(
+        string? Peer, string Copy, bool IsChosen, bool IsAlone, string? FlushedSinceBoot,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Next = null);
 
     internal sealed record NicRow(
         string Network, string? Mac, string? Address, int? Port = null, int Stage = 0,

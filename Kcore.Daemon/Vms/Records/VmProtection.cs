@@ -10,8 +10,14 @@ namespace Kcore.Daemon.Vms.Records;
 /// <param name="Copy">Identifies the copy in requests, and in the names of the dirty bitmaps.</param>
 internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
 {
-    /// <summary>Whether a user has chosen the node of the copy. Otherwise, Kcore chooses another one when this node is removed or drained.</summary>
+    /// <summary>Whether a user has chosen the node of the copy. Otherwise, Kcore replaces a node that leaves or fails.</summary>
     public bool IsChosen { get; init; }
+
+    /// <summary>The node that a user has chosen while the copy on <see cref="Peer"/> counted. Null once <see cref="IsAlone"/>.</summary>
+    public NodeId? Next { get; init; }
+
+    /// <summary>The node that a user wants for the copy. Null if Kcore chooses.</summary>
+    public NodeId? Chosen => Next ?? (IsChosen ? Peer : null);
 
     /// <summary>
     /// Whether the log has confirmed that the copy does not count. Then no other node can start the VM, and it runs without asking
@@ -25,4 +31,7 @@ internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
     /// Null if the copy is not complete, or if a write or a flush has failed.
     /// </summary>
     public string? FlushedSinceBoot { get; init; }
+
+    /// <summary>Returns the protection after the copy has stopped counting. Its next update goes to the chosen node.</summary>
+    public VmProtection Degraded() => this with { IsAlone = true, Peer = Next ?? Peer, IsChosen = Chosen is not null, Next = null };
 }

@@ -46,7 +46,7 @@ internal static class ChangedSettings
         string ProtectionOf(VmRecord vm) => vm.Protection switch
         {
             null => "off",
-            { IsChosen: true, Peer: { } peer } => $"on, with the replica on {nameOf(peer)}",
+            { Chosen: { } peer } => $"on, with the replica on {nameOf(peer)}",
             _ => "on",
         };
     }

@@ -27,6 +27,12 @@ internal static class DiskStamp
     /// <summary>Whether a base in a label is a stamp, and not the name of a bitmap in QEMU.</summary>
     public static bool Is(string name) => name.StartsWith(Prefix, StringComparison.Ordinal);
 
+    /// <summary>Whether a base in a label is the stamp of a guest that has ended in order.</summary>
+    public static bool IsExact(string? name) => name is not null && Is(name) && !name.EndsWith(Inexact);
+
+    /// <summary>Whether a bitmap has all changes since the start of its guest.</summary>
+    public static bool IsSinceStart(string bitmap) => bitmap.StartsWith(BitmapOf(Prefix), StringComparison.Ordinal);
+
     /// <summary>Whether two stamps name the same state of a file, exactly or not.</summary>
     public static bool IsSameFile(string? one, string? other) => one is not null && one.TrimEnd(Inexact) == other?.TrimEnd(Inexact);
 

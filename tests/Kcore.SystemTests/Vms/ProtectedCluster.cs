@@ -92,7 +92,7 @@ internal sealed class ProtectedCluster(NodeLan lan)
     });
 
     public static Task ProtectedAsync(LanNode node, string vm) => Until.SeenAsync(Patience, $"{vm} is protected", async () =>
-        (await node.VmAsync(vm)).Copy is var copy && copy is { IsComplete: true } ? null : copy?.ToString() ?? "no protection");
+        (await node.VmAsync(vm)).Copy is var copy && copy is { IsComplete: true, NextNode: null } ? null : $"the replica is {copy}");
 
     /// <summary>Creates a VM on the first node with its copy on the second one, and waits until it is protected.</summary>
     public async Task CreateAsync(string vm, params string[] more)

@@ -90,6 +90,18 @@ internal enum Situation
 
     /// <summary>A guest goes on without its replica although its node cannot store this.</summary>
     GuestIsReleasedOnFullSystemDrive,
+
+    /// <summary>A drive returns wrong data after a power cut, and the right data of the replica survives its update.</summary>
+    WrongDataSparesReplica,
+
+    /// <summary>The periodic comparison finds that a drive returns wrong data, and the VM continues with its replica.</summary>
+    VmLeavesWrongData,
+
+    /// <summary>The node of a replica is drained and rebooted, and gets only the changes afterwards.</summary>
+    ReplicaOutlastsMaintenance,
+
+    /// <summary>A replica moves to another node, and the old one counts until only the last changes are missing.</summary>
+    ReplicaCountsWhileItMoves,
 }
 
 /// <summary>Counts the situations that a run has reached. It sees only stored records, requests between nodes, proposals and processes.</summary>

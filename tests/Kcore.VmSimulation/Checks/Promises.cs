@@ -127,6 +127,30 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
         where vm.IsHere && Wish.FirstNameOf(vm.Name) == name
         select (node, vm);
 
+    /// <summary>Waits until the commands and failovers of a story have ended.</summary>
+    /// <returns>A protected VM with a running guest. Null if there is none, or if a fault or a loss lasts.</returns>
+    public async Task<(SimulatedNode Owner, SimulatedNode Peer, VmRecord Vm)?> FindHealthyAsync()
+    {
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(30));
+        bool HasFault(SimulatedNode node) => !node.Hears(node) || node.IsFull || node.Machine.Volumes.Any(volume => volume.IsFaulty);
+        bool HasBadSector(SimulatedNode node) => node.Machine.Volumes.Any(v => v.Names.Values.Any(file => !file.Content.BadPages.IsEmpty));
+        if (IsRewound || HasLosses || cluster.Nodes.Exists(node => HasFault(node) || HasBadSector(node)))
+        {
+            return null;
+        }
+
+        foreach ((SimulatedNode owner, VmRecord vm) in Wishes.SelectMany(wish => HoldersOf(wish.Vm)))
+        {
+            if (IsProtected(owner, vm) && owner.Machine.Hypervisors.Exists(qemu => qemu.Vm == vm.Name && qemu.Runs)
+                && vm.Protection!.Next is null && owner.Daemon!.Get<LocalVms>().Of(vm).DiskMark.Error is null)
+            {
+                return (owner, cluster[vm.Protection.Peer!.Value], vm);
+            }
+        }
+
+        return null;
+    }
+
     public void Check()
     {
         FollowRollBacks();

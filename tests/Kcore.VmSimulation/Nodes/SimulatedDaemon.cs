@@ -101,7 +101,7 @@ internal sealed class SimulatedDaemon : ILogger
         [
             Get<StartGate>(), Get<SimulatedNics>(), Get<NicLoop>(), Get<VmLoop>(), Get<ProtectionLoop>(), Get<ComparisonLoop>(),
             Get<VmFacts>(), Get<DriveWatch>(), Get<DriveFacts>(), Get<RootWatch>(), Get<DiskErrorLoop>(), Get<LeftSnapshotLoop>(),
-            Get<AdvertisedWatch>(), Get<LanFollowing>(),
+            Get<AdvertisedWatch>(), Get<LanFollowing>(), Get<ReplicaSuccession>(),
         ];
         Task[] loops = [NoteRecordsAsync(), .. upkeeps.Select(upkeep => upkeep.RunAsync(_stopping.Token))];
         _loops = Task.WhenAll(loops);

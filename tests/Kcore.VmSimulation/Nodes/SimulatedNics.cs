@@ -92,7 +92,10 @@ internal sealed class SimulatedNics(
         AttachmentRecord[] here = [.. set.Wanted.Where(nic => nic.IsHere(catalog, node.Id))];
         bool isDrained = read.Read(identity.Duties).Duty != Duty.Serving;
         ((Actor)Time).Deliver(() => (node.Machine.Devices, node.IsDrained) = (["bridge", .. here.Select(nic => nic.Device)], isDrained));
-        var self = new NodeFact(node.Name, new IPAddress([192, 0, 2, (byte)node.Id.Value]), false, "0.1.0", 1500, "eth0", true, Drained: isDrained);
+        var self = new NodeFact(node.Name, new IPAddress([192, 0, 2, (byte)node.Id.Value]), false, "0.1.0", 1500, "eth0", true, Drained: isDrained)
+        {
+            InMaintenance = identity.Duty == Duty.Drained,
+        };
         self = self with { Level = FeatureLevel.Current, IsWitness = node.IsWitness, VxlanDisabled = node.IsWitness };
         self = self with { Votes = read.Read(view.Votes).Value };
         IEnumerable<LinkPath> paths = read.Read(links, status => status.Sights.Count).Sights.Select(sight => sight.Path);

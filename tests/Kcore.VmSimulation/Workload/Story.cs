@@ -116,6 +116,7 @@ internal sealed class Story : IDisposable
             // The second comparison finds the detached disk of the first one.
             await SpoilReplicaAsync(value: 1);
             await SpoilReplicaAsync(value: 2);
+            await new WrongData(_cluster, _promises).BeforeComparisonAsync();
         }
         else if (Scheduler.OneIn(4))
         {
@@ -127,6 +128,14 @@ internal sealed class Story : IDisposable
             await cuts.CutReplicaAsync();
             await cuts.CutDuringAsync(GiveCommandsAsync(faults, RoundsAfterScene));
             await RecoverAsync(faults);
+        }
+        else if (Scheduler.OneIn(3))
+        {
+            await new WrongData(_cluster, _promises).AfterPowerCutAsync(faults);
+        }
+        else
+        {
+            await new PlannedWork(_cluster, _promises, Users, faults).PlayAsync();
         }
     }
 
@@ -232,11 +241,12 @@ internal sealed class Story : IDisposable
 
     /// <summary>
     /// Disks with a failed request must not overwrite their replica, and their failover can wait for ten minutes.
-    /// The replica of a guest that waits for space is ahead of its disk.
+    /// The replica of a guest that waits for space is ahead of its disk. A VM with a lost disk is about to fail over.
     /// </summary>
     private static bool IsCompared(SimulatedNode node, VmRecord vm) =>
         Promises.IsProtected(node, vm) && node.Daemon!.Get<LocalVms>().Of(vm).DiskMark.Error is null
-        && !(node.IsFull && node.Machine.Hypervisors.Exists(qemu => qemu.Vm == vm.Name));
+        && !(node.IsFull && node.Machine.Hypervisors.Exists(qemu => qemu.Vm == vm.Name))
+        && Promises.Store.Of(vm).All(disk => node.Machine.Find(disk.Path)?.Content.Length >= disk.Spec.Bytes);
 
     private void Look()
     {

@@ -87,7 +87,8 @@ export function HighAvailability({ vm, copy }: { vm: Vm; copy: Schema<"VmCopyInf
       <div class="replication">
         <End node={vm.node} role={vm.state === "Running" ? "Runs the VM" : "Has the VM"} look="owner" />
         <div class={`line ${tone}`}><Badge tone={tone} icon={tone === "good" ? Check : undefined}>{word}</Badge><ChevronRight /></div>
-        <End node={copy?.node} role="Holds the replica" look={copy?.node ? "" : "absent"} />
+        <End node={copy?.node} role={copy?.nextNode ? `Holds the replica until ${copy.nextNode} has it` : "Holds the replica"}
+          look={copy?.node ? "" : "absent"} />
       </div>
       {state && vm.ha?.cause && <p><b>{state}.</b> First cause: {vm.ha.cause}.</p>}
       <p>{{

@@ -1,8 +1,11 @@
 using Kcore.Daemon.Tests.Vms.Backups;
 using Kcore.Daemon.Vms.Copies;
+using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit;
+using Kcore.TestKit.Processes;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
@@ -121,12 +124,101 @@ public sealed partial class DiskMirrorTests
         AssertEqual(disk, "compared");
     }
 
-    private async Task<int?> CompareAsync(Action<long>? beforeRead = null)
+    [SkippableFact]
+    public async Task The_replica_wins_if_only_it_has_the_checksum_of_the_last_comparison()
+    {
+        (WrittenDisk disk, DiskErrorMark mark) = await ComparedOnceAsync();
+        Spoil(_files.Disk, block: 2);
+
+        await Assert.ThrowsAsync<IOException>(() => CompareWithSumsAsync(mark));
+
+        Assert.Equal("its disk disk0 returns other data than was written, and its replica is right", mark.Error);
+        Assert.Equal(disk.Content, await File.ReadAllBytesAsync(_copy.Path));
+        Assert.Equal([2L * BlockSum.BlockBytes], _copy.Kept.Keys);
+    }
+
+    [SkippableFact]
+    public async Task A_replica_that_has_lost_a_write_does_not_win_with_its_old_checksum()
+    {
+        (WrittenDisk disk, DiskErrorMark mark) = await ComparedOnceAsync();
+        byte[] before = await File.ReadAllBytesAsync(_copy.Path);
+        await disk.WriteAsync(2 * BlockSum.BlockBytes, 4096, 2);
+        await File.WriteAllBytesAsync(_copy.Path, before);
+
+        Assert.Equal(1, await CompareWithSumsAsync(mark));
+
+        Assert.Null(mark.Error);
+        AssertEqual(disk, "repaired");
+    }
+
+    [SkippableFact]
+    public async Task A_replica_does_not_win_if_it_is_damaged_too()
+    {
+        (_, DiskErrorMark mark) = await ComparedOnceAsync();
+        Spoil(_files.Disk, block: 2);
+        Spoil(_copy.Path, block: 3);
+
+        Assert.Equal(2, await CompareWithSumsAsync(mark));
+
+        Assert.Null(mark.Error);
+        Assert.All(_copy.Kept[2L * BlockSum.BlockBytes], value => Assert.Equal(1, value));
+    }
+
+    [SkippableFact]
+    public async Task An_update_after_a_crash_saves_the_blocks_that_no_write_of_the_new_guest_explains()
+    {
+        const int Block = BlockSum.BlockBytes;
+        WrittenDisk disk = await DiskAsync(1);
+        await disk.WriteAsync(Block, 4 * Block, 1);
+        File.Copy(_files.Disk, _copy.Path, overwrite: true);
+        await DiskStamp.BeginAsync(_monitor, [Boot], DateTimeOffset.UtcNow, default);
+        await disk.WriteAsync(Block + 4096, 4096, 2);
+        Spoil(_files.Disk, block: 2);
+        await Command.OutputAsync("fallocate", "--punch-hole", "--offset", $"{4 * Block}", "--length", $"{Block}", _files.Disk);
+
+        await _mirror.SynchronizeAsync(Bases, disk.PausedAsync, _ => { }, default, mustMatch: _ => true);
+
+        Assert.Equal([2L * Block, 4L * Block], _copy.Kept.Keys);
+        Assert.All(_copy.Kept.Values.SelectMany(block => block), value => Assert.Equal(1, value));
+        Assert.Equal(await File.ReadAllBytesAsync(_files.Disk), await File.ReadAllBytesAsync(_copy.Path));
+    }
+
+    private static void Spoil(string path, int block)
+    {
+        using var file = new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+        file.Position = (block * BlockSum.BlockBytes) + 1000;
+        file.WriteByte(0xEE);
+        file.Flush(flushToDisk: true);
+    }
+
+    private async Task<(WrittenDisk, DiskErrorMark)> ComparedOnceAsync()
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await disk.WriteAsync(BlockSum.BlockBytes, 4 * BlockSum.BlockBytes, 1);
+        await SynchronizeAsync(disk);
+        var mark = new DiskErrorMark(_ => { });
+        Assert.Equal(0, await CompareWithSumsAsync(mark));
+
+        // The checksums must outlast the checkpoints of the mirror, which remove bitmaps.
+        await _mirror.CheckpointAsync(default);
+        return (disk, mark);
+    }
+
+    private async Task<int?> CompareWithSumsAsync(DiskErrorMark mark)
+    {
+        var changes = new DiskChanges(_monitor, _files, _mirror.Copy, Boot, DiskChanges.ForSums);
+        using StoredSums stored = await StoredSums.BeginAsync(_files.SumsOf(Boot.Spec), Boot, changes, default);
+        return await CompareAsync(mark: mark, stored: stored);
+    }
+
+    private async Task<int?> CompareAsync(Action<long>? beforeRead = null, DiskErrorMark? mark = null, StoredSums? stored = null)
     {
         await using ServedCopy sums = _copy.ForChecksums();
         sums.BeforeRead = beforeRead;
         await using PeerConnection connection = await sums.ConnectAsync(default);
         CopyClient replica = await CopyClient.ConnectAsync(connection.Stream, default);
-        return await new ReplicaComparison(Boot, replica, (_monitor, _mirror.RelayOf(VmDisk.Boot)!), null, TimeProvider.System).RunAsync(default);
+        (QmpMonitor, MirrorRelay) running = (_monitor, _mirror.RelayOf(VmDisk.Boot)!);
+        return await new ReplicaComparison(Boot, replica, running, null, TimeProvider.System) { Mark = mark, Stored = stored }
+            .RunAsync(default);
     }
 }

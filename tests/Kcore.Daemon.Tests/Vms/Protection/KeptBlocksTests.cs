@@ -65,6 +65,54 @@ public sealed class KeptBlocksTests : IAsyncLifetime
         Assert.True(_node.IsSound);
     }
 
+    [Theory]
+    [InlineData(KeptBlocks.InFlightMax, true)]
+    [InlineData(KeptBlocks.InFlightMax + 1, false)]
+    public void Only_the_few_blocks_of_interrupted_writes_are_quiet_and_expire(int blocks, bool isQuiet)
+    {
+        DateTimeOffset until = DateTimeOffset.UnixEpoch + KeptBlocks.QuietFor;
+        var kept = new KeptBlocks(Kept, CopyNode.Vm.Name, _node.Files.Of(_node.Record).First(), until);
+        for (int i = 0; i < blocks; i++)
+        {
+            kept.Add("data"u8, i * 4);
+        }
+
+        Assert.Equal(isQuiet, !_node.Disposal.Findings.Any());
+        ExpiredBlocks.Delete(Kept, until);
+        Assert.Single(Kept.All());
+        ExpiredBlocks.Delete(Kept, until.AddSeconds(1));
+        Assert.Equal(isQuiet, Kept.All().IsEmpty);
+    }
+
+    [Fact]
+    public async Task An_update_of_a_stopped_VM_after_a_crash_saves_what_it_overwrites()
+    {
+        await File.WriteAllTextAsync(Disk, "b\0\0t");
+        (Stream stream, Task serving) = await _node.ConnectAsync("disk0");
+        await using (stream)
+        {
+            var disk = new Disk(CopyNode.Vm.AllDisks[0], Disk);
+            await StoppedDisk.CopyAsync(disk, "file:1", stream, null, _ => { }, TimeProvider.System, default, mustMatch: true);
+        }
+
+        await serving;
+        Assert.Equal("b\0\0t", _node.ContentOf(_node.Record)[0]);
+        Assert.Equal(["boot"], _node.Kept);
+    }
+
+    [Theory]
+    [InlineData(5L, 5L, "mirror.1.1", true)]
+    [InlineData(5L, 5L, "file:4:1~", true)]
+    [InlineData(5L, 5L, "file:4:1", false)]
+    [InlineData(5L, 4L, "mirror.1.1", false)]
+    [InlineData(null, null, "mirror.1.1", false)]
+    public void A_replica_must_match_only_if_it_counted_until_a_crash(long? epoch, long? stoppedIn, string stored, bool mustMatch)
+    {
+        var bases = new CopyBases(new(StringComparer.Ordinal) { ["disk0"] = stored }) { Epoch = epoch };
+
+        Assert.Equal(mustMatch, bases.MustMatch("disk0", DiskLabel.Of(CopyNode.Vm) with { StoppedIn = stoppedIn }));
+    }
+
     private async Task<int?> CompareAsync(string content)
     {
         await File.WriteAllTextAsync(Disk, content);

@@ -37,7 +37,7 @@ public sealed class OwnerRulesTests
     {
         OwnerInputs marked = Running with { IsDiskMarked = true };
 
-        Assert.Equal(OwnerStep.Rest, StepOf(marked with { ReplicaMove = HaCause.Maintenance("node-b") }));
+        Assert.Equal(OwnerStep.Rest, StepOf(marked with { ReplicaMove = HaCause.ReplicaMoves("node-b") }));
         Assert.Equal(OwnerStep.Rest, StepOf(Off with { IsDiskMarked = true, Unconfirmed = TimeSpan.FromHours(1) }));
         Assert.Equal(OwnerStep.Degrade, StepOf(marked with { Mirror = MirrorState.Silent }));
         Assert.Equal(OwnerStep.Degrade, StepOf(marked with { IsDaemonStopping = true }));
@@ -67,7 +67,7 @@ public sealed class OwnerRulesTests
             (Running with { Unconfirmed = TimeSpan.FromMinutes(2) }, "ReplicaSilent"),
             (Running with { Mirror = MirrorState.None, IsPaused = true }, "GuestStarts"),
             (Running with { Mirror = MirrorState.None, IsPaused = true, IsGuestInherited = true }, "DaemonStarted"),
-            (Running with { ReplicaMove = HaCause.Maintenance("node-b") }, "Maintenance"),
+            (Running with { ReplicaMove = HaCause.ReplicaMoves("node-b") }, "ReplicaMoves"),
             (Off with { IsReplicaNodeRemoved = true }, "ReplicaNodeRemoved"),
             (Off with { Unconfirmed = TimeSpan.FromMinutes(6) }, "ReplicaSilent"),
         ];

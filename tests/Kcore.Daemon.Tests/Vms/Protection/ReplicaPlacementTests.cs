@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Nics;
@@ -94,6 +95,22 @@ public sealed class ReplicaPlacementTests
 
         Assert.Throws<RefusedException>(() => MoveTo(B, Now(drained)));
         Assert.Equal(B, MoveTo(B, Now(drained, protection)));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_replica_stays_on_a_node_in_maintenance_mode_and_leaves_one_that_leaves(bool inMaintenance)
+    {
+        NodeFact drained = Now().View.Nodes[B] with { Drained = true, InMaintenance = inMaintenance };
+        CatalogSnapshot now = Now(
+            Entry(B, FactKeys.Node, FactKind.Node, FactCodec.Encode(drained), version: 2),
+            Row(new ProtectionFact(9, "web-01", A, B, true, false)));
+        VmRecord vm = Vm with { Protection = new VmProtection(B, 1) };
+
+        Assert.Equal(inMaintenance ? B : C, ReplicaPlacement.Choose(vm, A, new HashSet<NodeId>(), now));
+        Assert.Equal(!inMaintenance, ReplicaSuccession.IsWanted(vm, now));
+        Assert.True(now.View.NeedsNic(GuestPattern.NicName("web-01", 1), B));
     }
 
     [Fact]

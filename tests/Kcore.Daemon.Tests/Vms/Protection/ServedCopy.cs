@@ -31,7 +31,7 @@ internal sealed class ServedCopy : IAsyncDisposable
     /// <summary>Called before each read of the file, with its position.</summary>
     public Action<long>? BeforeRead { get; set; }
 
-    /// <summary>The blocks that a comparison has saved, by their positions.</summary>
+    /// <summary>The blocks that were saved durably, by their positions.</summary>
     public Dictionary<long, byte[]> Kept { get; private init; } = [];
 
     public bool IsReachable { get; set; } = true;
@@ -117,7 +117,7 @@ internal sealed class ServedCopy : IAsyncDisposable
                 {
                     AfterFlush = state => Base = state,
                     IsReadOnly = _isReadOnly,
-                    Keep = (block, at, _) => Kept.Add(at, block.ToArray()),
+                    Keeper = new Keeper(Kept),
                 };
                 await server.ServeAsync(connection, token);
             }
@@ -125,6 +125,19 @@ internal sealed class ServedCopy : IAsyncDisposable
             {
                 Failure = e;
             }
+        }
+    }
+
+    private sealed class Keeper(Dictionary<long, byte[]> kept) : IBlockKeeper
+    {
+        private readonly Dictionary<long, byte[]> _unflushed = [];
+
+        public void Add(ReadOnlySpan<byte> block, long at) => _unflushed.Add(at, block.ToArray());
+
+        public void Flush()
+        {
+            _unflushed.ToList().ForEach(block => kept.Add(block.Key, block.Value));
+            _unflushed.Clear();
         }
     }
 

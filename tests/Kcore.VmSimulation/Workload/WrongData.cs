@@ -1,0 +1,79 @@
+using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.VmSimulation.Checks;
+using Kcore.VmSimulation.Machines;
+using Kcore.VmSimulation.Nodes;
+using Kcore.VmSimulation.Runtime;
+
+namespace Kcore.VmSimulation.Workload;
+
+/// <summary>Ends a story with a healthy cluster: the drive of an owner returns old data wrongly, and reports no error.</summary>
+internal sealed class WrongData(SimulatedCluster cluster, Promises promises)
+{
+    /// <summary>No guest writes this block.</summary>
+    private const long At = 1004 << 10;
+
+    private const byte Right = 7, Wrong = 9;
+
+    private Scheduler Scheduler => cluster.Scheduler;
+
+    /// <summary>The checksums of an earlier comparison prove that the replica is right.</summary>
+    public async Task BeforeComparisonAsync()
+    {
+        if (await promises.FindHealthyAsync() is not var (owner, peer, vm))
+        {
+            return;
+        }
+
+        Array.ForEach([owner, peer], node => Put(node, vm, Right));
+        await Scheduler.DelayAsync(TimeSpan.FromMinutes(3));
+        owner.Machine.Note($"returns wrong data for {vm.Name}");
+        Put(owner, vm, Wrong);
+
+        // An earlier failover of the story can delay this one.
+        bool hasLeft = await Scheduler.UntilAsync(
+            () => peer.Find(vm.Name) is { } moved && Promises.IsProtected(peer, moved), (int)StepRule.Pause.TotalSeconds + 180);
+        Demand(hasLeft && IsRight(DiskOf(peer, vm).Content), "a disk with wrong data wins the comparison", vm);
+        cluster.Coverage.Note(Situation.VmLeavesWrongData);
+    }
+
+    /// <summary>Nothing shows which side is right, so the update of the replica must not destroy its data.</summary>
+    public async Task AfterPowerCutAsync(Faults faults)
+    {
+        if (await promises.FindHealthyAsync() is not var (owner, peer, vm))
+        {
+            return;
+        }
+
+        Array.ForEach([owner, peer], node => Put(node, vm, Right));
+        cluster.NoteFault();
+        cluster.Nodes.ForEach(faults.CutPower);
+        owner.Machine.Note($"returns wrong data for {vm.Name}");
+        Put(owner, vm, Wrong);
+        cluster.Nodes.FindAll(node => node != peer).ForEach(node => node.Start());
+        await Scheduler.DelayAsync(Scheduler.Between(0.1, 120));
+        peer.Start();
+        Demand(await Scheduler.UntilAsync(() => promises.Unsettled() is null, 420), $"after a power cut, {promises.Unsettled()}", vm);
+
+        // A replica that is of no use any more is deleted within this time.
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(40));
+        IEnumerable<Inode> files = cluster.Nodes.SelectMany(node => node.Machine.Volumes).SelectMany(volume => volume.Names.Values);
+        Demand(files.Any(file => IsRight(file.Flushed)), "a disk with wrong data destroys the right data of its replica", vm);
+        cluster.Coverage.Note(Situation.WrongDataSparesReplica);
+    }
+
+    private static Inode DiskOf(SimulatedNode node, VmRecord vm) => node.Machine.Find(node.Machine.FilesOf(vm.Name).Disk)!;
+
+    private static void Put(SimulatedNode node, VmRecord vm, byte value) =>
+        DiskOf(node, vm).Damage(content => content.Written([value], At));
+
+    private static bool IsRight(FileContent content) => content.Pages.GetValueOrDefault(At)?[0] == Right;
+
+    private void Demand(bool isKept, string violation, VmRecord vm)
+    {
+        if (!isKept)
+        {
+            Scheduler.Fail($"{violation} ({vm.Name})");
+        }
+    }
+}
