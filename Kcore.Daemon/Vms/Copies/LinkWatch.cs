@@ -15,11 +15,15 @@ internal sealed class LinkWatch(TimeProvider time)
     private static readonly TimeSpan Memory = TimeSpan.FromMinutes(1);
 
     private readonly Lock _turn = new();
+    private readonly TaskCompletionSource _interrupted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long? _silentSince = time.GetTimestamp();
     private (long At, TimeSpan Delay) _slowest;
     private int _unanswered;
     private bool _isRequestLost;
     private bool _isHopeless;
+
+    /// <summary>Completes when the first connection has ended.</summary>
+    public Task Interrupted => _interrupted.Task;
 
     /// <summary>Whether the guest should go on without the replica.</summary>
     public bool IsSilent
@@ -89,6 +93,7 @@ internal sealed class LinkWatch(TimeProvider time)
 
     public void Disconnected()
     {
+        _interrupted.TrySetResult();
         lock (_turn)
         {
             _isRequestLost |= _unanswered > 0;

@@ -101,18 +101,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
             await copying.CatchUpAsync(bases, pace, Report, limit.Token);
             await EachAsync(d => d.PrepareAsync(limit.Token));
             MirrorRelay[] relays = [.. disks.Select(d => d.Relay!)];
-            await pause(async () =>
-            {
-                using var standstill = new TimeLimit(PauseTimeout, time, limit.Token);
-
-                // The pause flushes the replicas too. If their node is silent, QEMU cannot continue the guest until the relays answer.
-                await using (standstill.Token.Register(() => _ = DiscardWritesAsync()))
-                {
-                    await copying.SwitchAsync(relays, () => guest.Graph.UseQuorumsAsync(disks.Select(d => d.Disk), standstill.Token), standstill.Token);
-                }
-
-                standstill.Token.ThrowIfCancellationRequested();
-            });
+            await pause(() => SwitchAsync(copying, relays, limit.Token));
             await copying.FillAsync(relays, Report, limit.Token);
             await CheckpointAsync(limit.Token);
         }
@@ -250,6 +239,28 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     public async ValueTask DisposeAsync() => await EachAsync(async d => await d.DisposeAsync());
 
     private static bool IsJobTarget(string node) => node.Split('-')[0] == JobTarget;
+
+    /// <summary>Begins the mirrors. A replica that is not complete accepts no second connection, so the guest waits for none.</summary>
+    private async Task SwitchAsync(GuestCopy copying, MirrorRelay[] relays, CancellationToken token)
+    {
+        using CancellationTokenSource lost = CancellationTokenSource.CreateLinkedTokenSource(token);
+        using var standstill = new TimeLimit(PauseTimeout, time, lost.Token);
+
+        // The pause flushes the replicas too. If their node is silent, QEMU cannot continue the guest until the relays answer.
+        await using (standstill.Token.Register(() => _ = DiscardWritesAsync()))
+        {
+            Task switching = copying.SwitchAsync(
+                relays, () => guest.Graph.UseQuorumsAsync(disks.Select(d => d.Disk), standstill.Token), standstill.Token);
+            if (await Task.WhenAny([switching, .. relays.Select(relay => relay.Watch.Interrupted)]) != switching)
+            {
+                await lost.CancelAsync();
+            }
+
+            await switching;
+        }
+
+        standstill.Token.ThrowIfCancellationRequested();
+    }
 
     private async Task EachAsync(Func<MirroredDisk, Task> step)
     {
