@@ -76,20 +76,6 @@ internal sealed class VmFailover(
         Errors.Precondition(
             $"VM '{vm}' has no replica on another node", next ?? Remedy.Run("kctl restore vm --help"), "a backup can replace its disks");
 
-    /// <summary>Names the settings that a VM does not have on the node of its replica.</summary>
-    private static IEnumerable<string> LossesOf(VmRecord vm, string node)
-    {
-        if (!vm.Isos.IsEmpty)
-        {
-            yield return $"the CD drives of VM '{vm.Name}' are empty now, because a replica has no ISO files";
-        }
-
-        if (vm.Protection is { IsChosen: true })
-        {
-            yield return $"the choice --replica-on {node} has ended, because VM '{vm.Name}' is on that node now";
-        }
-    }
-
     private async Task<VmReceipt> RunAsync(VmRecord vm, FailoverConsent consent, Func<Task>? recordStep = null)
     {
         if (consent.OwnerIsOff)
@@ -116,7 +102,7 @@ internal sealed class VmFailover(
                 s.View.Vms.FirstOrDefault(v => v.Node == peer && v.Fact.Id == vm.Id && v.Fact.State is VmState.Running or VmState.Stopped or VmState.Failed);
             VmFact fact = There(await catalog.Current.WhenAsync(s => There(s) is not null, limit.Token))!.Fact;
             VmSummary summary = reports.Summarise(vm) with { Node = name, State = fact.State.ToString(), Reason = fact.Reason };
-            return new VmReceipt("failed over", summary, [], [.. warnings, .. LossesOf(vm, name)]);
+            return new VmReceipt("failed over", summary, [], [.. warnings, .. FailoverText.LossesOf(vm, name)]);
         }
         catch (OperationCanceledException) when (limit.IsOver)
         {

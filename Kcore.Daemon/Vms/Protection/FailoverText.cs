@@ -2,6 +2,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Gossip;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Protection;
 
@@ -39,4 +40,23 @@ internal static class FailoverText
     public static string EndOf(ProtectionFact row, CatalogSnapshot now, bool wasHere) => wasHere && row.Ending == CopyEnding.DeletedKeepingDisks
         ? "was restored elsewhere or deleted while its node did not answer"
         : $"was deleted on node {now.NameOf(row.Owner)}";
+
+    /// <summary>Names the settings that a VM does not have on the node of its replica.</summary>
+    public static IEnumerable<string> LossesOf(VmRecord vm, string node)
+    {
+        if (!vm.Isos.IsEmpty)
+        {
+            yield return $"the CD drives of VM '{vm.Name}' are empty now, because a replica has no ISO files";
+        }
+
+        if (vm.Protection is { IsChosen: true })
+        {
+            yield return $"the choice --replica-on {node} has ended, because VM '{vm.Name}' is on that node now";
+        }
+
+        if (vm.Protection?.Next is not null)
+        {
+            yield return $"the replica of VM '{vm.Name}' does not move to the node that --replica-on has named";
+        }
+    }
 }

@@ -45,7 +45,9 @@ internal sealed class ReplicaIntake(
                 Remedy.ShowVm(vm.Name), "the command can be repeated");
         }
 
-        VmRecord copy = _store.Place(vm, table.Current.Current.Find(vm.Name)).AsReplica(new VmProtection(from, vm.Protection.Copy));
+        string losses = string.Join("; ", FailoverText.LossesOf(vm, self.Name));
+        var protection = new VmProtection(from, vm.Protection.Copy) { Losses = losses is "" ? null : losses };
+        VmRecord copy = _store.Place(vm, table.Current.Current.Find(vm.Name)).AsReplica(protection);
         if (announcement.History is not { } history)
         {
             table.Change(now => Reconfigure(now.Find(vm.Name), copy, announcement.UefiVariables));
@@ -80,7 +82,7 @@ internal sealed class ReplicaIntake(
         }
 
         FirmwareContent.Unpack(uefiVariables, directories.Of(copy).FirmwareVariables);
-        return copy with { Hypervisor = present.Hypervisor, Protection = present.Protection };
+        return copy with { Hypervisor = present.Hypervisor, Protection = ProtectionOf(present, copy) };
     }
 
     /// <summary>Makes a file of the right size for each disk. Present files are used only if the disks of the other node are provably not older.</summary>
@@ -146,7 +148,7 @@ internal sealed class ReplicaIntake(
         SeedImage.Reserve(files.Seed);
         VmStart.Reserve(files.Start);
         FirmwareContent.Unpack(announcement.UefiVariables, files.FirmwareVariables);
-        return (isUnchanged ? copy with { Protection = present!.Protection } : copy, bases);
+        return (isUnchanged ? copy with { Protection = ProtectionOf(present!, copy) } : copy, bases);
     }
 
     private void CheckConnections(VmSet now, VmRecord? present, VmRecord copy)
@@ -221,6 +223,10 @@ internal sealed class ReplicaIntake(
             Remedy.Unprotect(present.Name),
             "if the replica is lost, the VM gets a new one when you turn its high availability off and on again");
     }
+
+    /// <summary>Keeps what this node knows about the files of an unchanged replica.</summary>
+    private static VmProtection ProtectionOf(VmRecord present, VmRecord copy) =>
+        present.Protection! with { Losses = copy.Protection!.Losses };
 
     private static bool HasSameDisks(VmRecord present, VmRecord copy) =>
         (present.Protection?.Peer, present.Protection?.Copy, present.DiskBytes) == (copy.Protection!.Peer, copy.Protection.Copy, copy.DiskBytes)

@@ -50,7 +50,13 @@ internal sealed class ReplicaSource(
         : GuestPresence.Unknown;
 
     /// <summary>Returns the part of a record that the node with the replica must know.</summary>
-    public static VmRecord Configuration(VmRecord vm) => vm with { Protection = null, Phase = VmPhase.Ready, Move = null, Predecessor = null };
+    public static VmRecord Configuration(VmRecord vm) => vm with
+    {
+        Protection = vm.Protection?.Chosen is { } chosen ? new VmProtection(chosen, 0) : null,
+        Phase = VmPhase.Ready,
+        Move = null,
+        Predecessor = null,
+    };
 
     /// <summary>Makes the replica equal to the disks. The replica of a running guest is then mirrored.</summary>
     /// <returns>The stamps of the disks if the VM is off and its replica is complete. Otherwise null.</returns>

@@ -308,7 +308,8 @@ internal sealed class VmStandby(
         local.Event(
             EventTypes.VmTakenOver,
             $" {(vm.IsWanted ? "starts" : "is now")} on node {self.Name} with {what} {(vm.Disks.IsEmpty ? "disk" : "disks")}"
-                + (role == DiskRole.Disk ? ", because the Raft log names this node" : $", instead of node {former}"),
+                + (role == DiskRole.Disk ? ", because the Raft log names this node" : $", instead of node {former}")
+                + (vm.Protection?.Losses is { } losses ? $"; {losses}" : ""),
             role == DiskRole.Disk ? [] : [("from", former)]);
         if (role != DiskRole.Disk && claim?.OwnerFault is not null)
         {

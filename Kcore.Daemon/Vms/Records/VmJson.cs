@@ -75,7 +75,7 @@ internal static class VmJson
             r.IsRestarting, r.InstanceId, r.StopSeconds, r.Machine, (int?)r.Firmware, r.DrainedFrom?.ToString(), r.Continued, r.RollbackSnapshot,
             r.Protection is not { } p ? null : new ProtectionRow(
                 p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot,
-                p.Next?.ToString()),
+                p.Next?.ToString(), p.Losses),
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
             (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
             r.Identity, r.NewName, r.Hardware, r.Devices.IsEmpty ? null : [.. r.Devices], r.IsTunedForWindows,
@@ -148,6 +148,7 @@ internal static class VmJson
                     {
                         IsChosen = protection.IsChosen,
                         Next = NodeOf(protection.Next),
+                        Losses = protection.Losses,
                         IsAlone = protection.IsAlone,
                         FlushedSinceBoot = protection.FlushedSinceBoot,
                     }
@@ -244,7 +245,8 @@ internal static class VmJson
 
     internal sealed record ProtectionRow(
         string? Peer, string Copy, bool IsChosen, bool IsAlone, string? FlushedSinceBoot,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Next = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Next = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Losses = null);
 
     internal sealed record NicRow(
         string Network, string? Mac, string? Address, int? Port = null, int Stage = 0,

@@ -32,6 +32,9 @@ internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
     /// </summary>
     public string? FlushedSinceBoot { get; init; }
 
+    /// <summary>On the node with the copy: the settings that a failover would end, for its event. Null if there are none.</summary>
+    public string? Losses { get; init; }
+
     /// <summary>Returns the protection after the copy has stopped counting. Its next update goes to the chosen node.</summary>
     public VmProtection Degraded() => this with { IsAlone = true, Peer = Next ?? Peer, IsChosen = Chosen is not null, Next = null };
 }

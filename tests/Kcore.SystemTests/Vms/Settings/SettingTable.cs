@@ -33,9 +33,6 @@ internal sealed record Setting(string Name, Func<Observation, object?> Read)
     /// <summary>The operations that refuse a VM with this setting.</summary>
     public ImmutableArray<Operation> RefusedBy { get; init; } = [];
 
-    /// <summary>The node of a replica knows neither the ISO files nor who has chosen it, so its event does not name them.</summary>
-    public ImmutableArray<Operation> SilentlyChangedBy { get; init; } = [];
-
     /// <summary>Null if imported VMs and all others can have the setting.</summary>
     public bool? IsOfImported { get; init; }
 
@@ -56,11 +53,6 @@ internal sealed record Setting(string Name, Func<Observation, object?> Read)
         if (was is null)
         {
             return RefusedBy.Contains(operation) ? null : $"the VM lacks {Name} before {operation}, so the test shows nothing";
-        }
-
-        if (SilentlyChangedBy.Contains(operation))
-        {
-            return was == now ? $"{operation} keeps {Name}, but the table says that it changes" : null;
         }
 
         if (!Changes.TryGetValue(operation, out string? said))
@@ -111,8 +103,7 @@ internal static class SettingTable
         new("Vm.MemoryBytes", o => o.Spec.MemoryBytes),
         new Setting("Vm.StorageSizeBytes", o => o.Spec.StorageSizeBytes).ChangedBy([Rollback, RestoreInPlace], "disk 'disk0' has 16"),
         new Setting("Vm.StorageName", o => o.Spec.StorageName).ChangedBy([MoveVmToStorage], "changed: --storage"),
-        new Setting("Vm.Isos", o => o.Spec.Isos) { SilentlyChangedBy = [PowerCutAndReturn] }
-            .ChangedBy([.. Copies, Failover, .. Returns], "CD drives"),
+        new Setting("Vm.Isos", o => o.Spec.Isos).ChangedBy([.. Copies, Failover, PowerCutAndReturn, .. Returns], "CD drives"),
         new("Vm.Os", o => o.Spec.Os),
         new Setting("Vm.Boot", o => o.Spec.Boot).ChangedBy(Clones, "boots from its disk"),
         new("Vm.Firmware", o => o.Spec.Firmware),
@@ -134,8 +125,9 @@ internal static class SettingTable
         new("Vm.Hypervisor", o => o.Spec.Hypervisor),
         new Setting("Vm.Protect", o => o.Spec.Protect) { RefusedBy = [Rename, MoveVmToStorage] }
             .ChangedBy(Clones, "has no high availability").ChangedBy([RestoreInNewCluster], "is not protected as before"),
-        new Setting("Vm.CopyOn", o => o.Spec.CopyOn) { RefusedBy = [Rename, MoveVmToStorage], SilentlyChangedBy = [PowerCutAndReturn] }
+        new Setting("Vm.CopyOn", o => o.Spec.CopyOn) { RefusedBy = [Rename, MoveVmToStorage] }
             .ChangedBy(Clones, "has no high availability").ChangedBy([Failover], "--replica-on node-b has ended")
+            .ChangedBy([PowerCutAndReturn], "--replica-on node-c has ended")
             .ChangedBy([RestoreInNewCluster], "is not protected as before"),
         new Setting("Vm.TargetNode", o => o.Spec.TargetNode)
             .ChangedBy([.. Copies, Migrate, Failover, RestoreFromDeadNode], "on node {0}"),
