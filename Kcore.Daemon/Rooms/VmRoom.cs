@@ -153,6 +153,7 @@ internal static class VmRoom
             .AddUpkeep<ComparisonLoop>()
             .AddUpkeep<ReplicaSuccession>()
             .AddUpkeep<ExpiredBlocks>()
+            .AddUpkeep<TpmLoop>()
             .AddSingleton<ProtectionEnd>()
             .AddHostedService(p => new ProtectionStop(p.GetRequiredService<ProtectionEnd>))
             .AddUpkeep<ProcessorFacts>()

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
@@ -31,6 +32,28 @@ public sealed class TpmTests(ITestOutputHelper output)
         // The guest may have counted once more without reporting it.
         int first = (await CountsOnAsync(c.A, 1))[0];
         Assert.InRange(first - CountsOn(c.B)[^1], 1, 2);
+    });
+
+    /// <summary>The checks of the replica alone would send about one state for each 45 counts.</summary>
+    [SkippableFact]
+    public Task The_replica_follows_a_TPM_whose_guest_writes_to_no_disk() => RunAsync(output, async c =>
+    {
+        Skip.IfNot(File.Exists(TpmGuest.Program), "needs swtpm (./dev setup installs it)");
+        byte[] sector = [.. TpmGuest.Sector], diskCall = [0xcd, 0x13], success = [0xf8, 0x90];
+        success.CopyTo(sector, sector.AsSpan().IndexOf(diskCall));
+        BootSector.WriteImage(c.Image, sector);
+        await c.CreateAsync(Vm, "--os", "windows");
+        int first = (await CountsOnAsync(c.A, 1)).Length;
+        HashSet<string> states = [];
+
+        await UntilAsync("the guest has counted on", () =>
+        {
+            states.Add(Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(FileOn(c.B, "tpm.state")))));
+            return CountsOn(c.A).Length >= first + 180;
+        });
+
+        output.WriteLine($"{states.Count} states");
+        Assert.InRange(states.Count, 12, int.MaxValue);
     });
 
     private static string FileOn(LanNode node, string name) => Path.Combine(node.VmDirectory, "vms", Vm, name);
