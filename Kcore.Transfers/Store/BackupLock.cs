@@ -114,7 +114,7 @@ internal sealed partial class BackupLock : IDisposable
             // Elsewhere, the kernel lock keeps other hosts away.
             if (_kind == LockKind.Merge && Files.IsOnNfs3(_folder))
             {
-                throw new IOException($"{_folder} has no space for the empty file of a lock; delete any other file of this share first");
+                throw new IOException($"{_folder} has no space for the empty file of a lock; delete any other file of this share first", e);
             }
         }
     }

@@ -5,7 +5,6 @@ using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Nics;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;

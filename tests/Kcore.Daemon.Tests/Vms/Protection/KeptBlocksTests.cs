@@ -71,7 +71,7 @@ public sealed class KeptBlocksTests : IAsyncLifetime
     public void Only_the_few_blocks_of_interrupted_writes_are_quiet_and_expire(int blocks, bool isQuiet)
     {
         DateTimeOffset until = DateTimeOffset.UnixEpoch + KeptBlocks.QuietFor;
-        var kept = new KeptBlocks(Kept, CopyNode.Vm.Name, _node.Files.Of(_node.Record).First(), until);
+        var kept = new KeptBlocks(Kept, CopyNode.Vm.Name, _node.Files.Of(_node.Record)[0], until);
         for (int i = 0; i < blocks; i++)
         {
             kept.Add("data"u8, i * 4);
