@@ -24,7 +24,9 @@ internal sealed class StorageFindings(VmTable table, VmDirectories directories) 
         string chosen = disk.ChosenStorage ?? StorageUsage.Default, present = disk.Storage ?? StorageUsage.Default;
         string text = $"disk '{disk.Name}' of VM {vm.Name} is in storage '{present}' instead of '{chosen}'";
         string condition = disk.IsBoot ? "; it can move only while the VM is stopped and has no high availability" : "";
-        string subject = disk.IsBoot ? $"vm {vm.Name}" : $"disk {vm.Name} {disk.Name}";
-        return FindingKinds.DiskMisplaced.For(vm.Name, text + condition, Remedy.Run($"kctl move {subject} --storage {chosen}").Anywhere());
+        Remedy move = disk.IsBoot
+            ? Remedy.Run($"kctl move vm {vm.Name} --storage {chosen}")
+            : Remedy.Run($"kctl move disk {vm.Name} {disk.Name} --storage {chosen}");
+        return FindingKinds.DiskMisplaced.For(vm.Name, text + condition, move.Anywhere());
     }
 }

@@ -53,6 +53,9 @@ public sealed class ImageCheckTests : IAsyncLifetime
     {
         byte[] disk = ImageLab.Disk(Mebibyte);
         await File.WriteAllBytesAsync(_lab.At("d.raw"), disk);
+
+        // Random bytes in the volume descriptor would claim a longer file.
+        disk.AsSpan(16 * 2048, 2048).Clear();
         "\u0001CD001"u8.CopyTo(disk.AsSpan(16 * 2048));
         await File.WriteAllBytesAsync(_lab.At("setup.iso"), disk);
         _lab.Publish("published", disk);
