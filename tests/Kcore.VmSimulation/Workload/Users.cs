@@ -97,9 +97,16 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
     private static Task MoveAsync(SimulatedDaemon daemon, string vm, MoveVmRequest request, CancellationToken token) =>
         daemon.Get<VmMoves>().MoveAsync(daemon.Get<LocalVms>().Find(vm), request, Ignore, token);
 
-    private static async Task RelocateAsync(SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
+    private async Task RelocateAsync(SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
     {
         await daemon.Get<VmPower>().StopAsync(vm.Name, new StopVmRequest(), token);
+
+        // A protected VM is refused, and most VMs here are protected.
+        if (Scheduler.OneIn(2))
+        {
+            await daemon.Get<VmChanges>().SetAsync(vm.Name, new SetVmRequest { Protect = false }, null, token);
+        }
+
         await daemon.Get<VmRelocation>().MoveAsync(vm.Name, vm.Storage is null ? Machine.Storage : StorageUsage.Default, _ => { }, token);
     }
 
