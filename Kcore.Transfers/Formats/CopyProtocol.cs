@@ -22,7 +22,7 @@ public enum CopyCommand : ushort
     /// </summary>
     Sums = 0x4b53,
 
-    /// <summary>Not part of NBD. Saves one block before a comparison overwrites it. Only for the connection of a comparison.</summary>
+    /// <summary>Not part of NBD. Saves one block for a comparison, or the data in a range for an update, before it is overwritten.</summary>
     Keep = 0x4b4b,
 }
 
@@ -50,7 +50,8 @@ public readonly record struct CopyRequest(CopyCommand Command, ushort Flags, ulo
             BinaryPrimitives.ReadUInt64BigEndian(header[8..]),
             BinaryPrimitives.ReadUInt64BigEndian(header[16..]),
             BinaryPrimitives.ReadUInt32BigEndian(header[24..]));
-        return BinaryPrimitives.ReadUInt32BigEndian(header) == Magic && (request.Length <= CopyProtocol.DataMax || request.Command is CopyCommand.Trim or CopyCommand.WriteZeroes)
+        bool mayBeLong = request.Command is CopyCommand.Trim or CopyCommand.WriteZeroes or CopyCommand.Keep;
+        return BinaryPrimitives.ReadUInt32BigEndian(header) == Magic && (request.Length <= CopyProtocol.DataMax || mayBeLong)
             ? request
             : throw new InvalidDataException("unknown or too long request");
     }

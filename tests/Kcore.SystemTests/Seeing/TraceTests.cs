@@ -121,7 +121,10 @@ public sealed class TraceTests(ITestOutputHelper output)
         bench.Listen(host, 2222);
         await WithRuleAsync(host, "inet", "input", "tcp dport 2222 drop", async () =>
         {
-            TraceReport blocked = await bench.SaysAsync($"web {name}:2222", $"the firewall of node {name} blocks port 2222/tcp");
+            // For a guest of another host, the advice is a rule that opens the port to nobody else.
+            await bench.SaysAsync($"web {name}:2222", "because no outgoing rule names it");
+            TraceReport blocked = await bench.SaysAsync(
+                $"{cluster.A.Name} {name}:2222", $"the firewall of node {name} blocks port 2222/tcp");
             (await Netns.ExecAsync(host, "sh", "-c", blocked.Verdict.Action!.Command)).OrThrow();
             await bench.SaysAsync($"web {name}:2222", Works);
         });
