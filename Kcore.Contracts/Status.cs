@@ -105,6 +105,6 @@ public sealed record DataplaneStatus(
 
 public sealed record VersionInfo(string Version, string Node)
 {
-    /// <summary>The runtime that is compiled into the daemon, for example <c>.NET 10.0.12</c>. Null for 0.2.0 and older.</summary>
+    /// <summary>The runtime that is compiled into the daemon, for example <c>.NET 11.0.0</c>. Null for 0.2.0 and older.</summary>
     public string? Runtime { get; init; }
 }

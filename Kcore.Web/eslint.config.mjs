@@ -7,7 +7,7 @@ export default defineConfig(
   { ignores: ["bin", "obj"] },
   js.configs.recommended,
   typescript.configs.recommendedTypeChecked,
-  hooks.configs["recommended-latest"],
+  hooks.configs.flat.recommended,
   {
     languageOptions: { parserOptions: { project: true } },
     linterOptions: { reportUnusedDisableDirectives: "error" },
@@ -19,6 +19,11 @@ export default defineConfig(
       "no-undef": "off",
       "react-hooks/exhaustive-deps": "error",
       "@typescript-eslint/no-non-null-assertion": "error",
+
+      // These rules prepare code for the compiler of React, which Preact does not have.
+      "react-hooks/immutability": "off",
+      "react-hooks/purity": "off",
+      "react-hooks/refs": "off",
 
       // User text must stay text.
       "no-restricted-syntax": ["error", "[name=/^(innerHTML|outerHTML|insertAdjacentHTML|dangerouslySetInnerHTML)$/]"],

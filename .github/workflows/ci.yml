@@ -23,7 +23,7 @@ jobs:
       # The test hosts use overlayfs, which cannot write to the overlayfs of the container.
       volumes: ["/dev:/dev", /tmp, /var/tmp, /var/cache]
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl git unzip
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl git libatomic1 unzip
       - uses: actions/checkout@v5
         with:
           # The version of the package counts the commits, and some tests build a released version.
@@ -33,6 +33,9 @@ jobs:
       - uses: actions/setup-dotnet@v5
         with:
           global-json-file: global.json
+      - uses: actions/setup-node@v5
+        with:
+          node-version-file: Kcore.Web/package.json
       - uses: opentofu/setup-opentofu@v1
         with:
           tofu_wrapper: false

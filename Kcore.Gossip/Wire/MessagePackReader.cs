@@ -1,8 +1,7 @@
-using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Unicode;
 using MessagePack;
-using Library = MessagePack.MessagePackReader;
+using static MessagePack.MessagePackPrimitives;
 
 namespace Kcore.Gossip.Wire;
 
@@ -11,53 +10,40 @@ namespace Kcore.Gossip.Wire;
 /// limit of the nesting. All errors throw a <see cref="WireFormatException"/>. Values may be encoded in a longer form than necessary,
 /// because other encoders may do so.
 /// </summary>
-public ref struct MessagePackReader
+public ref struct MessagePackReader(ReadOnlyMemory<byte> bytes)
 {
     /// <summary>The largest number of nested collections that <see cref="Skip()"/> accepts.</summary>
     public const int MaxDepth = 16;
 
-    private readonly ReadOnlySpan<byte> _bytes;
-    private Library _reader;
-
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public MessagePackReader(ReadOnlyMemory<byte> bytes)
-    {
-        _bytes = bytes.Span;
-        _reader = new Library(bytes);
-    }
+    private readonly ReadOnlySpan<byte> _bytes = bytes.Span;
 
     /// <summary>The number of bytes read so far.</summary>
-    public readonly int Position => (int)_reader.Consumed;
+    public int Position { readonly get; private set; }
 
     public readonly int Remaining => _bytes.Length - Position;
 
-    public readonly bool End => _reader.End;
+    public readonly bool End => Remaining == 0;
+
+    private readonly ReadOnlySpan<byte> Rest => _bytes[Position..];
 
     /// <summary>Reads the next value if it is nil. Otherwise the position does not change.</summary>
-    public bool TryReadNil() => !End && _reader.TryReadNil();
+    public bool TryReadNil()
+    {
+        bool isNil = MessagePackPrimitives.TryReadNil(Rest);
+        Position += isNil ? 1 : 0;
+        return isNil;
+    }
 
     public bool ReadBoolean()
     {
-        try
-        {
-            return _reader.ReadBoolean();
-        }
-        catch (Exception e) when (IsDamage(e))
-        {
-            throw Refusal(e);
-        }
+        Advance(TryReadBoolean(Rest, out bool value, out int size), size, "boolean");
+        return value;
     }
 
     public ulong ReadUInt64()
     {
-        try
-        {
-            return _reader.ReadUInt64();
-        }
-        catch (Exception e) when (IsDamage(e))
-        {
-            throw Refusal(e);
-        }
+        Advance(TryReadUInt64(Rest, out ulong value, out int size), size, "unsigned number");
+        return value;
     }
 
     public uint ReadUInt32() => (uint)ReadUInt64(uint.MaxValue);
@@ -74,45 +60,24 @@ public ref struct MessagePackReader
 
     public long ReadInt64()
     {
-        try
-        {
-            return _reader.ReadInt64();
-        }
-        catch (Exception e) when (IsDamage(e))
-        {
-            throw Refusal(e);
-        }
+        Advance(TryReadInt64(Rest, out long value, out int size), size, "signed number");
+        return value;
     }
 
     public double ReadDouble()
     {
         // The library would convert integers.
-        Expect(MessagePackType.Float);
-        try
-        {
-            return _reader.ReadDouble();
-        }
-        catch (Exception e) when (IsDamage(e))
-        {
-            throw Refusal(e);
-        }
+        bool isFloat = Rest is [MessagePackCode.Float32 or MessagePackCode.Float64, ..];
+        DecodeResult result = TryReadDouble(Rest, out double value, out int size);
+        Advance(isFloat ? result : DecodeResult.TokenMismatch, size, "floating-point number");
+        return value;
     }
 
     /// <summary>Reads a valid UTF-8 string of at most <paramref name="maxBytes"/> bytes.</summary>
     public string ReadString(int maxBytes)
     {
-        ReadOnlySpan<byte> utf8;
-        bool isString;
-        try
-        {
-            isString = _reader.TryReadStringSpan(out utf8);
-        }
-        catch (Exception e) when (IsDamage(e))
-        {
-            throw Refusal(e);
-        }
-
-        return isString && utf8.Length <= maxBytes && Utf8.IsValid(utf8)
+        Advance(TryReadStringSpan(Rest, out ReadOnlySpan<byte> utf8, out int size), size, "string");
+        return utf8.Length <= maxBytes && Utf8.IsValid(utf8)
             ? Encoding.UTF8.GetString(utf8)
             : throw new WireFormatException($"no valid UTF-8 string of at most {maxBytes} bytes");
     }
@@ -120,44 +85,22 @@ public ref struct MessagePackReader
     /// <summary>Reads a byte string of at most <paramref name="maxBytes"/> bytes. The returned span refers to the input.</summary>
     public ReadOnlySpan<byte> ReadBinary(int maxBytes)
     {
-        // The library would return a sequence, which takes several times as long to make as to step over the value.
-        ReadOnlySpan<byte> rest = _bytes[Position..];
-        int header = (rest.IsEmpty ? (byte)0 : rest[0]) switch
-        {
-            MessagePackCode.Bin8 => 2,
-            MessagePackCode.Bin16 => 3,
-            MessagePackCode.Bin32 => 5,
-            _ => throw new WireFormatException("no byte string where one belongs"),
-        };
-        SkipValue();
-        int length = rest.Length - Remaining - header;
-        return length <= maxBytes ? rest.Slice(header, length) : throw new WireFormatException($"{length} bytes, at most {maxBytes} allowed");
+        Advance(TryReadBinary(Rest, out ReadOnlySpan<byte> value, out int size), size, "byte string");
+        return value.Length <= maxBytes ? value : throw new WireFormatException($"{value.Length} bytes, at most {maxBytes} allowed");
     }
 
     /// <summary>Reads an array header. The count never exceeds the number of remaining bytes, because each element needs at least one.</summary>
     public int ReadArrayHeader(int max = int.MaxValue)
     {
-        try
-        {
-            return Count(_reader.ReadArrayHeader(), max);
-        }
-        catch (Exception e) when (IsDamage(e))
-        {
-            throw Refusal(e);
-        }
+        Advance(TryReadArrayHeader(Rest, out int count, out int size), size, "array");
+        return Count(count, Math.Min(max, Remaining));
     }
 
     /// <summary>Reads a map header. The count never exceeds half the number of remaining bytes, because each pair needs at least two.</summary>
     public int ReadMapHeader(int max = int.MaxValue)
     {
-        try
-        {
-            return Count(_reader.ReadMapHeader(), max);
-        }
-        catch (Exception e) when (IsDamage(e))
-        {
-            throw Refusal(e);
-        }
+        Advance(TryReadMapHeader(Rest, out int count, out int size), size, "map");
+        return Count(count, Math.Min(max, Remaining / 2));
     }
 
     /// <summary>Skips one value of any type, including extension types.</summary>
@@ -182,55 +125,20 @@ public ref struct MessagePackReader
             throw new WireFormatException($"more than {MaxDepth} nested collections");
         }
 
-        switch (End ? (byte)0 : _bytes[Position])
+        Advance(TryReadToken(Rest, out long payload, out long children, out int size), size, "value");
+        Position += payload <= Remaining ? (int)payload : throw Refusal(DecodeResult.InsufficientBuffer, "value");
+        for (long i = 0; i < children; i++)
         {
-            case (>= MessagePackCode.MinFixArray and <= MessagePackCode.MaxFixArray) or MessagePackCode.Array16 or MessagePackCode.Array32:
-                SkipItems(ReadArrayHeader(), depth - 1);
-                break;
-            case (>= MessagePackCode.MinFixMap and <= MessagePackCode.MaxFixMap) or MessagePackCode.Map16 or MessagePackCode.Map32:
-                SkipItems(2 * ReadMapHeader(), depth - 1);
-                break;
-            default:
-                SkipValue();
-                break;
+            Skip(depth - 1);
         }
     }
 
-    private void SkipItems(int count, int depth)
-    {
-        for (int i = 0; i < count; i++)
-        {
-            Skip(depth);
-        }
-    }
+    private void Advance(DecodeResult result, int size, string expected) =>
+        Position += result == DecodeResult.Success ? size : throw Refusal(result, expected);
 
-    private void SkipValue()
-    {
-        try
-        {
-            _reader.Skip();
-        }
-        catch (Exception e) when (IsDamage(e))
-        {
-            throw Refusal(e);
-        }
-    }
-
-    private readonly void Expect(MessagePackType type)
-    {
-        if (End || _reader.NextMessagePackType != type)
-        {
-            throw new WireFormatException($"no {type} where one belongs");
-        }
-    }
-
-    // The library reads a count above 2^31 as a negative one and lets it pass.
     private static int Count(int count, int max) =>
-        (uint)count <= (uint)max ? count : throw new WireFormatException($"{(uint)count} items announced, at most {max} allowed");
+        count <= max ? count : throw new WireFormatException($"{count} items announced, at most {max} allowed");
 
-    /// <summary>Returns true for the exceptions that the library throws for invalid input.</summary>
-    private static bool IsDamage(Exception e) =>
-        e is MessagePackSerializationException or EndOfStreamException or OverflowException or ArgumentOutOfRangeException;
-
-    private static WireFormatException Refusal(Exception e) => new(e.Message);
+    private static WireFormatException Refusal(DecodeResult result, string expected) =>
+        new(result == DecodeResult.InsufficientBuffer ? $"the input ends before the end of the {expected}" : $"no {expected} where one belongs");
 }

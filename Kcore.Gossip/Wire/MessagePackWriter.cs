@@ -1,6 +1,8 @@
 using System.Buffers;
+using System.Diagnostics;
 using System.Text;
-using Library = MessagePack.MessagePackWriter;
+using MessagePack;
+using static MessagePack.MessagePackPrimitives;
 
 namespace Kcore.Gossip.Wire;
 
@@ -8,61 +10,55 @@ namespace Kcore.Gossip.Wire;
 /// Writes MessagePack (https://github.com/msgpack/msgpack/blob/master/spec.md). Every value is written in its shortest form.
 /// Equal values therefore have equal bytes, and digests can be computed over the encoded form.
 /// </summary>
-/// <remarks>Pass it by reference, because a copy and the original would overwrite each other.</remarks>
-public ref struct MessagePackWriter(ArrayBufferWriter<byte> output)
+public readonly ref struct MessagePackWriter(ArrayBufferWriter<byte> output)
 {
-    private readonly ArrayBufferWriter<byte> _output = output;
-    private Library _writer = new(output);
+    /// <summary>Room for any number or header.</summary>
+    private Span<byte> Next => output.GetSpan(MaxUInt64Length);
 
-    public void WriteNil() => _writer.WriteNil();
+    public void WriteNil() => WriteRaw([MessagePackCode.Nil]);
 
-    public void WriteBoolean(bool value) => _writer.Write(value);
+    public void WriteBoolean(bool value) => Advance(TryWriteBoolean(Next, value, out int size), size);
 
-    public void WriteUInt64(ulong value) => _writer.Write(value);
+    public void WriteUInt64(ulong value) => Advance(TryWriteUInt64(Next, value, out int size), size);
 
-    public void WriteInt64(long value) => _writer.Write(value);
+    public void WriteInt64(long value) => Advance(TryWriteInt64(Next, value, out int size), size);
 
-    public void WriteDouble(double value) => _writer.Write(value);
+    public void WriteDouble(double value) => Advance(TryWriteDouble(Next, value, out int size), size);
 
     public void WriteString(scoped ReadOnlySpan<char> value)
     {
-        // The library's own method reserves three bytes for each character.
         int bytes = Encoding.UTF8.GetByteCount(value);
-        _writer.WriteStringHeader(bytes);
-        Encoding.UTF8.GetBytes(value, _writer.GetSpan(bytes));
-        _writer.Advance(bytes);
+        Advance(TryWriteStringHeader(Next, bytes, out int size), size);
+        output.Advance(Encoding.UTF8.GetBytes(value, output.GetSpan(bytes)));
     }
 
     public void WriteBinary(scoped ReadOnlySpan<byte> value)
     {
-        _writer.WriteBinHeader(value.Length);
+        Advance(TryWriteBinHeader(Next, value.Length, out int size), size);
         WriteRaw(value);
     }
 
     public void WriteArrayHeader(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
-        _writer.WriteArrayHeader(count);
+        Advance(TryWriteArrayHeader(Next, count, out int size), size);
     }
 
     public void WriteMapHeader(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
-        _writer.WriteMapHeader(count);
+        Advance(TryWriteMapHeader(Next, count, out int size), size);
     }
 
     /// <summary>Copies bytes that are already encoded, for example fields written by a newer version.</summary>
-    public void WriteRaw(scoped ReadOnlySpan<byte> encoded)
-    {
-        // The library's own method does not accept a span on the stack.
-        encoded.CopyTo(_writer.GetSpan(encoded.Length));
-        _writer.Advance(encoded.Length);
-    }
+    public void WriteRaw(scoped ReadOnlySpan<byte> encoded) => output.Write(encoded);
 
-    /// <summary>Flushes the buffered values and returns everything that the output contains.</summary>
-    public ReadOnlyMemory<byte> Finish()
+    /// <summary>Returns everything that the output contains.</summary>
+    public ReadOnlyMemory<byte> Finish() => output.WrittenMemory;
+
+    private void Advance(bool isWritten, int size)
     {
-        _writer.Flush();
-        return _output.WrittenMemory;
+        Debug.Assert(isWritten, "Next has room for the token.");
+        output.Advance(size);
     }
 }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Globalization;
 using Kcore.Tofu.Schemas;
 using MessagePack;
@@ -26,19 +25,28 @@ internal static class PackedValues
             Value value = Read(ref reader, shape, "the value");
             return reader.End ? value : throw new FormatException("bytes follow the value");
         }
-        catch (Exception e) when (e is MessagePackSerializationException or EndOfStreamException or OverflowException or ArgumentOutOfRangeException)
+        catch (MessagePackSerializationException e)
         {
             throw new FormatException($"the value does not match its schema: {e.Message}", e);
+        }
+        finally
+        {
+            reader.Dispose();
         }
     }
 
     public static byte[] Write(Value value)
     {
-        var buffer = new ArrayBufferWriter<byte>();
-        var writer = new MessagePackWriter(buffer);
-        Write(ref writer, value);
-        writer.Flush();
-        return buffer.WrittenSpan.ToArray();
+        var writer = new MessagePackWriter();
+        try
+        {
+            Write(ref writer, value);
+            return writer.ToArray();
+        }
+        finally
+        {
+            writer.Dispose();
+        }
     }
 
     /// <param name="name">The attribute, for errors.</param>
@@ -51,7 +59,7 @@ internal static class PackedValues
 
         if (reader.NextMessagePackType == MessagePackType.Extension)
         {
-            _ = reader.ReadExtensionFormat();
+            reader.Skip();
             return Value.Unknown;
         }
 
@@ -78,7 +86,7 @@ internal static class PackedValues
     private static Value ReadList(ref MessagePackReader reader, Shape element, string name)
     {
         List<Value> items = [];
-        for (uint left = checked((uint)reader.ReadArrayHeader()); left > 0; left--)
+        for (int left = reader.ReadArrayHeader(); left > 0; left--)
         {
             items.Add(Read(ref reader, element, name));
         }
@@ -89,7 +97,7 @@ internal static class PackedValues
     private static Value.Map ReadMap(ref MessagePackReader reader, Func<string, Shape> shapeOf)
     {
         List<(string, Value)> entries = [];
-        for (uint left = checked((uint)reader.ReadMapHeader()); left > 0; left--)
+        for (int left = reader.ReadMapHeader(); left > 0; left--)
         {
             string key = reader.ReadString() ?? throw new FormatException("a key is null");
             entries.Add((key, Read(ref reader, shapeOf(key), key)));
@@ -110,13 +118,13 @@ internal static class PackedValues
         switch (value)
         {
             case Value.Text text:
-                writer.Write(text.Content);
+                writer.WriteString(text.Content);
                 break;
             case Value.Number number:
-                writer.Write(number.Content);
+                writer.WriteInt64(number.Content);
                 break;
             case Value.Flag flag:
-                writer.Write(flag.Content);
+                writer.WriteBoolean(flag.Content);
                 break;
             case Value.List list:
                 writer.WriteArrayHeader(list.Elements.Length);
@@ -130,13 +138,14 @@ internal static class PackedValues
                 writer.WriteMapHeader(map.Entries.Count);
                 foreach ((string key, Value entry) in map.Entries)
                 {
-                    writer.Write(key);
+                    writer.WriteString(key);
                     Write(ref writer, entry);
                 }
 
                 break;
             case { IsUnknown: true }:
-                writer.WriteExtensionFormat(new ExtensionResult(UnknownCode, new byte[1].AsMemory()));
+                writer.WriteExtHeader(UnknownCode, 1);
+                writer.WriteRaw([0]);
                 break;
             default:
                 writer.WriteNil();

@@ -14,7 +14,7 @@ public static class ProgramVersion
     /// </summary>
     public static string Current { get; } = Read(AppContext.BaseDirectory);
 
-    /// <summary>The runtime of the program, for example <c>.NET 10.0.12</c>.</summary>
+    /// <summary>The runtime of the program, for example <c>.NET 11.0.0</c>.</summary>
     public static string Runtime => RuntimeInformation.FrameworkDescription;
 
     /// <summary>Returns the version of the package to which a program in this directory belongs.</summary>

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Finds and configures the .NET SDK.
+# Finds and configures the .NET SDK and Node.js.
 
 # No process of the build may outlive the command that started it, so use no MSBuild nodes. Also send no telemetry.
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=true
@@ -32,7 +32,7 @@ need_sdk() {
   do
     [[ -f $dotnet ]] || continue
     if sdks=$("$dotnet" --version 2>&1 && "$dotnet" --list-sdks); then
-      # The last line is like "10.0.100 [/usr/share/dotnet/sdk]".
+      # The last line is like "11.0.100 [/usr/share/dotnet/sdk]".
       sdks=${sdks##*\[}
       export DOTNET_ROOT=${sdks%/sdk]}
       PATH=$DOTNET_ROOT:$PATH
@@ -41,11 +41,21 @@ need_sdk() {
     printf 'dev: %s cannot build this repository. It reports:\n%s\n\n' "$dotnet" "  ${sdks//$'\n'/$'\n  '}" >&2
   done
   cat >&2 <<'TEXT'
-dev: the .NET 10 SDK is missing. This command installs it in ~/.dotnet, where ./dev also finds it under sudo:
+dev: the .NET 11 SDK is missing. This command installs it in ~/.dotnet, where ./dev also finds it under sudo:
 
-  curl -fsSL https://dot.net/v1/dotnet-install.sh | bash -s -- --channel 10.0
+  curl -fsSL https://dot.net/v1/dotnet-install.sh | bash -s -- --channel 11.0
 
 Microsoft also has a Debian package: https://learn.microsoft.com/dotnet/core/install/linux-debian
 TEXT
+  exit 1
+}
+
+# Node.js bundles the web UI. Debian's package is too old.
+need_node() {
+  local version
+  version=$(node --version 2> /dev/null) || true
+  [[ $version =~ ^v([0-9]+) && ${BASH_REMATCH[1]} -ge 26 ]] && return
+  echo "dev: Node.js 26 or later is missing${version:+ (found $version)}. Install it in /usr/local, where sudo also finds it:" >&2
+  echo "https://nodejs.org/en/download" >&2
   exit 1
 }

@@ -12,6 +12,7 @@ using Kcore.Daemon.Tests.Dataplane;
 using Kcore.Netlink.Namespaces;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
+using DnsResolver = Kcore.Daemon.Dhcp.DnsResolver;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Dhcp;
