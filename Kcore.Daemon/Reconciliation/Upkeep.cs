@@ -174,7 +174,7 @@ internal abstract partial class Upkeep<TStep>(string subject, TimeProvider time,
     private void Report()
     {
         ImmutableDictionary<string, TimeSpan> before = _causes;
-        if (before.IsEmpty && _unexpected.Count == 0 && !_attempts.Causes.Any())
+        if (before.IsEmpty && _unexpected.Count == 0 && _attempts.Causes.Count == 0)
         {
             return;
         }

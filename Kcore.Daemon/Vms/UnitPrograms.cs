@@ -79,7 +79,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
         }
         catch (Exception e) when (e is VmStartException or IOException or UnauthorizedAccessException)
         {
-            await Console.Error.WriteLineAsync(e.Message);
+            await Console.Error.WriteLineAsync(e.Message, CancellationToken.None);
             return Failure;
         }
     }
@@ -208,11 +208,11 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
             await using IVmMonitor monitor = await VmMonitors.ConnectAsync(hypervisor, files.PowerOf(hypervisor), time, token);
             await GuestAgent.AskToShutDownAsync(monitor, files.Agent, time, token);
             await monitor.PressPowerButtonAsync(token);
-            await output.WriteLineAsync("power button pressed");
+            await output.WriteLineAsync("power button pressed", CancellationToken.None);
         }
         catch (IOException e)
         {
-            await output.WriteLineAsync($"the hypervisor does not answer: {e.Message}");
+            await output.WriteLineAsync($"the hypervisor does not answer: {e.Message}", CancellationToken.None);
         }
     }
 

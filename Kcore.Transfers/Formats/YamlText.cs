@@ -101,7 +101,7 @@ public static class YamlText
                     || Rune.GetUnicodeCategory(rune) is System.Globalization.UnicodeCategory.Format
                     or System.Globalization.UnicodeCategory.LineSeparator or System.Globalization.UnicodeCategory.ParagraphSeparator
                     => quoted.Append(rune.Value > 0xffff ? $"\\U{rune.Value:X8}" : $"\\u{rune.Value:X4}"),
-                _ => quoted.Append(rune.ToString()),
+                _ => quoted.Append(rune),
             };
         }
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Net.Http.Json;
 using Kcore.Contracts;
 using Kcore.TestKit.Lan;
 

@@ -52,7 +52,7 @@ internal static class Backups
         {
             string folder = Directory.CreateDirectory(Path.Combine(lab.Directory, $"backup-{i / Chain}")).FullName;
             long record = watch.Record, begun = Stopwatch.GetTimestamp();
-            JsonElement backup = JsonDocument.Parse((await lab.Node.KctlAsync(["backup", "vm", vm.Name, "--to", folder, "--new", "-o", "json"], _limit)).OrThrow().Stdout).RootElement[0];
+            JsonElement backup = JsonElement.Parse((await lab.Node.KctlAsync(["backup", "vm", vm.Name, "--to", folder, "--new", "-o", "json"], _limit)).OrThrow().Stdout)[0];
             (i % Chain == 0 ? whole : changes).Add(Stopwatch.GetElapsedTime(begun), backup.GetProperty("bytes").GetInt64(), watch.Record - record);
             made.Add((backup.GetProperty("file").GetString()!, record));
         }

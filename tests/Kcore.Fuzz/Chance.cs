@@ -47,9 +47,9 @@ internal sealed class Chance
 
     public void Fill(Span<byte> bytes)
     {
-        foreach (ref byte value in bytes)
+        for (int i = 0; i < bytes.Length; i++)
         {
-            value = NextByte();
+            bytes[i] = NextByte();
         }
     }
 

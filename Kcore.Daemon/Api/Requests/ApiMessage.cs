@@ -13,7 +13,7 @@ internal static class ApiMessage
     public static string Value(HttpContext context, string name) => (string?)context.Request.RouteValues[name] ?? "";
 
     /// <summary>Returns the metadata of a type of the API.</summary>
-    public static JsonTypeInfo<T> JsonOf<T>() => (JsonTypeInfo<T>)ApiJson.Default.Options.GetTypeInfo(typeof(T));
+    public static JsonTypeInfo<T> JsonOf<T>() => ApiJson.Default.Options.GetTypeInfo<T>();
 
     /// <exception cref="RefusedException">InvalidArgument: the body is too large.</exception>
     public static async Task<byte[]> BytesAsync(HttpContext context)

@@ -58,7 +58,7 @@ public sealed class DiskBackupTests(VmNodes nodes, ITestOutputHelper output) : V
             made = result.Stdout;
             return result.ExitCode == 0 ? null : result.Stderr;
         });
-        JsonElement backup = JsonDocument.Parse(made).RootElement[0];
+        JsonElement backup = JsonElement.Parse(made)[0];
         string file = backup.GetProperty("file").GetString()!;
         (await Command.RunAsync("qemu-img", ["check", file])).OrThrow();
         return (file, backup.GetProperty("readBytes").GetInt64());

@@ -42,7 +42,7 @@ public sealed class HotPlugTests
         Assert.Equal("pcie-root-port,id=port0,bus=pcie.0,addr=0x18.0,multifunction=on,chassis=1,io-reserve=0", added[0]);
         Assert.Equal("pcie-root-port,id=port15,bus=pcie.0,addr=0x19.7,multifunction=on,chassis=16,io-reserve=0", added[15]);
         Assert.Equal("virtio-blk-pci,bus=port3,drive=disk-data,id=disk-data,serial=data,werror=enospc,rerror=report", added[16]);
-        Assert.Equal(Data.Path, JsonDocument.Parse(command.After("-blockdev")[^1]).RootElement.GetProperty("file").GetProperty("filename").GetString());
+        Assert.Equal(Data.Path, JsonElement.Parse(command.After("-blockdev")[^1]).GetProperty("file").GetProperty("filename").GetString());
     }
 
     [Fact]

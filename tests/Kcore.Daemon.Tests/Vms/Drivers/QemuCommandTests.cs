@@ -27,7 +27,7 @@ public sealed class QemuCommandTests
         Assert.Equal(["chardev=control,mode=control", "chardev=power,mode=control"], command.After("-mon"));
         Assert.Equal(
             ["firmware", "variables", "disk0", "seed"],
-            command.After("-blockdev").Select(json => JsonDocument.Parse(json).RootElement.GetProperty("node-name").GetString()));
+            command.After("-blockdev").Select(json => JsonElement.Parse(json).GetProperty("node-name").GetString()));
     }
 
     [Fact]
@@ -123,7 +123,7 @@ public sealed class QemuCommandTests
             Assert.Equal("/" + text, console["logfile"]);
             Assert.Equal(Path.Combine("/run/" + text, "console"), console["path"]);
             Assert.Equal(7, console.Count);
-            JsonElement disk = JsonDocument.Parse(command.After("-blockdev")[2]).RootElement;
+            JsonElement disk = JsonElement.Parse(command.After("-blockdev")[2]);
             Assert.Equal("/" + text, disk.GetProperty("file").GetProperty("filename").GetString());
         }).QuickCheckThrowOnFailure();
 

@@ -156,7 +156,7 @@ internal sealed class CloudHypervisorMock : IAsyncDisposable
             case "PUT /api/v1/vm.power-button" or "PUT /api/v1/vm.resume":
                 return (405, "[\"Error from API\",\"The VM is not in that state\"]");
             case "PUT /api/v1/vm.resize-disk":
-                return Resize(JsonDocument.Parse(body).RootElement);
+                return Resize(JsonElement.Parse(body));
             default:
                 return (404, "");
         }
