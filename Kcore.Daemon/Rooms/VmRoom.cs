@@ -72,6 +72,7 @@ internal static class VmRoom
             .AddSingleton<FailoverRisks>()
             .AddSingleton<OwnerView>()
             .AddSingleton<OwnerSteps>()
+            .AddSingleton<RecoveryCheck>()
             .AddSingleton<Fencing>()
             .AddSingleton<HaEvents>()
             .AddSingleton<ReplicaStore>()

@@ -42,6 +42,11 @@ internal sealed class Fencing(
             ProtectionFact? living = row is { IsDeleted: false } ? row : null;
             bool isRenewed = ProtectionRules.IsRenewed(living, self.Id);
             known.Renew(asked, living, self.Id);
+            if (!RecoveryCheck.IsInDoubt(vm, row))
+            {
+                known.Recovery = new RecoveryDoubt(answer.Gossip.Log.Epoch);
+            }
+
             if ((row is null || isRenewed) && known.EndDoubt())
             {
                 locals.Of(vm).Wake();

@@ -27,6 +27,9 @@ internal sealed record HaCause(string Reason, string Text)
     public static HaCause UnknownToLog { get; } =
         new(nameof(UnknownToLog), "the Raft log does not know the VM, so another node may have replaced this one");
 
+    public static HaCause LogRecovered { get; } =
+        new(nameof(LogRecovered), "the Raft log was recovered, so the node of its replica may have a newer disk");
+
     public static HaCause ReplicaNotCounted { get; } = new(nameof(ReplicaNotCounted), "the Raft log does not count its replica");
 
     public static HaCause Claimed { get; } = new(nameof(Claimed), "the node of its replica has claimed it");
@@ -51,6 +54,11 @@ internal sealed record HaCause(string Reason, string Text)
     public bool IsFaultOfReplica => Reason is nameof(ReplicaSilent) or nameof(ReplicaLost);
 
     public static HaCause OwnerFault(string fault) => new(nameof(OwnerFault), fault);
+
+    public static HaCause NewerDisk(string node) => new(
+        nameof(NewerDisk),
+        $"node {node} has a newer disk from a failover that the recovered Raft log lacks, so the VM waits for your choice; "
+            + "create a VM from that detached disk, or delete it to go on with the older one");
 
     public static HaCause FailedOver(string former) => new(nameof(FailedOver), $"it has failed over from node {former}");
 

@@ -27,6 +27,7 @@ internal static class HaStates
         { Row: { } row } when row.Owner != s.Self => new(HaState.FailingOver, HaCause.Replaced),
         { Row.IsClaimed: true } => new(HaState.FailingOver, HaCause.Claimed),
         { Row: null } => new(s.IsPaused ? HaState.Paused : HaState.AtRisk, HaCause.UnknownToLog),
+        { RecoveryDoubt: { } doubt } => new(s.IsPaused ? HaState.Paused : HaState.AtRisk, doubt),
         { IsPaused: true, HasLease: false } => new(HaState.Paused, HaCause.LeaseExpired),
 
         // The record of the VM follows the Raft log when the replica stops counting, and precedes it when the replica counts again.

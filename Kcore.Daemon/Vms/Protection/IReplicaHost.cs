@@ -126,7 +126,16 @@ internal sealed record ReplicaAnswer(string? Obstacle, DateTimeOffset? ComparedA
 /// <param name="History">Null unless the VM is ready on the node, and all its disks are there.</param>
 /// <param name="FlushedAt">As <see cref="ReplicaAge.CompleteAt"/>. Null unless the node has a usable replica.</param>
 /// <param name="IsMixed">As <see cref="ReplicaAge.IsMixed"/>.</param>
-internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? History, DateTimeOffset? FlushedAt, bool IsMixed = false);
+internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? History, DateTimeOffset? FlushedAt, bool IsMixed = false)
+{
+    public static VmHolding Nothing { get; } = new(null, false, null, null);
+
+    /// <summary>The histories of its other files of the VM: a replica, or a disk that it has given up or has detached.</summary>
+    public DiskHistory[]? Others { get; init; }
+
+    [JsonIgnore]
+    public IEnumerable<DiskHistory> Histories => (Others ?? []).Append(History).OfType<DiskHistory>();
+}
 
 /// <summary>The answer to <see cref="Moves.IVmDestination.OfferCopyAsync"/>.</summary>
 internal sealed record CopyOffer(CopyBases? Copy);

@@ -70,6 +70,9 @@ internal sealed record OwnerInputs(NodeId Self, ProtectionFact? Row, GuestPresen
     /// <summary>Why this node leaves the VM to the node of its replica. Null if it keeps the VM.</summary>
     public HaCause? Failover { get; init; }
 
+    /// <summary>As <see cref="RecoveryCheck.WhyWait"/>.</summary>
+    public HaCause? RecoveryDoubt { get; init; }
+
     /// <summary>The name of the node with the replica. Empty until Kcore has chosen one.</summary>
     public string ReplicaNode { get; init; } = "";
 

@@ -10,6 +10,9 @@ internal enum OwnerStep
     Pause,
     Continue,
 
+    /// <summary>Ask the node of the replica whether it has a newer disk (<see cref="RecoveryCheck"/>).</summary>
+    AskForNewerDisk,
+
     /// <summary>
     /// Propose that the replica does not count. After the answer, release the mirror, so that the waiting writes complete.
     /// </summary>
@@ -44,6 +47,7 @@ internal static class OwnerRules
         { Row: { } row } when row.Owner != s.Self || row.IsDeleted => AfterReplacement(s),
         { Failover: not null, IsRunning: true, IsDegraded: false } => new(OwnerStep.Pause, s.Failover),
         { Failover: not null } => OwnerDecision.Rest,
+        { RecoveryDoubt: { } doubt } => new(s.IsRunning ? OwnerStep.Pause : OwnerStep.AskForNewerDisk, doubt),
 
         // A user has taken this node for dead, and has chosen a replica that is out of date. Degrading removes the claim.
         { IsDegraded: true, Row.IsClaimed: true, IsDiskLost: false } => new(OwnerStep.Degrade, HaCause.Claimed),

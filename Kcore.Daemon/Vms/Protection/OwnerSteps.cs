@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <summary>Carries out the steps of <see cref="OwnerRules"/>.</summary>
 internal sealed class OwnerSteps(
     LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, VmOwnership ownership, ReplicaSource source,
-    ReplicaChecks checks, Fencing fencing, DriveFailover failover)
+    ReplicaChecks checks, Fencing fencing, DriveFailover failover, RecoveryCheck recovery)
 {
     /// <param name="row">The row from which the step follows. The Raft log refuses the step if the row has changed since.</param>
     public Task RunAsync(VmRecord vm, OwnerDecision decision, ProtectionFact? row, CancellationToken token)
@@ -23,6 +23,8 @@ internal sealed class OwnerSteps(
             case OwnerStep.Continue:
                 fencing.Continue(vm);
                 return Task.CompletedTask;
+            case OwnerStep.AskForNewerDisk:
+                return recovery.AskAsync(vm, row!, token);
             case OwnerStep.GiveUp:
                 return ownership.GiveUpAsync(vm, locals.Of(vm), token);
             case OwnerStep.Degrade:
@@ -128,6 +130,7 @@ internal sealed class OwnerSteps(
         switch (now.View.Protections.GetValueOrDefault(vm.Id))
         {
             case { } row when row.Owner != self.Id || row.IsDeleted || jobs.Has(vm.Name, Job.Failover):
+            case not null when RecoveryCheck.WhyWait(vm, known, now) is not null:
                 return;
             case { } row:
                 await ownership.ProposeAsync(ProtectionRules.Command(OwnerStep.Degrade, row), token);

@@ -72,6 +72,7 @@ internal sealed class OwnerView(
             IsDiskLost = known.DiskFault is not null,
             IsDiskMarked = locals.Of(vm).DiskMark.Error is not null,
             Failover = FailoverOf(vm, row, now),
+            RecoveryDoubt = RecoveryCheck.WhyWait(vm, known, now),
             ReplicaNode = peer is null ? "" : now.NameOf(peer.Value),
             Unconfirmed = peer is null ? TimeSpan.Zero : Host.Uptime - known.Confirmation.At,
             IsReplicaNodeRemoved = peer is not null && now.View.Removals.ContainsKey(peer.Value),

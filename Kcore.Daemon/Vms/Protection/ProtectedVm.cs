@@ -66,6 +66,8 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     /// <summary>Whether this host has booted with a replica that counted. After a power cut, the other host may boot later.</summary>
     public bool MayPeerBoot { get; set; }
 
+    public RecoveryDoubt Recovery { get; set; } = new();
+
     public ReplicaReview Review => _review;
 
     /// <summary>As <see cref="Degradation.FirstCause"/>.</summary>

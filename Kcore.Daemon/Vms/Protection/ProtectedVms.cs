@@ -47,7 +47,8 @@ internal sealed class ProtectedVms
     /// <inheritdoc cref="IRunPermit.Obstacle"/>
     public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) => vm.Protection is null || Of(vm).MayRun(vm.Protection, hypervisor)
         ? null
-        : "a replica of its disk is on another node, and the Raft log has not confirmed yet that the VM may run here "
+        : Of(vm).Recovery.NewerDisk?.Text
+            ?? "a replica of its disk is on another node, and the Raft log has not confirmed yet that the VM may run here "
             + "(kctl cluster status)";
 
     /// <summary>Forgets the VMs that have left this node.</summary>

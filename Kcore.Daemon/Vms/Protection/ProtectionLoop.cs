@@ -75,7 +75,8 @@ internal sealed partial class ProtectionLoop(
     protected override async Task<StepFailure?> DoAsync(ProtectionStep step, CancellationToken token)
     {
         // These steps use files. A slow disk must not delay the loop, which pauses guests.
-        if (step is ProtectionStep.Check or ProtectionStep.Tend or ProtectionStep.Act { Decision.Step: OwnerStep.Synchronize })
+        if (step is ProtectionStep.Check or ProtectionStep.Tend or ProtectionStep.Act { Decision.Step: OwnerStep.Synchronize }
+            or ProtectionStep.Act { Decision.Step: OwnerStep.AskForNewerDisk })
         {
             await Task.Yield();
         }

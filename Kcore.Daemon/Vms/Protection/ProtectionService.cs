@@ -208,11 +208,16 @@ internal sealed class ProtectionService(
     private Finding? ReplicaFinding(VmRecord vm) => Describe(vm) is not { IsComplete: false } copy ? null : FindingKinds.VmUnprotected.For(
         vm.Name,
         $"VM {vm.Name} is not protected: {copy.Reason ?? "its replica is not complete yet"}",
-        copy.Reason == HaCause.UnknownToLog.Text ? Remedy.Unprotect(vm.Name) : Remedy.ShowVm(vm.Name)) with
+        RemedyFor(vm, copy.Reason)) with
     {
         // A replica that is being made needs nobody.
         Nature = copy is { Progress: null } or { NextNode: not null } ? FindingNature.Problem : FindingNature.Note,
     };
+
+    private Remedy RemedyFor(VmRecord vm, string? reason) =>
+        vms.Of(vm).Recovery.NewerDisk is not null ? Remedy.ListDisks
+        : reason == HaCause.UnknownToLog.Text ? Remedy.Unprotect(vm.Name)
+        : Remedy.ShowVm(vm.Name);
 
     private Finding? DelayFinding(VmRecord vm) => vm.Protection is not { IsAlone: false, Peer: { } peer } || !(vms.Of(vm).Disk?.LongestDelay >= Slow) ? null
         : FindingKinds.VmSlowedDown.For(

@@ -55,7 +55,8 @@ internal sealed class VmOwnership(
             directories.Sharing.ClaimDisks(vm);
         }
 
-        return HoldingOf(id);
+        // Only RecoveryCheck needs these, and the search for detached disks reads every storage.
+        return HoldingOf(id) with { Others = catalog.Current.Current.Gossip.Log.Epoch > 1 ? [.. OtherHistoriesOf(id, vm)] : null };
     }
 
     /// <summary>Returns what this node has of a VM.</summary>
@@ -63,7 +64,7 @@ internal sealed class VmOwnership(
     {
         if (table.Current.Current.Find(id) is not { } vm)
         {
-            return new VmHolding(null, false, null, null);
+            return VmHolding.Nothing;
         }
 
         DiskLabel? label = vm.Phase == VmPhase.Ready && disks.FaultOf(vm) is null ? _labels.Of(vm) : null;
@@ -202,7 +203,7 @@ internal sealed class VmOwnership(
         // named node does not have it.
         if (vm.Protection is not { IsAlone: false } && row is { IsComplete: false, IsDeleted: false } && disks.FaultOf(vm) is null)
         {
-            VmHolding? there = now.View.Removals.ContainsKey(row.Owner) ? new VmHolding(null, false, null, null) : await AskAsync(row.Owner, vm.Id, token);
+            VmHolding? there = now.View.Removals.ContainsKey(row.Owner) ? VmHolding.Nothing : await AskAsync(row.Owner, vm.Id, token);
             if (there is { Phase: null })
             {
                 await HandOverAsync(vm, row.Owner, self.Id, token);
@@ -237,6 +238,15 @@ internal sealed class VmOwnership(
             local.Status.Current.Process?.EndAtOnce();
             local.Event(EventTypes.VmGivenUp, $" {cause}, so node {self.Name} has ended it");
         }
+    }
+
+    private IEnumerable<DiskHistory> OtherHistoriesOf(UInt128 id, VmRecord? vm)
+    {
+        DiskLabel? present = vm is null ? null : _labels.Of(vm);
+        return present?.History is { } history
+            ? [history]
+            : new DiskStore(directories).Kept.All().Select(disk => KeptNote.Read(disk)?.Label)
+                .Where(label => label?.IsOf(id) == true).Select(label => label!.History).OfType<DiskHistory>();
     }
 
     private async Task<ConfirmedView> ConfirmAsync(CancellationToken token) => await log.ReadAsync(ConfirmedCatalog.Patience, token) switch

@@ -328,7 +328,7 @@ internal sealed class VmStandby(
         NodeId? holder = row?.Owner ?? view.Vms.FirstOrDefault(v => v.Fact.Id == vm.Id && v.Node != self.Id)?.Node ?? vm.Protection?.Peer;
         bool isRemoved = holder is not { } node || view.Removals.ContainsKey(node);
         VmHolding? there = row is { IsDeleted: true } || isRemoved
-            ? new VmHolding(null, false, null, null)
+            ? VmHolding.Nothing
             : await ownership.AskAsync(holder!.Value, vm.Id, token);
         if (there is not { Phase: null or VmPhase.Ready })
         {

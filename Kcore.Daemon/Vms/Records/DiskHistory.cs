@@ -28,6 +28,9 @@ internal sealed record DiskHistory(DiskState[] Epochs)
 
     public bool Contains(DiskHistory other) => other.Epochs is [.., var last] && Epochs.Any(e => e.Id == last.Id && e.Flush >= last.Flush);
 
+    /// <summary>Whether this disk has all data of the other one, and has gone on in a later epoch.</summary>
+    public bool Continues(DiskHistory other) => Contains(other) && Last.Id != other.Last.Id;
+
     public DiskHistory NextFlush() => WithLast(Last with { Flush = Last.Flush + 1 });
 
     public DiskHistory NextEpoch() => new([.. Epochs.TakeLast(EpochsMax - 1), new DiskState(Last.Epoch + 1, NewId(), 0)]);

@@ -73,6 +73,41 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
     });
 
     [SkippableFact]
+    public Task A_VM_waits_for_a_choice_if_the_recovered_log_lacks_its_failover() => RunAsync(output, async c =>
+    {
+        string[] vms = ["db", "web"];
+        await Task.WhenAll(vms.Select(vm => c.CreateAsync(vm)));
+        await c.PowerOffAsync(c.A, vms);
+        await Task.WhenAll(vms.Select(vm => IsAsync(c.B, vm, "Running")));
+        await Task.WhenAll(c.B.KillAsync(), c.C.KillAsync());
+        await Command.OutputAsync(
+            Binaries.Daemon, "recover", "--data-dir", c.A.DataDirectory, "--lost", c.B.Name, "--lost", c.C.Name, "--yes");
+        await c.Lan.HealAsync();
+
+        c.B.Start();
+        c.A.Start();
+
+        await c.A.AnswersAsync(Patience);
+        await UntilAsync("the newer disks are detached", () => KeptOn(c.B).Length == vms.Length);
+
+        // The wait outlasts the daemon.
+        await RestartAsync(c.A);
+        foreach (string vm in vms)
+        {
+            await StatusSaysAsync(c.A, $"VM {vm} is not protected: node {c.B.Name} has a newer disk");
+            await IsAsync(c.A, vm, "Paused");
+        }
+
+        string[] kept = Directory.GetFiles(Path.Combine(c.B.VmDirectory, "kept"), "db*.raw");
+        (await c.B.KctlAsync("delete", "disk", Path.GetFileNameWithoutExtension(Assert.Single(kept)))).OrThrow();
+        await IsAsync(c.A, "db", "Running");
+        await IsAsync(c.A, "web", "Paused");
+        (await c.A.KctlAsync("set", "vm", "web", "--protect", "false")).OrThrow();
+        await IsAsync(c.A, "web", "Running");
+        Assert.Single(KeptOn(c.B));
+    });
+
+    [SkippableFact]
     public Task A_stopped_VM_stays_protected_and_no_restored_state_deletes_its_disk() => RunAsync(output, async c =>
     {
         await c.CreateAsync("db", "--stopped");

@@ -33,6 +33,17 @@ public sealed class OwnerRulesTests
     }
 
     [Fact]
+    public void After_a_recovery_the_guest_waits_until_no_newer_disk_is_known()
+    {
+        OwnerInputs recovered = Running with { Row = Complete with { IsComplete = false }, RecoveryDoubt = HaCause.LogRecovered };
+
+        Assert.Equal(OwnerStep.Pause, StepOf(recovered));
+        Assert.Equal(OwnerStep.AskForNewerDisk, StepOf(recovered with { IsPaused = true }));
+        Assert.Equal(OwnerStep.AskForNewerDisk, StepOf(recovered with { Guest = GuestPresence.Off }));
+        Assert.Equal(OwnerStep.Continue, StepOf(recovered with { IsPaused = true, RecoveryDoubt = null }));
+    }
+
+    [Fact]
     public void A_marked_disk_gives_up_its_replica_only_for_its_guest()
     {
         OwnerInputs marked = Running with { IsDiskMarked = true };
