@@ -12,8 +12,14 @@ internal sealed class LinuxFileSystem : IFileSystem
     // The flags of open(2), from fcntl.h.
     private const int ReadOnly = 0, WriteOnly = 1, ReadWrite = 2, Create = 0x40, Exclusive = 0x80, Append = 0x400, CloseOnExec = 0x80000;
 
-    /// <summary>O_NONBLOCK, so that opening a named pipe does not wait for its other end.</summary>
+    /// <summary>
+    /// O_NONBLOCK, so that opening a named pipe does not wait for its other end. It must be removed before the first read or write,
+    /// because <see cref="RandomAccess"/> ignores the offset for a descriptor with this flag.
+    /// </summary>
     private const int NonBlocking = 0x800;
+
+    /// <summary>F_SETFL of fcntl(2).</summary>
+    private const int SetFlags = 4;
 
     /// <summary>Permissions of a new file: the owner may write, the group may read (0640).</summary>
     private const uint NewFileMode = 0x1a0;
@@ -68,6 +74,13 @@ internal sealed class LinuxFileSystem : IFileSystem
         }
 
         var file = new LinuxFile(new SafeFileHandle(descriptor, ownsHandle: true));
+        if (Control(descriptor, SetFlags, flags) != 0)
+        {
+            var failure = new IOException($"{path}: {Marshal.GetLastPInvokeErrorMessage()}", Marshal.GetLastPInvokeError());
+            file.Dispose();
+            throw failure;
+        }
+
         try
         {
             _ = file.Length;
@@ -107,6 +120,9 @@ internal sealed class LinuxFileSystem : IFileSystem
     // LibraryImport would generate unsafe code, which only Kcore.Netlink may contain.
     [DllImport("libc", EntryPoint = "link", SetLastError = true)]
     private static extern int Link([MarshalAs(UnmanagedType.LPUTF8Str)] string from, [MarshalAs(UnmanagedType.LPUTF8Str)] string to);
+
+    [DllImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    private static extern int Control(int descriptor, int command, int argument);
 
     [DllImport("libc", EntryPoint = "open", SetLastError = true)]
     internal static extern int OpenFile([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, uint mode);
