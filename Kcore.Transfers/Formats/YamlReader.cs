@@ -50,8 +50,8 @@ public static class YamlReader
         }
         catch (Exception e) when (e is InvalidOperationException or ArgumentException)
         {
-            // YamlDotNet throws these exceptions without a position in three cases: a stray colon, a flow mapping in which a word continues on the next line,
-            // and an alias that follows a value.
+            // YamlDotNet throws these exceptions without a position for a flow mapping in which a word continues on the next line,
+            // and for an alias that follows a value.
             throw new YamlFormatException(parser.Line, "this is no YAML: a ',' or a '}' may be missing at the end of a line, or a ':' too many");
         }
     }

@@ -115,7 +115,7 @@ public sealed class ManifestTests : IDisposable
     [InlineData("- a", "a manifest must hold fields", null)]
     [InlineData("a: [", "f:2: ", null)]
     [InlineData("spec: {type: nat\nvlanId: 7}", "may be missing at the end of a line", null)]
-    [InlineData(":\n : e\nc:\n ", "a ':' too many", null)]
+    [InlineData(":\n : e\nc:\n ", "kind is required", null)]
     [InlineData("# nothing\n---\n", "f holds no manifest", null)]
     public void What_is_not_understood_is_refused_with_its_place_058(string text, string message, string? next)
     {

@@ -138,7 +138,7 @@ public sealed class DaemonOptionsTests : IDisposable
     [InlineData("cluster: { gossipPort: 1", "kcored.yaml")]
     [InlineData("cluster: { found: never\ndiscovery: off }", "kcored.yaml")]
     [InlineData("cluster: { gossipPort: 1, gossipPort: 2 }", "kcored.yaml")]
-    [InlineData(":\n : e\nc:\n ", "a ':' too many")]
+    [InlineData(":\n : e\nc:\n ", "unknown section ''")]
     [InlineData("node:\n  name: a\n  nmae: b", "kcored.yaml:3: unknown setting 'node.nmae'")]
     [InlineData("node:\n  name: a\n name: b", "kcored.yaml:3: ")]
     public void What_is_no_configuration_is_refused(string yaml, string named) => Refused(yaml, named);

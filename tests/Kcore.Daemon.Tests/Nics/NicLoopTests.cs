@@ -240,6 +240,9 @@ public sealed class NicLoopTests
                 await Node.Proposals.ProposeAsync(Commands.Release(100 + _steps++), Patience, default);
             }
 
+            // The status follows the answer to a proposal.
+            await Until.SeenAsync(
+                "the status has all proposals", () => Task.FromResult(Node.Ledger.Status!.AppliedIndex >= before + own ? null : "not yet"));
             return Node.Ledger.Status!.AppliedIndex - before - own;
         }
 
