@@ -427,6 +427,13 @@ internal sealed class VmDeparture(
         CatalogSnapshot now = await catalog.Current.WhenAsync(s => Elsewhere(s) is not null, NewsTimeout, time, token);
         if (Elsewhere(now) is not { } other)
         {
+            // If all NICs are gone, the VM has been deleted on the other node. The guest here is older than the one that has run there.
+            if (!now.View.Nics.Any(n => vm.Nics.Any(nic => n.Fact.Name == nic.NameIn(vm.Name))) && now.MemberOf(move.Peer) is { IsActive: true })
+            {
+                await local.CloseMonitorAsync();
+                await runner.KillAsync(vm, directories.Of(vm), token);
+            }
+
             local.Report(s => s with { Progress = null, MoveProblem = reason });
             Advance(vm, MoveNews.Missing);
         }

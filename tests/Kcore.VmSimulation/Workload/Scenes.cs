@@ -57,6 +57,7 @@ internal enum Scene
     DiskIsDetached,
     DaemonStopsDuringDiskMove,
     ProtectionEndsDuringHang,
+    SourceMissesDeletion,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -97,6 +98,14 @@ internal sealed partial class Scenes(
                 await users.GiveAsync(Command.Unprotect, wish, target);
                 await users.GiveAsync(Command.Move, wish, target, target == peer ? Third : peer);
                 await Scheduler.UntilAsync(() => target.Find(wish.Vm) is null, 20);
+            })),
+        Scene.SourceMissesDeletion => InterruptMoveAsync(
+            (_, target) => target is { Move.IsReceived: true },
+            target => faults.CauseAsync(Fault.Split, owner, async () =>
+            {
+                await HasAsync(target, VmPhase.Ready);
+                await Scheduler.DelayAsync(TimeSpan.FromSeconds(10));
+                await users.GiveAsync(Command.Delete, wish, target);
             })),
         Scene.OwnerReturnsLate => ReturnLateAsync(),
         Scene.OwnerDiesAlone => DieAloneAsync(),
