@@ -36,6 +36,13 @@ internal sealed class DiskService(
     {
         VmRecord vm = locals.FindReady(name);
         DiskFile? kept = string.IsNullOrWhiteSpace(request.From) ? null : _files.Kept.Find(request.From);
+        if (kept is not null && RecoveryCheck.WaitingFor(KeptNote.Read(kept), self.Id, catalog.Current.Current) is { } waiting)
+        {
+            throw Errors.Precondition(
+                $"VM '{waiting.Fact.Name}' waits for your choice between disk '{kept.Name}' and its own, and would go on with its own",
+                Remedy.Run("kctl create vm --help"), $"a new VM with --image {kept.Path} gets a copy of the disk");
+        }
+
         long length = kept is null ? 0 : Host.Files.LengthOf(kept.Path);
         long? asked = VmRequest.CheckDisk(request.SizeBytes, next: Remedy.Run("kctl attach disk --help"));
         long bytes = VmDisk.SizeFor(asked, length) ?? length;

@@ -30,9 +30,11 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports,
 
     public async Task<VmReceipt> StopAsync(string name, StopVmRequest request, CancellationToken token)
     {
-        VmRecord vm = locals.FindReady(name);
-        TimeSpan timeout = TimeoutOf(vm, request);
+        VmRecord vm = locals.CheckReady(locals.Find(name));
         LocalVm local = locals.Of(vm);
+
+        // A guest that waits is paused, and cannot shut down.
+        TimeSpan timeout = TimeoutOf(vm, local.RecoveryWait is null ? request : request with { Force = true });
         bool isOff = !vm.IsWanted && local.Status.Current.State == VmState.Stopped;
         if (isOff)
         {

@@ -13,7 +13,8 @@ namespace Kcore.Daemon.Vms.Protection;
 /// Otherwise its watchdog kills it.
 /// </summary>
 internal sealed class Fencing(
-    LocalNode self, VmTable table, LocalVms locals, ProtectedVms vms, VmOwnership ownership, VmWatchdog watchdog, TimeProvider time)
+    LocalNode self, VmTable table, LocalVms locals, ProtectedVms vms, VmOwnership ownership, VmWatchdog watchdog,
+    RecoveryCheck recovery, TimeProvider time)
 {
     private static readonly TimeSpan SignalDelay = TimeSpan.FromMilliseconds(50);
 
@@ -44,7 +45,7 @@ internal sealed class Fencing(
             known.Renew(asked, living, self.Id);
             if (!RecoveryCheck.IsInDoubt(vm, row))
             {
-                known.Recovery = new RecoveryDoubt(answer.Gossip.Log.Epoch);
+                recovery.Settle(vm, answer);
             }
 
             if ((row is null || isRenewed) && known.EndDoubt())

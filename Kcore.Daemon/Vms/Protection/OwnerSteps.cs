@@ -154,6 +154,7 @@ internal sealed class OwnerSteps(
         if (degraded is { Protection.IsAlone: true })
         {
             known.NoteDegraded();
+            recovery.Settle(vm, now);
             if (!vm.Protection.IsAlone && cause.IsFaultOfReplica && vm.Protection.Peer is { } peer)
             {
                 known.ChangeReview(review => review.AfterLoss(peer, Host.Uptime));

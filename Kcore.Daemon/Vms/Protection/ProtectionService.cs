@@ -120,7 +120,7 @@ internal sealed class ProtectionService(
     {
         if (!vms.Of(vm).IsUnprotecting)
         {
-            locals.Of(vm).DiskMark.CheckNeedsNoReplica(vm);
+            locals.Of(locals.CheckNotWaiting(vm)).DiskMark.CheckNeedsNoReplica(vm);
         }
 
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Change, token);

@@ -1,8 +1,11 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
@@ -23,7 +26,7 @@ internal sealed class RecoveryCheck(ICatalog catalog, LocalVms locals, Protected
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
-    /// <summary>Returns why the guest must wait. Null if it need not, also because a user has given a command for this disk.</summary>
+    /// <summary>Returns why the guest must wait. Null if it need not, also because a user deletes the VM or ends its HA.</summary>
     public static HaCause? WhyWait(VmRecord vm, ProtectedVm known, CatalogSnapshot now) =>
         now.Gossip.Log.Epoch > known.Recovery.SettledEpoch && IsInDoubt(vm, now.View.Protections.GetValueOrDefault(vm.Id))
         && vm.Phase == VmPhase.Ready && !known.IsUnprotecting
@@ -33,28 +36,42 @@ internal sealed class RecoveryCheck(ICatalog catalog, LocalVms locals, Protected
     /// <summary>A recovery leaves this state: the replica counts for the owner, but not for the log.</summary>
     public static bool IsInDoubt(VmRecord vm, ProtectionFact? row) => vm.Protection is { IsAlone: false } && row is { IsComplete: false };
 
+    /// <summary>Returns the VM that would go on with its older disk if a detached disk of this node disappeared. Null if there is none.</summary>
+    public static HostedVm? WaitingFor(KeptNote? note, NodeId self, CatalogSnapshot now) => now.View.Vms.FirstOrDefault(vm =>
+        note?.Label?.IsOf(vm.Fact.Id) == true && vm.Fact.HaState is HaState.Paused or HaState.AtRisk
+        && now.View.Protections.GetValueOrDefault(vm.Fact.Id) is { IsComplete: false, Ending: CopyEnding.None } row && row.Copy == self);
+
+    /// <summary>Notes that a VM needs no check in this epoch of the log.</summary>
+    public void Settle(VmRecord vm, CatalogSnapshot now)
+    {
+        vms.Of(vm).Recovery = new RecoveryDoubt(now.Gossip.Log.Epoch);
+        locals.Of(vm).RecoveryWait = null;
+    }
+
     public async Task AskAsync(VmRecord vm, ProtectionFact row, CancellationToken token)
     {
         ProtectedVm known = vms.Of(vm);
         CatalogSnapshot now = catalog.Current.Current;
+        LocalVm local = locals.Of(vm);
         RecoveryDoubt before = known.Recovery with { AskedSince = known.Recovery.AskedSince ?? Host.Uptime };
+        local.RecoveryWait = (before.NewerDisk ?? HaCause.LogRecovered).Text;
         VmHolding? there =
             now.View.Removals.ContainsKey(row.Copy) ? VmHolding.Nothing : await ownership.AskAsync(row.Copy, vm.Id, token);
         bool hasNewer = ownership.HoldingOf(vm.Id).History is { } own && there?.Histories.Any(other => other.Continues(own)) == true;
-        known.Recovery = there switch
+        bool awaitsAnswer = there is null && (before.NewerDisk is not null || Host.Uptime - before.AskedSince < Patience);
+        if (!hasNewer && !awaitsAnswer)
         {
-            _ when hasNewer => before with { NewerDisk = HaCause.NewerDisk(now.NameOf(row.Copy)) },
-            null when before.NewerDisk is not null || Host.Uptime - before.AskedSince < Patience => before,
-            _ => new RecoveryDoubt(now.Gossip.Log.Epoch),
-        };
-        if (known.Recovery.NewerDisk != before.NewerDisk)
-        {
-            locals.Of(vm).Wake();
+            Settle(vm, now);
+            return;
         }
 
-        if (known.Recovery.AskedSince is not null)
+        known.Recovery = hasNewer ? before with { NewerDisk = HaCause.NewerDisk(now.NameOf(row.Copy)) } : before;
+        local.RecoveryWait = (known.Recovery.NewerDisk ?? HaCause.LogRecovered).Text;
+        if (known.Recovery.NewerDisk != before.NewerDisk)
         {
-            await Task.Delay(Interval, time, token);
+            local.Wake();
         }
+
+        await Task.Delay(Interval, time, token);
     }
 }

@@ -365,6 +365,9 @@ internal sealed class VmStandby(
                 WhileStandby(vm, () => Demote(vm));
                 return PollInterval;
             case { } history:
+                // A recovered log can lack the move of the NICs to this node, so no move takes them back.
+                bool wasRewound = confirmed.Snapshot.Gossip.Log.Epoch > 1 && _labels.Of(vm)?.History?.Continues(history) == true;
+                await (wasRewound ? own.DetachAsync(vm, token) : Task.CompletedTask);
                 return await RemoveAsync(vm, new DiskWarrant.Newer(history), $"the disk on node {name} does not provably descend from it");
         }
     }

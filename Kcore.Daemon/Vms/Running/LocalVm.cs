@@ -45,6 +45,9 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
         LazyInitializer.EnsureInitialized(ref _diskMark, () => new DiskErrorMark(error => Event(EventTypes.VmDiskFailed, $": {error}")));
 
     /// <summary>Freezes the file systems of the guest for backups and snapshots.</summary>
+    /// <summary>Why the VM waits after a recovery of the Raft log, and commands for its disks are refused. Null if it does not.</summary>
+    public string? RecoveryWait { get; set; }
+
     public GuestAgent Agent { get; } = new(time);
 
     /// <summary>Whether the guest is paused for a moment, and somebody else continues it.</summary>

@@ -72,12 +72,17 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
     {
         using RunningJob job = jobs.Begin(vm.Name, Job.BeginPhase, CancellationToken.None);
         Of(vm).DiskMark.CheckNeedsNoReplica(vm);
-        return Edit(vm, change);
+        return Edit(CheckNotWaiting(vm), change);
     }
 
     /// <summary>Returns a VM that can be changed.</summary>
-    /// <exception cref="RefusedException">It does not exist, or is being created, moved, rolled back or deleted.</exception>
-    public VmRecord FindReady(string name) => CheckReady(Find(name));
+    /// <exception cref="RefusedException">It does not exist, is being created, moved, rolled back or deleted, or waits.</exception>
+    public VmRecord FindReady(string name) => CheckNotWaiting(CheckReady(Find(name)));
+
+    /// <summary>Refuses a command that would let a VM go on with a disk that may be the older one.</summary>
+    public VmRecord CheckNotWaiting(VmRecord vm) => Of(vm).RecoveryWait is { } reason && vm.Protection is { IsAlone: false }
+        ? throw Errors.Precondition($"VM '{vm.Name}' waits: {reason}", Remedy.ListDisks)
+        : vm;
 
     public VmRecord Find(string name) => table.Current.Current.Find(name) ?? throw Gone(name);
 

@@ -98,9 +98,23 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
             await IsAsync(c.A, vm, "Paused");
         }
 
-        string[] kept = Directory.GetFiles(Path.Combine(c.B.VmDirectory, "kept"), "db*.raw");
-        (await c.B.KctlAsync("delete", "disk", Path.GetFileNameWithoutExtension(Assert.Single(kept)))).OrThrow();
+        string file = Assert.Single(Directory.GetFiles(Path.Combine(c.B.VmDirectory, "kept"), "db*.raw"));
+        string kept = Path.GetFileNameWithoutExtension(file);
+        await TestVm.CreateAsync(c.B, "other", Network, c.Image, ["--firmware", "bios", "--stopped"]);
+        string[][] refused =
+        [
+            ["move", "vm", "db", "--to", c.B.Name, "--offline"], ["restart", "vm", "db"], ["attach", "disk", "db", "--size", "1G"],
+            ["attach", "disk", "other", "--from", kept],
+        ];
+        foreach (string[] words in refused)
+        {
+            Assert.Contains("VM 'db' waits", (await c.B.KctlAsync(words)).Stderr, StringComparison.Ordinal);
+        }
+
+        (await c.B.KctlAsync("delete", "disk", kept)).OrThrow();
         await IsAsync(c.A, "db", "Running");
+        Assert.Equal(c.A.Name, Assert.Single(await c.A.NicsAsync(Network), nic => nic.Name == "db").Node);
+        (await c.A.KctlAsync("move", "vm", "db", "--to", c.B.Name)).OrThrow();
         await IsAsync(c.A, "web", "Paused");
         (await c.A.KctlAsync("set", "vm", "web", "--protect", "false")).OrThrow();
         await IsAsync(c.A, "web", "Running");
