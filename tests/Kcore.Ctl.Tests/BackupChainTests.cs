@@ -28,13 +28,13 @@ public sealed class BackupChainTests : IDisposable
     }
 
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
     public void Remaining_backups_read_the_same_after_each_step_of_a_merge_that_is_killed_again_and_again(int seed)
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
         var random = new Random(seed);
         DateTimeOffset first = new(2026, 12, 1, 1, 0, 0, TimeSpan.Zero);
         Dictionary<string, string> content = [];
@@ -83,10 +83,10 @@ public sealed class BackupChainTests : IDisposable
         Assert.Equal(left, Directory.GetFiles(Path.Combine(_directory.FullName, Vm), "*.yaml").Length);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_merge_that_is_interrupted_after_it_has_cleared_the_blocks_of_the_base_loses_nothing()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
         var random = new Random(4);
         DateTimeOffset first = new(2026, 12, 1, 1, 0, 0, TimeSpan.Zero);
         string last = Disk(first.AddDays(1), Disk(first, null, random), random), content = HashOf(last);
@@ -108,10 +108,10 @@ public sealed class BackupChainTests : IDisposable
         Assert.Equal(content, HashOf(last));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_disk_on_which_a_user_has_based_another_one_is_not_changed()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
         var random = new Random(1);
         string first = Disk(new DateTimeOffset(2026, 12, 1, 1, 0, 0, TimeSpan.Zero), null, random);
         Disk(new DateTimeOffset(2026, 12, 2, 1, 0, 0, TimeSpan.Zero), first, random);
@@ -126,10 +126,10 @@ public sealed class BackupChainTests : IDisposable
         Assert.Equal(before, HashOf(own));
     }
 
-    [SkippableFact]
+    [Fact]
     public void Data_disks_are_merged_with_their_backups_and_go_with_the_last_one_that_has_them()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
         var random = new Random(1);
         DateTimeOffset first = new(2026, 12, 1, 1, 0, 0, TimeSpan.Zero);
         string? last = null;
@@ -159,12 +159,12 @@ public sealed class BackupChainTests : IDisposable
         Assert.Equal((BackupFolder.DiskOf(last!, "data"), content[left]), (left, HashOf(left)));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void A_file_that_lacks_any_of_its_data_is_found(bool isCompressed)
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
         string path = Path.Combine(_directory.FullName, "disk.qcow2");
         Command.Output("qemu-img", "create", "-q", "-f", "qcow2", path, "2G");
         string write = isCompressed ? "write -c" : "write";

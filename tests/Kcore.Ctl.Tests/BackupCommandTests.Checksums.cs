@@ -9,7 +9,7 @@ namespace Kcore.Ctl.Tests;
 /// <summary>Damage, compression, and directories that are full or that people have changed.</summary>
 public sealed partial class BackupCommandTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData("flip")]
     [InlineData("cut")]
     [InlineData("delete")]
@@ -44,7 +44,7 @@ public sealed partial class BackupCommandTests
         Assert.InRange(refused, 4, 9);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_restore_that_finds_damaged_data_names_a_good_backup_and_the_next_backup_is_complete()
     {
         string good = BackUp(0).File, bad = BackUp(1).File;
@@ -60,7 +60,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(_content[next.File], Restore(Share));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_base_that_was_written_since_its_backup_is_read_before_it_is_used()
     {
         string first = BackUp(0).File;
@@ -73,7 +73,7 @@ public sealed partial class BackupCommandTests
         Assert.Null(BackUp(2).BasedOn);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_check_finds_the_backups_that_need_a_damaged_block_and_forgets_repaired_damage()
     {
         string first = BackUp(0).File;
@@ -95,7 +95,7 @@ public sealed partial class BackupCommandTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public void An_edited_manifest_is_restored_with_a_warning_and_comments_are_no_edit()
     {
         string manifest = BackupFolder.ManifestOf(BackUp(0).File), text = File.ReadAllText(manifest);
@@ -110,7 +110,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task Merged_backups_of_disks_that_change_their_size_stay_compressed_and_qemu_img_restores_them()
     {
         foreach ((int day, int bytes) in ((int[])[(4 << 20) + 512, (3 << 20) + 1024, 5 << 20, (5 << 20) + 512]).Index())
@@ -128,7 +128,7 @@ public sealed partial class BackupCommandTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public void An_old_chain_goes_when_its_backups_expire_and_files_of_other_programs_stop_nothing()
     {
         string first = BackUp(0, "--keep-daily", "2").File, foreign = Path.Combine(Share, Vm, "._" + Path.GetFileName(first));
@@ -145,10 +145,10 @@ public sealed partial class BackupCommandTests
         Assert.Equal([foreign, complete.File, last], Directory.GetFiles(Path.Combine(Share, Vm), "*.qcow2").Order(StringComparer.Ordinal));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_full_share_names_the_good_backups_and_retention_makes_room()
     {
-        Skip.If((await Command.RunAsync("mount", ["-t", "tmpfs", "-o", "size=7m", "share", Share])).ExitCode != 0, "needs root");
+        Assert.SkipWhen((await Command.RunAsync("mount", ["-t", "tmpfs", "-o", "size=7m", "share", Share])).ExitCode != 0, "needs root");
         try
         {
             string[] made = [.. Enumerable.Range(0, 3).Select(day => BackUp(day, "--keep-daily", "30").File)];

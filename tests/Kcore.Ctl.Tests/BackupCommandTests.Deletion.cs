@@ -6,7 +6,7 @@ namespace Kcore.Ctl.Tests;
 /// <summary>The command <c>kctl backup delete</c>.</summary>
 public sealed partial class BackupCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public void Any_backup_of_a_chain_can_be_deleted_and_the_chain_continues()
     {
         string[] made = [.. Enumerable.Range(0, 4).Select(day => BackUp(day).File)];
@@ -24,7 +24,7 @@ public sealed partial class BackupCommandTests
         Assert.Null(BackUp(6).BasedOn);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_backup_stays_while_it_is_read_or_all_later_ones_are_damaged()
     {
         string good = BackUp(0).File, bad = BackUp(1).File;
@@ -41,7 +41,7 @@ public sealed partial class BackupCommandTests
         AssertLeft(good);
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_only_intact_backup_stays_also_if_it_is_the_latest()
     {
         string bad = BackUp(0).File;
@@ -53,7 +53,7 @@ public sealed partial class BackupCommandTests
         AssertLeft(good);
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_VM_of_another_cluster_does_not_count_as_deleted()
     {
         string only = BackUp(0).File;
@@ -64,7 +64,7 @@ public sealed partial class BackupCommandTests
         AssertLeft(only);
     }
 
-    [SkippableFact]
+    [Fact]
     public void An_unreadable_folder_hides_no_backup_of_another_VM()
     {
         BackUp(0);
@@ -75,7 +75,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(Vm, Assert.Single(new SurveyJob(Share).Run(new JobRecorder().Context()).Vms).Vm.Name);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(0)]
     [InlineData(1)]
     public void A_repeated_deletion_completes_one_that_was_interrupted(int index)

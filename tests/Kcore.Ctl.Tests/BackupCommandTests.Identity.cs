@@ -10,7 +10,7 @@ public sealed partial class BackupCommandTests
 {
     private string[] Folders => [.. Directory.GetDirectories(Share).Select(folder => Path.GetFileName(folder)).Order(StringComparer.Ordinal)];
 
-    [SkippableFact]
+    [Fact]
     public void A_renamed_VM_continues_its_chain_in_a_folder_with_the_new_name()
     {
         string first = BackUp(0).File, name = Path.GetFileName(first);
@@ -26,7 +26,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(_content[first], Restore(Share, "shop", "--backup", Path.GetFileNameWithoutExtension(name)));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_new_VM_with_an_old_name_gets_a_new_folder_and_the_old_one_is_moved_aside()
     {
         string old = BackUp(0, "--keep-daily", "1").File;
@@ -40,7 +40,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(_content[old], Restore(Share, $"{Vm}.i1"));
     }
 
-    [SkippableFact]
+    [Fact]
     public void Two_VMs_that_swap_their_names_keep_their_chains()
     {
         _daemon.Vms["other"] = "i2";
@@ -55,7 +55,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(_content[second.File], Restore(Share));
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_disks_of_another_machine_replace_those_of_a_VM_only_if_the_user_insists()
     {
         BackUp(0);
@@ -73,7 +73,7 @@ public sealed partial class BackupCommandTests
         Assert.Contains($"kctl restore vm {Vm} --from {Share} --replace --force --other-machine", insisted, StringComparison.Ordinal);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("table")]
     [InlineData("json")]
     public void A_restore_of_all_VMs_names_a_deleted_one_once_and_does_not_create_it(string format)
@@ -95,7 +95,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(format == "table", output.StartsWith("Plan, for the state of 2027-03-02", StringComparison.Ordinal));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_backup_of_all_VMs_leaves_out_those_of_checks_and_prints_the_released_members()
     {
         _daemon.Vms[$"{BootCheckNames.Prefix}1"] = "i2";
@@ -109,7 +109,7 @@ public sealed partial class BackupCommandTests
             made.Json.AsObject().Select(member => member.Key));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_backup_waits_for_a_refusal_that_ends_by_itself()
     {
         int refusals = 3;
@@ -123,7 +123,7 @@ public sealed partial class BackupCommandTests
         AssertLeft(made.File);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public void A_disk_from_a_backup_is_left_out_while_it_is_read_only(bool isReadOnly)
@@ -141,7 +141,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(!isReadOnly, File.Exists(BackupFolder.DiskOf(backup, "restored")));
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_manifest_has_the_IPv6_prefix_that_the_cluster_has_chosen()
     {
         const string Prefix = "fd12:3456:789a:1::/64";
@@ -158,7 +158,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(Prefix, Assert.Single(StoredVm.Read(BackUp(0).File).AllNetworks).Ipv6Prefix);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("list")]
     [InlineData("check")]
     public void Backups_are_listed_and_checked_without_a_daemon(string verb)

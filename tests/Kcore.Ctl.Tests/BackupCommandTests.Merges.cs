@@ -10,7 +10,7 @@ namespace Kcore.Ctl.Tests;
 /// <summary>A backup is given up only for an intact successor, and never during a restore.</summary>
 public sealed partial class BackupCommandTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void A_merge_keeps_the_base_of_a_damaged_backup_and_a_complete_backup_follows(bool isGivenUpByUser)
@@ -34,7 +34,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(!isGivenUpByUser, BackupFolder.IsBackup(monday));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_backup_during_a_restore_leaves_the_merge_to_the_next_one()
     {
         string oldest = BackUp(0, "--keep-daily", "1").File;
@@ -49,7 +49,7 @@ public sealed partial class BackupCommandTests
     }
 
     /// <param name="isOfOlderVersion">The directory has only the lock of the writer.</param>
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void A_restore_waits_for_a_merge(bool isOfOlderVersion)
@@ -79,7 +79,7 @@ public sealed partial class BackupCommandTests
         Assert.Single(restore.Error.Split('\n'), line => line.EndsWith("waiting until it ends", StringComparison.Ordinal));
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_latest_backups_are_kept_also_within_one_day()
     {
         string[] made = [.. Enumerable.Range(0, 4).Select(i => BackUp(i * 0.1, "--keep-last", "2").File)];
@@ -87,7 +87,7 @@ public sealed partial class BackupCommandTests
         AssertLeft(made[2], made[3]);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_merge_does_not_copy_a_block_that_fails_its_checksum()
     {
         string first = BackUp(0).File, second = BackUp(1).File;
@@ -102,7 +102,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void The_base_stays_below_one_and_a_half_times_its_data_over_many_merges(bool isCopied)
@@ -129,7 +129,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(content[0], Restore(Share)[0]);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void Only_a_merge_of_backups_that_are_copied_leaves_the_old_data_in_its_place(bool isCopied)
@@ -152,7 +152,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_long_chain_is_read_with_a_low_limit_of_open_files_and_then_begins_anew()
     {
         string first = BackUp(0).File, last = first;

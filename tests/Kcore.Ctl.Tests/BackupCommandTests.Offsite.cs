@@ -14,7 +14,7 @@ public sealed partial class BackupCommandTests
     private string Repository => Path.Combine(_root.FullName, "far");
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public void A_repository_and_its_password_are_enough_to_list_check_and_restore_and_no_program_gets_a_secret_as_an_argument()
     {
         EmptyRepository.Create(Repository);
@@ -44,7 +44,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public void With_another_password_the_backup_is_made_and_its_copy_fails()
     {
         BackUp(0, CopyOptions());
@@ -64,7 +64,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task Old_copies_are_pruned_only_when_asked_and_only_by_their_own_series_and_directory()
     {
         EmptyRepository.Create(Repository);
@@ -94,7 +94,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task An_offsite_copy_has_no_entry_of_a_lock()
     {
         EmptyRepository.Create(Repository);
@@ -109,7 +109,7 @@ public sealed partial class BackupCommandTests
 
     private string[] CopyOptions(string password = Password)
     {
-        Skip.If(ProgramPath.Find("restic") is null, "needs restic (./dev setup installs it)");
+        Assert.SkipWhen(ProgramPath.Find("restic") is null, "needs restic (./dev setup installs it)");
         string file = Path.Combine(_root.FullName, "password");
         File.WriteAllText(file, $"{password}\nAWS_SECRET_ACCESS_KEY={ServerKey}\n");
         return ["--copy-to", $"local:{Repository}", "--password-file", file];

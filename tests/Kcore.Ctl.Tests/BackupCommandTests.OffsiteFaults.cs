@@ -14,7 +14,7 @@ public sealed partial class BackupCommandTests
     private string[] FromRepository => ["--from", .. CopyOptions()[1..]];
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task The_lock_of_a_restic_that_has_died_stops_no_offsite_copy()
     {
         Copy(0);
@@ -34,7 +34,7 @@ public sealed partial class BackupCommandTests
 
     /// <param name="pack">A copy adds a small file with its directories, and a large one with its data.</param>
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData(0)]
     [InlineData(1)]
     public void Damage_in_the_offsite_copy_of_one_VM_blocks_no_other_one(int pack)
@@ -54,7 +54,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public void An_offsite_copy_from_the_future_hides_no_later_one_and_lost_backups_keep_their_copies()
     {
         string future = Copy(400).File, lost = Copy(1).File;
@@ -73,7 +73,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public void A_damaged_base_in_the_latest_offsite_copy_leads_to_an_earlier_one_and_prunes_nothing()
     {
         string intact = Copy(0).File;
@@ -92,7 +92,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public void Offsite_copies_of_pruned_backups_expire_unless_the_repository_is_damaged()
     {
         string[] keep = ["--keep-last", "1", "--copy-keep-days", "1"];
@@ -107,7 +107,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public void The_offsite_copy_of_another_cluster_neither_takes_the_name_of_a_VM_nor_counts_as_deleted()
     {
         (string own, string cluster, string instance) = (Copy(0).File, _daemon.Cluster, _daemon.Instance);
@@ -125,7 +125,7 @@ public sealed partial class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task An_offsite_copy_fails_without_its_repository_or_with_only_a_link_to_the_backups()
     {
         string share = _root.CreateSubdirectory("nas.partner").FullName;

@@ -9,7 +9,7 @@ namespace Kcore.Ctl.Tests;
 /// <summary>The part of the backups that each run of a schedule reads.</summary>
 public sealed partial class BackupCommandTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData(1)]
     [InlineData(0.5)]
     public void Runs_read_a_part_each_and_every_backup_within_a_week(double days)
@@ -29,7 +29,7 @@ public sealed partial class BackupCommandTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public void Damage_that_a_run_finds_is_listed_for_the_backups_that_need_the_block_and_makes_the_next_backup_full()
     {
         BackUp(0);
@@ -48,7 +48,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(_content[next.File], Restore(Share));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_check_counts_as_a_reading_and_a_torn_history_as_none()
     {
         BackUp(0);

@@ -37,7 +37,7 @@ public sealed partial class BackupCommandTests : IDisposable
         _root.Delete(recursive: true);
     }
 
-    [SkippableFact]
+    [Fact]
     public void Another_cluster_cannot_use_the_directory_for_another_VM_of_the_same_name()
     {
         string office = BackUp(0, "--keep-daily", "7").File;
@@ -51,7 +51,7 @@ public sealed partial class BackupCommandTests : IDisposable
     }
 
     /// <summary>Another cluster has restored the VM.</summary>
-    [SkippableFact]
+    [Fact]
     public void Backups_of_another_cluster_are_continued_but_not_merged()
     {
         string first = BackUp(0, "--keep-daily", "1").File;
@@ -62,7 +62,7 @@ public sealed partial class BackupCommandTests : IDisposable
         AssertLeft(first, BackUp(2, "--keep-daily", "1").File);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("--series monthly --keep-monthly 12", "--series nightly --keep-daily 1")]
     [InlineData("--series long --keep-daily 30", "--series short --keep-daily 1")]
     [InlineData("--series nightly --keep-daily 7", "--keep-daily 1")]
@@ -75,7 +75,7 @@ public sealed partial class BackupCommandTests : IDisposable
         AssertLeft(kept, BackUp(1, other.Split(' ')).File);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_backup_by_hand_stays_until_its_manifest_is_deleted()
     {
         string[] nightly = ["--series", "nightly", "--keep-daily", "2"];
@@ -90,7 +90,7 @@ public sealed partial class BackupCommandTests : IDisposable
         Assert.False(File.Exists(byHand));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_lower_number_applies_to_the_earlier_backups_of_a_command()
     {
         BackUp(0, "--keep-daily", "30");
@@ -98,7 +98,7 @@ public sealed partial class BackupCommandTests : IDisposable
         AssertLeft(BackUp(1, "--keep-daily", "2").File, BackUp(2, "--keep-daily", "2").File);
     }
 
-    [SkippableFact]
+    [Fact]
     public void After_a_backup_in_the_future_each_night_keeps_its_backup()
     {
         Made[] made = [.. ((int[])[365, 1, 2, 3]).Select(day => BackUp(day, "--keep-daily", "2"))];
@@ -108,7 +108,7 @@ public sealed partial class BackupCommandTests : IDisposable
     }
 
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData(NbdClient.BootDisk, 500_000)]
     [InlineData("data", 1)]
     [InlineData(NbdClient.BootDisk, int.MaxValue)]
@@ -133,7 +133,7 @@ public sealed partial class BackupCommandTests : IDisposable
         Assert.Equal(_content[whole], Restore(whole));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_damaged_backup_does_not_take_the_place_of_a_whole_one()
     {
         string whole = BackUp(0, "--keep-daily", "2").File;
@@ -144,7 +144,7 @@ public sealed partial class BackupCommandTests : IDisposable
         Assert.Equal(_content[whole], Restore(whole));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_backup_with_a_truncated_manifest_or_without_its_base_is_not_restored_or_continued()
     {
         string first = BackUp(0).File, second = BackUp(1).File;
@@ -158,7 +158,7 @@ public sealed partial class BackupCommandTests : IDisposable
         Assert.Null(BackUp(3).BasedOn);
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_backup_of_another_VM_is_not_restored_under_a_wrong_name()
     {
         string disk = BackUp(0).File;
@@ -170,7 +170,7 @@ public sealed partial class BackupCommandTests : IDisposable
         Assert.Contains($"kctl restore vm {Vm} --from {disk} --as web-01", error, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public void Other_users_have_no_access_to_a_backup()
     {
         BackUp(0, "--keep-daily", "1");
@@ -186,7 +186,7 @@ public sealed partial class BackupCommandTests : IDisposable
             .Append(Path.Combine(Share, Vm));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("qcow2")]
     [InlineData("raw")]
     [InlineData("vmdk")]
@@ -202,7 +202,7 @@ public sealed partial class BackupCommandTests : IDisposable
     }
 
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData("d4ee113.tar.xz")]
     [InlineData("18e2f6a.tar.xz")]
     public async Task Backups_of_a_released_version_are_restored_and_continued_and_never_merged(string archive)
@@ -276,7 +276,7 @@ public sealed partial class BackupCommandTests : IDisposable
         return (code, kctl.Out, kctl.Error);
     }
 
-    private static void SkipWithoutQemu() => Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
+    private static void SkipWithoutQemu() => Assert.SkipUnless(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
 
     /// <returns>The new length.</returns>
     private static long Truncate(string path, int lost)

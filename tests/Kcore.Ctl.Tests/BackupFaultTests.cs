@@ -59,7 +59,7 @@ public sealed partial class BackupFaultTests : IDisposable
     }
 
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData(Fault.Refused)]
     [InlineData(Fault.ReplyLost)]
     [InlineData(Fault.HeldOpen)]
@@ -86,7 +86,7 @@ public sealed partial class BackupFaultTests : IDisposable
     }
 
     /// <summary>A link to nowhere stands for a deleted file that is still open: it is listed, but cannot be opened.</summary>
-    [SkippableFact]
+    [Fact]
     public void Files_that_other_SMB_clients_read_are_pruned()
     {
         Prepare();
@@ -106,7 +106,7 @@ public sealed partial class BackupFaultTests : IDisposable
         AssertRecoverable("afterwards", made);
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_only_backup_is_restored_by_the_name_of_its_VM_while_it_is_set_aside()
     {
         Prepare();
@@ -117,7 +117,7 @@ public sealed partial class BackupFaultTests : IDisposable
         AssertRestored("set aside", Share, _content[1]);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_list_puts_a_disk_back_instead_of_calling_its_backup_damaged()
     {
         Prepare();
@@ -128,7 +128,7 @@ public sealed partial class BackupFaultTests : IDisposable
         Assert.Equal([null, null], damage);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_replaced_file_stays_if_its_replacement_is_damaged()
     {
         Prepare();
@@ -142,7 +142,7 @@ public sealed partial class BackupFaultTests : IDisposable
     }
 
     /// <summary>Version 0.3.0 leaves this state if another SMB client has the successor open.</summary>
-    [SkippableFact]
+    [Fact]
     public void A_merged_file_whose_successor_is_missing_stays()
     {
         Prepare();
@@ -163,7 +163,7 @@ public sealed partial class BackupFaultTests : IDisposable
         AssertRestored("renamed by hand", _earlier[1], _content[1]);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_command_whose_locks_have_ended_during_a_merge_changes_no_name()
     {
         Prepare();
@@ -187,7 +187,7 @@ public sealed partial class BackupFaultTests : IDisposable
         AssertRecoverable("after the stall", made);
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_late_writes_of_a_host_that_has_stalled_on_NFS_3_reach_no_backup()
     {
         Prepare();
@@ -209,7 +209,7 @@ public sealed partial class BackupFaultTests : IDisposable
     }
 
     /// <summary>The client reconnects when the repeated merge is about to give its result the name of the successor.</summary>
-    [SkippableFact]
+    [Fact]
     public void The_late_writes_of_an_SMB_client_that_opens_the_base_again_reach_no_backup()
     {
         Prepare();
@@ -238,7 +238,7 @@ public sealed partial class BackupFaultTests : IDisposable
     }
 
     /// <summary>Only Samba lists a folder under another name than the one that opens it. The layer real tests that.</summary>
-    [SkippableFact]
+    [Fact]
     public void A_copy_of_a_folder_keeps_a_name_that_looks_mangled()
     {
         Prepare();
@@ -259,7 +259,7 @@ public sealed partial class BackupFaultTests : IDisposable
 
     private void Prepare()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
         Directory.CreateDirectory(Share);
         for (int i = 0; i < 2; i++)
         {

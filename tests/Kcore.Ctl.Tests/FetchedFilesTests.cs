@@ -45,12 +45,12 @@ public sealed class FetchedFilesTests : IDisposable
         Assert.Equal("guest", await Command.OutputAsync("bash", "-ec", @"cd ""$0""; cat $'M\xfcller.doc'; rm ./*", directory));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(1, 40 << 20)]
     [InlineData(10_000, 1)]
     public async Task A_fetch_stops_before_its_file_system_is_full_and_leaves_nothing(int count, int bytes)
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "needs root, to mount a small file system");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "needs root, to mount a small file system");
         byte[] content = [.. Enumerable.Repeat((byte)1, bytes)];
         using MemoryStream archive = ArchiveOf(Enumerable.Range(0, count).Select(
             i => new GnuTarEntry(TarEntryType.RegularFile, $"./{i}") { DataStream = new MemoryStream(content) }));

@@ -15,11 +15,11 @@ public sealed class LayerWriterTests : IDisposable
 
     public void Dispose() => _directory.Delete(recursive: true);
 
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(Seeds))]
     public void A_chain_of_random_layers_is_valid_and_reads_as_it_was_written(int seed)
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-img"), "needs qemu-img (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-img"), "needs qemu-img (./dev setup installs it)");
         var random = new Random(seed);
 
         // Several tables, and a last block that is shorter than the others.
@@ -50,10 +50,10 @@ public sealed class LayerWriterTests : IDisposable
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_file_with_several_blocks_of_reference_counts_is_valid()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-img"), "needs qemu-img (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-img"), "needs qemu-img (./dev setup installs it)");
 
         // One block counts 32,768 clusters. Here, the counts themselves cross this border.
         const int Blocks = 32_761;
@@ -96,10 +96,10 @@ public sealed class LayerWriterTests : IDisposable
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public void A_chain_that_is_too_long_for_one_QEMU_is_read_completely()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
         const int Layers = (4 * LocalDisk.DepthMax) + 1;
         byte[] expected = new byte[(Layers + 1) * Block];
         for (int layer = 0; layer < Layers; layer++)

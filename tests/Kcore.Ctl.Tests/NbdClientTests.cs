@@ -14,13 +14,13 @@ public sealed class NbdClientTests : IDisposable
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-nbd-");
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
     public void A_copy_with_many_requests_in_flight_equals_the_disk(int seed)
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
         string from = Disk("from", new Random(seed)), to = Path.Combine(_directory.FullName, "to");
         File.WriteAllBytes(to, new byte[Size]);
         Copy(from, to);

@@ -66,10 +66,10 @@ public sealed class ScheduleCommandTests : IDisposable
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public void A_node_of_the_schedule_opens_the_repository_after_the_dry_run()
     {
-        Skip.If(ProgramPath.Find("restic") is null, "needs restic (./dev setup installs it)");
+        Assert.SkipWhen(ProgramPath.Find("restic") is null, "needs restic (./dev setup installs it)");
         string repository = Path.Combine(_root.FullName, "far"), line = $"create schedule new --to {_root} --new --copy-to {repository} --password-file -";
         _refuses = true;
         Assert.NotEqual(ExitCode.Done, Run(line).Code);

@@ -24,7 +24,7 @@ public sealed class SparseProgressTests : IDisposable
         _share.Delete(recursive: true);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_backup_counts_only_data()
     {
         BackUp();
@@ -32,7 +32,7 @@ public sealed class SparseProgressTests : IDisposable
         AssertCountsOnlyData();
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_check_counts_only_data()
     {
         string backup = BackUp();
@@ -45,7 +45,7 @@ public sealed class SparseProgressTests : IDisposable
 
     private string BackUp()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
         byte[] third = new byte[DataBytes / 3];
         new Random(1).NextBytes(third);
         foreach (string disk in DiskDaemon.Disks)

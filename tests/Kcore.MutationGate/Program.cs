@@ -13,7 +13,7 @@ internal static class Program
     {
         if (arguments is [SuiteWord, var tests, var mutated, .. var contains])
         {
-            return SuiteRunner.Run(tests, mutated, contains);
+            return await SuiteRunner.RunAsync(tests, mutated, contains);
         }
 
         GateOptions options = ProgramArguments.Read(arguments, GateOptions.Description, line => new GateOptions(line), usageCode: 64);

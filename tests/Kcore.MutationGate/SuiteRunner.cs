@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using System.Reflection;
 using System.Runtime.Loader;
-using Xunit;
-using Xunit.Abstractions;
+using System.Text.Json;
 using Xunit.Sdk;
+using Xunit.v3;
 
 namespace Kcore.MutationGate;
 
@@ -12,20 +12,15 @@ namespace Kcore.MutationGate;
 /// of the mutated ones, or else from the folder of the tests. The output of the test project is neither copied nor
 /// changed.
 /// </summary>
-internal sealed class SuiteRunner : IDisposable
+internal static class SuiteRunner
 {
     public const int Failed = 1;
-
-    private readonly XunitTestFramework _framework = new(new Ignore());
-    private readonly Assembly _assembly;
-
-    private SuiteRunner(Assembly assembly) => _assembly = assembly;
 
     /// <param name="tests">Path of the test assembly.</param>
     /// <param name="mutated">Folder of the mutated assemblies, which replace those next to the tests.</param>
     /// <param name="contains">Words, one of which a test's full name must contain. If empty, all tests run.</param>
     /// <returns>The exit code of the process.</returns>
-    public static int Run(string tests, string mutated, string[] contains)
+    public static Task<int> RunAsync(string tests, string mutated, string[] contains)
     {
         string beside = Path.GetDirectoryName(tests)!;
         AppContext.SetData("APP_CONTEXT_BASE_DIRECTORY", beside + Path.DirectorySeparatorChar);
@@ -37,35 +32,34 @@ internal sealed class SuiteRunner : IDisposable
                 .FirstOrDefault();
         Trace.Listeners.Clear();
         Trace.Listeners.Add(new ThrowingListener());
-        using var runner = new SuiteRunner(AssemblyLoadContext.Default.LoadFromAssemblyPath(tests));
-        return runner.Run(contains);
+        return RunAsync(AssemblyLoadContext.Default.LoadFromAssemblyPath(tests), contains);
     }
 
-    public void Dispose() => _framework.Dispose();
-
-    private int Run(string[] contains)
+    private static async Task<int> RunAsync(Assembly assembly, string[] contains)
     {
-        using var found = new Discovery();
-        using ITestFrameworkDiscoverer discoverer = _framework.GetDiscoverer(Reflector.Wrap(_assembly));
-        discoverer.Find(includeSourceInformation: false, found, new Settings());
-        found.Wait();
-        ITestCase[] cases =
-        [
-            .. found.Cases.Where(test => contains.Length == 0
-                || contains.Any($"{test.TestMethod.TestClass.Class.Name}.{test.TestMethod.Method.Name}".Contains)),
-        ];
-        if (cases.Length == 0)
+        await using var framework = new XunitTestFramework();
+        List<ITestCase> cases = [];
+        await framework.GetDiscoverer(assembly).Find(Select, new Settings());
+        if (cases.Count == 0)
         {
             Console.WriteLine("no test was found");
             return 2;
         }
 
-        using var execution = new Execution();
-        using ITestFrameworkExecutor executor = _framework.GetExecutor(_assembly.GetName());
-        executor.RunTests(cases, execution, new Settings());
-        execution.Wait();
+        var execution = new Execution();
+        await framework.GetExecutor(assembly).RunTestCases(cases, execution, new Settings());
         Console.WriteLine($"{execution.Passed} passed");
         return execution.Passed > 0 ? 0 : 2;
+
+        ValueTask<bool> Select(ITestCase test)
+        {
+            if (contains.Length == 0 || contains.Any($"{test.TestClassName}.{test.TestMethodName}".Contains))
+            {
+                cases.Add(test);
+            }
+
+            return ValueTask.FromResult(true);
+        }
     }
 
     /// <summary>Makes a failed assertion in the product fail the test instead of ending the process.</summary>
@@ -89,50 +83,21 @@ internal sealed class SuiteRunner : IDisposable
         private readonly Dictionary<string, object?> _values = new()
         {
             // Otherwise, the data of all theories would be created, also of those that do not run.
-            ["xunit.discovery.PreEnumerateTheories"] = false,
-            ["xunit.execution.MaxParallelThreads"] = 1,
-            ["xunit.execution.DisableParallelization"] = true,
-            ["xunit.execution.SynchronousMessageReporting"] = true,
+            [TestOptionsNames.Discovery.PreEnumerateTheories] = false,
+            [TestOptionsNames.Execution.ParallelMode] = nameof(ParallelMode.None),
+            [TestOptionsNames.Execution.SynchronousMessageReporting] = true,
         };
 
         public TValue GetValue<TValue>(string name) => _values.TryGetValue(name, out object? value) ? (TValue)value! : default!;
 
         public void SetValue<TValue>(string name, TValue value) => _values[name] = value;
+
+        public string ToJson() => JsonSerializer.Serialize(_values);
     }
 
-    private sealed class Ignore : LongLivedMarshalByRefObject, IMessageSink
+    private sealed class Execution : IMessageSink
     {
-        public bool OnMessage(IMessageSinkMessage message) => true;
-    }
-
-    private sealed class Discovery : LongLivedMarshalByRefObject, IMessageSink, IDisposable
-    {
-        private readonly ManualResetEventSlim _done = new();
-
-        public List<ITestCase> Cases { get; } = [];
-
-        public bool OnMessage(IMessageSinkMessage message)
-        {
-            if (message is ITestCaseDiscoveryMessage found)
-            {
-                Cases.Add(found.TestCase);
-            }
-            else if (message is IDiscoveryCompleteMessage)
-            {
-                _done.Set();
-            }
-
-            return true;
-        }
-
-        public void Wait() => _done.Wait();
-
-        public void Dispose() => _done.Dispose();
-    }
-
-    private sealed class Execution : LongLivedMarshalByRefObject, IMessageSink, IDisposable
-    {
-        private readonly ManualResetEventSlim _done = new();
+        private string _test = "";
 
         public int Passed { get; private set; }
 
@@ -140,18 +105,17 @@ internal sealed class SuiteRunner : IDisposable
         {
             switch (message)
             {
+                case ITestStarting starting:
+                    _test = starting.TestDisplayName;
+                    break;
                 case ITestPassed:
                     Passed++;
                     break;
                 case ITestFailed failed:
-                    End(failed.Test.DisplayName, failed);
+                    End(_test, failed);
                     break;
-                case IErrorMessage or ITestAssemblyCleanupFailure or ITestCollectionCleanupFailure or ITestClassCleanupFailure
-                    or ITestCaseCleanupFailure or ITestMethodCleanupFailure or ITestCleanupFailure:
-                    End("a fixture", (IFailureInformation)message);
-                    break;
-                case ITestAssemblyFinished:
-                    _done.Set();
+                case IErrorMetadata failure:
+                    End("a fixture", failure);
                     break;
                 default:
                     break;
@@ -160,12 +124,8 @@ internal sealed class SuiteRunner : IDisposable
             return true;
         }
 
-        public void Wait() => _done.Wait();
-
-        public void Dispose() => _done.Dispose();
-
         // Ends the process at the first failure, because further failures add nothing and the remaining tests may hang.
-        private static void End(string test, IFailureInformation failure)
+        private static void End(string test, IErrorMetadata failure)
         {
             Console.WriteLine($"FAILED {test}");
             Console.WriteLine(string.Join('\n', failure.Messages));

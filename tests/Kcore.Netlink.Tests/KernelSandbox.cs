@@ -20,7 +20,7 @@ internal sealed class KernelSandbox : IDisposable
     /// <summary>Creates the namespace, or skips the test if this is not possible.</summary>
     public static KernelSandbox Open()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "network namespaces need root");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "network namespaces need root");
         return new KernelSandbox(NetworkNamespace.CreateAnonymous());
     }
 

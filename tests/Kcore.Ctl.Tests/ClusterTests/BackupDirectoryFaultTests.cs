@@ -4,6 +4,7 @@ using Kcore.Ctl.ClusterTests;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using static Kcore.Ctl.Tests.FakeDaemon;
+using TestResult = Kcore.Ctl.ClusterTests.TestResult;
 
 namespace Kcore.Ctl.Tests.ClusterTests;
 
@@ -18,7 +19,7 @@ public sealed class BackupDirectoryFaultTests : IDisposable
 
     public void Dispose() => Directory.Delete(_root, recursive: true);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_directory_that_cannot_be_deleted_is_a_problem_and_keeps_nothing_in_the_cluster()
     {
         using var daemon = new FakeDaemon(Answer);
@@ -54,7 +55,7 @@ public sealed class BackupDirectoryFaultTests : IDisposable
         Assert.StartsWith($"the backup cannot be written to {_root}/tmp: ", result.Text, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_full_disk_fails_the_check()
     {
         await MountAsync($"{_root}/tmp");
@@ -76,7 +77,7 @@ public sealed class BackupDirectoryFaultTests : IDisposable
     private static async Task MountAsync(string directory)
     {
         Directory.CreateDirectory(directory);
-        Skip.If((await Command.RunAsync("mount", ["-t", "tmpfs", "-o", "size=1", "small", directory])).ExitCode != 0, "needs root");
+        Assert.SkipWhen((await Command.RunAsync("mount", ["-t", "tmpfs", "-o", "size=1", "small", directory])).ExitCode != 0, "needs root");
     }
 
     private static byte[] Answer(string request) => request.Split('?')[0] switch

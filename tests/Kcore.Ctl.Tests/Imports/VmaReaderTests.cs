@@ -55,14 +55,14 @@ public sealed class VmaReaderTests
     }
 
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData("gzip")]
     [InlineData("zstd")]
     [InlineData("lzop")]
     [InlineData("xz")]
     public void A_compressed_archive_is_read_and_refused_without_its_last_byte(string program)
     {
-        Skip.IfNot(File.Exists($"/usr/bin/{program}"), $"needs {program}");
+        Assert.SkipUnless(File.Exists($"/usr/bin/{program}"), $"needs {program}");
         byte[] disk = [.. Enumerable.Repeat((byte)7, 300_000)];
         using var packed = new MemoryStream();
         Assert.Equal(0, ProgramCall.Start(new ProgramCall(program, ["-c"], new MemoryStream(VmaWriter.Of("", 1, ("d", disk)))) { Output = packed }));

@@ -56,10 +56,10 @@ public sealed class DevScriptTests : IDisposable
         Assert.Equal(exitCode, result.ExitCode);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_linter_finds_missing_quotes_in_a_new_shell_script()
     {
-        Skip.IfNot(File.Exists("/usr/bin/shellcheck"), "needs shellcheck (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/shellcheck"), "needs shellcheck (./dev setup installs it)");
         Write("new script", "#!/bin/sh\nrm $1\n");
 
         CommandResult result = await RunAsync(Path.Combine(await CopyAsync("scripts"), "lint"), "shell");

@@ -164,12 +164,12 @@ public sealed class ReleaseCheckTests : IDisposable
         Assert.Contains(reason, (await RunsAsync(2, "")).Stderr, StringComparison.Ordinal);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("release-check", "\ndrills ")]
     [InlineData("soak", "\neveryday ")]
     public async Task The_parts_of_this_repository_are_valid(string command, string part)
     {
-        Skip.IfNot(Path.Exists(Path.Combine(Repository.Root, ".git")), "needs a git clone");
+        Assert.SkipUnless(Path.Exists(Path.Combine(Repository.Root, ".git")), "needs a git clone");
         string list = await Command.OutputAsync(Path.Combine(Repository.Root, "dev"), command, "--list");
         Assert.Contains(part, list, StringComparison.Ordinal);
     }

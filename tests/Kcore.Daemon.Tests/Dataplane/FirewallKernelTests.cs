@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 /// <summary>How Kcore coexists with firewalls and settings of other programs, tested with the real kernel.</summary>
 public sealed class FirewallKernelTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_foreign_drop_is_seen_when_it_comes_and_forgotten_when_it_goes_049()
     {
         await using KernelLab lab = new();
@@ -31,7 +31,7 @@ public sealed class FirewallKernelTests
         Assert.DoesNotContain("kcore", foreign, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_tunnel_of_another_program_on_the_same_port_works_beside_an_overlay()
     {
         await using KernelLab lab = new();
@@ -51,7 +51,7 @@ public sealed class FirewallKernelTests
         KernelLab.In(stranger, "ping -c 3 -i 0.2 -W 30 172.30.9.1");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_LAN_of_the_host_keeps_its_route_when_a_network_has_the_same_subnet()
     {
         await using KernelLab lab = new();
@@ -80,7 +80,7 @@ public sealed class FirewallKernelTests
         string? Failure() => node.Loop.Status.Networks.TryGetValue("prod", out NetworkHealth? health) ? health.Failure : "not looked at yet";
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Forwarding_that_somebody_else_has_come_to_need_is_given_back_when_he_is_gone()
     {
         await using KernelLab lab = new();
@@ -102,7 +102,7 @@ public sealed class FirewallKernelTests
         string Forwarding() => KernelLab.In(node.Namespace, "sysctl -n net.ipv4.ip_forward").Trim();
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_host_that_was_configured_anew_keeps_its_forwarding()
     {
         await using KernelLab lab = new();
@@ -125,7 +125,7 @@ public sealed class FirewallKernelTests
         Assert.Equal("1", KernelLab.In(node.Namespace, "sysctl -n net.ipv4.ip_forward").Trim());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_host_whose_guests_stay_inside_tracks_no_connections()
     {
         await using KernelLab lab = new();
@@ -142,7 +142,7 @@ public sealed class FirewallKernelTests
         string Tracked() => KernelLab.In(node.Namespace, "sysctl -n net.netfilter.nf_conntrack_count").Trim();
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task After_a_flush_of_the_whole_ruleset_ours_is_back_at_once_and_who_did_it_is_named()
     {
         await using KernelLab lab = new();
@@ -158,7 +158,7 @@ public sealed class FirewallKernelTests
         Assert.StartsWith("nft (process ", repair.By, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_NIC_that_nobody_speaks_for_is_known_to_the_switch_of_its_bridge_network()
     {
         await using KernelLab lab = new();
@@ -173,7 +173,7 @@ public sealed class FirewallKernelTests
                 "the switch to know the MAC");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_hear_that_an_address_has_moved_to_another_MAC()
     {
         await using KernelLab lab = new();

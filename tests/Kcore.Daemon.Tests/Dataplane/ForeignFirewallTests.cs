@@ -58,7 +58,7 @@ public sealed class ForeignFirewallTests
         }
         """;
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(Firewalld, "firewalld", "tunnel packets from other nodes (UDP 4789): dropped by rule N of chain filter_INPUT in table inet firewalld (hook input, firewalld); firewall-cmd --permanent --zone=public --add-port=4789/udp && firewall-cmd --reload")]
     [InlineData(Firewalld, "firewalld", "guests of kbr-prod to the outside: dropped by rule N of chain filter_FORWARD in table inet firewalld (hook forward, firewalld); firewall-cmd --permanent --zone=trusted --add-interface=kbr-prod && firewall-cmd --reload")]
     [InlineData(Ufw, "ufw", "tunnel packets from other nodes (UDP 4789): dropped by policy drop of chain INPUT in table ip filter (hook input, ufw); ufw allow 4789/udp")]
@@ -79,7 +79,7 @@ public sealed class ForeignFirewallTests
             b => Assert.StartsWith(b.Next!.Command, b.Permit!.ToString(), StringComparison.Ordinal));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("table inet mine { chain i { type filter hook input priority 0; policy drop; udp dport 4789 accept; iifname \"kbr-*\" accept; } chain f { type filter hook forward priority 0; policy drop; iifname \"kbr-*\" accept; oifname \"kbr-*\" accept; } }")]
     [InlineData("table inet mine { chain i { type filter hook input priority 0; policy drop; ip saddr 192.0.2.0/24 udp dport 4789 accept; iifname \"kbr-prod\" limit rate 100/second accept; } }")]
     [InlineData("table inet mine { chain i { type filter hook input priority 0; tcp dport 4789 drop; udp dport 54-4000 drop; ip saddr 203.0.113.1 drop; iifname \"docker0\" drop; ct state invalid drop; limit rate over 5/second drop; } }")]
@@ -88,7 +88,7 @@ public sealed class ForeignFirewallTests
     [InlineData("table netdev mine { chain c { drop; } } table ip6 mine { chain i { type filter hook input priority 0; policy drop; } }")]
     public async Task What_lets_us_through_is_not_accused(string rules) => Assert.Empty(await BlocksAsync(rules));
 
-    [SkippableFact]
+    [Fact]
     public async Task A_port_is_opened_in_the_zone_of_the_device_that_leads_to_the_other_nodes()
     {
         string zones = Firewalld.Replace("iifname \"eth0\" goto filter_IN_public", "iifname \"eth1\" goto filter_IN_internal", StringComparison.Ordinal)
@@ -100,7 +100,7 @@ public sealed class ForeignFirewallTests
         Assert.Equal("firewall-cmd --zone=internal --add-port=4789/udp", block.Next?.Command);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(Firewalld, "")]
     [InlineData(Ufw, "ufw route allow in on kbr-office out on kbr-office")]
     [InlineData(
@@ -124,7 +124,7 @@ public sealed class ForeignFirewallTests
             .Where(next => next.Contains("kb", StringComparison.Ordinal) && !next.Contains("kbr-prod", StringComparison.Ordinal))));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Beside_Docker_a_port_of_a_guest_on_another_host_needs_the_tunnel_in_both_directions()
     {
         const string Rules = """
@@ -141,7 +141,7 @@ public sealed class ForeignFirewallTests
             string.Join(", ", (await BlocksAsync(Rules, of: desired)).Select(b => b.Next)));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Trusting_a_bridge_of_ours_opens_no_port_for_other_nodes()
     {
         string trusting = Firewalld.Replace("iifname \"eth0\" goto filter_IN_public", "iifname \"kbr-prod\" goto trusted", StringComparison.Ordinal)
@@ -165,7 +165,7 @@ public sealed class ForeignFirewallTests
         }
         """;
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(Tailscale, "decrypted packets of encrypted networks from other nodes: dropped by rule N of chain ts-input in table ip filter (hook input, Tailscale); nft insert rule ip filter INPUT iifname \"kwg0\" accept")]
     [InlineData("table ip mine { chain o { type filter hook output priority 0; oifname \"kwg0\" drop; } }", "packets of encrypted networks to other nodes: dropped by rule N of chain o in table ip mine (hook output, owner unknown); nft insert rule ip mine o oifname \"kwg0\" accept")]
     [InlineData("table ip mine { chain i { type filter hook input priority 0; ip saddr { 192.0.2.0/28, 203.0.113.7 } udp dport 4789 drop; } }", "tunnel packets from other nodes (UDP 4789): dropped by rule N of chain i in table ip mine (hook input, owner unknown); nft insert rule ip mine i udp dport 4789 accept")]
@@ -180,13 +180,13 @@ public sealed class ForeignFirewallTests
         expected,
         System.Text.RegularExpressions.Regex.Replace(Assert.Single(await BlocksAsync(rules, of: Several)).ToString(), @"rule \d+", "rule N", System.Text.RegularExpressions.RegexOptions.NonBacktracking));
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("table ip mine { chain i { type filter hook input priority 0; ip saddr 192.0.2.12 drop; ip saddr 198.51.100.0/24 drop; ip saddr != 192.0.2.0/24 udp dport 4789 iifname \"eth0\" drop; } }")]
     [InlineData("table ip mine { chain f { type filter hook forward priority 0; policy drop; ct state established accept; ct status dnat accept; ip saddr 10.0.0.0/8 accept; } }")]
     [InlineData("table ip mine { chain f { type filter hook forward priority 0; ip daddr 10.0.0.0/8 oifname \"eth0\" drop; iifname \"eth0\" ip saddr 10.0.0.0/8 drop; } }")]
     public async Task Rules_about_some_nodes_or_other_addresses_are_not_accused(string rules) => Assert.Empty(await BlocksAsync(rules, of: Several));
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("table ip6 mine { chain f { type filter hook forward priority 0; policy drop; ct state established accept; } }", "guests of kbr-prod to the outside (IPv6): nft insert rule ip6 mine f iifname \"kbr-prod\" oifname \"eth0\" accept")]
     [InlineData("table inet mine { chain f { type filter hook forward priority 0; policy drop; ct state established accept; } }", "guests of kbr-prod to the outside: nft insert rule inet mine f iifname \"kbr-prod\" oifname \"eth0\" accept")]
     [InlineData("table ip6 filter { chain DOCKER-USER { } chain FORWARD { type filter hook forward priority 0; policy drop; ct state established accept; } }", "guests of kbr-prod to the outside (IPv6): ip6tables -I DOCKER-USER -i kbr-prod -j ACCEPT")]
@@ -199,7 +199,7 @@ public sealed class ForeignFirewallTests
         Assert.DoesNotContain("(IPv6)", string.Join(", ", (await BlocksAsync(rules, of: DesiredStateBuilder.From(Intents.With(Intents.Prod)))).Select(b => b.Traffic)), StringComparison.Ordinal);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("udp dport 7001 drop;", "gossip from other nodes (UDP 7001): dropped by rule N of chain i in table inet site (hook input, owner unknown); nft insert rule inet site i udp dport 7001 accept")]
     [InlineData("ip saddr 192.0.2.0/24 tcp dport 7001 reject;", "gossip streams from other nodes (TCP 7001): dropped by rule N of chain i in table inet site (hook input, owner unknown); nft insert rule inet site i tcp dport 7001 accept")]
     [InlineData("tcp dport 7002 drop;", "streams of the Raft log from other nodes (TCP 7002): dropped by rule N of chain i in table inet site (hook input, "
@@ -213,7 +213,7 @@ public sealed class ForeignFirewallTests
         Assert.Equal(expected, string.Join("\n", (await BlocksAsync(site, of: Clustered())).Select(Numberless)));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_node_without_others_needs_no_port_of_the_cluster()
     {
         DesiredState alone = DesiredStateBuilder.From(new DataplaneIntent(Intents.Self with { ClusterPorts = (7001, 7002) }, [], []));
@@ -221,7 +221,7 @@ public sealed class ForeignFirewallTests
         Assert.Empty(await BlocksAsync("table inet site { chain i { type filter hook input priority 0; tcp dport 7001 drop; udp dport 7001 drop; } }", of: alone));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Frames_between_guests_are_asked_about_only_where_the_firewall_sees_them()
     {
         const string Rules = "table inet mine { chain f { type filter hook forward priority 0; policy drop; oifname \"eth0\" accept; iifname \"eth0\" accept; } }";
@@ -347,7 +347,7 @@ public sealed class ForeignFirewallTests
         Assert.Empty(ForeignFirewall.Review(ForeignRuleset.Read(text), Tables, bridgedPasses: true).Blocks);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("input", "iifname != eth0 udp dport 4789", "(UDP 4789) on eth1", "eth1 eth2")]
     [InlineData("input", "iifname eth2 tcp dport 7002", "(TCP 7002) on eth2", "eth2")]
     [InlineData("input", "udp dport 4789", "(UDP 4789)", "")]

@@ -20,7 +20,7 @@ public sealed class GroupKernelTests
 
     private static readonly Group _db = Group.Of(new CreateGroupRequest { Name = "db", Members = ["db"], Allow = ["web:5432"] });
 
-    [SkippableFact]
+    [Fact]
     public async Task Only_allowed_connections_reach_a_guest_and_its_own_ones_work_before_and_after_a_move()
     {
         await using KernelLab lab = new();
@@ -79,7 +79,7 @@ public sealed class GroupKernelTests
         await LabGuest.TalkAsync(open);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("web")]
     [InlineData("[fd00:1:2:3::/64]")]
     public async Task IPv6_packets_pass_the_rules_of_both_directions_also_in_fragments(string other)
@@ -129,7 +129,7 @@ public sealed class GroupKernelTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_NIC_that_is_attached_again_and_again_is_never_reachable_on_a_closed_port()
     {
         await using KernelLab lab = new();
@@ -170,7 +170,7 @@ public sealed class GroupKernelTests
         Assert.Equal(0, receiver.Available);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_whose_rules_cannot_be_written_gets_no_port()
     {
         await using KernelLab lab = new();
@@ -192,7 +192,7 @@ public sealed class GroupKernelTests
         Assert.Contains("kv-db", KernelLab.Ip(node.Namespace, "link"), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Every_form_of_a_rule_is_listed_and_counted_as_it_was_written()
     {
         await using KernelLab lab = new();

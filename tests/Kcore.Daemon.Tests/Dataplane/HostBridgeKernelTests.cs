@@ -9,7 +9,7 @@ public sealed class HostBridgeKernelTests
 {
     private const string Move = "verb move 600; verb keep";
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("ip route replace 10.0.0.0/24 via 10.0.0.1")]
     [InlineData("ip route add 10.7.0.0/16 via 10.0.0.1 proto 80; ip route add 10.8.0.0/16 dev eth0 scope global")]
     [InlineData("ip route add 10.9.0.0/16 via 10.0.0.1 rto_min 50ms; ip -4 route add default via inet6 fe80::1 dev eth0 table 9")]
@@ -23,7 +23,7 @@ public sealed class HostBridgeKernelTests
         Assert.Null(HostNetworking.Parse(await run("verb back; verb show eth0"), "eth0").DifferenceFrom(before, mayGrow: false));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_address_that_is_added_to_the_port_does_not_become_the_source()
     {
         await using KernelLab lab = new();
@@ -33,7 +33,7 @@ public sealed class HostBridgeKernelTests
         Assert.Contains("via 10.0.0.7 dev eth0 src 10.0.0.2", await run("ip route get 10.9.0.1"), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_route_that_ip_cannot_parse_does_not_cost_the_others()
     {
         await using KernelLab lab = new();
@@ -42,7 +42,7 @@ public sealed class HostBridgeKernelTests
         Assert.Contains("default via 10.0.0.1 dev eth0", await run("ip route"), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Long_lists_and_the_encryption_of_systemd_resolved_are_copied()
     {
         await using KernelLab lab = new();
@@ -62,7 +62,7 @@ public sealed class HostBridgeKernelTests
         Assert.Equal("dnsovertls kbr-lan yes\ndns kbr-lan 2001:db8::1 2001:db8::2", calls.Trim());
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(0, true)]
     [InlineData(int.MaxValue, false)]
     public async Task An_ifup_that_never_ends_does_not_hold_the_card(int uptime, bool isBusy)
@@ -76,7 +76,7 @@ public sealed class HostBridgeKernelTests
         Assert.Equal(isBusy, CardUsers.Parse(users, "eth0").IsBusy);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_client_for_DHCPv6_starts_when_it_can_bind_to_its_address()
     {
         await using KernelLab lab = new();

@@ -14,7 +14,7 @@ public sealed class Ipv6KernelTests
     private static readonly string Gateway = Ipv6.AddressOf(Ipv6PlanTests.Prefix, Intents.Prod.Gateway).ToString();
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task Guests_and_hosts_reach_each_other_and_only_from_their_own_addresses()
     {
         await using KernelLab lab = new();

@@ -21,8 +21,8 @@ internal sealed class KernelLab : IAsyncDisposable
 
     public KernelLab()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "creating network namespaces needs root");
-        Skip.IfNot(File.Exists("/dev/net/tun"), "there is no /dev/net/tun");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "creating network namespaces needs root");
+        Assert.SkipUnless(File.Exists("/dev/net/tun"), "there is no /dev/net/tun");
         Task.Run(_switch.CreateAsync).Wait();
     }
 

@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 /// <summary>Tests the data plane with the real kernel, in network namespaces of the test.</summary>
 public sealed class KernelTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_new_node_needs_no_complete_pass_and_its_entries_are_still_repaired()
     {
         await using KernelLab lab = new();
@@ -50,7 +50,7 @@ public sealed class KernelTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task Guests_of_one_overlay_on_two_nodes_reach_each_other_and_damage_is_repaired_within_a_second_112()
     {
         await using KernelLab lab = new();
@@ -117,7 +117,7 @@ public sealed class KernelTests
         Assert.Equal("0", KernelLab.In(a.Namespace, "sysctl -n net.ipv4.ip_forward").Trim());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_strangers_way_to_our_subnet_stays_and_ours_comes_before_it()
     {
         await using KernelLab lab = new();
@@ -140,7 +140,7 @@ public sealed class KernelTests
         Assert.StartsWith("10.88.0.0/24 dev foreign0", KernelLab.Ip(node.Namespace, "route show 10.88.0.0/24"), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_restart_with_everything_in_place_plans_nothing_and_keeps_every_index_023()
     {
         await using KernelLab lab = new();
@@ -167,7 +167,7 @@ public sealed class KernelTests
         Assert.Empty(node.Repairs);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_new_tunnel_address_is_taken_in_place_017()
     {
         await using KernelLab lab = new();
@@ -183,7 +183,7 @@ public sealed class KernelTests
         Assert.Contains("mtu 1350", KernelLab.Ip(node.Namespace, "link show kbr-prod"), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_foreign_device_with_our_name_fails_the_network_and_survives_009()
     {
         await using KernelLab lab = new();
@@ -200,7 +200,7 @@ public sealed class KernelTests
         await KernelLab.UntilAsync(() => node.Loop.Status.Networks["prod"].IsReady, "ready once the stranger is gone");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_namespace_that_comes_late_is_refused_first_and_served_then()
     {
         await using KernelLab lab = new();
@@ -218,7 +218,7 @@ public sealed class KernelTests
         Assert.Contains("default via 10.88.0.1", KernelLab.Ip(name, "route"), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_nic_whose_guest_is_gone_costs_no_pass_until_the_guest_is_back()
     {
         await using KernelLab lab = new();
@@ -269,7 +269,7 @@ public sealed class KernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_process_that_has_the_id_of_an_ended_guest_gets_no_interface()
     {
         await using KernelLab lab = new();
@@ -319,7 +319,7 @@ public sealed class KernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Two_NICs_of_one_guest_leave_it_one_default_route_but_each_answers_by_its_own_gateway()
     {
         await using KernelLab lab = new();
@@ -362,7 +362,7 @@ public sealed class KernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_leftover_TAP_without_the_mark_is_taken_over()
     {
         await using KernelLab lab = new();
@@ -376,7 +376,7 @@ public sealed class KernelTests
         Assert.Contains("group 27491", KernelLab.Ip(node.Namespace, "-d link show tap-00000005"), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_pass_with_nothing_to_do_writes_nothing()
     {
         await using KernelLab lab = new();
@@ -406,7 +406,7 @@ public sealed class KernelTests
         Assert.DoesNotContain(heard, c => c is not KernelChange.Neighbour { Info.Protocol: 0 });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_entry_that_another_program_keeps_reverting_is_repaired_once_a_second()
     {
         await using KernelLab lab = new();
@@ -434,7 +434,7 @@ public sealed class KernelTests
         Assert.True(node.Repairs.ElementAt(2).IsFight);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_of_two_overlays_with_the_same_addresses_do_not_see_each_other_022()
     {
         await using KernelLab lab = new();

@@ -16,7 +16,7 @@ public sealed class LanGuardKernelTests
     /// <summary>The last bytes of addresses. <see cref="Remote"/> belongs to a guest of another node.</summary>
     private const byte Original = 30, Remote = 31, Unknown = 99;
 
-    [SkippableFact]
+    [Fact]
     public async Task Only_its_guest_and_NICs_that_may_spoof_claim_a_known_address_of_their_network()
     {
         await using KernelLab lab = new();

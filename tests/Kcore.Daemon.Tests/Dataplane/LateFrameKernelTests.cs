@@ -11,7 +11,7 @@ public sealed class LateFrameKernelTests
     private const ushort Rarp = 0x8035;
     private const string Mac = "52:54:00:00:00:01";
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_frame_with_its_MAC_from_the_switch_does_not_cut_a_guest_off(bool isUpgraded)
@@ -41,7 +41,7 @@ public sealed class LateFrameKernelTests
         Assert.Single(await outside.CollectAsync(Until.Patience, _ => true, most: 1));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_entry_that_is_moved_to_the_NIC_of_the_host_returns_without_a_periodic_pass()
     {
         await using KernelLab lab = new();
@@ -58,7 +58,7 @@ public sealed class LateFrameKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_node_does_not_repeat_the_announcement_of_a_NIC_that_has_left()
     {
         await using KernelLab lab = new();

@@ -16,7 +16,7 @@ public sealed class LockedTablesKernelTests
 {
     private const string OldKernel = "a kernel before 6.9 cannot lock tables";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_flush_opens_no_group_and_ends_no_connection_also_after_a_restart()
     {
         await using KernelLab lab = new();
@@ -28,7 +28,7 @@ public sealed class LockedTablesKernelTests
         OverlayIntent overlay = LabNode.Overlay(Intents.Netns("db", 1, $"/run/netns/{inside}") with { Device = "kv-db", Filter = new NicFilter([]) });
         node.Start();
         await node.ConvergeAsync(overlay);
-        Skip.If(node.Loop.Locking == Locking.OldKernel, OldKernel);
+        Assert.SkipWhen(node.Loop.Locking == Locking.OldKernel, OldKernel);
         using Socket download = await guest.ConnectAsync(outside, LabGuest.Ssh);
         string rules = Rules(node);
         Assert.Contains("kv-db", KernelLab.In(node.Namespace, "nft list set bridge kcore filtered"), StringComparison.Ordinal);
@@ -52,7 +52,7 @@ public sealed class LockedTablesKernelTests
         Assert.Empty(KernelLab.In(node.Namespace, "nft list tables"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Tables_without_flags_are_locked_and_unlocked_in_one_transaction()
     {
         await using KernelLab lab = new();
@@ -67,7 +67,7 @@ public sealed class LockedTablesKernelTests
             uint before = kernel.ReadGeneration();
             node.Start(locksTables: locks);
             await node.ConvergeAsync(LabNode.Overlay());
-            Skip.If(node.Loop.Locking == Locking.OldKernel, OldKernel);
+            Assert.SkipWhen(node.Loop.Locking == Locking.OldKernel, OldKernel);
 
             // Locked tables are adopted first.
             Assert.Equal(before + (locks ? 1 : 2), kernel.ReadGeneration());
@@ -77,7 +77,7 @@ public sealed class LockedTablesKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_unlock_command_leaves_equal_tables_that_an_older_version_can_replace()
     {
         await using KernelLab lab = new();
@@ -87,7 +87,7 @@ public sealed class LockedTablesKernelTests
         using (LockedTables locked = new(home, nft, isWanted: true))
         {
             await locked.ReplaceAsync(tables, null, CancellationToken.None);
-            Skip.If(locked.Locking == Locking.OldKernel, OldKernel);
+            Assert.SkipWhen(locked.Locking == Locking.OldKernel, OldKernel);
         }
 
         Assert.Equal(0, await TableUnlock.RunAsync(home, TextWriter.Null));
@@ -95,7 +95,7 @@ public sealed class LockedTablesKernelTests
         await nft.ReplaceAsync(null, null, CancellationToken.None);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_trace_of_unknown_format_switches_locking_off_at_once_although_the_probe_passes()
     {
         await using KernelLab lab = new();
@@ -114,7 +114,7 @@ public sealed class LockedTablesKernelTests
         {
             using LockedTables tables = new(home, new NftProcess(home, TimeProvider.System, wrapper), isWanted: true);
             await tables.ReadAsync(CancellationToken.None);
-            Skip.If(tables.Locking == Locking.OldKernel, OldKernel);
+            Assert.SkipWhen(tables.Locking == Locking.OldKernel, OldKernel);
             Assert.Equal(Locking.On, tables.Locking);
 
             await tables.ReplaceAsync(Everything(2), null, CancellationToken.None);
@@ -127,7 +127,7 @@ public sealed class LockedTablesKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Every_set_has_the_elements_that_nft_would_have_written()
     {
         await using KernelLab lab = new();
@@ -140,7 +140,7 @@ public sealed class LockedTablesKernelTests
         second = second with { Elements = second.Elements.SetItems(first.Elements.Where(s => marked.Contains(s.Key))) };
 
         await locked.ReplaceAsync(first, null, CancellationToken.None);
-        Skip.If(locked.Locking == Locking.OldKernel, OldKernel);
+        Assert.SkipWhen(locked.Locking == Locking.OldKernel, OldKernel);
         Assert.Equal(Lines(first), Lines(await locked.ReadAsync(CancellationToken.None)));
         await locked.ChangeAsync(first.Except(second), second.Except(first), CancellationToken.None);
         Assert.Equal(Lines(second), Lines(await locked.ReadAsync(CancellationToken.None)));
@@ -155,7 +155,7 @@ public sealed class LockedTablesKernelTests
         Assert.Equal(Lines(large), Lines(await locked.ReadAsync(CancellationToken.None)));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Subnets_come_and_go_without_nft_also_beside_those_that_nft_has_written()
     {
         await using KernelLab lab = new();
@@ -163,7 +163,7 @@ public sealed class LockedTablesKernelTests
         using LockedTables locked = new(home, new NftProcess(home, TimeProvider.System), isWanted: true);
         NftTables start = Everything(1).With([], [(NftSkeleton.Nat4, "240.0.0.0/4"), (NftSkeleton.Nat6, "::/8")]), before = start;
         await locked.ReplaceAsync(start, null, CancellationToken.None);
-        Skip.If(locked.Locking == Locking.OldKernel, OldKernel);
+        Assert.SkipWhen(locked.Locking == Locking.OldKernel, OldKernel);
 
         // Neighbours touch each other, and a subnet replaces another one that begins at the same address.
         Random random = new(1);

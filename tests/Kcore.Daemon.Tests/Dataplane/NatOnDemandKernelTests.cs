@@ -11,7 +11,7 @@ public sealed class NatOnDemandKernelTests
 {
     private static readonly IPAddress _outside = IPAddress.Parse("192.0.2.100");
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Connections_are_tracked_from_the_first_guest_to_the_last(bool locksTables)
@@ -51,7 +51,7 @@ public sealed class NatOnDemandKernelTests
         string TableWithHandle() => KernelLab.In(node.Namespace, "nft --handle list table bridge kcore").Split('\n')[0];
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_port_of_another_program_gets_NAT_and_never_sends_untranslated_packets()
     {
         await using KernelLab lab = new();
@@ -89,7 +89,7 @@ public sealed class NatOnDemandKernelTests
         Assert.Empty(node.Repairs);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_machine_with_a_route_by_a_host_without_guests_reaches_a_guest_of_another_host(bool isBehindVpn)

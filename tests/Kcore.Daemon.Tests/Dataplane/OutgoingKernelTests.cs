@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 public sealed class OutgoingKernelTests
 {
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_member_reaches_only_what_its_group_allows_and_answers_everybody()
     {
         await using KernelLab lab = new();

@@ -22,7 +22,7 @@ public sealed class PacketCostKernelTests
 
     private const int Port = 5201;
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("plain", 5, 6)]
     [InlineData("closed", 5, 6)]
     [InlineData("group", 7, 8)]

@@ -10,7 +10,7 @@ public sealed class PartialPassKernelTests
     private static readonly DataplaneIntent _first = Intents.With(Intents.Prod) with { Transit = Intents.Transit(1, 2, 3) };
     private static readonly DataplaneIntent _second = _first with { Overlays = _first.Overlays.Add(Intents.Numbered(1)) };
 
-    [SkippableFact]
+    [Fact]
     public async Task A_new_overlay_and_its_repairs_need_no_complete_pass()
     {
         await using KernelLab lab = new();
@@ -33,7 +33,7 @@ public sealed class PartialPassKernelTests
         });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Damage_that_reaches_other_devices_is_repaired_too()
     {
         await using KernelLab lab = new();
@@ -52,7 +52,7 @@ public sealed class PartialPassKernelTests
     }
 
     /// <summary>The DHCP server of the old bridge answers nobody, and its loop wakes only for other content.</summary>
-    [SkippableFact]
+    [Fact]
     public async Task A_recreated_bridge_changes_the_content_of_the_status()
     {
         await using KernelLab lab = new();
@@ -66,7 +66,7 @@ public sealed class PartialPassKernelTests
         Assert.NotEqual(before.Content() with { Advisories = [] }, after.Content() with { Advisories = [] });
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("address add 10.77.1.9/24 dev eth0", "overlaps eth0")]
     [InlineData("route add 10.77.1.0/24 dev eth0", "this host's route")]
     [InlineData("link add theirs type vxlan id 12001 dstport 4789", "foreign device \"theirs\"")]

@@ -6,7 +6,6 @@ using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Daemon.Programs;
 using Kcore.Netlink.Namespaces;
 using Kcore.Netlink.Route;
-using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Dataplane;
 
@@ -22,7 +21,7 @@ public sealed class PassCostKernelTests(ITestOutputHelper output)
     /// <param name="CanLock">False on a kernel on which only nft can change the tables.</param>
     private sealed record Costs(Work Idle, Work Repair, Work Rule, Work Overlay, bool CanLock);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_change_costs_the_same_on_a_large_node_and_an_idle_pass_grows_in_proportion()
     {
         const int Nics = 100, Overlays = 20;

@@ -17,7 +17,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 /// <summary>Runs single passes with the real kernel, while other programs change its state between the rounds.</summary>
 public sealed class PassTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task Repairs_are_also_limited_when_another_program_reverts_them_within_one_pass()
     {
         await using KernelLab lab = new();
@@ -50,7 +50,7 @@ public sealed class PassTests
         Assert.Equal(TimeSpan.FromSeconds(2), result.NextAllowed);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task After_a_change_of_NICs_alone_a_complete_pass_finds_nothing_to_do()
     {
         await using KernelLab lab = new();
@@ -129,7 +129,7 @@ public sealed class PassTests
         LocalNicIntent Nic(int host) => containers.TryGetValue(host, out string? path) ? Intents.Netns($"box{host}", host, path) : Intents.Tap($"vm{host}", host);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_port_of_another_program_becomes_a_NIC_and_gets_another_name_without_a_complete_pass()
     {
         await using KernelLab lab = new();
@@ -188,7 +188,7 @@ public sealed class PassTests
             pass.RunAsync(desired, readNft: true, readForeign: true, _ => TimeSpan.Zero, made, TimeSpan.Zero, CancellationToken.None);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_device_that_another_program_makes_at_the_same_moment_stays_as_it_is()
     {
         await using KernelLab lab = new();
@@ -211,7 +211,7 @@ public sealed class PassTests
         Assert.DoesNotContain(results, r => r.Step is DataplaneStep.CreateLink && r.Error is not null);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Full_looks_at_tables_that_nobody_changed_start_no_process_and_write_nothing()
     {
         await using KernelLab lab = new();
@@ -265,7 +265,7 @@ public sealed class PassTests
             readNft: true, readForeign: true, _ => TimeSpan.Zero, _ => { }, TimeSpan.Zero, CancellationToken.None);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Entries_are_repaired_also_if_a_MAC_moved_to_another_port_or_a_device_was_replaced()
     {
         await using KernelLab lab = new();
@@ -326,7 +326,7 @@ public sealed class PassTests
         };
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_table_that_is_replaced_goes_on_with_what_was_counted_until_then()
     {
         await using KernelLab lab = new();

@@ -14,7 +14,7 @@ public sealed class PublishedPortKernelTests
 {
     private const int Port = 8443;
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Every_host_forwards_the_port_to_the_guest_before_and_after_it_moves(bool isIpv6)

@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 
 public sealed class ReachProbeKernelTests
 {
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "long")]
     public async Task A_routing_rule_for_the_device_does_not_hide_the_gateway()
     {
@@ -28,7 +28,7 @@ public sealed class ReachProbeKernelTests
         Assert.Equal($"the gateway {Intents.Vtep(2)} did not answer", await inside.Run(() => probe.LossAsync("eth0", before, default)));
     }
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "long")]
     public async Task A_link_to_the_only_other_node_does_not_hide_the_loss_of_the_LAN()
     {

@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 /// <summary>An overlay in the real kernel while the host has a fault, and afterwards.</summary>
 public sealed class RecoveryKernelTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task IPv6_returns_when_the_MTU_is_large_enough_again()
     {
         await using KernelLab lab = new();
@@ -31,7 +31,7 @@ public sealed class RecoveryKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_network_is_not_ready_while_its_failed_step_is_postponed()
     {
         await using KernelLab lab = new();

@@ -57,7 +57,7 @@ public sealed class ReloadCheckTests : IDisposable
             "the file /etc/nftables.conf, line 2: nftables refuses", Assert.Single(Findings(Locking.On)).Text, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task With_the_advice_the_file_loads_repeatedly_and_keeps_other_tables()
     {
         await using KernelLab lab = new();
@@ -73,7 +73,7 @@ public sealed class ReloadCheckTests : IDisposable
         Assert.Empty(Findings(Locking.OldKernel));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_loader_skips_only_the_tables_of_Kcore_also_in_included_files_and_changes_no_file()
     {
         const string Saved = """

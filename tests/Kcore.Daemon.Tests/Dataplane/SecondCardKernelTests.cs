@@ -14,7 +14,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 [Trait("Category", "long")]
 public sealed class SecondCardKernelTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Guests_reach_a_machine_behind_a_card_that_was_added_later_with_the_address_of_the_host(bool isIpv6)
@@ -31,7 +31,7 @@ public sealed class SecondCardKernelTests
         Assert.Equal([Address(78, 1, isIpv6)], nas.Clients);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_published_port_answers_on_every_card_but_not_on_the_devices_of_other_programs()
     {
         await using KernelLab lab = new();
@@ -62,7 +62,7 @@ public sealed class SecondCardKernelTests
         Assert.Equal([Address(78, 9)], guest.Clients);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task The_LANs_of_a_host_stay_apart_but_other_programs_and_routers_can_forward(bool isIpv6)
@@ -104,7 +104,7 @@ public sealed class SecondCardKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_host_that_forwarded_before_Kcore_stays_a_router()
     {
         await using KernelLab lab = new();

@@ -11,7 +11,7 @@ public sealed class SpareCardKernelTests
 {
     private const string SpareMac = "02:00:00:00:00:e1";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_neighbour_learns_the_right_MAC_when_the_NIC_becomes_an_uplink()
     {
         await using KernelLab lab = new();
@@ -21,7 +21,7 @@ public sealed class SpareCardKernelTests
         await CorrectsNeighbourAsync(lab, node, Intents.Office);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_neighbour_learns_the_right_MAC_when_the_NIC_goes_down_with_its_last_network()
     {
         await using KernelLab lab = new();
@@ -35,7 +35,7 @@ public sealed class SpareCardKernelTests
         await CorrectsNeighbourAsync(lab, node);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Only_the_IPv4_addresses_of_the_hosts_own_interfaces_are_announced_and_a_new_intent_keeps_them()
     {
         await using KernelLab lab = new();

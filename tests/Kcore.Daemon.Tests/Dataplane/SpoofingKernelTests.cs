@@ -18,7 +18,7 @@ public sealed class SpoofingKernelTests
     internal const byte RouterAdvertisement = 134;
     internal const byte NeighbourAdvertisement = 136;
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_can_send_only_with_its_own_addresses_and_the_drops_say_why()
     {
         await using KernelLab lab = new();
@@ -70,7 +70,7 @@ public sealed class SpoofingKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_that_may_spoof_reaches_others_from_any_address_and_learns_nothing_to_the_bridge()
     {
         await using KernelLab lab = new();
@@ -96,7 +96,7 @@ public sealed class SpoofingKernelTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_floating_address_moves_to_a_guest_of_another_node_with_its_announcement()
     {
         await using KernelLab lab = new();
@@ -136,7 +136,7 @@ public sealed class SpoofingKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task What_was_dropped_is_reported_for_the_NIC_and_is_kept_when_the_table_is_replaced()
     {
         await using KernelLab lab = new();
@@ -158,7 +158,7 @@ public sealed class SpoofingKernelTests
         Assert.Matches("\"tap-00000001\" counter packets [1-9]", KernelLab.In(node.Namespace, "nft list table bridge kcore"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_change_of_elements_does_not_bring_older_counters_back()
     {
         await using KernelLab lab = new();

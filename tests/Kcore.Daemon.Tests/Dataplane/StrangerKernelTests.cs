@@ -23,7 +23,7 @@ public sealed class StrangerKernelTests
     private static readonly IPAddress _stranger = IPAddress.Parse("198.51.100.66");
     private static readonly IPAddress _guest = Intents.Guest(1);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_NIC_is_public_by_its_addresses_unless_it_is_trusted()
     {
         await using KernelLab lab = new();
@@ -55,7 +55,7 @@ public sealed class StrangerKernelTests
             home.Run(() => new UnderlayWatch("eth0", null, TimeProvider.System, NullLogger.Instance, trusted: trusted));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task From_a_NIC_that_is_not_trusted_only_forwarded_ports_and_replies_reach_a_closed_network()
     {
         await using KernelLab lab = new();
@@ -92,7 +92,7 @@ public sealed class StrangerKernelTests
         void Send() => SendFrom(outside, _stranger, new IPEndPoint(_guest, Discard), [1]);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_tunnel_packet_counts_only_on_the_device_on_which_its_sender_is_expected()
     {
         await using KernelLab lab = new();
@@ -117,7 +117,7 @@ public sealed class StrangerKernelTests
         void Send() => SendFrom(outside, member, new IPEndPoint(_host, KernelFacts.VxlanPort), Tunnelled(Intents.Prod.Vni, Intents.Mac(1)));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_public_NIC_does_not_take_the_place_of_a_VPN_that_is_down()
     {
         await using KernelLab lab = new();
@@ -139,7 +139,7 @@ public sealed class StrangerKernelTests
         void Send() => SendFrom(outside, member, new IPEndPoint(_host, KernelFacts.VxlanPort), Tunnelled(Intents.Prod.Vni, Intents.Mac(1)));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_host_passes_no_tunnel_packet_from_its_public_NIC_on_to_another_node()
     {
         await using KernelLab lab = new();
@@ -168,7 +168,7 @@ public sealed class StrangerKernelTests
             SendFrom(outside, member, new IPEndPoint(Intents.Vtep(2), KernelFacts.VxlanPort), Tunnelled(Intents.Prod.Vni, Intents.Mac(1)));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task No_unencrypted_tunnel_leads_into_an_encrypted_network(bool isEncrypted)

@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 /// <summary>What the rules of Kcore change in the packets of guests, tested with the real kernel.</summary>
 public sealed class TranslationKernelTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_pod_keeps_its_address_if_another_program_translates_the_destination(bool isIpv6)
@@ -52,7 +52,7 @@ public sealed class TranslationKernelTests
         }
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false, 1410)]
     [InlineData(true, 1390)]
     public async Task Guests_that_ignore_the_MTU_of_an_overlay_send_segments_that_fit(bool isIpv6, int largest)
@@ -77,7 +77,7 @@ public sealed class TranslationKernelTests
         Assert.Equal(largest, BitConverter.ToInt32(size));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_packet_that_fits_no_connection_does_not_leave_with_the_address_of_the_guest()
     {
         await using KernelLab lab = new();

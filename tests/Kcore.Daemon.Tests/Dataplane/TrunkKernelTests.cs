@@ -23,7 +23,7 @@ public sealed class TrunkKernelTests
 
     private int _round;
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Tagged_frames_pass_a_port_only_for_its_VLANs(bool isOnHostBridge)
@@ -69,7 +69,7 @@ public sealed class TrunkKernelTests
         Assert.Equal(rules, KernelLab.In(node.Namespace, "nft --handle --terse list table bridge kcore"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_trunk_that_arrives_is_announced_with_the_tag_of_each_VLAN()
     {
         await using KernelLab lab = new();

@@ -39,7 +39,7 @@ public sealed class UdpForwardTests
     }
 
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_steady_client_gets_what_a_new_one_gets(bool isIpv6)

@@ -19,7 +19,7 @@ public sealed class VlanKernelTests
         Nat = Intents.Lan.Nat! with { Egress = "eth0.100", Router = (Router, Subnets.Of(Router, 24)), Ports = [] },
     };
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_reach_the_outside_only_through_their_router_and_other_guests_directly()
     {
         await using KernelLab lab = new();
@@ -53,7 +53,7 @@ public sealed class VlanKernelTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_VLAN_that_carries_nothing_is_reported_until_its_router_answers()
     {
         await using KernelLab lab = new();

@@ -11,7 +11,7 @@ public sealed class VpnKernelTests
 
     private static readonly IPAddress _guest6 = Ipv6.AddressOf(Ipv6PlanTests.Prefix, Intents.Guest(1));
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_work_at_the_first_attempt_with_an_MTU_of_1280_and_when_it_changes()
     {
         await using KernelLab lab = new();
@@ -33,7 +33,7 @@ public sealed class VpnKernelTests
         }
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("default")]
     [InlineData("10.88.0.0/24")]
     public async Task A_route_of_a_VPN_does_not_cut_guests_off(string route)
@@ -67,7 +67,7 @@ public sealed class VpnKernelTests
         Assert.Empty(node.Failures);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_of_an_encrypted_network_keep_their_table_when_wg_quick_puts_its_rules_first()
     {
         await using KernelLab lab = new();

@@ -11,7 +11,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 [Trait("Category", "long")]
 public sealed class WayOutKernelTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_chosen_device_is_found_by_any_of_its_names_and_one_that_is_missing_is_replaced()
     {
         await using KernelLab lab = new();
@@ -36,7 +36,7 @@ public sealed class WayOutKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_device_without_an_address_can_lead_to_the_outside_but_cannot_be_advertised()
     {
         await using KernelLab lab = new();
@@ -58,7 +58,7 @@ public sealed class WayOutKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_card_without_an_address_can_lead_to_the_other_nodes()
     {
         await using KernelLab lab = new();
@@ -77,7 +77,7 @@ public sealed class WayOutKernelTests
         Assert.Equal(("198.51.100.1", "eth0"), (chosen.Address.ToString(), chosen.Interface));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_gateway_that_does_not_answer_is_reported_until_it_answers_also_while_nobody_sends_to_the_outside()
     {
         await using KernelLab lab = new();
@@ -102,7 +102,7 @@ public sealed class WayOutKernelTests
         });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_that_lose_their_way_out_are_reported_until_they_have_it_again()
     {
         await using KernelLab lab = new();

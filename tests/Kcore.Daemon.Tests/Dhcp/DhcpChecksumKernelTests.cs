@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Tests.Dhcp;
 
 public sealed class DhcpChecksumKernelTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_bridge_has_one_filter_after_two_daemons_or_stays_unchanged_if_the_kernel_lacks_the_action()
     {
         await using KernelLab lab = new();

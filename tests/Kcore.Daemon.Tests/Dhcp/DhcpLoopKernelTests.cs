@@ -23,7 +23,7 @@ public sealed class DhcpLoopKernelTests
     private static readonly RemoteNicIntent Db = Intents.Remote("db", 9, 2);
     private static readonly RemoteNicIntent Mail = Intents.Remote("mail", 10, 2);
 
-    [SkippableFact]
+    [Fact]
     public async Task Names_come_change_and_go_while_dnsmasq_reads_no_other_name_again()
     {
         await using Node node = new();
@@ -51,7 +51,7 @@ public sealed class DhcpLoopKernelTests
         Assert.Empty(node.Repairs);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_next_daemon_keeps_the_resolver_and_corrects_what_changed_or_was_half_written()
     {
         await using Node node = new();
@@ -68,7 +68,7 @@ public sealed class DhcpLoopKernelTests
         Assert.Equal(resolver, node.Resolver);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_resolver_of_version_0_3_0_with_one_file_of_names_is_replaced()
     {
         await using Node node = new();
@@ -87,7 +87,7 @@ public sealed class DhcpLoopKernelTests
         Assert.False(File.Exists(hosts));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Names_return_after_a_file_or_the_directory_was_deleted()
     {
         await using Node node = new();
@@ -106,7 +106,7 @@ public sealed class DhcpLoopKernelTests
         await node.FindsAsync("db", null);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_stopped_resolver_is_reported_and_replaced()
     {
         await using Node node = new();

@@ -30,7 +30,7 @@ public sealed class ConfirmedCatalogTests : IAsyncLifetime
 
     private LedgerLoop<LedgerResult, LedgerChange> Log => _node.Ledger.Open!.Loop;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
     [Fact]
     public async Task What_was_committed_a_moment_ago_is_in_the_answer()
@@ -161,7 +161,7 @@ public sealed class ConfirmedCatalogTests : IAsyncLifetime
         await listening.WaitAsync(Patience);
     }
 
-    public async Task DisposeAsync() => await _node.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     private static MemberId Nobody => new(Commands.Id(40), Commands.Id(41));
 

@@ -55,7 +55,7 @@ public sealed class SubnetRulesTests
         Assert.Empty(Due([Node(A), Claim(plain), Pool(Pods, "plain")], A));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Only_empty_bridges_of_subnets_that_the_node_has_given_up_are_removed()
     {
         await using KernelLab lab = new();

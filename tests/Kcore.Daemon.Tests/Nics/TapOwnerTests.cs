@@ -14,7 +14,7 @@ public sealed class TapOwnerTests
 {
     private const string OnNetwork = $"--network {VmBench.Network}", Nobody = "65534", None = "-1";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_TAP_belongs_to_root_or_to_the_named_user_also_when_it_is_created_again()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -33,7 +33,7 @@ public sealed class TapOwnerTests
         Assert.Equal(("4711", "0"), (OwnerOf(bench, plain), OwnerOf(bench, given)));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_owner_that_cannot_be_obeyed_is_refused()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -53,7 +53,7 @@ public sealed class TapOwnerTests
             Assert.Contains(cause, (await bench.TryAsync(command)).Stderr, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_TAP_of_a_released_version_gets_its_owner_as_soon_as_it_is_unused()
     {
         await using VmBench bench = await VmBench.StartAsync();

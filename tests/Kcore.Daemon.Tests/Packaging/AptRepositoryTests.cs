@@ -47,7 +47,7 @@ public sealed class AptRepositoryTests : IDisposable
 
     public void Dispose() => _tree.Dispose();
 
-    [SkippableFact]
+    [Fact]
     public async Task Apt_verifies_the_repository_and_finds_both_architectures_and_the_older_versions()
     {
         await BeginAsync("key owner ed25519 3y; gpg --armor --export-secret-keys owner > key.asc; gpgconf --kill all; rm -r .gnupg");
@@ -79,7 +79,7 @@ public sealed class AptRepositoryTests : IDisposable
         Assert.Contains("is not signed", (await TryAsync("echo 'Version: 2' >> www/dists/stable/Release; update")).Stderr, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_refused_run_and_a_check_change_nothing()
     {
         await BeginAsync("key owner ed25519 3y; build 0.2.0+1; repo --key owner; deb kcore 0.1.0 amd64 old.deb; deb nano 1 amd64 nano.deb");
@@ -108,7 +108,7 @@ public sealed class AptRepositoryTests : IDisposable
         await RunAsync("repo --key owner --out new --add old.deb --only amd64; test -f new/pool/main/kcore_0.1.0_amd64.deb");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Hosts_follow_a_renewed_and_a_replaced_key_by_upgrades_of_the_keyring()
     {
         await BeginAsync($"key old ed25519 50y {Past}; key new ed25519 50y {Past}; build 0.2.0+1");
@@ -131,7 +131,7 @@ public sealed class AptRepositoryTests : IDisposable
         Assert.Equal("1", await RunAsync("gpg --with-colons --show-keys host/usr/share/keyrings/* | grep -c ^pub"));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData($"key owner ed25519 1y {Past}", "has expired")]
     [InlineData($"key owner rsa2048 never {Past} --cert-digest-algo SHA1", "SHA-1")]
     [InlineData($"gpg --batch --passphrase '' {Past} --quick-generate-key owner ed25519 cert never", "no secret signing key")]
@@ -152,7 +152,7 @@ public sealed class AptRepositoryTests : IDisposable
         await RunAsync($"{refused.Stderr.Split("Next: ")[1]}repo --key owner; trust; update");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_agent_of_gpg_asks_for_the_passphrase()
     {
         await BeginAsync("""
@@ -169,7 +169,7 @@ public sealed class AptRepositoryTests : IDisposable
 
     private async Task BeginAsync(string script)
     {
-        Skip.IfNot(File.Exists("/usr/bin/gpg-agent") && File.Exists("/usr/bin/apt-get"), "needs apt and gnupg (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/gpg-agent") && File.Exists("/usr/bin/apt-get"), "needs apt and gnupg (./dev setup installs it)");
         await _tree.CreateAsync();
         await RunAsync(script);
     }

@@ -13,7 +13,7 @@ public sealed class EpilogueTests : IDisposable
 
     public void Dispose() => File.Delete(_program);
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("push %rbp; pop %rbp; jmp Search", false, Found)]
     [InlineData("push %rax; .fill 200, 1, 0x90; add $8, %rsp; jmp Search", false, Found)]
     [InlineData("push %rbp; pop %rbp; jmp Search", true, "no methods were found")]
@@ -21,7 +21,7 @@ public sealed class EpilogueTests : IDisposable
     [InlineData("dec %rdi; jmp Search", false, null)]
     public async Task A_method_may_not_jump_to_itself_after_it_has_removed_its_frame(string method, bool isStripped, string? error)
     {
-        Skip.IfNot(RuntimeInformation.RuntimeIdentifier.EndsWith("-x64", StringComparison.Ordinal), "needs an x86_64 machine");
+        Assert.SkipUnless(RuntimeInformation.RuntimeIdentifier.EndsWith("-x64", StringComparison.Ordinal), "needs an x86_64 machine");
         (await Command.RunAsync(
             "gcc",
             ["-nostdlib", isStripped ? "-s" : "-g0", "-xassembler", "-", "-o", _program],

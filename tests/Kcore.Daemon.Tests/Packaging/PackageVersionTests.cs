@@ -12,7 +12,7 @@ public sealed class PackageVersionTests : IDisposable
 
     public void Dispose() => _tree.Dispose();
 
-    [SkippableFact]
+    [Fact]
     public async Task Versions_increase_with_each_commit_also_in_one_second_or_with_a_wrong_clock()
     {
         List<string> versions = ["0.1.0+git1455.2daca7b.20261230032434", await BeginAsync()];
@@ -30,7 +30,7 @@ public sealed class PackageVersionTests : IDisposable
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_tag_a_build_a_shallow_clone_and_an_archive_do_not_change_the_version()
     {
         await BeginAsync();
@@ -48,7 +48,7 @@ public sealed class PackageVersionTests : IDisposable
         Assert.Equal([version, version, version], others.Split('\n'));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("true")]
     [InlineData("rm -rf tree/.git")]
     public async Task Different_changes_give_different_versions_with_and_without_git(string prepare)
@@ -83,7 +83,7 @@ public sealed class PackageVersionTests : IDisposable
     /// <returns>The version of the first commit.</returns>
     private async Task<string> BeginAsync()
     {
-        Skip.IfNot(File.Exists("/usr/bin/git") && File.Exists("/usr/bin/dpkg"), "needs git and dpkg");
+        Assert.SkipUnless(File.Exists("/usr/bin/git") && File.Exists("/usr/bin/dpkg"), "needs git and dpkg");
         await _tree.CreateAsync();
         await _tree.RunAsync("git init --quiet tree");
         return await CommitAsync("2027-01-02T03:04:05Z");

@@ -16,7 +16,7 @@ public sealed class LinuxDrivesTests : IDisposable
 
     public void Dispose() => _root.Delete(recursive: true);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_probe_fails_on_a_dead_drive_but_not_on_a_full_or_missing_one()
     {
         Assert.Null(await _drives.ProbeAsync(Place));
@@ -37,7 +37,7 @@ public sealed class LinuxDrivesTests : IDisposable
         Assert.Null(await _drives.ProbeAsync(Place));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_process_whose_main_thread_waits_for_a_drive_is_frozen_nevertheless()
     {
         await using SmallDisk disk = await MountAsync();
@@ -82,7 +82,7 @@ public sealed class LinuxDrivesTests : IDisposable
 
     private Task<SmallDisk> MountAsync()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess && File.Exists("/dev/loop-control"), "needs root and loop devices");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess && File.Exists("/dev/loop-control"), "needs root and loop devices");
         return SmallDisk.MountAsync(Path.Combine(_root.FullName, "image"), Place, mebibytes: 16);
     }
 }

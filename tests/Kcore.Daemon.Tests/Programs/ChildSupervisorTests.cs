@@ -70,10 +70,10 @@ public sealed class ChildSupervisorTests : IDisposable
         Assert.NotEqual(ProgramActivity.Running, (await ReadAsync(program)).Activity);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_program_of_another_user_has_no_capabilities()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "needs root");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "needs root");
         ProgramDescription program = Shell("grep -E 'Uid|CapBnd|CapPrm|NoNewPrivs' /proc/self/status; exec sleep 601") with
         {
             User = "nobody",

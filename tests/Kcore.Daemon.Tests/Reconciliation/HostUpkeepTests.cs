@@ -45,9 +45,9 @@ public sealed class HostUpkeepTests : IAsyncLifetime
         await CheckedAsync(5, TimeSpan.FromMilliseconds(200));
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -164,9 +164,9 @@ public sealed class UpkeepTests : IAsyncLifetime
         Assert.True(cancelled.Task.IsCompletedSuccessfully);
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

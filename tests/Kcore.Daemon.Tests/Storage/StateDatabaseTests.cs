@@ -105,10 +105,10 @@ public sealed class StateDatabaseTests : IDisposable
 
     private string Pragma(string name) => Assert.Single(_test.Database.Read(c => SqlStatement.Query(c, $"PRAGMA {name}", r => r.GetString(0))));
 
-    [SkippableFact]
+    [Fact]
     public async Task A_full_disk_refuses_writes_and_takes_them_again_when_there_is_room()
     {
-        Skip.IfNot(Environment.UserName == "root", "mounting a small file system needs root");
+        Assert.SkipUnless(Environment.UserName == "root", "mounting a small file system needs root");
         DirectoryInfo disk = Directory.CreateTempSubdirectory("kcore-full-");
         (await Command.RunAsync("mount", ["-t", "tmpfs", "-o", "size=2m", "tmpfs", disk.FullName])).OrThrow();
         try

@@ -18,11 +18,11 @@ public sealed class IsoDrivesTests : IAsyncLifetime
 {
     private ImageLab _lab = null!;
 
-    public async Task InitializeAsync() => _lab = await ImageLab.MakeAsync();
+    public async ValueTask InitializeAsync() => _lab = await ImageLab.MakeAsync();
 
-    public async Task DisposeAsync() => await _lab.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _lab.DisposeAsync();
 
-    [SkippableFact]
+    [Fact]
     public async Task The_running_guest_sees_a_change_of_its_drives_and_the_image_can_be_deleted()
     {
         VmDirectories directories = new(_lab.At("vm"), _lab.At("run"));

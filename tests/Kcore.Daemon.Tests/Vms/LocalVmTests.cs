@@ -24,9 +24,9 @@ public sealed class LocalVmTests : IAsyncLifetime
         _vm = new LocalVm(VmSample.Record, _table, _node.Self, _node.Events, TimeProvider.System, NullLogger.Instance);
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _node.DisposeAsync();
         _database.Dispose();

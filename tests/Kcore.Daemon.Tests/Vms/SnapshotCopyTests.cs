@@ -29,7 +29,7 @@ public sealed class SnapshotCopyTests : IDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(4)]
     [InlineData(32)]
     public async Task A_copy_has_the_disk_of_its_moment_and_needs_one_request_for_each_MiB_of_data(int mebibytes)
@@ -46,11 +46,11 @@ public sealed class SnapshotCopyTests : IDisposable
         Assert.InRange(Host.Files.UsedBytes(Target), 0, (mebibytes * MiB) + (32 << 10));
     }
 
-    [SkippableFact]
+    [Fact]
     public Task A_copy_whose_moment_ends_is_cancelled() =>
         Assert.ThrowsAsync<OperationCanceledException>(() => CopyAsync(32, _ => _ended.Cancel()));
 
-    [SkippableFact]
+    [Fact]
     public async Task A_copy_fails_if_the_file_of_the_disk_loses_its_end()
     {
         IOException failure = await Assert.ThrowsAsync<IOException>(() => CopyAsync(4, _ => SetLength(DiskBytes / 2)));

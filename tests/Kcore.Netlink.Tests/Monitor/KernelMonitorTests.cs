@@ -9,7 +9,7 @@ public sealed class KernelMonitorTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_deleted_forwarding_entry_is_seen()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -26,7 +26,7 @@ public sealed class KernelMonitorTests
         Assert.Equal((NeighbourTable.Fdb, 10, IPAddress.Parse("10.0.0.9")), (seen.Info.Table, seen.Info.LinkIndex, seen.Info.Destination));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Links_and_addresses_are_seen_coming_and_going()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -49,7 +49,7 @@ public sealed class KernelMonitorTests
         Assert.Contains(seen, c => c is KernelChange.Address { Removed: true, Info.LinkIndex: 10 });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_overrun_queue_becomes_a_resync_and_the_monitor_goes_on()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -68,10 +68,10 @@ public sealed class KernelMonitorTests
         await FirstAsync(monitor, c => c is KernelChange.Link { Info.Name: "later" });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_nftables_change_is_seen_with_its_table_and_the_id_that_its_author_has_in_a_container()
     {
-        Skip.IfNot(File.Exists("/usr/sbin/nft"), "nft is not installed");
+        Assert.SkipUnless(File.Exists("/usr/sbin/nft"), "nft is not installed");
         using KernelSandbox box = KernelSandbox.Open();
         using KernelMonitor monitor = KernelMonitor.Open(box.Namespace);
         box.Namespace.Run(() => Command.Output("unshare", "--pid", "--fork", "/usr/sbin/nft", "add", "table", "inet", "stranger"));
@@ -86,7 +86,7 @@ public sealed class KernelMonitorTests
         Assert.Equal(1, Assert.IsType<KernelChange.NftablesCommit>(seen[^1]).Port);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Cancelling_ends_the_reading()
     {
         using KernelSandbox box = KernelSandbox.Open();

@@ -6,7 +6,7 @@ namespace Kcore.Netlink.Tests.Monitor;
 
 public sealed class KernelNewsTests
 {
-    [SkippableFact]
+    [Fact]
     public void Every_kind_of_change_is_told_once()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -26,7 +26,7 @@ public sealed class KernelNewsTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public void More_changes_than_the_queue_holds_are_told_too()
     {
         using KernelSandbox box = KernelSandbox.Open();

@@ -30,10 +30,10 @@ public sealed class NetworkNamespaceTests
         Assert.Equal(here.Identity, own.Identity);
     }
 
-    [SkippableFact]
+    [Fact]
     public void Another_namespace_is_entered_by_its_own_thread_only()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "network namespaces need root");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "network namespaces need root");
         using NetworkNamespace here = NetworkNamespace.Current();
         using NetworkNamespace other = NetworkNamespace.CreateAnonymous();
         Assert.NotEqual(here.Identity, other.Identity);
@@ -43,10 +43,10 @@ public sealed class NetworkNamespaceTests
         Assert.Equal(here.Identity, after.Identity);
     }
 
-    [SkippableFact]
+    [Fact]
     public void An_exception_inside_comes_out_unchanged()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "network namespaces need root");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "network namespaces need root");
         using NetworkNamespace other = NetworkNamespace.CreateAnonymous();
         Assert.Throws<FormatException>(() => other.Run(() => int.Parse("x")));
     }

@@ -6,7 +6,7 @@ namespace Kcore.Netlink.Tests.Nftables;
 
 public sealed class NftablesSocketTests
 {
-    [SkippableFact]
+    [Fact]
     public void Every_transaction_whoever_makes_it_raises_the_generation_by_one_and_reading_does_not()
     {
         using KernelSandbox box = Sandbox();
@@ -32,7 +32,7 @@ public sealed class NftablesSocketTests
         Assert.Equal(first + 4, socket.ReadGeneration());
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_generation_is_that_of_the_namespace_alone()
     {
         using KernelSandbox box = Sandbox();
@@ -44,7 +44,7 @@ public sealed class NftablesSocketTests
         Assert.Equal(first, socket.ReadGeneration());
     }
 
-    [SkippableFact]
+    [Fact]
     public void What_elements_have_counted_is_read_without_a_process()
     {
         using KernelSandbox box = Sandbox();
@@ -63,7 +63,7 @@ public sealed class NftablesSocketTests
 
     private static KernelSandbox Sandbox()
     {
-        Skip.IfNot(File.Exists("/usr/sbin/nft"), "nft is not installed");
+        Assert.SkipUnless(File.Exists("/usr/sbin/nft"), "nft is not installed");
         return KernelSandbox.Open();
     }
 

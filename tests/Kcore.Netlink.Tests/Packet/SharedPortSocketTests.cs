@@ -12,7 +12,7 @@ public sealed class SharedPortSocketTests
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("127.0.0.1")]
     [InlineData("::1")]
     public void The_socket_gets_only_marked_datagrams_of_its_port_and_the_owner_of_the_port_gets_all(string loopback)
@@ -39,7 +39,7 @@ public sealed class SharedPortSocketTests
         Assert.Equal([Mark, 3], Receive(owner).Payload);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("127.0.0.1", null)]
     [InlineData("127.0.0.1", "127.0.0.7")]
     [InlineData("::1", null)]
@@ -59,7 +59,7 @@ public sealed class SharedPortSocketTests
 
     private static KernelSandbox OpenSandbox(IPAddress address)
     {
-        Skip.If(address.AddressFamily == AddressFamily.InterNetworkV6 && !Socket.OSSupportsIPv6, "this kernel has no IPv6");
+        Assert.SkipWhen(address.AddressFamily == AddressFamily.InterNetworkV6 && !Socket.OSSupportsIPv6, "this kernel has no IPv6");
         KernelSandbox box = KernelSandbox.Open();
         box.Do(batch => batch.ChangeLink(box.Socket.FindLink("lo")!.Index, new LinkChange { Up = true }));
         return box;

@@ -9,7 +9,7 @@ public sealed class DeviceKernelTests
 {
     private static readonly IPAddress Local = IPAddress.Parse("10.9.0.1");
 
-    [SkippableFact]
+    [Fact]
     public void A_network_of_devices_is_made_in_one_send_and_reads_back_as_asked()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -90,7 +90,7 @@ public sealed class DeviceKernelTests
         Assert.Equal([.. new[] { 101, 102, tap }.Order()], box.Socket.DumpLinks(master: 100).Select(l => l.Index).Order());
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_live_change_of_the_tunnel_address_keeps_index_MTU_and_entries()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -110,7 +110,7 @@ public sealed class DeviceKernelTests
         Assert.Single(before);
     }
 
-    [SkippableFact]
+    [Fact]
     public void An_alias_master_and_state_can_be_taken_back()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -126,7 +126,7 @@ public sealed class DeviceKernelTests
         Assert.Equal((null, null, false, 0u, null), (link.Alias, link.Master, link.IsUp, link.Group, link.Port));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_veth_into_a_closed_namespace_is_refused_before_anything_is_sent()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -140,7 +140,7 @@ public sealed class DeviceKernelTests
         Assert.Null(box.Socket.FindLink("b"));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_link_can_be_moved_and_renamed()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -156,7 +156,7 @@ public sealed class DeviceKernelTests
         Assert.Null(box.Socket.FindLink(12));
     }
 
-    [SkippableFact]
+    [Fact]
     public void Routes_are_added_replaced_found_and_deleted()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -194,7 +194,7 @@ public sealed class DeviceKernelTests
         Assert.Null(box.Socket.FindRoute(IPAddress.Parse("192.0.2.1")));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_table_that_did_not_change_is_the_same_object_at_the_next_look()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -218,7 +218,7 @@ public sealed class DeviceKernelTests
         Assert.Same(RouteTable.Empty, box.Socket.DumpRoutes(4242, RouteTable.Empty));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_rule_leads_packets_of_a_device_or_an_address_to_a_table_whether_the_device_is_there_or_not()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -239,7 +239,7 @@ public sealed class DeviceKernelTests
         Assert.Contains(source, box.Socket.DumpRules());
     }
 
-    [SkippableFact]
+    [Fact]
     public void An_address_is_added_once_replaced_at_will_and_deleted()
     {
         using KernelSandbox box = KernelSandbox.Open();

@@ -11,7 +11,7 @@ public sealed class FdbKernelTests
     private static readonly IPAddress First = IPAddress.Parse("10.9.0.2");
     private static readonly IPAddress Second = IPAddress.Parse("10.9.0.3");
 
-    [SkippableFact]
+    [Fact]
     public void A_replace_makes_and_moves_an_entry_in_both_tables()
     {
         using KernelSandbox box = Overlay();
@@ -25,7 +25,7 @@ public sealed class FdbKernelTests
         Assert.Equal((NeighbourState.NoArp, Bridge), (master.State, master.Master));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_delete_with_the_wrong_tunnel_end_succeeds_and_deletes_nothing()
     {
         using KernelSandbox box = Overlay();
@@ -40,7 +40,7 @@ public sealed class FdbKernelTests
         Assert.DoesNotContain(box.Socket.DumpFdb(Vxlan), e => e.Mac!.Equals(KernelSandbox.Mac(9)));
     }
 
-    [SkippableFact]
+    [Fact]
     public void One_table_can_be_cleaned_when_the_other_has_no_entry()
     {
         using KernelSandbox box = Overlay();
@@ -58,7 +58,7 @@ public sealed class FdbKernelTests
         Assert.DoesNotContain(box.Socket.DumpFdb(Vxlan), e => e.Mac!.Equals(KernelSandbox.Mac(9)));
     }
 
-    [SkippableFact]
+    [Fact]
     public void Entries_by_link_are_the_same_object_until_something_changes_and_then_all_there_are()
     {
         using KernelSandbox box = Overlay();
@@ -95,7 +95,7 @@ public sealed class FdbKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public void Flood_entries_gather_and_leave_one_by_one()
     {
         using KernelSandbox box = Overlay();
@@ -110,7 +110,7 @@ public sealed class FdbKernelTests
         Assert.Equal(["10.9.0.3"], Flood(box));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_local_MAC_is_pinned_static_and_unpinned()
     {
         using KernelSandbox box = Overlay();
@@ -128,7 +128,7 @@ public sealed class FdbKernelTests
         Assert.DoesNotContain(box.Socket.DumpFdb(110), e => e.Mac!.Equals(KernelSandbox.Mac(5)));
     }
 
-    [SkippableFact]
+    [Fact]
     public void Neighbours_carry_the_mark_and_are_read_by_link()
     {
         using KernelSandbox box = Overlay();

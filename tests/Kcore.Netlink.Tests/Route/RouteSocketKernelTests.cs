@@ -5,7 +5,7 @@ namespace Kcore.Netlink.Tests.Route;
 
 public sealed class RouteSocketKernelTests
 {
-    [SkippableFact]
+    [Fact]
     public void A_refused_middle_message_is_named_and_the_rest_is_done()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -22,7 +22,7 @@ public sealed class RouteSocketKernelTests
         Assert.Equal(Errno.EEXIST, Assert.Throws<NetlinkException>(result.ThrowIfFailed).Errno);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_refused_last_message_ends_the_batch_too()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -32,7 +32,7 @@ public sealed class RouteSocketKernelTests
         Assert.Equal(Errno.ENODEV, box.Socket.Execute(batch).ErrorOf(1)?.Errno);
     }
 
-    [SkippableFact]
+    [Fact]
     public void An_error_brings_the_kernel_s_own_words()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -44,7 +44,7 @@ public sealed class RouteSocketKernelTests
         Assert.Contains("VNI", error.Text, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public void Thousands_of_messages_and_hundreds_of_refusals_lose_no_answer()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -70,7 +70,7 @@ public sealed class RouteSocketKernelTests
         Assert.Equal(1500, box.Socket.DumpFdb(10).Count);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_batch_can_be_executed_again()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -81,7 +81,7 @@ public sealed class RouteSocketKernelTests
         Assert.True(box.Socket.Execute(new RouteBatch()).Succeeded);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_socket_works_from_other_threads_than_the_one_that_opened_it()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -95,7 +95,7 @@ public sealed class RouteSocketKernelTests
         Assert.Null(outside.FindLink("only-here"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_dump_under_which_the_table_changes_is_started_again_and_is_whole()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -136,7 +136,7 @@ public sealed class RouteSocketKernelTests
         Assert.True(inTime, "no dump was interrupted in 30 s");
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_MTU_set_by_its_own_message_stays_when_a_larger_port_joins()
     {
         using KernelSandbox box = KernelSandbox.Open();

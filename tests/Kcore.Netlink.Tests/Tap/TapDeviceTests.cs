@@ -7,7 +7,7 @@ namespace Kcore.Netlink.Tests.Tap;
 
 public sealed class TapDeviceTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void A_TAP_reports_whether_it_has_several_queues_and_gets_an_owner_either_way(bool multiQueue)
@@ -24,7 +24,7 @@ public sealed class TapDeviceTests
         Assert.True(box.Socket.FindLink("tap-1")!.IsTapOpen);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_TAP_persists_until_deleted_and_both_may_be_repeated()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -42,7 +42,7 @@ public sealed class TapDeviceTests
         Assert.Null(box.Socket.FindLink("tap-1"));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_TAP_in_use_is_busy()
     {
         using KernelSandbox box = KernelSandbox.Open();
@@ -51,7 +51,7 @@ public sealed class TapDeviceTests
         Assert.Equal(Errno.EBUSY, e.Errno);
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_device_of_another_kind_is_not_taken_over()
     {
         using KernelSandbox box = KernelSandbox.Open();

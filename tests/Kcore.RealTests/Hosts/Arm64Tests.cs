@@ -1,5 +1,3 @@
-using Xunit.Abstractions;
-
 namespace Kcore.RealTests.Hosts;
 
 public sealed class Arm64Tests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
@@ -7,11 +5,11 @@ public sealed class Arm64Tests(RealCluster cluster, ITestOutputHelper output) : 
     /// <summary>Names the package that <c>./dev deb arm64</c> builds.</summary>
     private const string PackageVariable = "KCORE_ARM64_DEB";
 
-    [SkippableFact]
+    [Fact]
     public async Task An_arm64_host_joins_amd64_hosts_and_shares_their_overlays()
     {
         string? package = Environment.GetEnvironmentVariable(PackageVariable);
-        Skip.If(string.IsNullOrEmpty(package), $"needs {PackageVariable}; see docs/internals/testing.md");
+        Assert.SkipWhen(string.IsNullOrEmpty(package), $"needs {PackageVariable}; see docs/internals/testing.md");
         RealHost arm = new(Cluster.Lan, HostQemu.Arm64, await RealImage.PrepareArm64Async(), 4);
         await arm.CreateAsync();
         Assert.Equal("aarch64", await arm.RunAsync("uname -m"));

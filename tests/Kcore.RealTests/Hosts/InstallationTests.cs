@@ -1,10 +1,8 @@
-using Xunit.Abstractions;
-
 namespace Kcore.RealTests.Hosts;
 
 public sealed class InstallationTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task Hosts_with_Debian_12_and_13_form_a_cluster_without_problems()
     {
         Assert.StartsWith("6.1.", await H1.RunAsync("uname -r"), StringComparison.Ordinal);

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Kcore.TestKit;
 using Kcore.TestKit.Vms;
+using Xunit.Sdk;
 
 namespace Kcore.RealTests.Hosts;
 
@@ -15,14 +16,14 @@ public sealed class RealCluster : IAsyncLifetime
     private RealLan? _lan;
     private RealHost[] _hosts = [];
 
-    internal RealLan Lan => _lan ?? throw new SkipException(WhyNot);
+    internal RealLan Lan => _lan ?? throw SkipException.ForSkip(WhyNot ?? "no hosts were booted");
 
-    internal IReadOnlyList<RealHost> Hosts => _lan is null ? throw new SkipException(WhyNot) : _hosts;
+    internal IReadOnlyList<RealHost> Hosts => _lan is null ? throw SkipException.ForSkip(WhyNot ?? "no hosts were booted") : _hosts;
 
     internal static string? WhyNot =>
         !Environment.IsPrivilegedProcess ? "needs root" : RuntimeInformation.OSArchitecture != Architecture.X64 ? "needs an x86_64 machine" : null;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         if (WhyNot is not null)
         {
@@ -44,7 +45,7 @@ public sealed class RealCluster : IAsyncLifetime
         await InstallAsync(_hosts, package);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         if (_lan is not null)
         {

@@ -1,5 +1,3 @@
-using Xunit.Abstractions;
-
 namespace Kcore.RealTests.Hosts;
 
 /// <summary>A test on the shared hosts. What it creates is removed afterwards, also if it fails.</summary>
@@ -21,9 +19,9 @@ public abstract class RealTest(RealCluster cluster, ITestOutputHelper output) : 
     /// <summary>Debian 13. It is also the router of VLANs and the server for NFS.</summary>
     private protected RealHost H3 => cluster.Hosts[2];
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         // The journals are only useful after a failure, but xunit does not tell a test how it ended.
         foreach (RealHost host in _undo.Select(step => step.Host).Distinct())

@@ -7,10 +7,10 @@ namespace Kcore.RealTests.Hosts;
 [Collection(OwnHosts.Name)]
 public sealed class TrixieImageTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task The_image_of_Debian_13_has_QEMU_10_which_runs_on_this_machine()
     {
-        Skip.If(RealCluster.WhyNot is not null, RealCluster.WhyNot);
+        Skip.For(RealCluster.WhyNot);
         HostQemu qemu = await HostQemu.ChooseAsync(await RealImage.PrepareAsync(DebianRelease.Trixie));
 
         string version = await Command.OutputAsync(qemu.Words[0], [.. qemu.Words[1..], "-version"]);

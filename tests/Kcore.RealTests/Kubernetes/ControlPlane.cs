@@ -31,7 +31,7 @@ internal sealed class ControlPlane(RealLan lan, string programs) : IAsyncDisposa
         string prefix = Path.Combine(RealImage.Cache, "kubernetes");
         if (!File.Exists(Path.Combine(prefix, "bin", "kubelet")))
         {
-            Skip.If((await Command.RunAsync("sh", ["-c", "command -v micromamba"])).ExitCode != 0, $"needs micromamba, or Kubernetes in ${Variable}");
+            Assert.SkipWhen((await Command.RunAsync("sh", ["-c", "command -v micromamba"])).ExitCode != 0, $"needs micromamba, or Kubernetes in ${Variable}");
             string[] packages = ["etcd", "kubernetes-server=1.34", "kubernetes-node=1.34", "kubernetes-client=1.34"];
             (await Command.RunAsync("micromamba", ["create", "-qy", "-p", prefix, "-c", "conda-forge", .. packages], limit: RealHost.Patience)).OrThrow();
         }

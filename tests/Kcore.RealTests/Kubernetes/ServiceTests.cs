@@ -1,5 +1,4 @@
 using Kcore.RealTests.Hosts;
-using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Kubernetes;
 
@@ -20,7 +19,7 @@ public sealed class ServiceTests(RealCluster cluster, ITestOutputHelper output) 
         tar -c manifest.json config layer | ctr --namespace k8s.io images import -
         """;
 
-    [SkippableFact]
+    [Fact]
     public async Task Pods_keep_their_addresses_through_Services_and_reach_encrypted_guests()
     {
         await using ControlPlane kubernetes = new(Cluster.Lan, await ControlPlane.FindProgramsAsync());

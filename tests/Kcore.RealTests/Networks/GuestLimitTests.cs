@@ -1,5 +1,4 @@
 using Kcore.RealTests.Hosts;
-using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Networks;
 
@@ -10,7 +9,7 @@ public sealed class GuestLimitTests(RealCluster cluster, ITestOutputHelper outpu
 {
     public static TheoryData<int> Debian12And13 => [0, 1];
 
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(Debian12And13))]
     public async Task A_guest_has_no_privilege_of_its_host_until_a_rule_names_the_target(int number)
     {
@@ -36,7 +35,7 @@ public sealed class GuestLimitTests(RealCluster cluster, ITestOutputHelper outpu
         Assert.Equal("701", await host.UntilAsync(Ask("client", $"{H3.Address}:7002,sourceport=701")));
     }
 
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(Debian12And13))]
     public async Task A_group_holds_at_a_forwarded_port_and_without_the_tables(int number)
     {
@@ -62,7 +61,7 @@ public sealed class GuestLimitTests(RealCluster cluster, ITestOutputHelper outpu
         await RefusedAsync(host, Ask("stranger", $"{db}:7000"));
     }
 
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(Debian12And13))]
     public async Task A_second_NIC_does_not_answer_for_the_advertised_address(int number)
     {

@@ -1,11 +1,10 @@
 using Kcore.RealTests.Hosts;
-using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Networks;
 
 public sealed class KernelTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task An_encrypted_network_uses_the_WireGuard_of_the_kernel()
     {
         await CreateNetworkAsync(H1, "secret", "--type vxlan --gateway-ip 10.251.0.1 --encryption wireguard");
@@ -23,7 +22,7 @@ public sealed class KernelTests(RealCluster cluster, ITestOutputHelper output) :
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_kernel_completes_the_checksums_of_DHCP_answers()
     {
         await CreateNetworkAsync(H1, "leased", "--type nat --gateway-ip 10.40.0.1");
@@ -36,7 +35,7 @@ public sealed class KernelTests(RealCluster cluster, ITestOutputHelper output) :
         Assert.Matches(@"Sent \d+ bytes 1 pkt", await H1.RunAsync("tc -statistics filter show dev kbr-leased egress"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_host_behind_a_link_with_a_delay_of_20_ms_gets_addresses_and_VMs()
     {
         await ChangeAsync(H2, "tc qdisc add dev eth0 root netem delay 20ms", "tc qdisc delete dev eth0 root");

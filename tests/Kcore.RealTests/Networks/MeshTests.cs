@@ -1,6 +1,5 @@
 using Kcore.RealTests.Hosts;
 using Kcore.TestKit;
-using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Networks;
 
@@ -11,7 +10,7 @@ public sealed class MeshTests(RealCluster cluster, ITestOutputHelper output) : R
 
     private readonly Dictionary<RealHost, string> _guests = [];
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_reach_each_other_directly_and_through_a_relay_with_either_kernel()
     {
         await ChangeAsync(H1, "kctl set cluster --mesh on", "kctl set cluster --mesh off");

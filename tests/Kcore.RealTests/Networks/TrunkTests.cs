@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Kcore.RealTests.Hosts;
 using Kcore.TestKit;
-using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Networks;
 
@@ -35,10 +34,10 @@ public sealed class TrunkTests(ITestOutputHelper output)
 
     private readonly long _begun = Stopwatch.GetTimestamp();
 
-    [SkippableFact]
+    [Fact]
     public async Task A_router_on_a_trunk_serves_its_VLAN_on_both_hosts_and_a_guest_without_VLANs_reaches_none()
     {
-        Skip.If(RealCluster.WhyNot is not null, RealCluster.WhyNot);
+        Skip.For(RealCluster.WhyNot);
         string package = PackageFile.Find();
         RealImage trixie = await RealImage.PrepareAsync(DebianRelease.Trixie);
         HostQemu qemu = await HostQemu.ChooseAsync(trixie);

@@ -1,5 +1,4 @@
 using Kcore.RealTests.Hosts;
-using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Networks;
 
@@ -23,7 +22,7 @@ public sealed class VlanTests(RealCluster cluster, ITestOutputHelper output) : R
           internalNetmask: "255.255.255.0"
         """;
 
-    [SkippableTheory]
+    [Theory]
     [InlineData($"kctl create network vlan-net {Nat}")]
     [InlineData($"kctl apply -f - <<'TEXT'\n{Manifest}\nTEXT")]
     public async Task Without_a_router_guests_of_a_nat_network_leave_by_the_default_route(string command)
@@ -39,7 +38,7 @@ public sealed class VlanTests(RealCluster cluster, ITestOutputHelper output) : R
         }));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task With_a_router_guests_of_a_nat_network_leave_by_the_VLAN()
     {
         await StartRouterAsync();
@@ -53,7 +52,7 @@ public sealed class VlanTests(RealCluster cluster, ITestOutputHelper output) : R
         await H1.UntilAsync($"ip netns exec guest ping -c 1 -W 5 10.100.0.1 && ping -c 1 -W 5 {neighbour} && kctl doctor", TimeSpan.FromMinutes(1));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("", "true", "true")]
     [InlineData("--uplink eth1", "ip link set eth1 down", "ip link set eth1 down")]
     [InlineData("--uplink br0", "ip link add br0 up type bridge vlan_filtering 1; ip link set eth1 master br0 up; bridge vlan add dev eth1 vid 100",
@@ -68,7 +67,7 @@ public sealed class VlanTests(RealCluster cluster, ITestOutputHelper output) : R
         Assert.Equal("vlan 192.168.100.20", await AskAsync(Router));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_on_a_bond_stay_connected_when_a_card_fails()
     {
         await StartRouterAsync();
@@ -84,7 +83,7 @@ public sealed class VlanTests(RealCluster cluster, ITestOutputHelper output) : R
         Assert.Equal("vlan 192.168.100.20", await AskAsync(Router));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_doctor_names_a_VLAN_that_carries_nothing()
     {
         await ChangeAsync(H1, $"kctl create network vlan-net {Nat} --vlan-router {Router}", "kctl delete network vlan-net");

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Kcore.RealTests.Hosts;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
+using Xunit.Sdk;
 
 namespace Kcore.RealTests.Vms;
 
@@ -22,11 +22,11 @@ public sealed class DebianGuestTests(RealCluster cluster, ITestOutputHelper outp
 
     private const string Identity = "cat /etc/ssh/ssh_host_ed25519_key.pub; wc -l /first-boots";
 
-    [SkippableFact]
+    [Fact]
     public async Task The_guest_can_write_after_a_slow_freeze_returns_free_memory_and_gets_another_key()
     {
         GuestImage debian = await GuestImages.DebianAsync();
-        await H1.ReceiveAsync(debian.Path ?? throw new SkipException(debian.MissingBecause), "debian");
+        await H1.ReceiveAsync(debian.Path ?? throw SkipException.ForSkip(debian.MissingBecause!), "debian");
         await H1.RunAsync(UserData);
         string address = await CreateVmAsync("debian", "--image /root/debian --cpus 1 --memory 1024 --disk 2G --user-data user-data");
         string InGuest(string script) => $"timeout 120 ssh root@{address} sh -e <<'GUEST'\n{script}\nGUEST";

@@ -6,7 +6,6 @@ using Kcore.RealTests.Hosts;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Vms;
 
@@ -44,13 +43,13 @@ public sealed class DeviceTests(ITestOutputHelper output)
     private RealHost _host = null!;
     private string _log = "", _address = "";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_uses_a_USB_stick_a_PCI_card_and_a_whole_disk_which_no_other_hypervisor_can_open()
     {
-        Skip.If(RealCluster.WhyNot is not null, RealCluster.WhyNot);
+        Skip.For(RealCluster.WhyNot);
         string package = PackageFile.Find();
         GuestImage guest = await GuestImages.GenericAsync();
-        Skip.If(guest.Path is null, guest.MissingBecause);
+        Skip.For(guest.MissingBecause);
         RealImage bookworm = await RealImage.PrepareAsync(DebianRelease.Bookworm);
         HostQemu qemu = await HostQemu.ChooseAsync(await RealImage.PrepareAsync(DebianRelease.Trixie));
         await using RealLan lan = await RealLan.CreateAsync();
@@ -61,7 +60,7 @@ public sealed class DeviceTests(ITestOutputHelper output)
         Say("the host has booted");
 
         // A run takes long, so it goes on after a failure if later steps can still succeed.
-        if (await StepAsync("Kcore is installed", () => InstallAsync(package, guest.Path, lan)))
+        if (await StepAsync("Kcore is installed", () => InstallAsync(package, guest.Path!, lan)))
         {
             await StepAsync("only the spare devices are free", CheckListAsync);
             if (await StepAsync("the VM boots with the card and the disk", StartAsync))

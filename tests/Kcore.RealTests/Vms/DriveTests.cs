@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using Kcore.RealTests.Hosts;
 using Kcore.TestKit;
-using Xunit.Abstractions;
 using static Kcore.RealTests.Vms.GuestReports;
 
 namespace Kcore.RealTests.Vms;
@@ -13,10 +12,10 @@ public sealed class DriveTests(ITestOutputHelper output)
 {
     private readonly long _begun = Stopwatch.GetTimestamp();
 
-    [SkippableFact]
+    [Fact]
     public async Task Protected_VMs_leave_a_host_whose_only_drive_hangs_and_a_drive_that_gives_errors()
     {
-        Skip.If(RealCluster.WhyNot is not null, RealCluster.WhyNot);
+        Skip.For(RealCluster.WhyNot);
         string package = PackageFile.Find();
         RealImage trixie = await RealImage.PrepareAsync(DebianRelease.Trixie);
         HostQemu qemu = await HostQemu.ChooseAsync(trixie);

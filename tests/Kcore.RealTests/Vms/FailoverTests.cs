@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using Kcore.RealTests.Hosts;
 using Kcore.TestKit;
-using Xunit.Abstractions;
 using static Kcore.RealTests.Vms.GuestReports;
 
 namespace Kcore.RealTests.Vms;
@@ -19,10 +18,10 @@ public sealed class FailoverTests(ITestOutputHelper output)
 
     private readonly long _begun = Stopwatch.GetTimestamp();
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_that_writes_all_the_time_is_protected_migrates_and_has_its_flushed_records_after_the_failover()
     {
-        Skip.If(RealCluster.WhyNot is not null, RealCluster.WhyNot);
+        Skip.For(RealCluster.WhyNot);
         string package = PackageFile.Find();
         RealImage trixie = await RealImage.PrepareAsync(DebianRelease.Trixie);
         HostQemu qemu = await HostQemu.ChooseAsync(trixie);

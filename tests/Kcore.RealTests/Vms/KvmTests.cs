@@ -1,13 +1,12 @@
 using Kcore.RealTests.Hosts;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Vms;
 
 /// <summary>VMs with KVM and vhost. Each test takes one guest through several steps, because a guest of an emulated host needs a minute to boot.</summary>
 public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_with_KVM_and_vhost_moves_from_btrfs_on_Debian_12_to_an_older_processor_on_Debian_13_while_it_runs()
     {
         const string Model = "grep -m 1 -P '^model\\t' /proc/cpuinfo";
@@ -29,7 +28,7 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
         await Cluster.HealthyAsync();
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_returns_with_its_data_after_a_reboot_and_after_a_power_cut()
     {
         string address = await CreateVmAsync("lasting");
@@ -45,7 +44,7 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
         await Cluster.HealthyAsync();
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_backup_on_NFS_restores_the_data()
     {
         await ChangeAsync(
@@ -64,7 +63,7 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
     }
 
     /// <summary>With O_DIRECT, btrfs of Linux 6.1 stores a wrong checksum if the guest changes a buffer during the write.</summary>
-    [SkippableFact]
+    [Fact]
     public async Task A_disk_on_btrfs_is_written_through_the_page_cache()
     {
         const int Direct = 0x4000;
@@ -78,7 +77,7 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
         Assert.All(flags.Split('\n'), octal => Assert.Equal(0, Convert.ToInt32(octal, 8) & Direct));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("h1")]
     [InlineData("h2")]
     public async Task A_hypervisor_reaches_only_its_own_VM(string name)

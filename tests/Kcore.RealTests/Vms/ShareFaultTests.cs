@@ -1,6 +1,5 @@
 using Kcore.RealTests.Hosts;
 using Kcore.TestKit;
-using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Vms;
 
@@ -17,10 +16,10 @@ public sealed class ShareFaultTests(ITestOutputHelper output)
     private const string Mounted = "/mnt/nfs", Mount = $"mkdir -p {Mounted}; mount -o vers=3 10.69.0.1:/srv/nfs/mounted {Mounted}";
     private const string Change = $"dd if=/dev/urandom of={Disk} bs=64K seek=16 count=2 conv=notrunc,fsync status=none";
 
-    [SkippableFact]
+    [Fact]
     public async Task Pruning_survives_open_files_on_Samba_a_missing_lock_manager_and_a_dead_host_on_NFS_3()
     {
-        Skip.If(RealCluster.WhyNot is not null, RealCluster.WhyNot);
+        Skip.For(RealCluster.WhyNot);
         string package = PackageFile.Find();
         RealImage trixie = await RealImage.PrepareAsync(DebianRelease.Trixie);
         HostQemu qemu = await HostQemu.ChooseAsync(trixie);

@@ -1,7 +1,6 @@
 using Kcore.RealTests.Hosts;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Vms;
 
@@ -16,10 +15,10 @@ public sealed class ShareTests(ITestOutputHelper output)
     private const string Sums = "md5sum /var/lib/kcore-vm/vms/*/disk0.raw | cut -c -32";
     private const string IsIdle = "kctl get schedules -o json | jq -e '., all(.state != \"Running\")'";
 
-    [SkippableFact]
+    [Fact]
     public async Task Schedules_survive_a_restart_and_the_death_of_their_servers_and_a_new_host_restores_from_the_URL()
     {
-        Skip.If(RealCluster.WhyNot is not null, RealCluster.WhyNot);
+        Skip.For(RealCluster.WhyNot);
         string package = PackageFile.Find();
         RealImage trixie = await RealImage.PrepareAsync(DebianRelease.Trixie);
         HostQemu qemu = await HostQemu.ChooseAsync(trixie);

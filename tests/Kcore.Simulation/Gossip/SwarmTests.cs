@@ -1,7 +1,6 @@
 using System.Globalization;
 using Kcore.Simulation.Engine;
 using Kcore.Simulation.Engine.Swarm;
-using Xunit.Abstractions;
 
 namespace Kcore.Simulation.Gossip;
 

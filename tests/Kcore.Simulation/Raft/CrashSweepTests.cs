@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Kcore.TestKit.Disks;
-using Xunit.Abstractions;
 
 namespace Kcore.Simulation.Raft;
 

@@ -70,10 +70,10 @@ public sealed class VmSimulationTests : IDisposable
         });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_simulated_QEMU_behaves_like_the_real_one()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
         Assert.Equal(await RunAsync("contract", _directory.CreateSubdirectory("qemu").FullName), await RunAsync("contract"));
     }
 

@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Addresses;
 
@@ -12,7 +11,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
 {
     private const int Attaches = 60;
 
-    [SkippableFact]
+    [Fact]
     public async Task Addresses_rise_and_a_returned_one_is_not_given_again()
     {
         await ReadyAsync();
@@ -30,7 +29,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
         Assert.Equal(3, pool?.Used);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_gateway_in_the_middle_is_skipped()
     {
         await ReadyAsync();
@@ -49,7 +48,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Excluded_addresses_are_passed_over_and_every_node_tells_who_has_which()
     {
         await ReadyAsync();
@@ -82,7 +81,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_subnet_with_one_address_gives_one_and_then_refuses_until_it_is_reclaimed()
     {
         await ReadyAsync();
@@ -112,7 +111,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Sixty_parallel_attaches_survive_the_death_of_the_leader_without_a_duplicate()
     {
         await ReadyAsync();
@@ -166,7 +165,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_address_given_on_one_node_is_in_the_answer_of_every_other_at_once()
     {
         const int rounds = 20;
@@ -199,7 +198,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Without_a_quorum_the_addresses_are_told_and_said_to_be_unconfirmed()
     {
         await ReadyAsync();

@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Addresses;
 
@@ -17,7 +16,7 @@ public sealed class EmergencyReserveTests(ITestOutputHelper output)
 
     [Trait(Durations.Bench, Durations.Reactions)]
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_partitioned_node_allocates_from_its_emergency_reserve_and_no_address_is_allocated_twice()
     {
         await using NodeLan lan = await StartAsync();
@@ -94,7 +93,7 @@ public sealed class EmergencyReserveTests(ITestOutputHelper output)
         await NoDuplicatesAsync(lan);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task With_two_of_three_nodes_dead_the_survivor_allocates_from_its_reserve_and_the_others_learn_it_later()
     {
         await using NodeLan lan = await StartAsync();

@@ -3,14 +3,13 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Backups;
 
 /// <summary>The backups of schedules and the restores of the API are tasks of the daemon.</summary>
 public sealed class BackupTaskTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_backup_and_a_restore_show_their_progress_and_can_be_cancelled()
     {
         await ReadyAsync();
@@ -36,7 +35,7 @@ public sealed class BackupTaskTests(VmNodes nodes, ITestOutputHelper output) : V
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_held_directory_delays_only_its_own_schedule_whose_deletion_ends_the_task()
     {
         await ReadyAsync();
@@ -57,7 +56,7 @@ public sealed class BackupTaskTests(VmNodes nodes, ITestOutputHelper output) : V
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Two_schedules_on_two_nodes_wait_for_each_other_to_read_one_VM()
     {
         await ReadyAsync();

@@ -5,7 +5,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Backups;
 
@@ -18,7 +17,7 @@ public sealed class FailedCopyTests(ITestOutputHelper output)
     /// <summary>restic repeats a failed write for about a minute.</summary>
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(5);
 
-    [SkippableFact]
+    [Fact]
     public Task A_repository_that_is_full_unreachable_or_has_another_password_is_a_finding_until_its_repair() => OwnLan.OnAsync(1, output, async lan =>
     {
         RequiresVms.Hypervisor();

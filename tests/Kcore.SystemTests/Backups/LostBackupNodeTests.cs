@@ -5,14 +5,13 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Backups;
 
 /// <summary>The directory decides which backups exist, not the node that has made them.</summary>
 public sealed class LostBackupNodeTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task Another_node_lists_and_restores_the_backups_of_a_node_that_has_died_and_was_removed() => OwnLan.OnAsync(2, output, async lan =>
     {
         RequiresVms.Hypervisor();

@@ -57,7 +57,7 @@ internal abstract class OtherSite(NodeLan lan) : IAsyncDisposable
     /// <summary>Creates the directory of the site, with the password file.</summary>
     protected async Task CreateAsync()
     {
-        Skip.IfNot(File.Exists("/usr/bin/restic"), "needs the program restic (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/restic"), "needs the program restic (./dev setup installs it)");
         Directory.CreateDirectory(PathOf("bin"));
         await File.WriteAllLinesAsync(PasswordFile, [Password, "AWS_ACCESS_KEY_ID=kcore", $"AWS_SECRET_ACCESS_KEY={SecretKey}"]);
         File.SetUnixFileMode(PasswordFile, UnixFileMode.UserRead);

@@ -23,7 +23,7 @@ internal sealed class S3Site(NodeLan lan) : OtherSite(lan)
     {
         if (!File.Exists(_program))
         {
-            Skip.If((await Command.RunAsync("sh", ["-c", "command -v micromamba"])).ExitCode != 0, "needs micromamba, which installs SeaweedFS");
+            Assert.SkipWhen((await Command.RunAsync("sh", ["-c", "command -v micromamba"])).ExitCode != 0, "needs micromamba, which installs SeaweedFS");
             string[] install = ["create", "-y", "-p", _prefix, "-c", "conda-forge", "seaweedfs=4"];
             (await Command.RunAsync("micromamba", install, limit: TimeSpan.FromMinutes(10))).OrThrow();
         }

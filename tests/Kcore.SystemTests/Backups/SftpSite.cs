@@ -36,7 +36,7 @@ internal sealed class SftpSite(NodeLan lan) : OtherSite(lan)
     private async Task PrepareAsync()
     {
         string? sshd = Array.Find(["/usr/sbin/sshd", Path.Combine(TestKit.Repository.Root, "out/tools/sshd")], File.Exists);
-        Skip.If(sshd is null, "needs sshd, which ./dev test long extracts");
+        Assert.SkipWhen(sshd is null, "needs sshd, which ./dev test long extracts");
         await CreateAsync();
 
         // The user may have no access to the sources.

@@ -4,7 +4,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Bridging;
 
@@ -13,7 +12,7 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
 {
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_are_on_the_uplinks_network_and_the_uplink_is_given_back_as_it_was()
     {
         await ReadyAsync();
@@ -78,7 +77,7 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
         Assert.Contains("state DOWN", await Command.OutputAsync("ip", "-n", A.Namespace, "link", "show", "eth1"), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_of_a_bridge_network_moves_and_the_physical_switch_is_told_at_once()
     {
         await ReadyAsync();
@@ -137,7 +136,7 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VLAN_network_works_or_says_that_the_kernel_has_no_VLANs()
     {
         await ReadyAsync();

@@ -4,7 +4,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Bridging;
 
@@ -15,7 +14,7 @@ public sealed class LanMigrationTests(ITestOutputHelper output)
     private const string Address = "10.77.0.80";
     private const int Migrations = 50;
 
-    [SkippableFact]
+    [Fact]
     public Task Migrations_in_quick_succession_lose_frames_only_during_the_hand_over() => OwnLan.OnAsync(3, output, async lan =>
     {
         (Guest pc, string client) = await StartAsync(lan);
@@ -48,7 +47,7 @@ public sealed class LanMigrationTests(ITestOutputHelper output)
         (await Netns.ExecAsync(places[at], "ping", "-c", "1", "-W", "30", "10.77.0.254")).OrThrow();
     });
 
-    [SkippableFact]
+    [Fact]
     public Task The_switch_is_told_again_when_a_late_source_has_let_the_NIC_go() => OwnLan.OnAsync(3, output, async lan =>
     {
         const ushort Rarp = 0x8035;

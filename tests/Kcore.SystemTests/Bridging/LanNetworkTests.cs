@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Bridging;
 
@@ -12,7 +11,7 @@ public sealed class LanNetworkTests(ThreeNodes three, ITestOutputHelper output) 
 {
     private const string Network = "site";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_stays_in_the_LAN_when_it_moves_and_when_the_card_is_changed_renamed_or_unplugged()
     {
         await ReadyAsync();

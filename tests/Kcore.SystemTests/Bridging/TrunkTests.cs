@@ -2,14 +2,13 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Bridging;
 
 /// <summary>The VLANs of a guest that Kcore did not create.</summary>
 public sealed class TrunkTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task The_VLANs_of_a_NIC_are_changed_from_any_node_and_move_with_it()
     {
         await ReadyAsync();

@@ -2,14 +2,13 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
 /// <summary>Commands for one node that are given to another one.</summary>
 public sealed class AnyNodeTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task NICs_and_drains_of_a_node_are_ordered_on_any_other()
     {
         await ReadyAsync();

@@ -5,7 +5,6 @@ using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Lab.LanClient;
 
 namespace Kcore.SystemTests.Cluster;
@@ -17,7 +16,7 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
 
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(90);
 
-    [SkippableFact]
+    [Fact]
     public Task All_ports_answer_at_the_address_during_a_restart_and_after_it_has_moved() => OnAsync(async (lan, client) =>
     {
         (LanNode a, LanNode c) = (lan.Nodes[0], lan.Nodes[2]);
@@ -61,7 +60,7 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
 
     [Trait("Category", "slow")]
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public Task Only_the_side_with_the_quorum_keeps_the_address_and_a_daemon_that_hangs_loses_it() => OnAsync(async (lan, client) =>
     {
         // The client reaches both sides of the split.
@@ -93,7 +92,7 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_stranger_at_the_address_is_a_finding_until_it_leaves() => OnAsync(async (lan, client) =>
     {
         const string Mac = "02:00:00:00:00:64", Uses = $"uses the address {ClusterAddress} of the cluster";

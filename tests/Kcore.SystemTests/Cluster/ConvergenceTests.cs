@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
@@ -13,7 +12,7 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
     private const int ProbeBytes = 230;
 
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public async Task Two_halves_that_both_wrote_agree_after_their_reunion()
     {
         Requires.Kernel();
@@ -36,7 +35,7 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Both_halves_keep_forwarding_and_of_two_networks_of_one_name_all_nodes_keep_the_same()
     {
         Requires.Kernel();
@@ -90,7 +89,7 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
         Kcore.TestKit.Processes.Command.OutputAsync("ip", "-n", node.Namespace, "-o", "-4", "addr", "show");
 
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public async Task A_fact_all_of_whose_datagrams_are_dropped_is_known_by_all()
     {
         Requires.Kernel();
@@ -106,7 +105,7 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
     }
 
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public async Task A_fact_written_in_a_short_one_way_outage_is_known_by_all_after_its_end()
     {
         Requires.Kernel();

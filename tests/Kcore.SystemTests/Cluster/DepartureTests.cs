@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
@@ -19,7 +18,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
 {
     [Trait(Durations.Bench, Durations.Reactions)]
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_host_whose_link_is_cut_is_withdrawn_until_it_answers_again()
     {
         await ReadyAsync();
@@ -53,7 +52,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         Assert.Equal(indexes, await network.IndexesAsync());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_node_that_leaves_even_the_leader_is_taken_out_everywhere_and_comes_back_as_a_new_one()
     {
         await ReadyAsync();
@@ -99,7 +98,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         await network.ReadyAsync();
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_host_gone_for_good_is_removed_from_two_nodes_at_once_and_its_old_disk_is_refused()
     {
         await ReadyAsync();
@@ -137,7 +136,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_leave_cut_off_or_killed_at_any_moment_can_be_repeated()
     {
         await ReadyAsync();
@@ -184,7 +183,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_node_that_lost_its_vote_while_its_daemon_was_down_finds_the_leader_and_can_leave()
     {
         await ReadyAsync();

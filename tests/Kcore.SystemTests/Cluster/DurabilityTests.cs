@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
@@ -13,7 +12,7 @@ public sealed class DurabilityTests(ThreeNodes three, ITestOutputHelper output) 
     private const int Rounds = 4;
     private const int AtOnce = 5;
 
-    [SkippableFact]
+    [Fact]
     public async Task A_node_killed_at_any_moment_still_has_every_network_that_others_learned_from_it()
     {
         await ReadyAsync();

@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
@@ -13,7 +12,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(40);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task If_two_nodes_have_the_same_name_the_one_whose_id_is_given_is_removed() => OwnLan.OnAsync(3, output, async lan =>
     {
         LanNode asked = lan.Nodes[0], stays = lan.Nodes[1], goes = lan.Nodes[2];
@@ -45,7 +44,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
         Assert.Contains(kept, (await asked.KctlAsync("describe", "node", "debian")).OrThrow().Stdout, StringComparison.Ordinal);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_forced_leave_a_forced_removal_and_a_reset_leave_nothing_behind_and_the_node_rejoins_with_a_token() => OwnLan.OnAsync(3, output, async lan =>
     {
         LanNode stays = lan.Nodes[0], removed = lan.Nodes[1], leaves = lan.Nodes[2];

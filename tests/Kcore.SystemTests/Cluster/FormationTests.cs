@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
@@ -10,7 +9,7 @@ namespace Kcore.SystemTests.Cluster;
 public sealed class FormationTests(ITestOutputHelper output)
 {
     [Trait("Category", "short")]
-    [SkippableFact]
+    [Fact]
     public Task Nodes_with_discovery_off_become_one_cluster_by_join() => OwnLan.OnAsync(3, output, async lan =>
     {
         foreach (LanNode node in lan.Nodes)
@@ -21,7 +20,7 @@ public sealed class FormationTests(ITestOutputHelper output)
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_node_without_key_founds_a_cluster_of_one_and_works_at_once() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];
@@ -34,7 +33,7 @@ public sealed class FormationTests(ITestOutputHelper output)
         await guest.PingAsync(network.Gateway);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task VXLAN_is_not_disabled_under_a_guest() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];
@@ -54,7 +53,7 @@ public sealed class FormationTests(ITestOutputHelper output)
         Assert.Contains("VXLAN stays enabled", node.LogTail(200), StringComparison.Ordinal);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_node_with_VXLAN_disabled_refuses_overlays_and_takes_no_part() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode able = lan.Nodes[0];

@@ -10,11 +10,11 @@ public sealed class ForwardingTests
 {
     private const UnixFileMode Everybody = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.GroupWrite | UnixFileMode.OtherRead | UnixFileMode.OtherWrite;
 
-    [SkippableFact]
+    [Fact]
     public async Task Images_of_another_node_are_managed_from_here_and_only_root_may_name_its_files()
     {
         Requires.Kernel();
-        Skip.IfNot(File.Exists("/usr/bin/qemu-img"), "needs the program qemu-img (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-img"), "needs the program qemu-img (./dev setup installs it)");
         await using NodeLan lan = await NodeLan.CreateAsync(2);
         LanNode here = lan.Nodes[0], there = lan.Nodes[1];
         here.Start();

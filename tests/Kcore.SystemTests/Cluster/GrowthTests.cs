@@ -1,7 +1,6 @@
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
@@ -9,7 +8,7 @@ namespace Kcore.SystemTests.Cluster;
 public sealed class GrowthTests(ITestOutputHelper output)
 {
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public Task Three_nodes_find_each_other_by_mDNS_and_a_fourth_is_programmed() => OwnLan.OnAsync(4, output, async lan =>
     {
         LanNode[] three = [.. lan.Nodes.Take(3)];

@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
@@ -17,7 +16,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
     private static readonly DaemonSettings OwnKey = new() { Mdns = false, SharedKey = false };
 
-    [SkippableFact]
+    [Fact]
     public Task A_host_behind_NAT_is_refused_and_joins_by_itself_without_it() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode member = lan.Nodes[0], host = lan.Nodes[1];
@@ -38,7 +37,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_firewall_that_blocks_only_the_way_back_is_not_called_NAT() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode member = lan.Nodes[0], host = lan.Nodes[1];
@@ -53,7 +52,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_member_behind_NAT_admits_no_host_that_cannot_reach_its_address() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode member = lan.Nodes[0], host = lan.Nodes[1];
@@ -72,7 +71,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task The_first_join_chooses_the_network_and_later_ones_follow_it() => OwnLan.OnAsync(3, output, async lan =>
     {
         LanNode first = lan.Nodes[0], second = lan.Nodes[1], third = lan.Nodes[2];

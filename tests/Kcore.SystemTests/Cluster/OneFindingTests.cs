@@ -4,13 +4,12 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
 public sealed class OneFindingTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task No_KVM_a_dead_host_a_second_one_and_a_switch_that_is_off_are_one_finding_each() =>
         ProtectedCluster.RunAsync(
             output, RunAsync, new DaemonSettings { Absent = [.. VmNodes.BiosSettings.Absent.Add("/dev/kvm").Where(Path.Exists)] });

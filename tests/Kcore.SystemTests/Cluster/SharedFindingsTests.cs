@@ -3,13 +3,12 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
 public sealed class SharedFindingsTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_disk_without_a_free_byte_is_shown_on_another_node_until_it_has_space_again() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode a = lan.Nodes[0], b = lan.Nodes[1];

@@ -2,13 +2,12 @@ using Kcore.SystemTests.Ui;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
 public sealed class TimelineTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_pulled_cable_is_one_line_and_the_history_outlives_its_node() => ProtectedCluster.RunAsync(output, async cluster =>
     {
         (LanNode owner, LanNode other) = (cluster.A, cluster.C);

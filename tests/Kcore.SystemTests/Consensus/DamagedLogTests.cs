@@ -2,14 +2,13 @@ using System.Text.Json.Nodes;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Consensus;
 
 /// <summary>A damaged consensus log in a cluster of one node. No other copy of the allocated addresses exists.</summary>
 public sealed class DamagedLogTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_damaged_log_is_left_as_it_is_and_named_while_guests_go_on_and_no_address_is_given_out() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];

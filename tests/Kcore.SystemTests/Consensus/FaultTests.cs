@@ -1,7 +1,6 @@
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Consensus;
 
@@ -9,7 +8,7 @@ namespace Kcore.SystemTests.Consensus;
 public sealed class FaultTests(ITestOutputHelper output)
 {
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Under_faults_the_history_is_linearizable_and_no_address_is_duplicated_or_leaked()
     {
         Requires.Kernel();

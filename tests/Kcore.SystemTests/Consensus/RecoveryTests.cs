@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Consensus;
 
@@ -12,7 +11,7 @@ public sealed class RecoveryTests(ITestOutputHelper output)
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task After_the_loss_of_two_disks_the_survivor_is_recovered_and_the_other_two_rejoin_empty()
     {
         await using VoterCluster cluster = await VoterCluster.StartAsync(3, 3, output);
@@ -86,7 +85,7 @@ public sealed class RecoveryTests(ITestOutputHelper output)
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Recovery_despite_a_running_majority_is_a_conflict_until_that_majority_loses_its_quorum()
     {
         await using VoterCluster cluster = await VoterCluster.StartAsync(3, 3, output);

@@ -5,7 +5,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Consensus;
 

@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Consensus;
 
@@ -12,7 +11,7 @@ namespace Kcore.SystemTests.Consensus;
 public sealed class VoterTests(ITestOutputHelper output)
 {
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public async Task Three_nodes_vote_and_the_leader_may_die_for_good()
     {
         await using VoterCluster cluster = await VoterCluster.StartAsync(3, 3, output);
@@ -66,7 +65,7 @@ public sealed class VoterTests(ITestOutputHelper output)
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_leader_that_stops_or_is_asked_to_hands_over_without_a_gap()
     {
         await using VoterCluster cluster = await VoterCluster.StartAsync(3, 3, output);
@@ -106,7 +105,7 @@ public sealed class VoterTests(ITestOutputHelper output)
 
     [Trait(Durations.Bench, Durations.Reactions)]
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Without_a_quorum_attaching_says_who_is_missing_and_completes_by_itself()
     {
         await using VoterCluster cluster = await VoterCluster.StartAsync(3, 3, output);
@@ -168,7 +167,7 @@ public sealed class VoterTests(ITestOutputHelper output)
 
     [Trait(Durations.Bench, Durations.Reactions)]
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_leader_that_is_paused_deaf_or_mute_is_replaced_and_comes_back_as_a_follower()
     {
         await using VoterCluster cluster = await VoterCluster.StartAsync(5, 3, output);

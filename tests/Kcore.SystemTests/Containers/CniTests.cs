@@ -2,14 +2,13 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Containers;
 
 /// <summary>Containers that a runtime connects with the CNI plugin.</summary>
 public sealed class CniTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task Containers_on_two_nodes_reach_each_other_and_keep_their_address_when_they_restart()
     {
         await ReadyAsync();
@@ -36,7 +35,7 @@ public sealed class CniTests(ThreeNodes three, ITestOutputHelper output) : Share
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_small_network_serves_many_short_lived_containers_and_other_guests_keep_theirs()
     {
         await ReadyAsync();
@@ -66,7 +65,7 @@ public sealed class CniTests(ThreeNodes three, ITestOutputHelper output) : Share
         Task DetachVmAsync() => A.KctlAsync("detach", "nic", "vm", "--network", "few");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_reserved_address_survives_restarts_and_a_vanished_container_leaves_no_lease()
     {
         await ReadyAsync();

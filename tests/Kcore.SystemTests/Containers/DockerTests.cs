@@ -23,7 +23,7 @@ public sealed class DockerTests(InstalledCluster cluster) : HostsTest(cluster), 
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
-    [SkippableFact]
+    [Fact]
     public async Task Containers_of_two_hosts_and_a_VM_find_each_other_and_come_back_after_a_power_failure()
     {
         SystemdHost a = Cluster.Hosts[0], b = Cluster.Hosts[1], c = Cluster.Hosts[2];

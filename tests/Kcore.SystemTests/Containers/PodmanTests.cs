@@ -22,7 +22,7 @@ public abstract class PodmanTests(InstalledCluster cluster) : HostsTest(cluster)
     /// <summary>Creates the network <c>kcore</c> of podman for the network <c>private</c>. A shell script.</summary>
     private protected abstract string Network { get; }
 
-    [SkippableFact]
+    [Fact]
     public async Task Containers_of_two_hosts_serve_each_other_and_leave_no_lease_after_a_power_failure()
     {
         SystemdHost a = Cluster.Hosts[0], b = Cluster.Hosts[1];

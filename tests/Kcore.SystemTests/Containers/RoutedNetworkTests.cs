@@ -4,7 +4,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Containers;
 
@@ -20,11 +19,11 @@ public sealed class RoutedNetworkTests(ThreeNodes three, ITestOutputHelper outpu
         }
         """;
 
-    [SkippableFact]
+    [Fact]
     public async Task Containers_hosts_services_and_node_ports_work_across_nodes()
     {
         await ReadyAsync();
-        Skip.IfNot(File.Exists("/usr/lib/cni/bridge"), "needs the standard CNI plugins (./dev setup installs them)");
+        Assert.SkipUnless(File.Exists("/usr/lib/cni/bridge"), "needs the standard CNI plugins (./dev setup installs them)");
         long before = await A.LastEventAsync();
         Assert.Contains("created Network 'cluster'", (await A.KctlAsync("create", "network", "cluster", "--type", "routed", "--pod-cidr", "10.244.0.0/16", "--ipv6", "--wait")).OrThrow().Stdout, StringComparison.Ordinal);
         try
@@ -102,7 +101,7 @@ public sealed class RoutedNetworkTests(ThreeNodes three, ITestOutputHelper outpu
     private async Task ReachFromEncryptedNetworkAsync(params string[] containers)
     {
         const string Secret = "pods-secret";
-        Skip.IfNot(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
         (await A.KctlAsync(
             "create", "network", Secret, "--type", "vxlan", "--gateway-ip", Three.NextSubnet() + ".1",
             "--encryption", "wireguard", "--ipv6", "--wait")).OrThrow();

@@ -5,7 +5,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
 using OpenQA.Selenium;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Demo;
 
@@ -14,7 +13,7 @@ public sealed class DemoTests(ITestOutputHelper output)
 {
     private const string Terminal = ".xterm-rows";
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("demo/run --check --sty", "no flag '--sty'", "./dev demo --help")]
     [InlineData("setpriv --bounding-set=-sys_admin --inh-caps=-all demo/run --check --stay", "namespaces", "sudo ./dev demo --stay")]
     [InlineData("unshare --mount sh -c 'mount -t tmpfs none /dev/net && demo/run --check'", "/dev/net/tun", "sudo modprobe tun")]
@@ -29,7 +28,7 @@ public sealed class DemoTests(ITestOutputHelper output)
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task The_user_opens_a_console_cuts_the_power_sees_the_failover_and_kills_the_demo()
     {
         Chromium.Require();

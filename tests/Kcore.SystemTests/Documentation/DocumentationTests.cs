@@ -5,7 +5,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Documentation;
 
@@ -49,7 +48,7 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
 
     public static TheoryData<string> Pages => new(PageScript.All.Select(p => p.Page));
 
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(Pages))]
     public async Task The_commands_of_a_page_have_the_output_that_it_shows(string page)
     {

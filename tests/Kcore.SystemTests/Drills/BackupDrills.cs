@@ -6,7 +6,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Drills;
 
@@ -16,12 +15,12 @@ public sealed class BackupDrills(ITestOutputHelper output)
     private const string Network = "private", Schedule = "nightly";
 
     [Trait(Drill.Procedure, "All hosts")]
-    [SkippableFact]
+    [Fact]
     public Task All_hosts_and_the_share_are_lost_and_an_SFTP_server_has_a_copy() => LoseTheSiteAsync(async lan => await SftpSite.StartAsync(lan));
 
     [Trait("Category", "slow")]
     [Trait(Drill.Procedure, "All hosts")]
-    [SkippableFact]
+    [Fact]
     public Task All_hosts_and_the_share_are_lost_and_an_S3_server_has_a_copy() => LoseTheSiteAsync(async lan => await S3Site.StartAsync(lan));
 
     /// <returns>The VM that runs.</returns>

@@ -1,6 +1,5 @@
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Lab.LanClient;
 
 namespace Kcore.SystemTests.Drills;
@@ -12,7 +11,7 @@ public sealed class ClusterAddressDrills(ITestOutputHelper output)
 
     [Trait("Category", "slow")]
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public Task The_host_with_the_address_and_the_VM_loses_its_power() => Drill.RunAsync(new(3), output, async drill =>
     {
         const string Guest = $"http://{ClusterAddress}:8080/";

@@ -5,7 +5,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Drills;
 
@@ -66,7 +65,7 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
     public static Task RunAsync(DrillSite site, ITestOutputHelper output, Func<Drill, Task> test)
     {
         RequiresVms.Hypervisor();
-        Skip.If(site.MovesClocks && WrongClock.Library is null, "needs the package libfaketime (./dev setup slow installs it)");
+        Assert.SkipWhen(site.MovesClocks && WrongClock.Library is null, "needs the package libfaketime (./dev setup slow installs it)");
         return OwnLan.OnAsync(site.Hosts + (site.HasSpare ? 1 : 0), output, async lan =>
         {
             await using var drill = new Drill(lan, site, output);

@@ -1,5 +1,4 @@
 using Kcore.TestKit;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Drills;
 
@@ -11,7 +10,7 @@ public sealed class LostDataDrills(ITestOutputHelper output)
     [Trait("Category", "slow")]
     [Trait(Drill.Procedure, OneFile)]
     [Trait(Drill.Procedure, WholeVm)]
-    [SkippableFact]
+    [Fact]
     public Task A_file_is_overwritten_and_the_VM_is_deleted() => Drill.RunAsync(new(1), output, async drill =>
     {
         using ServingGuest guest = await ServingGuest.CreateAsync(drill, drill.A);

@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Drills;
 
@@ -11,7 +10,7 @@ public sealed class StolenHostDrills(ITestOutputHelper output)
 
     [Trait("Category", "slow")]
     [Trait(Drill.Procedure, Procedure)]
-    [SkippableFact]
+    [Fact]
     public Task The_remaining_hosts_get_a_new_key_and_forget_the_stolen_one() => Drill.RunAsync(new(3), output, async drill =>
     {
         using ServingGuest guest = await ServingGuest.CreateAsync(drill, drill.B, replica: drill.C);

@@ -4,7 +4,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Encryption;
 
@@ -13,11 +12,11 @@ public sealed class EncryptedNetworkTests(ThreeNodes three, ITestOutputHelper ou
 {
     private const string Network = "secret";
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_reach_each_other_and_no_byte_of_theirs_is_seen_in_clear_whatever_happens_to_WireGuard()
     {
         await ReadyAsync();
-        Skip.IfNot(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
         string gateway = Three.NextSubnet() + ".1";
 
         // Set the default encryption on one node and create the network on another. Resetting the default later does not change the network.

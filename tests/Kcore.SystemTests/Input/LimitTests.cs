@@ -1,7 +1,6 @@
 using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Input;
 
@@ -11,7 +10,7 @@ public sealed class LimitTests(ITestOutputHelper output)
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Too_many_networks_in_a_file_and_too_many_guests_on_a_bridge_are_refused_with_the_limit() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];

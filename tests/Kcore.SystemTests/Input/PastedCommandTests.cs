@@ -4,7 +4,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.SystemTests.Nat;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Input;
 
@@ -78,7 +77,7 @@ public sealed class PastedCommandTests(ThreeNodes three, ITestOutputHelper outpu
     ];
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task The_suggested_command_works_as_it_is()
     {
         await ReadyAsync();

@@ -1,6 +1,5 @@
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Input;
 
@@ -38,7 +37,7 @@ public sealed class RefusalTests(ThreeNodes three, ITestOutputHelper output) : S
         { 97, "attach nic x --network unknown-one", "NotFound", 3, "unknown-one" },
     };
 
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(Refusals))]
     public async Task Wrong_input_is_refused_with_its_category_text_and_exit_code(int behaviour, string words, string category, int exitCode, string texts)
     {
@@ -46,7 +45,7 @@ public sealed class RefusalTests(ThreeNodes three, ITestOutputHelper output) : S
         await RefusedAsync($"behaviour {behaviour}", words, category, exitCode, texts);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_name_whose_network_number_is_taken_is_refused_with_both_names_and_the_number()
     {
         await ReadyAsync();
@@ -55,7 +54,7 @@ public sealed class RefusalTests(ThreeNodes three, ITestOutputHelper output) : S
         await RefusedAsync("two names with one VNI", $"create network overlay0 {Vxlan} --gateway-ip 10.91.0.1", "AlreadyExists", 4, $"overlay|overlay0|{network.Vni}");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_same_create_again_is_unchanged_and_another_spec_is_refused()
     {
         await ReadyAsync();
@@ -69,7 +68,7 @@ public sealed class RefusalTests(ThreeNodes three, ITestOutputHelper output) : S
         await RefusedAsync("a name that differs only in case", $"create network Fixed {Vxlan} --gateway-ip 10.92.0.1", "InvalidArgument", 2, "fixed");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_file_makes_its_networks_once_and_takes_them_away_from_the_last_to_the_first()
     {
         await ReadyAsync();
@@ -100,7 +99,7 @@ public sealed class RefusalTests(ThreeNodes three, ITestOutputHelper output) : S
         async Task<string> AppliedAsync(params string[] how) => (await A.KctlAsync(["apply", "-f", file, .. how])).OrThrow().Stdout;
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_bad_hardware_address_or_a_foreign_address_is_refused()
     {
         await ReadyAsync();
@@ -110,7 +109,7 @@ public sealed class RefusalTests(ThreeNodes three, ITestOutputHelper output) : S
         Assert.Empty(await A.NicsAsync("strict"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task With_the_daemon_down_kctl_says_so_and_exits_with_6()
     {
         await ReadyAsync();

@@ -3,14 +3,13 @@ using Kcore.TestKit;
 using Kcore.TestKit.Crashes;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Lab;
 
 /// <summary>A test fails if one of its daemons crashes, although the test itself checks nothing.</summary>
 public sealed class CrashTests(ITestOutputHelper output)
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData("nothing")]
     [InlineData("start")]
     [InlineData("kill")]
@@ -26,7 +25,7 @@ public sealed class CrashTests(ITestOutputHelper output)
         }
     });
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("")]
     [InlineData("WRN [1511] kcored transfer: ")]
     public Task An_exception_in_the_log_fails_the_test(string prefix) => FailsAsync(nameof(FormatException), async node =>
@@ -36,10 +35,10 @@ public sealed class CrashTests(ITestOutputHelper output)
         await File.AppendAllLinesAsync(node.LogPath, trace.Split('\n').Select(line => prefix + line));
     });
 
-    [SkippableFact]
+    [Fact]
     public async Task A_daemon_that_systemd_starts_again_fails_the_test_also_after_a_power_cut()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         DaemonCrashedException crashed = await Assert.ThrowsAsync<DaemonCrashedException>(async () =>
         {
             await using SystemdLan lan = await SystemdLan.BootAsync(2, losesUnflushed: true);

@@ -1,6 +1,6 @@
 using System.Reflection;
-using Xunit.Abstractions;
 using Xunit.Sdk;
+using Xunit.v3;
 
 namespace Kcore.SystemTests.Lab;
 
@@ -8,28 +8,27 @@ namespace Kcore.SystemTests.Lab;
 /// Runs the tests as xUnit does, and counts those that fail. A failed test may have left anything behind, so a fixture discards its hosts when the count
 /// has changed.
 /// </summary>
-public sealed class FailureCounter(IMessageSink diagnostics) : XunitTestFramework(diagnostics)
+public sealed class FailureCounter : XunitTestFramework
 {
     private static int _count;
 
     public static int Count => Volatile.Read(ref _count);
 
-    protected override ITestFrameworkExecutor CreateExecutor(AssemblyName assemblyName) =>
-        new Executor(assemblyName, SourceInformationProvider, DiagnosticMessageSink);
+    protected override ITestFrameworkExecutor CreateExecutor(Assembly assembly) => new Executor(base.CreateExecutor(assembly));
 
-    private sealed class Executor(AssemblyName assembly, ISourceInformationProvider sources, IMessageSink diagnostics)
-        : XunitTestFrameworkExecutor(assembly, sources, diagnostics)
+    private sealed class Executor(ITestFrameworkExecutor next) : ITestFrameworkExecutor
     {
-        protected override void RunTestCases(
-            IEnumerable<IXunitTestCase> testCases, IMessageSink executionMessageSink, ITestFrameworkExecutionOptions executionOptions)
+        public ValueTask RunTestCases(
+            IReadOnlyCollection<ITestCase> testCases, IMessageSink executionMessageSink, ITestFrameworkExecutionOptions executionOptions,
+            CancellationToken? cancellationToken = null)
         {
             // Otherwise, the next test could begin before the failure is counted.
-            executionOptions.SetValue<bool?>("xunit.execution.SynchronousMessageReporting", true);
-            base.RunTestCases(testCases, new Counter(executionMessageSink), executionOptions);
+            executionOptions.SetValue<bool?>(TestOptionsNames.Execution.SynchronousMessageReporting, true);
+            return next.RunTestCases(testCases, new Counter(executionMessageSink), executionOptions, cancellationToken);
         }
     }
 
-    private sealed class Counter(IMessageSink next) : LongLivedMarshalByRefObject, IMessageSink
+    private sealed class Counter(IMessageSink next) : IMessageSink
     {
         public bool OnMessage(IMessageSinkMessage message)
         {

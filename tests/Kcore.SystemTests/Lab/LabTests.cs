@@ -10,7 +10,7 @@ public sealed class LabTests
 {
     private static readonly TimeSpan ShortWhile = TimeSpan.FromSeconds(1);
 
-    [SkippableFact]
+    [Fact]
     public async Task Nodes_reach_each_other_and_the_outside_and_a_partition_cuts_only_one()
     {
         Requires.Kernel();
@@ -27,7 +27,7 @@ public sealed class LabTests
         await ReachesAsync(lan.Nodes[0], lan.Nodes[2].Address);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_continuous_ping_reports_what_was_lost_and_only_that()
     {
         Requires.Kernel();
@@ -49,7 +49,7 @@ public sealed class LabTests
         Assert.True(lost.Lost.Count > 3 && lost.Lost.Count < lost.Sent - 3, lost.ToString());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_report_of_a_running_ping_names_a_single_lost_request()
     {
         Requires.Kernel();
@@ -65,7 +65,7 @@ public sealed class LabTests
         Assert.Equal([7], report.Lost);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Frames_of_any_protocol_cross_the_switch()
     {
         Requires.Kernel();
@@ -80,7 +80,7 @@ public sealed class LabTests
         });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_snapshot_shows_a_new_device_and_a_new_rule_and_nothing_when_they_are_gone()
     {
         Requires.Kernel();
@@ -98,7 +98,7 @@ public sealed class LabTests
         Assert.Empty(before.DifferencesTo(await HostSnapshot.TakeAsync(node)));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Nothing_is_left_when_a_lab_is_gone()
     {
         Requires.Kernel();

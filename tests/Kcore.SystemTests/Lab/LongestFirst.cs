@@ -11,7 +11,8 @@ using Kcore.SystemTests.Tofu;
 using Kcore.SystemTests.Trust;
 using Kcore.SystemTests.Ui;
 using Kcore.SystemTests.Vms;
-using Xunit.Abstractions;
+using Xunit.Sdk;
+using Xunit.v3;
 
 namespace Kcore.SystemTests.Lab;
 
@@ -39,10 +40,11 @@ public sealed class LongestFirst : ITestCollectionOrderer
         nameof(RecoveryTests), nameof(VoterTests),
     ];
 
-    public IEnumerable<ITestCollection> OrderTestCollections(IEnumerable<ITestCollection> testCollections) =>
-        testCollections.OrderBy(c => (uint)Place(c)).ThenBy(c => c.DisplayName, StringComparer.Ordinal);
+    public IReadOnlyCollection<T> OrderTestCollections<T>(IReadOnlyCollection<T> testCollections)
+        where T : ITestCollection =>
+        [.. testCollections.OrderBy(c => (uint)Place(c)).ThenBy(c => c.TestCollectionDisplayName, StringComparer.Ordinal)];
 
-    /// <summary>Returns -1 if the collection is not in the list. The name of a class without a collection of its own is the end of a longer text.</summary>
+    /// <summary>Returns -1 if the collection is not in the list. xUnit puts the name of a class without one into a longer text.</summary>
     private static int Place(ITestCollection collection) => Array.FindIndex(
-        _first, n => collection.DisplayName == n || collection.DisplayName.EndsWith("." + n, StringComparison.Ordinal));
+        _first, n => collection.TestCollectionDisplayName is var name && (name == n || name.Contains($".{n} ", StringComparison.Ordinal)));
 }

@@ -1,5 +1,4 @@
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Lab;
 

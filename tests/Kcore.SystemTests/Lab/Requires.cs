@@ -5,12 +5,12 @@ internal static class Requires
 {
     public static void Kernel()
     {
-        Skip.IfNot(Environment.UserName == "root" || Environment.IsPrivilegedProcess, "needs root: the tests make network namespaces");
+        Assert.SkipUnless(Environment.UserName == "root" || Environment.IsPrivilegedProcess, "needs root: the tests make network namespaces");
         foreach (string tool in (string[])["ip", "nft", "ping", "bridge"])
         {
             bool found = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':').Append("/usr/sbin").Append("/sbin")
                 .Any(d => File.Exists(Path.Combine(d, tool)));
-            Skip.IfNot(found, $"needs the program {tool} (./dev setup installs it)");
+            Assert.SkipUnless(found, $"needs the program {tool} (./dev setup installs it)");
         }
     }
 }

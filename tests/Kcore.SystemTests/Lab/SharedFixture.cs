@@ -5,10 +5,10 @@ public abstract class SharedFixture : IAsyncLifetime
 {
     private int? _failures;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
     /// <summary>Removes the hosts. Idempotent.</summary>
-    public abstract Task DisposeAsync();
+    public abstract ValueTask DisposeAsync();
 
     /// <summary>Must be called after each test, so that a crash fails the test that has caused it.</summary>
     public abstract Task ThrowIfCrashedAsync();

@@ -1,5 +1,4 @@
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Lab;
 
@@ -22,7 +21,7 @@ public abstract class SharedLanTest(ThreeNodes three, ITestOutputHelper output) 
 
     protected ITestOutputHelper Output { get; } = output;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
     /// <summary>Prepares the LAN. Must be the first call of every test.</summary>
     protected async Task ReadyAsync()
@@ -34,7 +33,7 @@ public abstract class SharedLanTest(ThreeNodes three, ITestOutputHelper output) 
         }
     }
 
-    public Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         foreach ((string path, int before) in _linesBefore)
         {
@@ -45,7 +44,7 @@ public abstract class SharedLanTest(ThreeNodes three, ITestOutputHelper output) 
             }
         }
 
-        return Three.ThrowIfCrashedAsync();
+        await Three.ThrowIfCrashedAsync();
     }
 
     private static string[] Lines(LanNode node) => File.Exists(node.LogPath) ? File.ReadAllLines(node.LogPath) : [];

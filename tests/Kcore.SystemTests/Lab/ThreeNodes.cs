@@ -66,7 +66,7 @@ public sealed class ThreeNodes : SharedFixture
         return Task.CompletedTask;
     }
 
-    public override async Task DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         await using NodeLan? ended = _lan;
         _lan = null;

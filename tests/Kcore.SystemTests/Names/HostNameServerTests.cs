@@ -4,7 +4,6 @@ using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Names;
 
@@ -16,7 +15,7 @@ public sealed class HostNameServerTests(ITestOutputHelper output)
     private const byte DomainSearch = 119;
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Guests_follow_the_servers_and_domains_of_the_host_and_a_dead_server_is_a_failure() => OnAsync(async (lan, node) =>
     {
         await WriteAsync(node, $"nameserver {First}\n");
@@ -48,7 +47,7 @@ public sealed class HostNameServerTests(ITestOutputHelper output)
         await FindsAsync(web, "db", db.Address);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_network_with_the_name_server_of_the_host_is_ready_after_a_reboot() => OnAsync(async (lan, node) =>
     {
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "dns", "10.156.0");
@@ -74,7 +73,7 @@ public sealed class HostNameServerTests(ITestOutputHelper output)
 
     private Task OnAsync(Func<NodeLan, LanNode, Task> test) => OwnLan.OnAsync(1, output, async lan =>
     {
-        Skip.IfNot(File.Exists("/etc/resolv.conf"), "needs a file /etc/resolv.conf, which namespaces can cover");
+        Assert.SkipUnless(File.Exists("/etc/resolv.conf"), "needs a file /etc/resolv.conf, which namespaces can cover");
         lan.Nodes[0].Start();
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
         await test(lan, lan.Nodes[0]);

@@ -5,7 +5,6 @@ using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Names;
 
@@ -19,7 +18,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [SkippableFact]
+    [Fact]
     public Task Guests_of_overlay_and_nat_ask_their_own_node_which_asks_the_hosts_name_servers() => OnAsync(2, async lan =>
     {
         LanNode a = lan.Nodes[0], b = lan.Nodes[1];
@@ -76,7 +75,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_taken_port_is_reported_and_keeps_no_other_network_from_its_resolver() => OnAsync(1, async lan =>
     {
         LanNode node = lan.Nodes[0];

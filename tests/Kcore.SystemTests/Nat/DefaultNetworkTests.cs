@@ -10,7 +10,7 @@ public sealed class DefaultNetworkTests
 {
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [SkippableFact]
+    [Fact]
     public async Task Every_node_has_a_network_default_that_is_hidden_and_cannot_be_made_or_deleted()
     {
         Requires.Kernel();

@@ -5,7 +5,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Nat;
 
@@ -15,7 +14,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
     private static readonly TimeSpan Patience = Until.Patience;
 
     [Trait("Category", "short")]
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_gets_its_address_by_DHCP_and_reaches_the_outside_under_the_nodes_address()
     {
         await ReadyAsync();
@@ -59,7 +58,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         Assert.Equal("1", Netns.ReadSysctl(A.Namespace, "net/ipv4/ip_forward"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_machine_of_the_LAN_with_a_route_reaches_only_published_ports()
     {
         await ReadyAsync();
@@ -84,7 +83,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Traffic_of_the_host_keeps_the_address_it_chose()
     {
         await ReadyAsync();
@@ -96,7 +95,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
     }
 
     [Trait("Category", "short")]
-    [SkippableFact]
+    [Fact]
     public async Task A_published_port_is_reached_from_outside_from_the_node_and_from_a_guest_of_the_network()
     {
         await ReadyAsync();
@@ -123,7 +122,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         await Until.SeenAsync(Patience, "8080/tcp is closed", async () => await Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:8080") is null ? "it answers" : null);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_port_at_which_the_host_answers_is_not_taken_from_it()
     {
         await ReadyAsync();
@@ -152,7 +151,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_DHCP_server_runs_only_while_a_NIC_needs_it_and_names_the_program_that_has_its_port()
     {
         await ReadyAsync();
@@ -190,7 +189,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
     }
 
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public async Task A_DHCP_server_that_is_killed_is_back_and_reported()
     {
         await ReadyAsync();
@@ -214,7 +213,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         Assert.Contains("%kbr-kill:67 ", sockets, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Neither_a_killed_nor_a_stopped_daemon_takes_DHCP_or_a_packet_and_the_next_one_adopts_the_server()
     {
         await ReadyAsync();
@@ -241,7 +240,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         Assert.True(report.Lost.Count == 0, report.ToString());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_address_that_was_given_back_is_leased_to_its_next_owner_though_the_old_lease_still_lasts()
     {
         await ReadyAsync();
@@ -255,7 +254,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         Assert.Equal(first.Address, (await lan.AskAsync(second)).Address.ToString());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_bridge_an_address_a_table_or_a_file_taken_away_by_hand_comes_back_and_DHCP_with_it()
     {
         await ReadyAsync();
@@ -284,7 +283,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
             Task.FromResult(File.Exists(Path.Combine(A.Directory, "dhcp", "drift.hosts")) ? null : "they are not"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Foreign_tables_stay_as_they_are_and_a_deleted_network_leaves_nothing()
     {
         await ReadyAsync();
@@ -313,7 +312,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Two_nodes_may_have_a_network_of_one_name_each_shown_once_and_deleted_by_node()
     {
         await ReadyAsync();
@@ -337,7 +336,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         Assert.True(elsewhere.ExitCode == 4 && elsewhere.Stderr.Contains(A.Name, StringComparison.Ordinal), elsewhere.ToString());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_subnet_of_one_guest_serves_it_and_refuses_the_next()
     {
         await ReadyAsync();
@@ -351,7 +350,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
             full.ExitCode == 4 && full.Stderr.Contains("ResourceExhausted", StringComparison.Ordinal) && full.Stderr.Contains("tiny", StringComparison.Ordinal), full.ToString());
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("half", "255.255.255.128", "2", "126")]
     [InlineData("wide", "255.255.252.0", "100", "199")]
     public async Task The_range_fits_the_subnet_and_the_server_takes_it(string name, string mask, string first, string last)
@@ -372,7 +371,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         Assert.Equal(($"{subnet}.{first} - {subnet}.{last}", true), (detail.DhcpRange, detail.OutboundNat));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_node_cut_off_from_the_quorum_makes_a_nat_network_and_attaches_to_it()
     {
         await ReadyAsync();
@@ -397,7 +396,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Bridges_are_accepted_by_the_nodes_own_input_chain_and_a_guest_reaches_its_gateway()
     {
         await ReadyAsync();

@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -15,7 +14,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [SkippableFact]
+    [Fact]
     public Task A_guest_of_another_program_is_a_full_member_of_the_network_and_keeps_its_address() => OwnLan.OnAsync(3, output, async lan =>
     {
         LanNode a = lan.Nodes[0], b = lan.Nodes[1], c = lan.Nodes[2];
@@ -62,7 +61,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
             await b.KctlAsync("detach", "nic", Name, "--network", network.Name) is { ExitCode: not 0 } refused ? refused.ToString() : null);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_device_that_is_not_adopted_is_reported_and_keeps_its_network() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];
@@ -84,7 +83,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
             await node.KctlAsync("detach", "nic", "web", "--network", "closed") is { ExitCode: not 0 } refused ? refused.ToString() : null);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_reserved_address_follows_the_name_of_the_NIC_from_node_to_node() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode a = lan.Nodes[0], b = lan.Nodes[1];
@@ -110,7 +109,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task The_name_of_a_guest_leads_to_its_IPv6_address_as_soon_as_the_guest_uses_it() => OwnLan.OnAsync(2, output, async lan =>
     {
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);

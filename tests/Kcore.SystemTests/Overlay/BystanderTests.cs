@@ -2,7 +2,6 @@ using System.Globalization;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -11,7 +10,7 @@ public sealed class BystanderTests(ITestOutputHelper output)
 {
     private const int Samples = 15;
 
-    [SkippableFact]
+    [Fact]
     public Task A_foreign_NIC_wakes_few_loops_and_needs_no_complete_pass_among_10_and_among_200() => OwnLan.OnAsync(2, output, async lan =>
     {
         // The first node leads the log, which is work of its own.

@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -30,7 +29,7 @@ public sealed class ClosedFirewallTests(ITestOutputHelper output)
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
     private static readonly string _ufw = Path.Combine(Repository.Root, "out/tools/ufw");
 
-    [SkippableFact]
+    [Fact]
     public Task Three_hosts_with_a_policy_of_drop_connect_their_guests_and_a_purge_restores_the_rules() =>
         OwnLan.OnAsync(3, output, async lan =>
         {
@@ -38,18 +37,18 @@ public sealed class ClosedFirewallTests(ITestOutputHelper output)
             await ConnectAndPurgeAsync(lan, ListMine, "iifname \"eth0\" ip saddr 10.77.0.0/24 tcp dport 7947 accept");
         });
 
-    [SkippableFact]
+    [Fact]
     public Task Three_hosts_with_ufw_connect_their_guests_and_a_purge_restores_the_rules() => OwnLan.OnAsync(3, output, async lan =>
     {
-        Skip.IfNot(Directory.Exists(_ufw), "needs out/tools/ufw, which ./dev test long extracts");
-        Skip.IfNot(File.Exists("/usr/sbin/iptables") && File.Exists("/usr/bin/python3"), "needs iptables and python3");
+        Assert.SkipUnless(Directory.Exists(_ufw), "needs out/tools/ufw, which ./dev test long extracts");
+        Assert.SkipUnless(File.Exists("/usr/sbin/iptables") && File.Exists("/usr/bin/python3"), "needs iptables and python3");
         await Task.WhenAll(lan.Nodes.Select(EnableUfwAsync));
         await ConnectAndPurgeAsync(
             lan, "ufw show added; iptables -S", "ufw allow in on eth0 from 10.77.0.0/24 to any port 7947 proto tcp comment 'kcore'");
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task An_invited_host_of_another_subnet_joins_with_a_token_and_gets_rules_for_its_address() =>
         OwnLan.OnAsync(1, output, async lan =>
         {

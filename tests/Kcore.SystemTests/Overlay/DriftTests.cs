@@ -4,7 +4,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -13,7 +12,7 @@ namespace Kcore.SystemTests.Overlay;
 public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public async Task A_hand_deleted_entry_port_address_or_table_is_back_and_logged_once()
     {
         await ReadyAsync();
@@ -54,7 +53,7 @@ public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : Sha
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task The_tables_are_there_after_a_flush_and_a_full_pass_without_changes_starts_no_process()
     {
         await ReadyAsync();

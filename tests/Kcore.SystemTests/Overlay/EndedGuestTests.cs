@@ -4,14 +4,13 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
 /// <summary>A container is attached by its process id and ends. Another container then takes over its NIC.</summary>
 public sealed class EndedGuestTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task The_NIC_of_an_ended_container_fails_and_can_be_attached_to_another_one_with_the_same_address() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];

@@ -2,7 +2,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -24,7 +23,7 @@ public sealed class FirewallTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [SkippableFact]
+    [Fact]
     public Task A_closed_firewall_is_opened_for_the_networks_and_closed_again_after_them() => OwnLan.OnAsync(2, output, async lan =>
     {
         foreach (LanNode node in lan.Nodes)
@@ -61,7 +60,7 @@ public sealed class FirewallTests(ITestOutputHelper output)
         Assert.Contains("FirewallRuleRemoved", events, StringComparison.Ordinal);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task The_port_for_HTTPS_is_open_while_the_node_serves_it() => OwnLan.OnAsync(2, output, async lan =>
     {
         const string ClusterAddress = "10.77.0.200";

@@ -5,7 +5,6 @@ using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -18,10 +17,10 @@ public sealed class FloatingAddressTests(ThreeNodes three, ITestOutputHelper out
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    [SkippableFact]
+    [Fact]
     public Task A_floating_address_is_reached_from_everywhere_after_each_failover() => FailOverAsync();
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public Task A_floating_address_of_an_encrypted_network_is_reached_from_everywhere() => FailOverAsync("--encryption", "wireguard");
 

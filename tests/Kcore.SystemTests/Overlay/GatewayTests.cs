@@ -1,7 +1,6 @@
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -11,7 +10,7 @@ public sealed class GatewayTests(ITestOutputHelper output)
     private static readonly TimeSpan AWhile = TimeSpan.FromSeconds(1);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Only_the_guests_own_node_answers_for_the_gateway_and_routes_its_traffic() => OwnLan.OnAsync(5, output, async lan =>
     {
         lan.Nodes[0].Start(new DaemonSettings { Mdns = true });

@@ -7,7 +7,6 @@ using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -22,7 +21,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
     private static readonly int Starts = int.Parse(Environment.GetEnvironmentVariable("KCORE_TEST_STARTS") ?? "20", CultureInfo.InvariantCulture);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_guest_that_starts_again_and_again_is_never_reachable_on_a_closed_port() => OwnLan.OnAsync(2, output, async lan =>
     {
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);
@@ -69,7 +68,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task If_nft_fails_the_old_rules_stay_and_status_says_so_and_deleted_rules_come_back() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];

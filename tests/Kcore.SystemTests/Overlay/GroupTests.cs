@@ -5,7 +5,6 @@ using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -16,7 +15,7 @@ public sealed class GroupTests(ThreeNodes three, ITestOutputHelper output) : Sha
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    [SkippableFact]
+    [Fact]
     public async Task The_rules_of_a_group_hold_for_everybody_and_on_every_host()
     {
         await ReadyAsync();

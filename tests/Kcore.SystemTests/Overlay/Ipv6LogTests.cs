@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -14,7 +13,7 @@ public sealed class Ipv6LogTests(ITestOutputHelper output)
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_network_with_100_guests_gets_IPv6_without_an_entry_in_the_log() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];

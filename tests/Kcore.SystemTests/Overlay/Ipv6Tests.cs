@@ -8,7 +8,6 @@ using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -17,11 +16,11 @@ public sealed class Ipv6Tests(ThreeNodes three, ITestOutputHelper output) : Shar
 {
     private const string Secret = "six-secret";
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_on_all_hosts_reach_each_other_by_IPv6_from_their_own_addresses_and_the_encrypted_ones_never_in_clear()
     {
         await ReadyAsync();
-        Skip.IfNot(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
         Dictionary<LanNode, HostSnapshot> before = [];
         foreach (LanNode node in Lan.Nodes)
         {
@@ -96,7 +95,7 @@ public sealed class Ipv6Tests(ThreeNodes three, ITestOutputHelper output) : Shar
         });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_of_a_nat_network_gets_its_IPv6_address_by_DHCP_and_its_router_from_the_host()
     {
         await ReadyAsync();

@@ -4,7 +4,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -16,7 +15,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
 
     private readonly List<(Socket Client, Socket Server)> _connections = [];
 
-    [SkippableFact]
+    [Fact]
     public Task Connections_survive_the_failure_of_the_LAN_and_of_the_link() => OwnLan.OnAsync(2, output, async lan =>
     {
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);
@@ -56,7 +55,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         Assert.Empty(await IpAsync(a, "route show table local proto 107"));
     });
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public Task Both_nodes_leave_a_link_that_loses_packets() => OwnLan.OnAsync(2, output, async lan =>
     {

@@ -6,7 +6,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -14,7 +13,7 @@ namespace Kcore.SystemTests.Overlay;
 [Collection(OverlayNodes.Name)]
 public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_MAC_that_comes_back_on_another_node_is_re_pointed_everywhere_and_announced_there()
     {
         const string Mac = "52:54:00:4d:6f:76";
@@ -45,7 +44,7 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
     }
 
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_moves_with_MAC_and_address()
     {
         await ReadyAsync();
@@ -118,7 +117,7 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
 
     /// <summary>As during the move of a running VM: the guest stands still from before the hand-over until its new node passes frames.</summary>
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_paused_guest_is_reached_on_its_new_node_soon_after_the_hand_over()
     {
         const int Moves = 10;
@@ -151,7 +150,7 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
         Output.WriteLine($"from the hand-over to the first answer: median {silences[Moves / 2]:0} ms, at most {silences[^1]:0} ms; all: {string.Join(' ', silences.Select(s => $"{s:0}"))}");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_move_that_cannot_be_is_refused_with_the_reason_and_leaves_no_trace()
     {
         await ReadyAsync();

@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -13,7 +12,7 @@ public sealed class NamingTests(ITestOutputHelper output)
     // Some names, and the VNI that every node must derive from each of them.
     private static readonly (string Name, uint Vni)[] Worked = [("prod", 14458), ("private", 14416), ("lan", 13920), ("a", 13670)];
 
-    [SkippableFact]
+    [Fact]
     public Task Two_nodes_that_never_met_derive_the_same_names() => OwnLan.OnAsync(2, output, async lan =>
     {
         await AloneAsync(lan.Nodes);
@@ -60,7 +59,7 @@ public sealed class NamingTests(ITestOutputHelper output)
         }
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Orphaned_devices_with_our_mark_are_removed_and_foreign_devices_with_our_names_stay_unchanged() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];

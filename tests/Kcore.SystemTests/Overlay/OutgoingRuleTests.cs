@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -14,7 +13,7 @@ public sealed class OutgoingRuleTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    [SkippableFact]
+    [Fact]
     public Task A_member_reaches_only_what_is_allowed_and_the_refusal_names_the_command_that_allows_it() => OwnLan.OnAsync(2, output, async lan =>
     {
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);

@@ -4,7 +4,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -12,7 +11,7 @@ namespace Kcore.SystemTests.Overlay;
 [Collection(OverlayNodes.Name)]
 public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task An_overlay_has_a_bridge_a_tunnel_and_a_gateway_and_no_DHCP()
     {
         await ReadyAsync();
@@ -44,7 +43,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
         Assert.NotEqual(guest.Address, other.Address);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Tunnel_device_and_routes_are_correct_and_kctl_doctor_names_a_device_that_blocks_a_network()
     {
         await ReadyAsync();
@@ -96,7 +95,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
         });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_reach_each_other_with_all_flood_entries_removed_and_no_ARP_on_the_wire()
     {
         await ReadyAsync();
@@ -149,7 +148,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Twenty_guests_that_all_ask_for_each_other_put_no_broadcast_on_the_wire()
     {
         const int Count = 20;
@@ -181,7 +180,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
         Assert.Empty(broadcast);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_foreign_policy_that_drops_tunnel_packets_is_named_with_its_table_and_chain()
     {
         await ReadyAsync();

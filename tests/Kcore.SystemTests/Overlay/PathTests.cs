@@ -4,7 +4,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -13,7 +12,7 @@ public sealed class PathTests(ThreeNodes three, ITestOutputHelper output) : Shar
 {
     private const string Rule = "table inet stranger";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_node_reports_a_blocked_path_and_one_with_a_small_MTU_until_they_work_again()
     {
         await ReadyAsync();
@@ -70,7 +69,7 @@ public sealed class PathTests(ThreeNodes three, ITestOutputHelper output) : Shar
         }
     }
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public async Task Both_nodes_name_a_translation_of_addresses_instead_of_a_firewall()
     {

@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -17,7 +16,7 @@ public sealed class PrivateNetworkTests(ThreeNodes three, ITestOutputHelper outp
     ];
 
     [Trait(Durations.Bench, Durations.Reactions)]
-    [SkippableFact]
+    [Fact]
     public async Task Private_is_on_all_nodes_and_leaves_nothing_when_deleted()
     {
         await ReadyAsync();

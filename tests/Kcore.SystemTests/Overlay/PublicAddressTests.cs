@@ -3,7 +3,6 @@ using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -13,7 +12,7 @@ public sealed class PublicAddressTests(ITestOutputHelper output)
     private const int Port = 443;
     private const string First = "203.0.113.11", Second = "203.0.113.12";
 
-    [SkippableFact]
+    [Fact]
     public Task Networks_are_closed_and_encrypted_and_the_advice_encrypts_another_one() => OwnLan.OnAsync(2, output, async lan =>
     {
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);

@@ -1,7 +1,6 @@
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -10,7 +9,7 @@ public sealed class PublishTogetherTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    [SkippableFact]
+    [Fact]
     public Task Ports_that_two_hosts_publish_at_the_same_time_are_all_kept() => OwnLan.OnAsync(2, output, async lan =>
     {
         lan.Nodes[0].Start(new DaemonSettings());

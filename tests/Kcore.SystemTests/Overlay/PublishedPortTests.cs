@@ -3,7 +3,6 @@ using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -14,7 +13,7 @@ public sealed class PublishedPortTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    [SkippableFact]
+    [Fact]
     public Task A_published_port_answers_on_every_host_and_follows_its_guest() => OwnLan.OnAsync(2, output, async lan =>
     {
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);
@@ -56,7 +55,7 @@ public sealed class PublishedPortTests(ITestOutputHelper output)
         (await a.KctlAsync("delete", "group", "web")).OrThrow();
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_published_port_also_answers_at_the_IPv6_addresses_of_the_hosts() => OwnLan.OnAsync(2, output, async lan =>
     {
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);

@@ -7,7 +7,6 @@ using Kcore.SystemTests.Nat;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -21,11 +20,11 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
     /// <param name="Mtu">MTU of its path to the guests, in bytes.</param>
     private sealed record Source(string Name, string Namespace, int Mtu);
 
-    [SkippableFact]
+    [Fact]
     public async Task Every_guest_is_reached_from_everywhere_before_and_after_it_moves()
     {
         await ReadyAsync();
-        Skip.IfNot(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
         await using TestNetwork web = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "reach-web", Three.NextSubnet());
         await using TestNetwork db = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "reach-db", Three.NextSubnet());
         string secretSubnet = Three.NextSubnet();
@@ -101,7 +100,7 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_host_reaches_a_guest_that_moves_to_it_and_away_with_the_same_source_address()
     {
         await ReadyAsync();
@@ -124,7 +123,7 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
         Assert.NotEmpty(Enumerable.Range(report.Sent - 20, 19).Except(report.Lost));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task What_routing_needs_comes_back_after_somebody_deletes_it()
     {
         await ReadyAsync();
@@ -152,7 +151,7 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
             $"{B.Name} reaches the guest after: {damage}", async () => (await PingAsync(B.Namespace, guest.Address)).ExitCode == 0 ? null : "no answer");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_isolated_network_is_reached_from_no_other_and_no_other_host_and_reaches_the_outside()
     {
         await ReadyAsync();

@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
@@ -11,7 +10,7 @@ namespace Kcore.SystemTests.Overlay;
 public sealed class UnderlayTests(ITestOutputHelper output)
 {
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Jumbo_frames_reach_the_guests_and_an_address_that_changes_is_followed_in_place() => OwnLan.OnAsync(3, output, async lan =>
     {
         foreach (LanNode node in lan.Nodes)
@@ -73,7 +72,7 @@ public sealed class UnderlayTests(ITestOutputHelper output)
             (await lan.Nodes[0].EventsAsync()).Any(e => e.Type == "AddressChanged" && e.Message.Contains(To, StringComparison.Ordinal)) ? null : "there is none");
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_second_uplink_that_takes_the_default_route_cuts_no_guest_off() => OwnLan.OnAsync(2, output, async lan =>
     {
         (LanNode first, LanNode second) = (lan.Nodes[0], lan.Nodes[1]);
@@ -104,7 +103,7 @@ public sealed class UnderlayTests(ITestOutputHelper output)
         await ReachAsync(a, b);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Hosts_whose_card_is_in_a_bridge_find_each_other() => OwnLan.OnAsync(2, output, async lan =>
     {
         foreach (LanNode node in lan.Nodes)
@@ -122,7 +121,7 @@ public sealed class UnderlayTests(ITestOutputHelper output)
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Nodes_that_all_have_the_same_address_behind_a_NAT_advertise_their_LAN_address() => OwnLan.OnAsync(3, output, async lan =>
     {
         foreach (LanNode node in lan.Nodes)
@@ -145,7 +144,7 @@ public sealed class UnderlayTests(ITestOutputHelper output)
                 : string.Join(", ", (await lan.Nodes[0].StatusAsync()).Members.Select(m => m.Address)));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Without_an_address_a_daemon_serves_what_is_on_its_host_and_says_what_it_waits_for() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];

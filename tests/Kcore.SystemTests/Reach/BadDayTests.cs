@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Reach;
 
@@ -18,7 +17,7 @@ public sealed class BadDayTests(ITestOutputHelper output)
     private static readonly byte[] _broadcast = [255, 255, 255, 255, 255, 255];
     private static readonly DaemonSettings _alone = new() { Mdns = false, Extra = ["--advertise", "eth0"] };
 
-    [SkippableFact]
+    [Fact]
     public Task Without_the_tables_a_group_admits_nobody_and_keeps_its_connections() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = await StartAsync(lan);
@@ -51,7 +50,7 @@ public sealed class BadDayTests(ITestOutputHelper output)
                 : null);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_group_decides_at_a_port_that_the_address_of_the_cluster_relays() => OwnLan.OnAsync(3, output, async lan =>
     {
         const string Address = "10.77.0.50", Port = $"{Address}:8080";
@@ -82,7 +81,7 @@ public sealed class BadDayTests(ITestOutputHelper output)
         await sql.AdmitsAsync(stranger, Port);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_port_with_a_bandwidth_limit_of_another_program_keeps_its_traffic() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = await StartAsync(lan);
@@ -98,7 +97,7 @@ public sealed class BadDayTests(ITestOutputHelper output)
         await RunAsync(node, "plan");
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Only_the_NIC_of_the_advertised_address_answers_ARP_for_it() => OwnLan.OnAsync(1, output, async lan =>
     {
         await lan.AddCardAsync(lan.Nodes[0], "eth1");
@@ -122,7 +121,7 @@ public sealed class BadDayTests(ITestOutputHelper output)
         }
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_guest_of_the_LAN_cannot_claim_the_address_of_a_node() => OwnLan.OnAsync(1, output, async lan =>
     {
         await lan.AddCardAsync(lan.Nodes[0], "eth2");
@@ -148,7 +147,7 @@ public sealed class BadDayTests(ITestOutputHelper output)
         }
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Rpcbind_is_closed_on_a_public_NIC_of_a_node_without_networks() => OwnLan.OnAsync(1, output, async lan =>
     {
         const string Public = "203.0.113.20";

@@ -6,7 +6,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.SystemTests.Seeing;
 using Kcore.TestKit;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Reach;
 
@@ -21,11 +20,11 @@ public sealed class PromiseTests(ITestOutputHelper output)
 
     public static TheoryData<int> Seeds => [.. Enumerable.Range(Setting("FIRST", 1), Setting("SEEDS", 3))];
 
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(Seeds))]
     public async Task Packets_and_traces_reach_exactly_what_the_manual_promises(int seed)
     {
-        Skip.IfNot(File.Exists("/usr/bin/wireguard-go") && File.Exists("/usr/lib/cni/bridge"), "needs wireguard-go and the CNI plugins");
+        Assert.SkipUnless(File.Exists("/usr/bin/wireguard-go") && File.Exists("/usr/lib/cni/bridge"), "needs wireguard-go and the CNI plugins");
         Layout layout = new(seed);
         output.WriteLine(layout.ToString());
         await OwnLan.OnAsync(layout.Hosts.Length, output, async lan =>

@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Reach;
 
@@ -14,7 +13,7 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
     private const int Nfs = 2049, Web = 80, Exporter = 9100, Ssh = 22, Privileged = 700;
     private const string NasAddress = "10.77.0.200";
 
-    [SkippableFact]
+    [Fact]
     public Task A_guest_mounts_a_share_after_the_advised_command() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = await StartAsync(lan);
@@ -34,7 +33,7 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
         Assert.Null(await shares.TryConnectAsync(other.Namespace));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_guest_reaches_a_port_of_each_host_after_the_advised_command() => OwnLan.OnAsync(2, output, async lan =>
     {
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);
@@ -77,7 +76,7 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
         await unnamed.AdmitsAsync(guest.Namespace);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_routed_LAN_reaches_a_network_after_the_advised_command() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode node = await StartAsync(lan);
@@ -99,10 +98,10 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
         Assert.Equal(Privileged, await SourcePortAsync(shares, desk, Privileged));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_guest_reaches_a_container_of_Docker_only_after_the_advised_command() => OwnLan.OnAsync(1, output, async lan =>
     {
-        Skip.IfNot(File.Exists("/usr/sbin/iptables-nft"), "needs iptables");
+        Assert.SkipUnless(File.Exists("/usr/sbin/iptables-nft"), "needs iptables");
         string container = await lan.AddNamespaceAsync("container");
         (await Netns.ExecAsync(lan.Nodes[0].Namespace, "sh", "-ec", $"""
             ip link add docker0 up type bridge
@@ -127,7 +126,7 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
         await database.AdmitsAsync(guest.Namespace);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_guest_of_the_LAN_sends_into_a_VLAN_after_the_advised_command() => OwnLan.OnAsync(1, output, async lan =>
     {
         const ushort Tagged = 0x8100, Experimental = 0x88b5;

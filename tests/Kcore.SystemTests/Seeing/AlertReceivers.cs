@@ -43,7 +43,7 @@ internal sealed class AlertReceivers(NodeLan lan) : IAsyncDisposable
     /// <summary>Returns settings with which a daemon finds msmtp as its sendmail, and never the mail program of this machine.</summary>
     public async Task<DaemonSettings> StartAsync()
     {
-        Skip.IfNot(File.Exists("/usr/bin/msmtp") && File.Exists("/usr/bin/aiosmtpd"), "needs msmtp and python3-aiosmtpd (./dev setup installs them)");
+        Assert.SkipUnless(File.Exists("/usr/bin/msmtp") && File.Exists("/usr/bin/aiosmtpd"), "needs msmtp and python3-aiosmtpd (./dev setup installs them)");
         _servers.AddRange(lan.Nodes.Select(node =>
             BackgroundProcess.Start("ip", ["netns", "exec", node.Namespace, "/usr/bin/python3", "-c", Servers, _folder], PathOf($"{node.Name}.log"))));
         await ReceivedAsync("ready", lan.Nodes.Count);

@@ -6,7 +6,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Seeing;
 
@@ -15,7 +14,7 @@ public sealed class AlertTests(ITestOutputHelper output)
 {
     /// <summary>The node that fails is the sender of the webhook, but not of the mail.</summary>
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task The_power_cut_of_one_of_three_nodes_gives_one_alert_and_one_end() => OwnLan.OnAsync(3, output, async lan =>
     {
         await using var receivers = new AlertReceivers(lan);
@@ -50,7 +49,7 @@ public sealed class AlertTests(ITestOutputHelper output)
         Assert.Matches($@"^ops@example.org\|.*\|Next: kctl describe node {a.Name}\|", mails[1]);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task The_power_cut_of_a_host_with_a_protected_and_a_plain_VM_gives_one_alert_that_names_both() => ProtectedCluster.RunAsync(output, async c =>
     {
         await using var receivers = new AlertReceivers(c.Lan);
@@ -88,7 +87,7 @@ public sealed class AlertTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_message_for_a_receiver_that_is_down_outlasts_a_restart_and_delays_no_other() => OwnLan.OnAsync(2, output, async lan =>
     {
         await using var receivers = new AlertReceivers(lan);

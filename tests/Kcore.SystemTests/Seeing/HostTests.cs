@@ -4,13 +4,12 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Seeing;
 
 public sealed class HostTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_node_counts_its_own_traffic_and_would_not_reboot_without_systemd() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];

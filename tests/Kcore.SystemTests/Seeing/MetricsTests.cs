@@ -3,14 +3,13 @@ using System.Text.RegularExpressions;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Seeing;
 
 /// <summary>The metrics of two real nodes, as a collector reads them.</summary>
 public sealed partial class MetricsTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_collector_sees_peers_networks_addresses_and_whether_the_catalogs_agree() => OwnLan.OnAsync(2, output, async lan =>
     {
         foreach (LanNode node in lan.Nodes)

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Seeing;
 

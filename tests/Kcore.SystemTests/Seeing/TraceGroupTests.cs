@@ -2,7 +2,6 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Seeing;
 
@@ -13,7 +12,7 @@ public sealed class TraceGroupTests(ITestOutputHelper output)
     private static readonly int[] Ports = [80, 443, 5432];
     private static readonly string[] Groups = ["red", "green", "blue"];
 
-    [SkippableFact]
+    [Fact]
     public Task For_random_firewall_groups_the_verdict_is_that_of_a_real_connection() => OwnLan.OnAsync(2, output, async lan =>
     {
         lan.Nodes.ToList().ForEach(node => node.Start());

@@ -4,7 +4,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Seeing.TraceBench;
 
 namespace Kcore.SystemTests.Seeing;
@@ -14,7 +13,7 @@ public sealed class TraceTests(ITestOutputHelper output)
 {
     private const string Usual = "web db:5432";
 
-    [SkippableFact]
+    [Fact]
     public Task A_trace_names_each_way_in_which_a_connection_is_broken() => ProtectedCluster.RunAsync(output, async cluster =>
     {
         using TraceBench bench = new(cluster.C, output);

@@ -1,7 +1,6 @@
 using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Sites.SiteSteps;
 
 namespace Kcore.SystemTests.Sites;
@@ -9,7 +8,7 @@ namespace Kcore.SystemTests.Sites;
 /// <summary>A cluster changes to the mesh, because a new host needs it.</summary>
 public sealed class MeshSwitchTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_LAN_with_guests_changes_to_the_mesh_on_a_command_and_back() => OnInternetAsync(output, async (lan, internet) =>
     {
         Router office = await internet.AddRouterAsync("203.0.113.88", "10.1.0", Translation.None);
@@ -45,7 +44,7 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
         Assert.Equal(nics, await NicIndexesAsync(left, right));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_founder_behind_NAT_invites_a_public_host() => OnInternetAsync(output, async (lan, internet) =>
     {
         LanNode home = await AddHomeAsync(internet);

@@ -1,7 +1,6 @@
 using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Sites.SiteSteps;
 
 namespace Kcore.SystemTests.Sites;
@@ -11,7 +10,7 @@ public sealed class PublicNetworkTests(ITestOutputHelper output)
 {
     private static readonly string[] Pods = ["create", "network", "pods", "--type", "routed", "--pod-cidr", "10.244.0.0/16"];
 
-    [SkippableFact]
+    [Fact]
     public Task A_LAN_changes_to_the_mesh_before_a_rented_host_gets_a_frame() => OnInternetAsync(output, async (lan, internet) =>
     {
         Router office = await internet.AddRouterAsync("203.0.113.88", "10.1.0", Translation.None);
@@ -42,7 +41,7 @@ public sealed class PublicNetworkTests(ITestOutputHelper output)
         (await a.KctlAsync(["set", "cluster", "--mesh", "off"], Patience)).OrThrow();
     });
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public Task A_routed_network_waits_until_the_advice_repairs_a_failed_switch() => OnInternetAsync(output, async (lan, internet) =>
     {

@@ -1,7 +1,6 @@
 using System.Text.RegularExpressions;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Sites.SiteSteps;
 
 namespace Kcore.SystemTests.Sites;
@@ -11,11 +10,11 @@ public sealed partial class RelayHostTests(ITestOutputHelper output)
 {
     private const string DockerRules = "iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER; iptables -P FORWARD DROP";
 
-    [SkippableFact]
+    [Fact]
     public Task The_relay_works_with_the_rules_that_doctor_names_also_for_a_host_that_was_reset() =>
         OnInternetAsync(output, async (lan, internet) =>
         {
-            Skip.IfNot(File.Exists("/usr/sbin/iptables"), "needs the program iptables");
+            Assert.SkipUnless(File.Exists("/usr/sbin/iptables"), "needs the program iptables");
             LanNode hub = await internet.AddRentedAsync("hub", "198.51.100.10");
             LanNode one = await AddMobileAsync(internet, "one", "203.0.113.1"), two = await AddMobileAsync(internet, "two", "203.0.113.2");
             await internet.FilterAsync(OnlyMeshPort);

@@ -8,7 +8,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Sites;
 
@@ -18,10 +17,10 @@ public sealed class RentedWitnessTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan _outage = TimeSpan.FromMinutes(10);
 
-    [SkippableFact]
+    [Fact]
     public async Task The_guest_notices_no_outage_of_the_internet_and_fails_over_when_its_server_loses_power()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         await using NodeLan namespaces = await NodeLan.CreateAsync(0);
         await using SystemdLan lan = await SystemdLan.BootAsync(3, losesUnflushed: true);

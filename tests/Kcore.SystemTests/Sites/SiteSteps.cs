@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Sites;
 
@@ -29,7 +28,7 @@ internal static class SiteSteps
 
     public static Task OnInternetAsync(ITestOutputHelper log, Func<NodeLan, Internet, Task> test) => OwnLan.OnAsync(0, log, async lan =>
     {
-        Skip.IfNot(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
         await test(lan, await Internet.CreateAsync(lan));
     });
 

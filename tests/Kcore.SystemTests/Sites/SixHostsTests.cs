@@ -1,6 +1,5 @@
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Sites.SiteSteps;
 
 namespace Kcore.SystemTests.Sites;
@@ -11,7 +10,7 @@ public sealed class SixHostsTests(ITestOutputHelper output)
     /// <summary>Five pairs with the hub, three more with the cloud, and home with office. The other six have no direct path.</summary>
     private const int DirectPairs = 9;
 
-    [SkippableFact]
+    [Fact]
     public Task Hosts_anywhere_form_a_cluster_through_one_UDP_port_and_keep_it() => OnInternetAsync(output, async (lan, internet) =>
     {
         Router homeRouter = await internet.AddRouterAsync("203.0.113.77", "192.168.1", Translation.Masquerade);

@@ -2,7 +2,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Survival;
 
@@ -15,7 +14,7 @@ public sealed class FloodTests(ITestOutputHelper output)
     private static readonly TimeSpan Watched = TimeSpan.FromSeconds(6);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_nic_on_a_node_with_a_full_disk_adds_one_entry_to_the_clusters_log() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode full = lan.Nodes[1];
@@ -47,7 +46,7 @@ public sealed class FloodTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_replaced_host_with_an_old_name_is_told_the_command_once_and_joins_after_it() => OwnLan.OnAsync(3, output, async lan =>
     {
         LanNode replaced = lan.Nodes[2];

@@ -5,7 +5,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Survival;
 
@@ -21,7 +20,7 @@ public sealed class HostileTrafficTests(ThreeNodes three, ITestOutputHelper outp
 
     [Trait(Durations.Bench, Durations.Reactions)]
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_million_garbage_datagrams_disturb_nothing()
     {
         await ReadyAsync();
@@ -35,7 +34,7 @@ public sealed class HostileTrafficTests(ThreeNodes three, ITestOutputHelper outp
         await watch.CalmAsync(Output);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Ten_thousand_silent_connections_disturb_nothing()
     {
         await ReadyAsync();

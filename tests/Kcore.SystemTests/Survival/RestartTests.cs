@@ -2,7 +2,6 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Survival;
 
@@ -14,7 +13,7 @@ public sealed class RestartTests(ThreeNodes three, ITestOutputHelper output) : S
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(
         int.Parse(Environment.GetEnvironmentVariable("KCORE_TEST_PAUSE_SECONDS") ?? "60", CultureInfo.InvariantCulture));
 
-    [SkippableFact]
+    [Fact]
     public async Task Killing_and_stopping_daemons_loses_no_packet_and_a_fresh_start_changes_nothing()
     {
         await ReadyAsync();
@@ -45,7 +44,7 @@ public sealed class RestartTests(ThreeNodes three, ITestOutputHelper output) : S
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_daemon_stopped_for_a_minute_loses_no_packet()
     {
         await ReadyAsync();
@@ -79,7 +78,7 @@ public sealed class RestartTests(ThreeNodes three, ITestOutputHelper output) : S
         Assert.Equal(indexes, await network.IndexesAsync());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task All_daemons_killed_come_back_by_themselves_with_the_same_leases_and_digest()
     {
         await ReadyAsync();

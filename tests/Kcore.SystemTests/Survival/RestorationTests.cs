@@ -2,7 +2,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Survival;
 
@@ -11,7 +10,7 @@ public sealed class RestorationTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [SkippableFact]
+    [Fact]
     public Task A_host_that_had_networks_of_every_type_is_as_before_byte_for_byte() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode node = lan.Nodes[0];

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Survival;
 
@@ -12,7 +11,7 @@ public sealed class StartTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    [SkippableFact]
+    [Fact]
     public Task A_port_that_is_in_use_is_named_with_the_program_that_has_it() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];
@@ -31,7 +30,7 @@ public sealed class StartTests(ITestOutputHelper output)
         Assert.Contains("TCP 7946 is in use by", log, StringComparison.Ordinal);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_daemon_that_is_stopped_while_it_starts_ends_without_an_error() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];

@@ -9,7 +9,7 @@ public sealed class AbandonedVmUnitTests(VmHosts cluster) : HostsTest(cluster), 
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(5);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_host_that_boots_starts_its_VMs_except_one_that_was_given_up()
     {
         (SystemdHost lost, SystemdHost survivor) = (Cluster.Hosts[0], Cluster.Hosts[1]);

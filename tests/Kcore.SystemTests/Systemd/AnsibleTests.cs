@@ -11,11 +11,11 @@ public sealed class AnsibleTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(8);
 
-    [SkippableFact]
+    [Fact]
     public async Task Ansible_reaches_two_VMs_through_their_host_and_does_not_evaluate_their_descriptions()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
-        Skip.IfNot(File.Exists("/usr/bin/ansible"), "needs the package ansible-core");
+        Skip.For(SystemdLan.WhyNot());
+        Assert.SkipUnless(File.Exists("/usr/bin/ansible"), "needs the package ansible-core");
         string image = await RequiresVms.DebianAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync(1);
         SystemdHost host = lan.Hosts[0];

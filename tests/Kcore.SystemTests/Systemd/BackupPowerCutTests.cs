@@ -17,17 +17,17 @@ public sealed class BackupPowerCutTests
 
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
 
-    [SkippableFact]
+    [Fact]
     public Task Earlier_backups_stay_usable_and_the_next_one_succeeds() => CutAsync(0);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Earlier_backups_stay_usable_after_a_series_of_power_cuts() => CutAsync(0, 7800, 8300);
 
     /// <param name="moments">For how many milliseconds a backup writes its file before the power fails. It needs about 8 s.</param>
     private static async Task CutAsync(params int[] moments)
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         RequiresVms.Hypervisor();
         await using SystemdLan lan = await SystemdLan.BootAsync(2, losesUnflushed: true);
         SystemdHost runs = lan.Hosts[0], stores = lan.Hosts[1];

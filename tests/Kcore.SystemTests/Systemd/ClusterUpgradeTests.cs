@@ -6,7 +6,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -45,10 +44,10 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(20), Soon = TimeSpan.FromMinutes(3);
 
-    [SkippableFact]
+    [Fact]
     public async Task Three_hosts_are_upgraded_from_d4ee113_and_rebooted_while_two_guests_keep_their_connection()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync(3);
         using Workstation desk = new(lan);
@@ -64,10 +63,10 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
     }
 
     /// <summary>The commands are those of docs/reference/old-versions.md. They run on a node, so the last reboot ends kctl.</summary>
-    [SkippableFact]
+    [Fact]
     public async Task Three_hosts_with_the_package_of_18e2f6a_survive_a_broken_package_and_are_upgraded_and_rebooted_by_one_command()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         string released = await ReleasedAsync("--deb", "18e2f6a");
         await using SystemdLan lan = await SystemdLan.BootAsync(3);
@@ -103,10 +102,10 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         Assert.Contains("this downgrade is not safe", (await UpgradeAsync(InstalledCluster.PackageInHost)).Stderr, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task VMs_that_cannot_migrate_stop_a_reboot_and_return_after_the_suggested_command()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync(3);
         SystemdHost first = lan.Hosts[0];
@@ -131,12 +130,12 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
     }
 
     /// <summary>The upgrade changes the command line of the DHCP server, whose transient unit a running VM keeps loaded.</summary>
-    [SkippableTheory]
+    [Theory]
     [InlineData(DebianRelease.Bookworm)]
     [InlineData(DebianRelease.Trixie)]
     public async Task A_network_with_a_running_VM_has_DHCP_after_an_upgrade_without_a_reboot(DebianRelease release)
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.GenericAsync(), released = await ReleasedAsync("--deb", "18e2f6a");
         await using SystemdLan lan = await SystemdLan.BootAsync(1, release);
         SystemdHost host = lan.Hosts[0];

@@ -90,7 +90,7 @@ internal sealed class DhcpLan : IAsyncDisposable
 
     private static async Task<DhcpLan> BootAsync((DebianRelease Release, CardSetup Setup)[] hosts, Func<DhcpLan, Task> finish)
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         var lan = new DhcpLan(await SystemdLan.BootAsync([.. hosts.Select(h => h.Release)]));
         try
         {

@@ -6,7 +6,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -25,7 +24,7 @@ public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
 
-    [SkippableFact]
+    [Fact]
     public async Task No_VM_boots_again_while_each_host_is_drained_upgraded_and_rebooted()
     {
         try

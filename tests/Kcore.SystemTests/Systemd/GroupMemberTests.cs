@@ -16,10 +16,10 @@ public sealed class GroupMemberTests
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task The_rules_of_a_group_admit_and_refuse_containers_of_podman_and_virtual_machines_of_libvirt()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync(2);
         SystemdHost a = lan.Hosts[0], b = lan.Hosts[1];

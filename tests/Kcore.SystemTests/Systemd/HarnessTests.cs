@@ -1,3 +1,4 @@
+using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;
@@ -5,10 +6,10 @@ namespace Kcore.SystemTests.Systemd;
 /// <summary>Tests of the systemd hosts themselves, on which the tests of the package rely.</summary>
 public sealed class HarnessTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task Hosts_boot_reach_each_other_and_leave_nothing_behind()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         int leader;
         string[] keys;
         await using (SystemdLan lan = await SystemdLan.BootAsync(2))

@@ -1,6 +1,5 @@
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -12,10 +11,10 @@ public sealed class HostBridgeTests(ITestOutputHelper output)
     private static readonly TimeSpan Patience = Until.Patience;
     private static readonly string Create = $"kctl create network lan --type bridge --gateway-ip {SystemdLan.Router}/24", Move = $"{Create} --move-host-ip";
 
-    [SkippableFact]
+    [Fact]
     public async Task The_host_stays_reachable_on_the_bridge_and_returns_to_its_card_without_a_confirmation()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         const string Package = "/root/kcore.deb";
         await using SystemdLan lan = await SystemdLan.BootAsync(2);
         SystemdHost host = lan.Hosts[0], client = lan.Hosts[1];

@@ -9,10 +9,10 @@ public sealed class HostFirewallTests
 {
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_reach_each_other_through_ufw_and_firewalld_and_a_purge_restores_both()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         await using SystemdLan lan = await SystemdLan.BootAsync(2);
         SystemdHost ufw = lan.Hosts[0], firewalld = lan.Hosts[1];
         await ScriptAsync(ufw, """

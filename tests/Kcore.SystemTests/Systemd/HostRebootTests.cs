@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -16,7 +15,7 @@ public sealed class HostRebootTests(VmHosts cluster, ITestOutputHelper output) :
 
     private SystemdHost Target => Cluster.Hosts[1];
 
-    [SkippableFact]
+    [Fact]
     public async Task A_host_reboots_only_after_its_checks_and_gets_its_VMs_back()
     {
         await Cluster.AgreeAsync(Patience);

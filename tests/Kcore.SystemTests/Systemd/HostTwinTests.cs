@@ -128,7 +128,7 @@ public sealed class HostTwinTests
         Task BothAsync(string script) => Task.WhenAll(ShellAsync(host, script), ShellAsync(twin, script));
     }
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public async Task A_move_that_would_change_the_host_is_refused_or_undone_with_its_cause()
     {
@@ -198,7 +198,7 @@ public sealed class BookwormTwinTests
 {
     public static TheoryData<string> Names => HostTwinTests.NamesOf(Bookworm);
 
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(Names))]
     public Task A_host_equals_its_twin_after_each_step(string name) => HostTwinTests.CompareAsync(name);
 }
@@ -208,7 +208,7 @@ public sealed class TrixieTwinTests
 {
     public static TheoryData<string> Names => HostTwinTests.NamesOf(Trixie);
 
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(Names))]
     public Task A_host_equals_its_twin_after_each_step(string name) => HostTwinTests.CompareAsync(name);
 }

@@ -7,7 +7,7 @@ public abstract class HostsTest(InstalledCluster cluster) : IAsyncLifetime
 {
     protected InstalledCluster Cluster { get; } = cluster;
 
-    public Task InitializeAsync() => Cluster.ReadyAsync();
+    public async ValueTask InitializeAsync() => await Cluster.ReadyAsync();
 
-    public Task DisposeAsync() => Cluster.ThrowIfCrashedAsync();
+    public async ValueTask DisposeAsync() => await Cluster.ThrowIfCrashedAsync();
 }

@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -16,10 +15,10 @@ public sealed class InstallCommandTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    [SkippableFact]
+    [Fact]
     public async Task Two_bare_hosts_need_five_commands_until_two_VMs_reach_each_other()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync(2);
         SystemdHost first = lan.Hosts[0], second = lan.Hosts[1];

@@ -5,6 +5,7 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
+using Xunit.Sdk;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -21,7 +22,7 @@ public class InstalledCluster : SharedFixture
 
     /// <summary>The booted hosts. If hosts cannot be booted, the test is skipped for the reason in <see cref="SystemdLan.WhyNot"/>.</summary>
     internal IReadOnlyList<SystemdHost> Hosts =>
-        _lan?.Hosts ?? throw new SkipException(SystemdLan.WhyNot() ?? "no hosts were booted");
+        _lan?.Hosts ?? throw SkipException.ForSkip(SystemdLan.WhyNot() ?? "no hosts were booted");
 
     private protected virtual DebianRelease Release => DebianRelease.Bookworm;
 
@@ -50,7 +51,7 @@ public class InstalledCluster : SharedFixture
 
     public override Task ThrowIfCrashedAsync() => _lan?.ThrowIfCrashedAsync() ?? Task.CompletedTask;
 
-    public override async Task DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         await using SystemdLan? ended = _lan;
         (_lan, _guests) = (null, null);

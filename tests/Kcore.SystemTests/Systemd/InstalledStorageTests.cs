@@ -13,7 +13,7 @@ public sealed class InstalledStorageTests
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
 
-    [SkippableFact]
+    [Fact]
     public async Task Disks_reach_new_drives_and_never_a_place_where_their_VM_would_lose_them()
     {
         await using SystemdLan lan = await BootAsync(hasGuestFish: false);
@@ -29,7 +29,7 @@ public sealed class InstalledStorageTests
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_file_returns_from_a_backup()
     {
         await using SystemdLan lan = await BootAsync(hasGuestFish: true);
@@ -130,7 +130,7 @@ public sealed class InstalledStorageTests
 
     private static Task<SystemdLan> BootAsync(bool hasGuestFish)
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         RequiresVms.Hypervisor();
         return SystemdLan.BootAsync([DebianRelease.Bookworm], hasGuestFish: hasGuestFish);
     }

@@ -10,7 +10,7 @@ public sealed class LanFirewallTests
     private const string Create = "kctl create network lan --type bridge --all-nodes";
     private const string Connected = "kctl wait network lan --timeout 5s; test ! -e /run/kcore/host-bridges/kbr-lan/trial; kctl status";
 
-    [SkippableFact]
+    [Fact]
     public Task Each_rule_of_ufw_for_the_NIC_needs_a_counterpart_except_those_of_Kcore() => OnHostAsync(async host =>
     {
         await ShellAsync(host, """
@@ -38,7 +38,7 @@ public sealed class LanFirewallTests
         await PassesAsync(host, Connected);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task The_bridge_needs_the_zone_of_the_NIC_in_firewalld() => OnHostAsync(async host =>
     {
         await ShellAsync(host, $"""
@@ -53,7 +53,7 @@ public sealed class LanFirewallTests
         await PassesAsync(host, Connected);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Wildcards_for_Docker_are_replaced_if_Kcore_has_added_them_and_named_otherwise() => OnHostAsync(async host =>
     {
         // Version 0.2.0 has added one rule twice, and the administrator the other.
@@ -82,7 +82,7 @@ public sealed class LanFirewallTests
         Assert.Equal("-N DOCKER-USER", (await ShellAsync(host, "iptables -S DOCKER-USER")).Trim());
     });
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(
         "ufw allow in on eth0 to any port 22 proto tcp; ufw allow in on kbr-lan; ufw --force enable",
         "ufw", "delete allow in on kbr-lan", "ufw allow in on kbr-lan to any port 22 proto tcp")]
@@ -118,7 +118,7 @@ public sealed class LanFirewallTests
         await PassesAsync(host, $"{Connected}; ! {IsOpen} && ! grep released {Record}");
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Managed_rules_stay_during_a_restart_and_while_nft_fails() => OnHostAsync(async host =>
     {
         await ShellAsync(host, Create);
@@ -141,7 +141,7 @@ public sealed class LanFirewallTests
         Assert.DoesNotContain("is no longer needed", await ShellAsync(host, "kctl events"), StringComparison.Ordinal);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Guests_on_a_bridge_of_the_user_pass_Docker_and_a_missing_rule_is_named() => OnHostAsync(async host =>
     {
         const string Rule = "DOCKER-USER -i vmbr0 -o vmbr0 -j ACCEPT", Ping = "ip netns exec pc ping -c 1 -W 1 192.168.7.20";
@@ -167,7 +167,7 @@ public sealed class LanFirewallTests
         await PassesAsync(host, $"{Ping}; ! kctl doctor | grep 'guests of vmbr0'");
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_saved_ruleset_is_loaded_by_a_restart_a_reload_and_a_boot() => OnHostAsync(async host =>
     {
         await ShellAsync(host, """
@@ -195,7 +195,7 @@ public sealed class LanFirewallTests
 
     private static async Task OnHostAsync(Func<SystemdHost, Task> test)
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         await using SystemdLan lan = await SystemdLan.BootAsync(1);
         SystemdHost host = lan.Hosts[0];
         await InstalledCluster.InstallAsync(host, PackageFile.Find(), Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n");

@@ -48,7 +48,7 @@ public sealed class LanHostTests
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task One_command_connects_hosts_with_DHCP_and_each_keeps_its_address()
     {
         await using DhcpLan lan = await BootAsync(
@@ -88,7 +88,7 @@ public sealed class LanHostTests
         Assert.DoesNotContain("DHCPRELEASE", lan.Log, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public async Task Hosts_keep_their_configuration_when_their_network_service_restarts_and_when_the_package_is_purged()
     {
@@ -113,7 +113,7 @@ public sealed class LanHostTests
         Assert.DoesNotContain("DHCPRELEASE", lan.Log, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public async Task A_move_is_undone_if_the_DHCP_server_is_silent_or_the_daemon_or_the_host_stops()
     {
@@ -154,7 +154,7 @@ public sealed class LanHostTests
         await RestoredAsync(lan, before);
     }
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public async Task Networkd_can_add_its_gateway_in_the_middle_of_a_move()
     {
@@ -170,7 +170,7 @@ public sealed class LanHostTests
         await ShellAsync(host, "test -f /run/kcore/interrupted");
     }
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public async Task The_bridge_regains_a_SLAAC_address_that_was_tentative_when_the_card_was_released()
     {
@@ -190,7 +190,7 @@ public sealed class LanHostTests
         await SeenAsync(host, $"ip address show dev {Bridge} | grep fd77");
     }
 
-    [SkippableTheory]
+    [Theory]
     [Trait("Category", "slow")]
     [InlineData("[RoutingPolicyRule]\nPriority=100\nTable=7\nIncomingInterface=eth0", "ip rule show table 7")]
     [InlineData(
@@ -215,7 +215,7 @@ public sealed class LanHostTests
             (await host.TryAsync("sh", "-c", show)).Stdout is var now && now.Trim() == before.Trim() ? null : now);
     }
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public async Task A_gateway_that_became_on_link_since_the_boot_does_not_undo_the_move()
     {

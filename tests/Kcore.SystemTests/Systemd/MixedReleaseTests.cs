@@ -14,10 +14,10 @@ public sealed class MixedReleaseTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_running_VM_moves_from_Debian_12_to_13_and_is_refused_by_the_older_hypervisor()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync([DebianRelease.Bookworm, DebianRelease.Trixie]);
         SystemdHost older = lan.Hosts[0], newer = lan.Hosts[1];

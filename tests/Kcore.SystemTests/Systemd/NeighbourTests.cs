@@ -15,10 +15,10 @@ public sealed partial class NeighbourTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    [SkippableFact]
+    [Fact]
     public async Task Docker_libvirt_WireGuard_dnsmasq_and_another_VXLAN_work_all_the_time_and_the_purged_host_is_as_before()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         await using SystemdLan lan = await SystemdLan.BootAsync(2);
         SystemdHost host = lan.Hosts[0], peer = lan.Hosts[1];
         await Neighbours.StartAsync(host, peer);

@@ -11,7 +11,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -69,11 +68,11 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-");
     private string _pin = "";
 
-    [SkippableFact]
+    [Fact]
     public Task An_office_with_the_packages_of_b4e8cc8_is_upgraded_by_one_command_and_keeps_its_guests_users_plan_and_backups() =>
         RunAsync("b4e8cc8", usesCable: false, rentsWitness: false);
 
-    [SkippableFact]
+    [Fact]
     public Task An_office_with_the_packages_of_d423c01_and_a_cable_is_upgraded_by_one_command_and_changes_to_a_rented_witness() =>
         RunAsync("d423c01", usesCable: true, rentsWitness: true);
 
@@ -142,8 +141,8 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
 
     private async Task RunAsync(string commit, bool usesCable, bool rentsWitness)
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
-        Skip.IfNot(File.Exists(Restic), "needs the program restic (./dev setup installs it)");
+        Skip.For(SystemdLan.WhyNot());
+        Assert.SkipUnless(File.Exists(Restic), "needs the program restic (./dev setup installs it)");
         Workspace.SkipWithoutTofu();
         string image = await RequiresVms.TinyAsync(), released = await ClusterUpgradeTests.ReleasedAsync("--deb", commit);
         await using NodeLan namespaces = await NodeLan.CreateAsync(0);

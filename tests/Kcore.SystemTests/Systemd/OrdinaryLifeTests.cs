@@ -5,7 +5,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -36,10 +35,10 @@ public sealed class OrdinaryLifeTests(ITestOutputHelper output)
     /// <summary>The VMs that are wanted, by name.</summary>
     private readonly Dictionary<string, WantedVm> _vms = new(StringComparer.Ordinal);
 
-    [SkippableFact]
+    [Fact]
     public async Task VMs_answer_while_hosts_are_installed_backed_up_rebooted_upgraded_and_removed()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync(3);
         (SystemdHost a, SystemdHost b, SystemdHost c) = (lan.Hosts[0], lan.Hosts[1], lan.Hosts[2]);

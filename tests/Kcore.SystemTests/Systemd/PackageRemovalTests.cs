@@ -8,7 +8,7 @@ namespace Kcore.SystemTests.Systemd;
 /// <summary>Removing the package leaves guests connected. Purging it removes everything that Kcore created, and nothing else.</summary>
 public abstract class PackageRemovalTests(WatchedCluster cluster) : HostsTest(cluster)
 {
-    [SkippableFact]
+    [Fact]
     public async Task Removal_leaves_guests_connected_and_purge_leaves_the_host_as_before_byte_for_byte()
     {
         SystemdHost host = Cluster.Hosts[0];

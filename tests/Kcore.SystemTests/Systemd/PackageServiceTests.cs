@@ -10,7 +10,7 @@ namespace Kcore.SystemTests.Systemd;
 [Collection(SharedHosts.Name)]
 public sealed partial class PackageServiceTests(InstalledCluster cluster) : HostsTest(cluster)
 {
-    [SkippableFact]
+    [Fact]
     public async Task The_service_reports_its_readiness_and_has_a_watchdog()
     {
         foreach (SystemdHost host in Cluster.Hosts)
@@ -26,7 +26,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_daemon_reports_the_version_of_the_package()
     {
         SystemdHost host = Cluster.Hosts[0];
@@ -36,7 +36,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         Assert.Matches(@"\nruntime \.NET \d+\.\d+\.\d+\n$", await host.RunAsync("kctl", "version"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_manual_is_installed_with_all_files_that_it_links_to()
     {
         const string Manual = "/usr/share/doc/kcore";
@@ -57,12 +57,12 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Kubernetes_finds_the_plugin_in_its_own_directory() =>
         Assert.Equal(await Cluster.Hosts[0].RunAsync("realpath", "-e", "/usr/lib/cni/kcore"),
             await Cluster.Hosts[0].RunAsync("realpath", "-e", "/opt/cni/bin/kcore"));
 
-    [SkippableFact]
+    [Fact]
     public async Task The_socket_is_for_the_group_and_the_state_for_root()
     {
         SystemdHost host = Cluster.Hosts[0];
@@ -78,7 +78,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         await host.RunAsync("setpriv", "--reuid=65534", "--regid=65534", "--groups=kcore", "kctl", "get", "networks");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Nodes_with_one_key_find_each_other_and_their_guests_reach_each_other()
     {
         NicInfo[] nics = await Cluster.GuestsAsync();
@@ -94,7 +94,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_network_card_that_networkd_manages_stays_in_the_bridge_when_networkd_starts()
     {
         const string Settings = "/etc/systemd/network/10-lan.network";
@@ -131,7 +131,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_journal_knows_who_changed_what_and_how_serious_a_line_is()
     {
         await Cluster.GuestsAsync();
@@ -141,7 +141,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         Assert.Matches(@"POST /v1/networks by pid \d+ uid 0 gid 0: 200\n", told);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Every_command_answers_on_every_host_and_a_deleted_network_leaves_no_device()
     {
         await Cluster.GuestsAsync();
@@ -192,7 +192,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         }
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("kbr-probe", "bridge")]
     [InlineData("kb-8dd1fe39", "bridge")]
     [InlineData("vxlan15999", "vxlan", "id", "15999", "dstport", "4789")]
@@ -216,7 +216,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Networkd_does_not_configure_our_devices_even_if_a_wildcard_matches_them()
     {
         SystemdHost host = Cluster.Hosts[2];
@@ -241,7 +241,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_nic_without_a_namespace_is_a_tap_on_the_bridge()
     {
         await Cluster.GuestsAsync();
@@ -255,7 +255,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         Assert.NotEqual(0, (await host.TryAsync("ip", "link", "show", "dev", nic.Device)).ExitCode);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Restarting_and_reinstalling_the_daemon_loses_no_packet()
     {
         NicInfo[] nics = await Cluster.GuestsAsync();

@@ -15,16 +15,16 @@ public sealed class PackageUpgradeTests
         dpkg-deb --build -Znone /root/old /root/old.deb
         """;
 
-    [SkippableFact]
+    [Fact]
     public Task An_upgrade_moves_the_units_and_restarts_the_service() => UpgradeAsync(DebianRelease.Bookworm);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task An_upgrade_on_Debian_13_does_the_same() => UpgradeAsync(DebianRelease.Trixie);
 
     private static async Task UpgradeAsync(DebianRelease release)
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         await using SystemdLan lan = await SystemdLan.BootAsync(1, release);
         SystemdHost host = lan.Hosts[0];
         File.Copy(PackageFile.Find(), host.PathOf("/root/kcore.deb"));

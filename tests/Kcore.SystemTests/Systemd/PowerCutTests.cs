@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -15,18 +14,18 @@ public sealed class PowerCutTests(ITestOutputHelper output)
 
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
 
-    [SkippableFact]
+    [Fact]
     public Task A_VM_is_back_at_its_address_after_a_power_cut_right_after_its_creation() => CutAsync(0);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Every_VM_is_back_at_its_address_after_a_series_of_power_cuts() => CutAsync(0, 1, 3, 8);
 
     /// <param name="moments">Seconds between the answer of <c>kctl create vm</c> and the power failure.</param>
     private async Task CutAsync(params int[] moments)
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
-        Skip.IfNot(Directory.Exists(Firmware), $"{Firmware} is missing (apt-get install ovmf)");
+        Skip.For(SystemdLan.WhyNot());
+        Assert.SkipUnless(Directory.Exists(Firmware), $"{Firmware} is missing (apt-get install ovmf)");
         string image = await RequiresVms.TinyAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync(1, losesUnflushed: true);
         SystemdHost host = lan.Hosts[0];

@@ -5,7 +5,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -29,10 +28,10 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
     /// <summary>A daemon that hangs for longer than the takeover takes. Otherwise, systemd may start it again before that.</summary>
     private const string NoWatchdog = "mkdir -p /run/systemd/system/kcored.service.d; printf '[Service]\\nWatchdogSec=0\\n' > /run/systemd/system/kcored.service.d/patient.conf; systemctl daemon-reload";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_hanging_daemon_a_stopped_one_and_a_power_cut_of_all_hosts_never_let_the_VM_run_twice()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         RequiresVms.Hypervisor();
         await using SystemdLan lan = await SystemdLan.BootAsync(3, losesUnflushed: true);
         try

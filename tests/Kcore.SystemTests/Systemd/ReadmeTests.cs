@@ -6,7 +6,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -40,10 +39,10 @@ public sealed class ReadmeTests(ITestOutputHelper output)
         .Select(command => command.Text)
         .Where(text => text is not "sudo ./dev deb" && !text.EndsWith("out/kcore.deb", StringComparison.Ordinal));
 
-    [SkippableFact]
+    [Fact]
     public async Task The_Debian_guest_of_the_README_survives_its_host_and_its_clone_gets_another_lease()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         using RepositoryServer server = new();
         await server.PublishImageAsync(await RequiresVms.CloudAsync(), Image);
         await server.PublishAsync(PackageFile.Find());

@@ -3,7 +3,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -15,13 +14,13 @@ public sealed class RemoteControlTests(ITestOutputHelper output)
     /// <summary>Debian boots in 17 s on an idle machine.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
 
-    [SkippableFact]
+    [Fact]
     public Task A_machine_without_kcored_creates_a_VM_controls_it_and_deletes_it() => ControlAsync(debian: null);
 
     /// <param name="debian">The image of Debian. Without it, the guest is a boot sector.</param>
     private async Task ControlAsync(string? debian)
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         RequiresVms.Hypervisor();
         await using SystemdLan lan = await SystemdLan.BootAsync(2);
         SystemdHost host = lan.Hosts[0], laptop = lan.Hosts[1];
@@ -85,7 +84,7 @@ public sealed class RemoteControlTests(ITestOutputHelper output)
     public sealed class WithDebian(ITestOutputHelper output)
     {
         [Trait("Category", "slow")]
-        [SkippableFact]
+        [Fact]
         public async Task A_machine_without_kcored_logs_in_to_a_VM_with_Debian() =>
             await new RemoteControlTests(output).ControlAsync(await RequiresVms.DebianAsync());
     }

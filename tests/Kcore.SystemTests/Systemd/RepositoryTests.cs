@@ -3,7 +3,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -15,16 +14,16 @@ public sealed class RepositoryTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
 
-    [SkippableFact]
+    [Fact]
     public Task Hosts_with_Debian_12_install_run_a_VM_and_upgrade() => InstallAndUpgradeAsync(DebianRelease.Bookworm);
 
-    [SkippableFact]
+    [Fact]
     public Task Hosts_with_Debian_13_install_run_a_VM_and_upgrade() => InstallAndUpgradeAsync(DebianRelease.Trixie);
 
-    [SkippableFact]
+    [Fact]
     public async Task Lintian_reports_no_error_in_the_three_packages()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         using RepositoryServer server = new();
         await server.PublishAsync(PackageFile.Find());
         await using SystemdLan lan = await SystemdLan.BootAsync(1, DebianRelease.Trixie);
@@ -43,7 +42,7 @@ public sealed class RepositoryTests(ITestOutputHelper output)
 
     private async Task InstallAndUpgradeAsync(DebianRelease release)
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync(), package = PackageFile.Find();
         string version = (await Command.OutputAsync("dpkg-deb", "--field", package, "Version")).Trim(), newer = $"{version}.1";
         using RepositoryServer server = new();

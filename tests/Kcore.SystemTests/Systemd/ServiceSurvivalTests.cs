@@ -14,7 +14,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
     private const string MeshUnit = "kcore-wireguard.service";
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [SkippableFact]
+    [Fact]
     public async Task A_daemon_that_somebody_ends_by_hand_comes_back_and_a_hang_up_does_not_end_it()
     {
         SystemdHost host = Cluster.Hosts[2];
@@ -29,7 +29,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         await RestartedAsync(host, before);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_killed_daemon_is_started_again_and_no_packet_is_lost()
     {
         NicInfo[] nics = await Cluster.GuestsAsync();
@@ -53,7 +53,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_daemon_that_hangs_is_replaced_by_the_watchdog_and_no_packet_is_lost()
     {
         NicInfo[] nics = await Cluster.GuestsAsync();
@@ -89,7 +89,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_mistake_in_the_configuration_is_named_and_not_tried_again_and_again()
     {
         await Cluster.GuestsAsync();
@@ -115,7 +115,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         await NothingToDoAsync(host);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_host_that_lost_power_comes_back_with_its_leases_and_its_guests()
     {
         NicInfo[] nics = await Cluster.GuestsAsync();
@@ -164,7 +164,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         await NothingToDoAsync(host);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_process_of_an_encrypted_network_is_a_unit_that_outlives_the_daemon_and_comes_back_whoever_ends_it()
     {
         await Cluster.GuestsAsync();
@@ -180,7 +180,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         }));
         await AnswersAsync();
         string first = await ProcessAsync();
-        Skip.If(first == "0", "this kernel has WireGuard of its own");
+        Assert.SkipWhen(first == "0", "this kernel has WireGuard of its own");
 
         foreach (string[] blow in (string[][])[["kill", "--signal=KILL", MeshUnit], ["restart", MeshUnit], ["stop", MeshUnit]])
         {

@@ -2,7 +2,6 @@ using System.Text.RegularExpressions;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -13,10 +12,10 @@ public sealed class SmallRebootTests(ITestOutputHelper output)
     private const string Create = "create vm db --image /root/sector.raw --firmware bios --memory 192 --disk 1 --shutdown-timeout 1s";
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(4);
 
-    [SkippableFact]
+    [Fact]
     public async Task The_only_host_reboots_unless_its_VM_could_not_start_again()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         await using SystemdLan lan = await SystemdLan.BootAsync(1);
         SystemdHost host = lan.Hosts[0];
         await HypervisorFiles.InstallAsync(host);
@@ -32,10 +31,10 @@ public sealed class SmallRebootTests(ITestOutputHelper output)
         await SeenAsync(host, "get vms", "Running");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_witness_and_one_of_two_servers_reboot()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         await using SystemdLan lan = await SystemdLan.BootAsync(3);
         await WitnessPowerCutTests.InstallAsync(lan.Hosts[0], lan.Hosts[1], lan.Hosts[2]);
         await CreateAsync(lan.Hosts[0], $"{Create} --protect");

@@ -11,13 +11,13 @@ public sealed class StartOrderTests(VmHosts cluster) : HostsTest(cluster), IClas
     private SystemdHost Host => Cluster.Hosts[0];
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task After_a_reboot_a_renamed_VM_waits_until_a_VM_of_another_host_answers()
     {
         SystemdHost other = Cluster.Hosts[1];
         GuestImage tiny = await GuestImages.TinyAsync();
-        Skip.If(tiny.Path is null, tiny.MissingBecause);
-        File.Copy(tiny.Path, other.PathOf("/root/tiny.img"));
+        Skip.For(tiny.MissingBecause);
+        File.Copy(tiny.Path!, other.PathOf("/root/tiny.img"));
         BootSector.WriteImage(Host.PathOf("/root/sector.raw"));
         await UntilAsync("kctl status");
         await Host.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");

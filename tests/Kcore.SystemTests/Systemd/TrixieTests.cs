@@ -10,7 +10,7 @@ namespace Kcore.SystemTests.Systemd;
 [Trait("Category", "slow")]
 public sealed class TrixieTests(TrixieTests.TrixieCluster cluster) : PackageRemovalTests(cluster), IClassFixture<TrixieTests.TrixieCluster>
 {
-    [SkippableFact]
+    [Fact]
     public async Task Lintian_finds_no_problem_in_the_package()
     {
         // lintian needs a current directory that exists in the host.
@@ -23,7 +23,7 @@ public sealed class TrixieTests(TrixieTests.TrixieCluster cluster) : PackageRemo
         Assert.True(report.ExitCode == 0, report.ToString());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_hypervisor_of_Debian_runs_a_VM_that_answers()
     {
         string image = await RequiresVms.TinyAsync();

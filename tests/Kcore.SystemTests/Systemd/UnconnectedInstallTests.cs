@@ -6,10 +6,10 @@ namespace Kcore.SystemTests.Systemd;
 /// <summary>The package on a host that has no address, such as an image that is being prepared.</summary>
 public sealed class UnconnectedInstallTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_host_without_an_address_has_a_running_service_after_the_installation()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         const string Package = "/root/kcore.deb";
         await using SystemdLan lan = await SystemdLan.BootAsync(1);
         SystemdHost host = lan.Hosts[0];

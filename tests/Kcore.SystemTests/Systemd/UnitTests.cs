@@ -10,7 +10,7 @@ public sealed class UnitTests(InstalledCluster cluster) : HostsTest(cluster)
     private static readonly string[] Hostile =
         ["", " ", ";", "a b", "$HOME", "${HOME}", "$$", "%n", "50%", "%%", "\"", "'", "\\", "\\x41", "\\n", "two\nlines", "\ttab", "#no", "-x", "é", "{}*?~"];
 
-    [SkippableFact]
+    [Fact]
     public async Task Arguments_and_variables_reach_a_program_unchanged_in_both_kinds_of_unit_070_074()
     {
         SystemdHost host = Cluster.Hosts[0];

@@ -11,7 +11,7 @@ public sealed class UpgradeRepairTests
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_broken_package_is_taken_back_and_a_host_without_a_daemon_gets_a_corrected_one()
     {
         await using SystemdLan lan = await InstallAsync();
@@ -38,7 +38,7 @@ public sealed class UpgradeRepairTests
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task The_own_host_is_repaired_and_the_cluster_goes_back_to_the_kept_package()
     {
         await using SystemdLan lan = await InstallAsync();
@@ -55,7 +55,7 @@ public sealed class UpgradeRepairTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_rolling_reboot_holds_the_lock_and_its_own_host_leaves_maintenance_mode_by_itself()
     {
         await using SystemdLan lan = await InstallAsync();
@@ -78,7 +78,7 @@ public sealed class UpgradeRepairTests
 
     private static async Task<SystemdLan> InstallAsync()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         SystemdLan lan = await SystemdLan.BootAsync(2);
         try
         {

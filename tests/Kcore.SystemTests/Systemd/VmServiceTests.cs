@@ -21,7 +21,7 @@ public sealed class VmServiceTests(VmHosts cluster) : HostsTest(cluster), IClass
 
     /// <summary>One test with one cluster for all steps, because booting the hosts and their VMs takes most of the time.</summary>
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Units_start_in_order_and_VMs_outlive_the_daemon_a_power_failure_and_the_package()
     {
         IReadOnlyList<SystemdHost> hosts = Cluster.Hosts;

@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -26,7 +25,7 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
 
     /// <summary>One test for all steps, because booting the hosts and their VMs takes most of the time.</summary>
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Only_the_user_or_the_guest_stops_a_VM_for_good()
     {
         await CreateAsync();

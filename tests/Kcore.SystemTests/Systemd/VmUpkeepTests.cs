@@ -12,10 +12,10 @@ public sealed class VmUpkeepTests
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_outlives_upgrades_and_starts_when_its_disk_is_mounted_late()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         RequiresVms.Hypervisor();
         await using SystemdLan lan = await SystemdLan.BootAsync(1);
         SystemdHost host = lan.Hosts[0];

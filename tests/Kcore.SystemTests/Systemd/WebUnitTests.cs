@@ -10,10 +10,10 @@ public sealed class WebUnitTests
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task The_unit_has_no_privileges_is_replaced_by_an_upgrade_and_ends_with_the_package()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         await using SystemdLan lan = await SystemdLan.BootAsync(1);
         SystemdHost host = lan.Hosts[0];
         File.Copy(PackageFile.Find(), host.PathOf(InstalledCluster.PackageInHost));

@@ -5,7 +5,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -24,10 +23,10 @@ public sealed class WitnessPowerCutTests(ITestOutputHelper output)
     private volatile int _flushed;
     private int _outages;
 
-    [SkippableFact]
+    [Fact]
     public async Task A_power_cut_of_each_of_the_three_hosts_loses_no_flushed_write()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync(3, losesUnflushed: true);
         (SystemdHost first, SystemdHost second, SystemdHost witness) = (lan.Hosts[0], lan.Hosts[1], lan.Hosts[2]);

@@ -8,7 +8,6 @@ using Kcore.Tofu.Planning;
 using Kcore.Tofu.Plugin;
 using Kcore.Tofu.Resources;
 using Kcore.Tofu.Schemas;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Tofu;
 
@@ -90,7 +89,7 @@ public sealed class AttributeTests(ITestOutputHelper output)
             select string.Join('.', change.Steps.Where(step => !char.IsAsciiDigit(step[0])).Prepend(course.Type))));
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Each_change_is_refused_by_the_plan_or_is_seen_in_the_daemon() => ProtectedCluster.RunAsync(output, async cluster =>
     {
         BootSector.WriteImage(Path.Combine(cluster.Lan.Directory, "next.raw"));

@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Tofu;
 
@@ -11,11 +10,11 @@ public sealed class GuideExampleTests(ITestOutputHelper output)
 {
     private const string Key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIA4ZsNLBfVWUZxyzE/YKnXXZLDtpyBvtUU9jhRDBwS0D me@laptop\n";
 
-    [SkippableFact]
+    [Fact]
     public Task Three_protected_VMs_are_created_and_a_live_migration_leaves_the_plan_empty() => Workspace.RunAsync(output, RunExampleAsync);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task The_native_program_does_the_same_from_where_its_package_installs_it() => Workspace.RunAsync(
         output,
         async (cluster, tofu) =>

@@ -1,7 +1,6 @@
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Tofu;
 
@@ -10,7 +9,7 @@ public sealed class ManyVmsTests(ITestOutputHelper output)
 {
     private const int Count = 10;
 
-    [SkippableFact]
+    [Fact]
     public Task Ten_VMs_are_created_in_parallel_and_no_forwarded_port_is_lost() => Workspace.RunAsync(output, async (cluster, tofu) =>
     {
         await tofu.ConfigureAsync(Vms(cluster));
@@ -20,7 +19,7 @@ public sealed class ManyVmsTests(ITestOutputHelper output)
         await AssertCompleteAsync(cluster, tofu);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task An_apply_that_is_killed_is_completed_by_the_next_one() => Workspace.RunAsync(output, async (cluster, tofu) =>
     {
         await tofu.ConfigureAsync(Vms(cluster));

@@ -1,6 +1,5 @@
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Tofu;
@@ -9,7 +8,7 @@ namespace Kcore.SystemTests.Tofu;
 [Trait("Category", "slow")]
 public sealed class MovingVmTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task The_plan_is_empty_after_a_live_migration_maintenance_mode_and_a_restore_in_place() => Workspace.RunAsync(output, async (cluster, tofu) =>
     {
         string backups = Directory.CreateDirectory(Path.Combine(cluster.Lan.Directory, "backups")).FullName;
@@ -29,7 +28,7 @@ public sealed class MovingVmTests(ITestOutputHelper output)
         async Task KctlAsync(params string[] words) => (await cluster.C.KctlAsync(words, Patience)).OrThrow();
     });
 
-    [SkippableFact]
+    [Fact]
     public Task The_plan_is_empty_after_a_failover_and_a_VM_on_the_dead_node_is_an_error() => Workspace.RunAsync(output, async (cluster, tofu) =>
     {
         string plain = Vm(cluster, "plain"), replica = $"copy_on = \"{cluster.B.Name}\"";

@@ -2,14 +2,13 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Tofu;
 
 [Trait("Category", "slow")]
 public sealed class OperatorTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_token_manages_the_VMs_of_its_pattern_over_HTTPS_and_gets_the_reason_for_others() => Workspace.RunAsync(output, async (cluster, tofu) =>
     {
         LanNode node = cluster.C;

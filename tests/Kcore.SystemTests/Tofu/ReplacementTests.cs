@@ -2,7 +2,6 @@ using System.Security.Cryptography;
 using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Tofu;
@@ -15,7 +14,7 @@ public sealed class ReplacementTests(ITestOutputHelper output)
 
     private static readonly string[] Apply = ["apply", "-auto-approve"];
 
-    [SkippableFact]
+    [Fact]
     public Task The_successor_has_the_data_disks_after_a_shutdown_and_no_other_VM_changes() => RunAsync(async (cluster, tofu, next) =>
     {
         string more = "protect = true\n", app = $$"""
@@ -48,7 +47,7 @@ public sealed class ReplacementTests(ITestOutputHelper output)
         Assert.Equal(2, (await cluster.A.EventsAsync()).Count(e => e.Type == "VmStopped"));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task The_disks_outlast_a_failed_creation_and_a_taint_but_pass_to_no_later_VM() => RunAsync(async (cluster, tofu, next) =>
     {
         await tofu.ConfigureAsync(Vm(cluster.Image, Stopped + $"target_node = \"{cluster.A.Name}\""));
@@ -72,7 +71,7 @@ public sealed class ReplacementTests(ITestOutputHelper output)
         Assert.Equal(["", ""], await MarksAsync(cluster));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_VM_survives_a_successor_that_would_fail_and_another_kind_of_digest() => RunAsync(async (cluster, tofu, next) =>
     {
         byte[] content = await File.ReadAllBytesAsync(cluster.Image);
@@ -104,7 +103,7 @@ public sealed class ReplacementTests(ITestOutputHelper output)
         Assert.Equal(id, (await cluster.C.VmAsync("db")).InstanceId);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_NIC_takes_the_id_of_its_network_and_the_first_of_two_is_removed() => RunAsync(async (cluster, tofu, _) =>
     {
         await tofu.ConfigureAsync(Lab("110, 111"));
@@ -131,7 +130,7 @@ public sealed class ReplacementTests(ITestOutputHelper output)
             """;
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_network_that_overlaps_its_predecessor_is_refused_without_a_trace() => RunAsync(async (_, tofu, _) =>
     {
         await tofu.ConfigureAsync(Lab("lab"));

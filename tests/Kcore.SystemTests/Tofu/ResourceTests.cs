@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Tofu;
 
@@ -16,7 +15,7 @@ public sealed class ResourceTests(ITestOutputHelper output)
     private static readonly (string Address, string Id)[] All =
         [("kcore_backup_schedule.nightly", "nightly"), ("kcore_firewall_group.db", "db"), ("kcore_network.shop", "shop"), ("kcore_vm.db", "db")];
 
-    [SkippableFact]
+    [Fact]
     public Task Every_resource_is_created_changed_imported_and_destroyed() => Workspace.RunAsync(output, async (cluster, tofu) =>
     {
         await tofu.ConfigureAsync(Everything(cluster, isChanged: false));
@@ -60,7 +59,7 @@ public sealed class ResourceTests(ITestOutputHelper output)
         Assert.Empty(await cluster.C.SchedulesAsync());
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_VM_is_replaced_only_if_the_plan_says_so_and_refusals_come_first() => Workspace.RunAsync(output, async (cluster, tofu) =>
     {
         string image = Path.Combine(cluster.Lan.Directory, "base"), other = cluster.Image;
@@ -104,7 +103,7 @@ public sealed class ResourceTests(ITestOutputHelper output)
             """;
     });
 
-    [SkippableFact]
+    [Fact]
     public Task No_other_workspace_adopts_a_VM_and_the_plan_warns_of_an_empty_disk() => Workspace.RunAsync(output, async (cluster, tofu) =>
     {
         await tofu.ConfigureAsync(Vm(memory: "160"));
@@ -138,7 +137,7 @@ public sealed class ResourceTests(ITestOutputHelper output)
             """;
     });
 
-    [SkippableFact]
+    [Fact]
     public Task The_data_sources_list_nodes_images_and_VMs_and_a_network_of_one_node_is_imported() => Workspace.RunAsync(output, async (cluster, tofu) =>
     {
         await TestVm.CreateAsync(cluster.A, "chosen", ProtectedCluster.Network, cluster.Image, "--stopped", "--label", "env=prod");

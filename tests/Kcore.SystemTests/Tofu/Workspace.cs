@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Tofu;
 
@@ -33,14 +32,14 @@ internal sealed class Workspace(string netns, string directory, ITestOutputHelpe
     };
 
     public static void SkipWithoutTofu() =>
-        Skip.IfNot(File.Exists(Program), "needs tofu in out/tools/opentofu, which ./dev test long installs with micromamba");
+        Assert.SkipUnless(File.Exists(Program), "needs tofu in out/tools/opentofu, which ./dev test long installs with micromamba");
 
     /// <summary>Runs a test on three nodes of its own, with a workspace that uses the socket of the third one.</summary>
     /// <param name="usesPackage">False uses the provider that was built with the tests, which is not native.</param>
     public static Task RunAsync(ITestOutputHelper output, Func<ProtectedCluster, Workspace, Task> test, bool usesPackage = false)
     {
         SkipWithoutTofu();
-        Skip.If(usesPackage && PackageFile.WhyNot() is not null, PackageFile.WhyNot());
+        Skip.For(usesPackage ? PackageFile.WhyNot() : null);
         return ProtectedCluster.RunAsync(output, async cluster =>
         {
             string directory = Path.Combine(cluster.Lan.Directory, "tofu");

@@ -5,7 +5,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Traffic;
 
@@ -15,7 +14,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
     private static readonly TimeSpan AWhile = TimeSpan.FromSeconds(1);
 
     [Trait("Category", "short")]
-    [SkippableFact]
+    [Fact]
     public async Task Guests_on_three_nodes_share_one_segment()
     {
         await ReadyAsync();
@@ -49,7 +48,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
     /// <summary>
     /// A container in a VM asks for segments that fit its own MTU of 1500. If a site gets no ICMP errors, it would keep sending such segments, and they would get lost.
     /// </summary>
-    [SkippableFact]
+    [Fact]
     public async Task Hosts_outside_send_segments_that_fit_into_the_network_of_the_guest()
     {
         await ReadyAsync();
@@ -70,7 +69,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
         Assert.InRange(BitConverter.ToInt32(segment), 1300, 1450 - 40);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Two_overlays_do_not_see_each_other()
     {
         await ReadyAsync();
@@ -91,7 +90,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
         Assert.Empty(await farSeen);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Guests_leave_with_the_nodes_address_unless_outbound_NAT_is_off()
     {
         await ReadyAsync();

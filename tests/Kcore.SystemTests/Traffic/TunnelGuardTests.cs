@@ -2,7 +2,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Traffic;
 
@@ -12,7 +11,7 @@ public sealed class TunnelGuardTests(ThreeNodes three, ITestOutputHelper output)
 {
     private const string Admin = "table inet admin";
 
-    [SkippableFact]
+    [Fact]
     public async Task Tunnel_packets_are_taken_from_the_addresses_of_members_only_whatever_an_administrator_accepts()
     {
         await ReadyAsync();
@@ -58,11 +57,11 @@ public sealed class TunnelGuardTests(ThreeNodes three, ITestOutputHelper output)
             (await RulesAsync()).Contains("4789", StringComparison.Ordinal) ? "there is" : null);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_capture_on_the_uplink_shows_VXLAN_with_the_VNI_of_the_network()
     {
         await ReadyAsync();
-        Skip.IfNot(File.Exists("/usr/bin/tcpdump"), "needs the program tcpdump (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/tcpdump"), "needs the program tcpdump (./dev setup installs it)");
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "seen", Three.NextSubnet());
         Guest a = await network.AttachAsync(A, "sa");
         Guest b = await network.AttachAsync(B, "sb");

@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Trust;
 
@@ -13,7 +12,7 @@ public sealed class ForeignClusterTests(ITestOutputHelper output)
     private static readonly TimeSpan Watched = TimeSpan.FromSeconds(30);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Clusters_with_other_keys_and_one_with_the_same_key_never_mix() => OwnLan.OnAsync(5, output, async lan =>
     {
         LanNode[] red = [lan.Nodes[0], lan.Nodes[1]];

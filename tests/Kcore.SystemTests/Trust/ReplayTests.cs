@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Trust;
 
@@ -14,7 +13,7 @@ public sealed class ReplayTests(ITestOutputHelper output)
     private const int AddressHeader = 42;
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_recording_played_back_to_nodes_that_restarted_changes_nothing() => OwnLan.OnAsync(3, output, async lan =>
     {
         foreach (LanNode node in lan.Nodes)

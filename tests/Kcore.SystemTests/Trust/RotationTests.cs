@@ -2,14 +2,13 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Trust;
 
 /// <summary>A cluster changes its key while it works.</summary>
 public sealed class RotationTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_key_is_rotated_under_loss_and_a_restart_without_a_death_or_a_moment_of_disagreement() => OwnLan.OnAsync(3, output, async lan =>
     {
         foreach (LanNode node in lan.Nodes)
@@ -60,7 +59,7 @@ public sealed class RotationTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_node_that_was_away_for_less_than_the_overlap_takes_the_new_key_by_itself_and_one_that_was_away_longer_says_what_it_needs() => OwnLan.OnAsync(3, output, async lan =>
     {
         foreach (LanNode node in lan.Nodes)

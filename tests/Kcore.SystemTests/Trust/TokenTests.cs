@@ -3,14 +3,13 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Trust;
 
 /// <summary>A node that started without a key joins a cluster with a token.</summary>
 public sealed class TokenTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_node_with_a_key_of_its_own_joins_by_token_and_one_that_is_in_use_refuses() => OwnLan.OnAsync(3, output, async lan =>
     {
         LanNode first = lan.Nodes[0], late = lan.Nodes[1], busy = lan.Nodes[2];
@@ -55,7 +54,7 @@ public sealed class TokenTests(ITestOutputHelper output)
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Clusters_in_use_stay_apart_until_a_token_moves_one_also_after_a_restart() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode spare = lan.Nodes[0], home = lan.Nodes[1];
@@ -95,7 +94,7 @@ public sealed class TokenTests(ITestOutputHelper output)
             ((await node.StatusAsync()).Findings ?? []).Any(f => f is { Check: "cluster", Kind: "conflict" });
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_node_that_is_joining_is_not_alone_and_can_leave() => OwnLan.OnAsync(2, output, async lan =>
     {
         LanNode first = lan.Nodes[0], late = lan.Nodes[1];
@@ -118,7 +117,7 @@ public sealed class TokenTests(ITestOutputHelper output)
         });
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_node_that_joined_by_token_without_a_cluster_of_its_own_admits_others() => OwnLan.OnAsync(3, output, async lan =>
     {
         LanNode first = lan.Nodes[0], waiting = lan.Nodes[1], last = lan.Nodes[2];

@@ -2,7 +2,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Trust;
 
@@ -10,7 +9,7 @@ namespace Kcore.SystemTests.Trust;
 public sealed class TwinTests(ITestOutputHelper output)
 {
     [Trait("Category", "slow")]
-    [SkippableTheory]
+    [Theory]
     [InlineData(true, 1)]
     [InlineData(false, 1)]
     [InlineData(false, 2)]

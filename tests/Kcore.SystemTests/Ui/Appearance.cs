@@ -45,7 +45,7 @@ internal sealed record Appearance(int Width, bool IsDark)
         if (page.Run("return 'axe' in window") is false)
         {
             string path = Path.Combine(Repository.Root, AxeFile);
-            Skip.IfNot(File.Exists(path), "needs axe-core (./dev build installs it)");
+            Assert.SkipUnless(File.Exists(path), "needs axe-core (./dev build installs it)");
             page.Driver.ExecuteScript(await File.ReadAllTextAsync(path));
         }
 

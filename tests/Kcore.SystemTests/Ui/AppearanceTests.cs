@@ -31,7 +31,7 @@ public sealed class AppearanceTests : PageTest
 
     private Appearance _appearance = Appearance.Desktop;
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("data", false)]
     public async Task On_a_light_desktop_or_a_dark_phone(string state, bool isPhone)
     {
@@ -42,7 +42,7 @@ public sealed class AppearanceTests : PageTest
     }
 
     [Trait("Category", "slow")]
-    [SkippableTheory]
+    [Theory]
     [InlineData("data", true)]
     [InlineData("error", false)]
     [InlineData("error", true)]
@@ -50,7 +50,7 @@ public sealed class AppearanceTests : PageTest
     [InlineData("empty", true)]
     public Task In_the_other_combinations(string state, bool isPhone) => On_a_light_desktop_or_a_dark_phone(state, isPhone);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_phone_shows_six_VMs_and_the_filters_on_request()
     {
         await OpenAsync("overview");

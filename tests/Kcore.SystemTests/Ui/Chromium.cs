@@ -10,7 +10,7 @@ internal static class Chromium
     private const string Program = "/usr/lib/chromium/chromium-headless-shell", DriverProgram = "/usr/bin/chromedriver";
 
     public static void Require() =>
-        Skip.IfNot(File.Exists(Program) && File.Exists(DriverProgram), "needs chromium-headless-shell and chromium-driver (./dev setup installs them)");
+        Assert.SkipUnless(File.Exists(Program) && File.Exists(DriverProgram), "needs chromium-headless-shell and chromium-driver (./dev setup installs them)");
 
     /// <summary>Writes a script that runs Chromium in a network namespace, and returns its path.</summary>
     public static string InNamespace(string netns, string directory) =>

@@ -5,7 +5,7 @@ namespace Kcore.SystemTests.Ui;
 /// <summary>What the views of devices show and send, with made-up data.</summary>
 public sealed class DevicePageTests : PageTest
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_whole_disk_is_attached_after_a_warning_and_a_missing_stick_is_detached()
     {
         const string Stick = """{"id":"usb-1","kind":"usb","node":"node-a","name":"Stick","state":"Missing","reason":"it is not plugged in"}""";

@@ -5,7 +5,7 @@ namespace Kcore.SystemTests.Ui;
 /// <summary>What the views of disks and images warn about and send, with made-up data.</summary>
 public sealed class DiskPageTests : PageTest
 {
-    [SkippableFact]
+    [Fact]
     public async Task Data_disks_are_attached_resized_and_detached()
     {
         const string Disks = "/v1/vms/web-01/disks";
@@ -34,7 +34,7 @@ public sealed class DiskPageTests : PageTest
         Assert.Equal(4, Cluster.Changes.Count);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_data_disk_is_left_out_of_backups_and_moves_to_another_storage()
     {
         const string Data = "/v1/vms/web-01/disks/data";
@@ -60,7 +60,7 @@ public sealed class DiskPageTests : PageTest
         Assert.Equal(2, Cluster.Changes.Count);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_detached_disk_is_deleted_only_after_its_name_was_typed_and_a_download_needs_its_checksum()
     {
         await OpenAsync("disks", cluster =>

@@ -7,7 +7,7 @@ namespace Kcore.SystemTests.Ui;
 /// <summary>The reboot and the journal on the page of a node, and the manual.</summary>
 public sealed class HostPageTests : PageTest
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_step_that_cannot_be_undone_follows_its_condition()
     {
         await OpenAsync("nodes/node-b");
@@ -17,7 +17,7 @@ public sealed class HostPageTests : PageTest
         await Page.SeesAsync("kctl node remove node-c", "dialog");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_reboot_shows_its_check_first_and_restarts_VMs_only_with_consent()
     {
         await OpenAsync("nodes/node-b");
@@ -48,7 +48,7 @@ public sealed class HostPageTests : PageTest
         await Page.SeesAsync("node-b was not rebooted", "main");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Only_an_admin_sees_the_journal_as_text_and_in_the_zone_of_the_browser()
     {
         await OpenAsync("nodes/node-c");
@@ -70,7 +70,7 @@ public sealed class HostPageTests : PageTest
         await Page.MissesAsync("Reboot");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_that_was_stopped_before_its_host_died_is_not_counted_as_down()
     {
         await OpenAsync("overview", cluster =>
@@ -84,7 +84,7 @@ public sealed class HostPageTests : PageTest
         await Page.SeesAsync("1 down", "#counts");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Help_opens_the_manual_in_which_each_link_and_anchor_works()
     {
         await OpenAsync("overview");

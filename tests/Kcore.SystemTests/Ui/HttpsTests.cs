@@ -12,7 +12,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Ui;
 
@@ -24,7 +23,7 @@ public sealed class HttpsTests(ITestOutputHelper output)
     private LanNode _node = null!;
     private string _pin = "";
 
-    [SkippableFact]
+    [Fact]
     public Task A_user_logs_in_and_has_console_and_screen_until_the_user_is_deleted() => OwnLan.OnAsync(1, output, async lan =>
     {
         Chromium.Require();
@@ -83,7 +82,7 @@ public sealed class HttpsTests(ITestOutputHelper output)
         }
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Both_processes_collect_their_garbage_on_SIGUSR1_and_keep_serving() => OwnLan.OnAsync(1, output, async lan =>
     {
         await StartAsync(lan, new DaemonSettings());
@@ -96,7 +95,7 @@ public sealed class HttpsTests(ITestOutputHelper output)
         Assert.Equal([web], await WebProcessesAsync());
     });
 
-    [SkippableFact]
+    [Fact]
     public Task The_port_needs_a_token_withstands_bad_clients_and_follows_its_settings() => OwnLan.OnAsync(1, output, async lan =>
     {
         await StartAsync(lan, new DaemonSettings());
@@ -128,11 +127,11 @@ public sealed class HttpsTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Behind_the_nginx_of_the_manual_events_arrive_and_a_new_certificate_ends_no_connection() => OwnLan.OnAsync(1, output, async lan =>
     {
         string nginx = Path.Combine(Repository.Root, "out/tools/nginx"), folder = lan.Directory, url = "https://127.0.0.1:4443";
-        Skip.IfNot(File.Exists(nginx), "needs out/tools/nginx, which ./dev test long extracts");
+        Assert.SkipUnless(File.Exists(nginx), "needs out/tools/nginx, which ./dev test long extracts");
         await StartAsync(lan, new DaemonSettings());
         string own = Path.Combine(_node.Directory, "https.pem"), proxy = await NewCertificateAsync(Path.Combine(folder, "proxy.pem"));
         string block = Repository.Read("docs/reference/https.md").Split("```nginx\n")[1].Split("```")[0]

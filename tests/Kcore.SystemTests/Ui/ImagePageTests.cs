@@ -6,7 +6,7 @@ namespace Kcore.SystemTests.Ui;
 /// <summary>Images and uploads whose node is dead, with made-up data.</summary>
 public sealed class ImagePageTests : PageTest
 {
-    [SkippableFact]
+    [Fact]
     public async Task The_image_of_a_dead_node_is_deleted_and_its_upload_begins_anew()
     {
         await OpenAsync("vms");

@@ -1,5 +1,3 @@
-using Xunit.Abstractions;
-
 namespace Kcore.SystemTests.Ui;
 
 /// <summary>The web UI with made-up data for 500 nodes and 5,000 guests.</summary>
@@ -22,7 +20,7 @@ public sealed class LargeClusterTests(ITestOutputHelper output) : PageTest
         """;
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Five_thousand_guests_are_shown_by_a_page_of_at_most_250_KiB()
     {
         await OpenAsync("overview", cluster => MadeUpData.Large(cluster, 500, 10));

@@ -2,7 +2,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Ui;
 
@@ -11,7 +10,7 @@ public sealed class LoginPageTests(ITestOutputHelper output)
 {
     private const string Login = $"POST /v1/login {{'name':'admin','password':'{WebCluster.Password}'";
 
-    [SkippableFact]
+    [Fact]
     public Task A_second_factor_an_ended_login_and_a_new_role_count_on_all_nodes() => OwnLan.OnAsync(2, output, async lan =>
     {
         await using Browser page = await EnterAsync(lan);
@@ -59,7 +58,7 @@ public sealed class LoginPageTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_required_second_factor_can_be_set_up_while_most_nodes_answer() => OwnLan.OnAsync(3, output, async lan =>
     {
         const string Name = "anna.berg@example.org";
@@ -96,7 +95,7 @@ public sealed class LoginPageTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task The_page_leads_from_the_cluster_address_to_the_last_host_which_accepts_a_code() => OwnLan.OnAsync(3, output, async lan =>
     {
         await using Browser page = await EnterAsync(lan);

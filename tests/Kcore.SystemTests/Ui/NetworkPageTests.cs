@@ -5,7 +5,7 @@ namespace Kcore.SystemTests.Ui;
 /// <summary>What the views of networks, firewall groups and nodes warn about and send, with made-up data.</summary>
 public sealed class NetworkPageTests : PageTest
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_network_in_use_is_not_deleted_and_its_ports_and_addresses_are_changed()
     {
         await OpenAsync("networks/private");
@@ -33,7 +33,7 @@ public sealed class NetworkPageTests : PageTest
         await Cluster.ChangedAsync("DELETE /v1/reservations/private/later");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_port_that_is_in_use_has_a_button_for_a_free_one()
     {
         await OpenAsync("vms/web-01");
@@ -49,7 +49,7 @@ public sealed class NetworkPageTests : PageTest
         await Cluster.ChangedAsync("POST /v1/networks/private", """{"publish":["8444:web-01:80"]}""");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Groups_allow_refused_connections_and_a_guest_loses_its_last_group_only_after_a_question()
     {
         const string Update = "PATCH /v1/groups/db";
@@ -78,7 +78,7 @@ public sealed class NetworkPageTests : PageTest
         await Cluster.ChangedAsync("POST /v1/groups", """{"name":"closed","members":["wiki"],"allow":[]}""");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_dead_node_is_removed_after_a_question_unless_it_has_returned()
     {
         // This is the address in the bookmarks of released versions.

@@ -7,7 +7,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Ui;
 
@@ -91,7 +90,7 @@ public sealed partial class OpenDialogTests(ITestOutputHelper output)
         static string[] Sorted(IEnumerable<string> names) => [.. names.Order(StringComparer.Ordinal)];
     }
 
-    [SkippableFact]
+    [Fact]
     public Task No_dialog_undoes_the_change_of_a_colleague_or_accepts_a_harmful_size_unasked() => OwnLan.OnAsync(2, output, async lan =>
     {
         Chromium.Require();

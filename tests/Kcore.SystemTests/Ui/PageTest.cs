@@ -10,9 +10,9 @@ public abstract class PageTest : IAsyncLifetime
 
     private protected Browser Page => _page ?? throw new InvalidOperationException("OpenAsync comes first");
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await (_page?.DisposeAsync() ?? ValueTask.CompletedTask);
         await (_cluster?.DisposeAsync() ?? ValueTask.CompletedTask);

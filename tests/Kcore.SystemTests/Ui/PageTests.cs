@@ -9,7 +9,7 @@ namespace Kcore.SystemTests.Ui;
 /// <summary>What all views of the web UI have in common, with made-up data.</summary>
 public sealed class PageTests : PageTest
 {
-    [SkippableFact]
+    [Fact]
     public async Task Only_the_browser_with_the_token_can_use_the_page_also_in_seven_windows()
     {
         await OpenAsync("overview");
@@ -36,7 +36,7 @@ public sealed class PageTests : PageTest
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_bookmark_works_after_a_restart_of_the_command_and_keeps_filter_and_order()
     {
         int port = TestPorts.Reserve();
@@ -56,7 +56,7 @@ public sealed class PageTests : PageTest
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Path.Combine(Cluster.Directory, "kcore", $"ui-{port}")));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Names_with_HTML_stay_text()
     {
         string[] names = ["web-01", "node-b", "private", "nightly", "maria", "old-data", "no quorum", "Web shop"];
@@ -79,7 +79,7 @@ public sealed class PageTests : PageTest
         Page.AssertNoErrors();
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false, "DELETE /v1/users/tom ")]
     [InlineData(true, "DELETE /v1/users/tom?keepTokens=true ")]
     public async Task The_deletion_of_a_user_ends_the_tokens_of_this_user_unless_they_are_kept(bool keeps, string request)
@@ -103,7 +103,7 @@ public sealed class PageTests : PageTest
         Assert.Equal(request, Assert.Single(Cluster.Changes));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_viewer_has_no_button_that_changes_something()
     {
         await OpenAsync("overview", cluster =>
@@ -139,7 +139,7 @@ public sealed class PageTests : PageTest
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task The_search_a_dialog_and_a_menu_work_by_keyboard_alone()
     {
         await OpenAsync("networks");
@@ -182,7 +182,7 @@ public sealed class PageTests : PageTest
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_refusal_has_its_remedy_as_a_button_and_long_work_continues_in_the_background()
     {
         await OpenAsync("vms/web-01");
@@ -208,7 +208,7 @@ public sealed class PageTests : PageTest
         Assert.EndsWith("#/networks", Page.Driver.Url, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_overview_has_the_findings_in_the_words_of_the_daemon_and_the_header_has_the_running_tasks()
     {
         await OpenAsync("overview", MadeUpData.Outage);
@@ -258,7 +258,7 @@ public sealed class PageTests : PageTest
         await Page.SeesAsync("VM web-01 has failed over", "details[open]");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Findings_have_the_zone_of_the_browser_and_the_notice_of_an_acknowledgement_covers_no_button()
     {
         await OpenAsync("overview", MadeUpData.Outage);

@@ -2,7 +2,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Ui;
 
@@ -10,7 +9,7 @@ namespace Kcore.SystemTests.Ui;
 public sealed class PowerCutPageTests(ITestOutputHelper output)
 {
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task The_user_continues_on_another_node_reads_one_card_and_restores_the_VM_that_is_down() => ProtectedCluster.RunAsync(output, async cluster =>
     {
         Chromium.Require();

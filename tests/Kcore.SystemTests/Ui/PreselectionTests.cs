@@ -6,7 +6,7 @@ namespace Kcore.SystemTests.Ui;
 /// <summary>A user who accepts what the web UI offers gets a usable result, and does no harm. With made-up data.</summary>
 public sealed class PreselectionTests : PageTest
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_new_VM_needs_a_login_and_only_an_accepted_key_is_remembered_for_its_user()
     {
         await OpenAsync("vms");
@@ -40,7 +40,7 @@ public sealed class PreselectionTests : PageTest
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_new_VM_waits_for_its_upload_and_gets_no_other_image_if_that_fails()
     {
         await OpenAsync("vms");
@@ -67,7 +67,7 @@ public sealed class PreselectionTests : PageTest
         Assert.Contains("""isos":[{"image":"setup-copy2.iso"}]""", created, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_size_that_an_older_node_cannot_check_is_changed_after_a_question()
     {
         await OpenAsync("vms/web-01/hardware");
@@ -82,7 +82,7 @@ public sealed class PreselectionTests : PageTest
         await Cluster.ChangedAsync("PATCH /v1/vms/web-01", """{"memoryBytes":8589934592}""");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Backups_fit_the_zone_and_the_VMs_of_the_user()
     {
         await OpenAsync("backups");

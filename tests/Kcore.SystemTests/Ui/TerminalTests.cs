@@ -11,7 +11,7 @@ public sealed class TerminalTests : PageTest
     /// <c>Screens/*.screen</c> is what tmux 3.3a made of it.
     /// </summary>
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Programs_that_use_the_whole_screen_look_as_in_another_terminal()
     {
         await OpenAsync("vms");
@@ -26,7 +26,7 @@ public sealed class TerminalTests : PageTest
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_console_copies_and_pastes_and_takes_the_characters_of_all_keyboards()
     {
         await OpenAsync("console/web-01");

@@ -3,7 +3,6 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Ui;
 
@@ -12,7 +11,7 @@ namespace Kcore.SystemTests.Ui;
 public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
     [Trait("Category", "short")]
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_of_another_node_is_changed_rolled_back_cloned_used_and_deleted()
     {
         Chromium.Require();
@@ -70,7 +69,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Migrations_end_although_their_tab_is_closed_and_the_VMs_return_after_the_maintenance_mode()
     {
         Chromium.Require();
@@ -125,7 +124,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Data_of_a_daemon_that_does_not_answer_is_marked_as_old_and_the_map_shows_a_dead_one()
     {
         Chromium.Require();

@@ -6,7 +6,7 @@ namespace Kcore.SystemTests.Ui;
 /// <summary>What the dialogs for VMs and their backups preselect, warn about and send, with made-up data.</summary>
 public sealed class VmPageTests : PageTest
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_new_VM_gets_a_node_that_accepts_VMs_and_only_the_fields_of_its_kind_of_image()
     {
         await OpenAsync("vms", cluster =>
@@ -45,7 +45,7 @@ public sealed class VmPageTests : PageTest
         await Page.SeesAsync("VNC console of win", "h1");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_page_of_a_clone_shows_and_lifts_its_inherited_limits()
     {
         await OpenAsync("vms/web-01", cluster =>
@@ -59,7 +59,7 @@ public sealed class VmPageTests : PageTest
         await Cluster.ChangedAsync("PATCH /v1/vms/web-01", """{"inheritedGroups":"none"}""");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Changes_of_a_VM_send_only_what_the_user_has_changed()
     {
         await OpenAsync("vms/web-01/hardware", cluster =>
@@ -102,7 +102,7 @@ public sealed class VmPageTests : PageTest
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_URL_of_an_ISO_file_is_shown_without_its_credentials_and_keeps_them()
     {
         string iso = $$"""{"image":"https://me:secret@far.example/a.iso?sig=secret","sha256":"{{new string('a', 64)}}"}""";
@@ -120,7 +120,7 @@ public sealed class VmPageTests : PageTest
         await Cluster.ChangedAsync("PATCH /v1/vms/windows", $$"""{"isos":[{{iso}},{"image":"virtio.iso"}]}""");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_snapshot_that_a_failover_has_left_is_listed_with_its_node_and_deleted_there()
     {
         await OpenAsync("vms/web-01/snapshots", cluster =>
@@ -136,7 +136,7 @@ public sealed class VmPageTests : PageTest
         await Cluster.ChangedAsync("DELETE /v1/vms/web-01@node-b/snapshots/old");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Each_loss_is_named_before_it_happens_and_all_failures_afterwards()
     {
         await OpenAsync("vms/web-01/snapshots", cluster =>
@@ -171,7 +171,7 @@ public sealed class VmPageTests : PageTest
         Assert.Equal(10, Cluster.Changes.Distinct().Count(change => change.StartsWith("DELETE /v1/vms/", StringComparison.Ordinal)));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_schedule_is_changed_and_each_way_to_restore_has_its_request()
     {
         await OpenAsync("backups");

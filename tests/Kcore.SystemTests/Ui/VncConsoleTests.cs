@@ -3,13 +3,12 @@ using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Ui;
 
 public sealed class VncConsoleTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task The_console_pastes_each_character_and_has_the_CD_drive_and_the_power() => OwnLan.OnAsync(1, output, async lan =>
     {
         Chromium.Require();

@@ -9,7 +9,6 @@ using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
 using OpenQA.Selenium.Interactions;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Ui;
 
@@ -20,7 +19,7 @@ public sealed class WeekTests(ITestOutputHelper output)
     private Browser _page = null!;
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_week_needs_no_shell() => OwnLan.OnAsync(3, output, async lan =>
     {
         Chromium.Require();

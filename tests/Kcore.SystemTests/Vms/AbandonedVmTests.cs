@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -12,7 +11,7 @@ public sealed class AbandonedVmTests(ITestOutputHelper output)
 {
     private static readonly string[] Restored = ["db", "lab", "plain"];
 
-    [SkippableFact]
+    [Fact]
     public Task A_host_that_returns_starts_no_restored_VM_and_keeps_the_disks() => RunAsync(output, async c =>
     {
         string share = Directory.CreateDirectory(Path.Combine(c.Lan.Directory, "share")).FullName;
@@ -60,7 +59,7 @@ public sealed class AbandonedVmTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_VM_is_not_given_up_while_it_has_a_replica_or_the_cluster_has_no_quorum() => RunAsync(output, async c =>
     {
         await c.CreateAsync("db");

@@ -4,13 +4,12 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
 public sealed class ApartTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task VMs_stay_apart_through_creations_drains_and_restores_and_a_warning_separates_them_again()
     {
         RequiresVms.Hypervisor();

@@ -5,7 +5,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Microsoft.Win32.SafeHandles;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -20,10 +19,10 @@ public sealed class BackupFileTests(ITestOutputHelper output)
     private static readonly TimeSpan Slow = TimeSpan.FromMinutes(10);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Files_return_by_kctl_and_in_a_browser_and_no_prune_disturbs_them() => ProtectedCluster.RunAsync(output, async cluster =>
     {
-        Skip.IfNot(File.Exists("/usr/bin/guestfish"), "needs libguestfs (./dev setup slow installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/guestfish"), "needs libguestfs (./dev setup slow installs it)");
         Chromium.Require();
         (LanNode node, LanNode other, string root) = (cluster.A, cluster.B, cluster.Lan.Directory);
         string share = Directory.CreateDirectory($"{root}/share").FullName, fetched = Directory.CreateDirectory($"{root}/fetched").FullName;

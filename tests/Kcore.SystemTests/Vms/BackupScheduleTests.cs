@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -11,7 +10,7 @@ public sealed class BackupScheduleTests(VmNodes nodes, ITestOutputHelper output)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    [SkippableFact]
+    [Fact]
     public async Task Another_node_makes_the_backups_when_the_first_one_fails_or_is_down()
     {
         await ReadyAsync();

@@ -1,5 +1,3 @@
-using Xunit.Abstractions;
-
 namespace Kcore.SystemTests.Vms;
 
 /// <summary><c>kctl get all -o yaml</c> writes a file from which <c>kctl apply</c> creates the same networks and VMs again.</summary>
@@ -8,7 +6,7 @@ public sealed class BackupTests(VmNodes nodes, ITestOutputHelper output) : VmTes
     /// <summary>What this test creates. Other tests may have left more.</summary>
     private static readonly string[] _mine = ["Network 'backed'", "Network 'some'", "Network 'web'", "VM 'kept'"];
 
-    [SkippableFact]
+    [Fact]
     public async Task Deleted_networks_and_VMs_are_created_again_from_the_output_of_get()
     {
         await ReadyAsync();

@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -15,7 +14,7 @@ public sealed class CloudInitTests(VmNodes nodes, ITestOutputHelper output) : Vm
     private static readonly TimeSpan _boots = TimeSpan.FromMinutes(8);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Debian_gets_the_addresses_that_the_cluster_allocated_and_its_agent_completes_the_files_in_a_backup()
     {
         string image = await RequiresVms.DebianAsync();

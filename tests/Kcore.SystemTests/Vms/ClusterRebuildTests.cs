@@ -12,7 +12,7 @@ public sealed class ClusterRebuildTests
     private static readonly TimeSpan _forms = TimeSpan.FromSeconds(60);
 
     [Trait(Drill.Procedure, "All hosts")]
-    [SkippableFact]
+    [Fact]
     public async Task The_VMs_that_existed_last_return_after_the_loss_of_all_hosts_and_are_spread_over_the_new_ones()
     {
         RequiresVms.Hypervisor();

@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -15,7 +14,7 @@ public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : 
     /// <summary>A VM of the first node could not migrate, because the others lack its firmware.</summary>
     private string[] OnTwoNodes => ["--node", Nodes.B.Name, "--node", Nodes.C.Name];
 
-    [SkippableFact]
+    [Fact]
     public async Task A_healthy_cluster_passes_each_check_and_is_as_before()
     {
         await ReadyAsync();
@@ -33,7 +32,7 @@ public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : 
         Assert.Equal(before, await InventoryAsync());
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("udp dport 4789 drop", "no packet arrives: .*4789")]
     [InlineData("udp dport 4789 meta length > 1400 drop", "small packets arrive, but those of 1450 bytes do not")]
     public async Task A_broken_path_and_missing_KVM_are_named(string fault, string cause)
@@ -60,7 +59,7 @@ public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : 
         Assert.Equal(before, await InventoryAsync());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_killed_test_leaves_nothing()
     {
         await ReadyAsync();

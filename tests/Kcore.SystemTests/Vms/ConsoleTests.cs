@@ -2,14 +2,13 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>The serial console of a VM, used through another node.</summary>
 public sealed class ConsoleTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task The_shell_of_a_VM_answers_on_another_node_also_after_its_daemon_was_killed()
     {
         await ReadyAsync();

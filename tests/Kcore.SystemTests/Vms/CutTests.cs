@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -11,7 +10,7 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>Some nodes cannot reach the leader, although all of them reach a majority.</summary>
 public sealed class CutTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_VM_whose_node_cannot_send_to_the_leader_with_its_replica_goes_on_and_gets_another_one() => RunAsync(output, async c =>
     {
         await TestVm.CreateAsync(c.A, "db", Network, c.Image, ["--firmware", "bios", "--protect"]);
@@ -35,7 +34,7 @@ public sealed class CutTests(ITestOutputHelper output)
     });
 
     /// <summary>Eight nodes have voters, learners, and a node that does not receive the log.</summary>
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "slow")]
     public Task Nodes_of_every_role_read_and_change_the_log_without_a_way_to_the_leader() => OwnLan.OnAsync(8, output, async lan =>
     {

@@ -4,7 +4,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -37,7 +36,7 @@ public sealed class DailyWorkTests(ITestOutputHelper output)
         [("look", "viewer", 2, false), ("shop", "operator", 3, true), ("ops", "operator", 3, false), ("it", "admin", 4, false)];
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Each_role_can_do_what_the_manual_says() => OwnLan.OnAsync(1, output, async lan =>
     {
         RequiresVms.Hypervisor();

@@ -3,7 +3,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -13,7 +12,7 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
     private static readonly TimeSpan Patience = Until.Patience;
     private static readonly TimeSpan MovePatience = TimeSpan.FromMinutes(3);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_running_guest_gets_a_disk_which_outlives_the_daemon_and_the_VM()
     {
         await ReadyAsync();
@@ -50,7 +49,7 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task All_disks_of_a_VM_move_with_it_while_it_is_off_and_while_it_runs()
     {
         await ReadyAsync();

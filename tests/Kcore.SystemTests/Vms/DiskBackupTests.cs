@@ -4,14 +4,13 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>Backups of running VMs, and VMs that are created from them.</summary>
 public sealed class DiskBackupTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_running_VM_is_backed_up_from_another_node_and_restored_after_its_deletion()
     {
         await ReadyAsync();

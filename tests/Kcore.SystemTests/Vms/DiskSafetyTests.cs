@@ -3,7 +3,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -11,7 +10,7 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>No disk is lost where protection meets moves, deletions, recoveries and failing disks.</summary>
 public sealed class DiskSafetyTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_former_owner_gives_up_VMs_that_were_moved_unprotected_or_deleted_in_its_absence() => RunAsync(output, async c =>
     {
         string[] vms = ["moved", "plain", "deleted"];
@@ -52,7 +51,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         Assert.Equal([1, 0, 0], c.Lan.Nodes.Select(node => KeptOn(node).Length));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_newer_disk_is_kept_if_the_cluster_is_recovered_on_the_former_owner() => RunAsync(output, async c =>
     {
         await c.CreateAsync("db", "--stopped");
@@ -72,7 +71,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         await IsAsync(c.A, "db", "Stopped");
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_VM_waits_for_a_choice_if_the_recovered_log_lacks_its_failover() => RunAsync(output, async c =>
     {
         string[] vms = ["db", "web"];
@@ -121,7 +120,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         Assert.Single(KeptOn(c.B));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_stopped_VM_stays_protected_and_no_restored_state_deletes_its_disk() => RunAsync(output, async c =>
     {
         await c.CreateAsync("db", "--stopped");
@@ -151,7 +150,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         Assert.Equal("after the move", TextIn(DiskOf(c.B, "db")));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task The_copy_replaces_a_lost_disk_and_outlasts_a_move_and_a_deletion_that_keeps_the_disk() => RunAsync(output, async c =>
     {
         string[] vms = ["db", "late", "gone"];
@@ -192,7 +191,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         (await c.B.KctlAsync("start", "vm", "db")).OrThrow();
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_cancelled_move_leaves_the_copy_and_many_commands_at_once_leave_the_guest_running() => RunAsync(output, async c =>
     {
         BootSector.WriteFilledImage(c.Image, mebibytes: 80);

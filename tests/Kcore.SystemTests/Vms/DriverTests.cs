@@ -6,7 +6,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -55,12 +54,12 @@ public sealed class DriverTests(ITestOutputHelper output)
         done
         """;
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_reads_a_disk_on_each_controller_and_has_a_driver_for_each_NIC()
     {
         RequiresVms.Hypervisor();
         GuestImage image = await GuestImages.GenericAsync();
-        Skip.If(image.Path is null, image.MissingBecause);
+        Skip.For(image.MissingBecause);
         await OwnLan.OnAsync(1, output, async lan =>
         {
             LanNode node = lan.Nodes[0];
@@ -73,7 +72,7 @@ public sealed class DriverTests(ITestOutputHelper output)
             }
 
             string manifest = Path.Combine(lan.Directory, "vm.yaml");
-            await File.WriteAllTextAsync(manifest, Manifest(image.Path, controllers, nics));
+            await File.WriteAllTextAsync(manifest, Manifest(image.Path!, controllers, nics));
             (await node.KctlAsync("apply", "-f", manifest)).OrThrow();
             Guest observer = await lan.AttachAsync(node, "net0", "observer");
             Task<CommandResult> RunAsync(string script) => observer.ExecAsync(

@@ -8,7 +8,6 @@ using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
 using Microsoft.Win32.SafeHandles;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -19,7 +18,7 @@ public sealed class FailedDriveTests(ITestOutputHelper output)
 {
     private const string Vm = "db";
 
-    [SkippableFact]
+    [Fact]
     public Task A_VM_leaves_a_dead_drive_and_its_node_takes_no_new_ones() => RunAsync(hasOneDrive: false, async (owner, replica, _) =>
     {
         await FailsOverAsync(owner, replica.Node, () => Task.Run(owner.Drive.Die), "fails (");
@@ -37,7 +36,7 @@ public sealed class FailedDriveTests(ITestOutputHelper output)
         await RecoversAsync(owner.Node, replica.Node);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_VM_leaves_a_leader_whose_only_drive_hangs() => RunAsync(hasOneDrive: true, async (owner, replica, _) =>
     {
         await FailsOverAsync(owner, replica.Node, owner.Drive.FreezeAsync, "does not answer");
@@ -58,7 +57,7 @@ public sealed class FailedDriveTests(ITestOutputHelper output)
         Assert.InRange(LastIn(old), last, last + 1);
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_replica_on_a_hanging_drive_is_made_anew_elsewhere() => RunAsync(hasOneDrive: false, async (owner, replica, third) =>
     {
         int guest = Assert.Single(await owner.Node.HypervisorsAsync(Vm));

@@ -4,14 +4,13 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>A file system on a thin volume accepts writes, and reports only at the flush that some blocks have no place.</summary>
 public sealed partial class FailingDiskTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_stays_on_its_node_if_the_target_cannot_flush_its_disk()
     {
         RequiresVms.Hypervisor();

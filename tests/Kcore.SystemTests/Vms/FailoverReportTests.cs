@@ -1,6 +1,5 @@
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -9,7 +8,7 @@ namespace Kcore.SystemTests.Vms;
 public sealed class FailoverReportTests(ITestOutputHelper output)
 {
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task The_VM_names_its_next_node_and_its_former_node_reports_no_failure() => RunAsync(output, async c =>
     {
         await c.CreateAsync("db");

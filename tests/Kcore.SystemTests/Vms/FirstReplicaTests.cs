@@ -4,7 +4,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
 using Microsoft.Win32.SafeHandles;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -18,7 +17,7 @@ public sealed class FirstReplicaTests(ITestOutputHelper output)
 
     private const int BlockBytes = 4096;
 
-    [SkippableFact]
+    [Fact]
     public async Task The_first_replica_of_a_guest_that_writes_scattered_blocks_without_pause_completes()
     {
         string image = await RequiresVms.TinyAsync();

@@ -2,13 +2,12 @@ using Kcore.Daemon.Api.Accounts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
 public sealed class ForwardedRoleTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task Roles_also_hold_for_a_VM_on_another_node()
     {
         await ReadyAsync();

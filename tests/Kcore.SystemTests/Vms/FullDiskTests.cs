@@ -5,7 +5,6 @@ using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -15,7 +14,7 @@ public sealed class FullDiskTests(ITestOutputHelper output)
     /// <summary>Room for the image, the VM's copy of it, and what the guest writes.</summary>
     private const int DiskMebibytes = 256;
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_pauses_while_the_disk_of_its_host_is_full_and_then_finishes_what_it_wrote()
     {
         string image = await RequiresVms.TinyAsync();

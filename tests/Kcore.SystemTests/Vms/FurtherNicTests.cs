@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -14,7 +13,7 @@ public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : V
     private static readonly TimeSpan MovePatience = TimeSpan.FromMinutes(3);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_running_guest_changes_its_network_although_the_daemon_is_killed_and_the_VM_moves()
     {
         await ReadyAsync();

@@ -2,7 +2,6 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -11,7 +10,7 @@ public sealed class ImageFetchTests(VmNodes nodes, ITestOutputHelper output) : V
 {
     private const string Name = "uploaded.raw";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_node_fetches_an_uploaded_image_from_another_one_unless_it_is_damaged_there()
     {
         await ReadyAsync();

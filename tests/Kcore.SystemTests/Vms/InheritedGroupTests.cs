@@ -6,7 +6,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -16,7 +15,7 @@ public sealed class InheritedGroupTests(ITestOutputHelper output)
 {
     private const string Version040 = "8febbfe";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_clone_admits_only_whom_its_original_admits_also_after_a_migration_and_a_failover()
     {
         string image = await RequiresVms.TinyAsync();
@@ -52,7 +51,7 @@ public sealed class InheritedGroupTests(ITestOutputHelper output)
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task While_a_node_of_0_4_0_could_run_it_a_clone_is_refused_and_a_restored_copy_is_disconnected()
     {
         RequiresVms.Hypervisor();

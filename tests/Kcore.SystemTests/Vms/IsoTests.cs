@@ -4,14 +4,13 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>VMs whose system a user installs: they boot from an ISO file, and have a screen.</summary>
 public sealed class IsoTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_boots_from_an_ISO_file_and_is_operated_through_the_page_of_another_node()
     {
         Chromium.Require();
@@ -53,7 +52,7 @@ public sealed class IsoTests(VmNodes nodes, ITestOutputHelper output) : VmTest(n
         (await Nodes.B.KctlAsync("delete", "vm", "setup", "--force")).OrThrow();
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_takes_its_ISO_file_along()
     {
         await ReadyAsync();

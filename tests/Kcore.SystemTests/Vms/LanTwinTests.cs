@@ -2,7 +2,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -13,7 +12,7 @@ public sealed class LanTwinTests(ITestOutputHelper output)
 {
     private const string Vm = "db", Address = "10.77.0.100", Elsewhere = "it runs elsewhere";
 
-    [SkippableFact]
+    [Fact]
     public Task A_VM_that_answers_in_the_LAN_stays_off_after_a_boot_until_a_user_starts_it() => ProtectedCluster.RunAsync(
         output,
         async cluster =>

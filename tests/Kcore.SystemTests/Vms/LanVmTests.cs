@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -14,7 +13,7 @@ public sealed class LanVmTests(ITestOutputHelper output)
 {
     private const string Network = "lan", Vm = "office";
 
-    [SkippableFact]
+    [Fact]
     public Task A_VM_keeps_its_MAC_through_migration_failover_and_restore_after_the_creator_of_its_network_has_died() => ProtectedCluster.RunAsync(
         output,
         async cluster =>

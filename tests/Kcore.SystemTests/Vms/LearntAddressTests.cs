@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -16,7 +15,7 @@ public sealed class LearntAddressTests(ITestOutputHelper output)
 
     private static readonly TimeSpan _boot = TimeSpan.FromMinutes(10);
 
-    [SkippableFact]
+    [Fact]
     public async Task Ssh_reaches_a_guest_with_DHCP_also_after_a_restart_of_the_daemon_a_failover_and_a_new_lease()
     {
         string image = await RequiresVms.DebianAsync();

@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -10,7 +9,7 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>A failover leaves snapshots on the former node. The VMs are off, so that a text in a disk shows its state.</summary>
 public sealed class LeftSnapshotTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task Snapshots_survive_a_failover_and_a_rollback_accepts_them_when_the_VM_has_returned() => RunAsync(output, async c =>
     {
         await CreateAsync(c, "db", "old", "spare");
@@ -34,7 +33,7 @@ public sealed class LeftSnapshotTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Left_snapshots_follow_the_identity_of_their_VM_to_its_end() => RunAsync(output, async c =>
     {
         string[] vms = ["db", "deleted", "kept"];
@@ -78,7 +77,7 @@ public sealed class LeftSnapshotTests(ITestOutputHelper output)
         Assert.Equal("second", TextIn(DiskOf(c.C, "store")));
     });
 
-    [SkippableFact]
+    [Fact]
     public Task Snapshots_survive_if_their_host_returns_before_its_file_system() => RunAsync(output, async c =>
     {
         await CreateAsync(c, "db", "old");
@@ -91,7 +90,7 @@ public sealed class LeftSnapshotTests(ITestOutputHelper output)
         await ListsAsync(c.C, "db", $"old {c.A.Name}");
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_storage_that_is_mounted_after_the_failover_keeps_its_snapshots_and_gets_no_disk_before() => RunAsync(output, async c =>
     {
         string storage = Directory.CreateDirectory(Path.Combine(c.A.Directory, "fast")).FullName;

@@ -3,7 +3,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -44,10 +43,10 @@ public sealed class LibvirtImportTests(ITestOutputHelper output)
 
     private static readonly string[] _ask = ["curl", "--silent", "--show-error", "--noproxy", "*", "--max-time", "10", $"http://{Address}/cgi-bin/identity"];
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_keeps_its_names_keys_and_sealed_secret_after_import_moves_takeover_and_restore()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.SettledAsync();
         await ProtectedCluster.RunAsync(output, async cluster =>
         {

@@ -7,7 +7,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -16,7 +15,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_running_VM_moves_there_and_back_without_losing_a_connection_or_a_write()
     {
         await ReadyAsync();
@@ -37,7 +36,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Everything_of_a_VM_with_two_NICs_moves_and_nothing_stays_on_its_old_node()
     {
         await ReadyAsync();
@@ -84,7 +83,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_move_is_undone_when_the_user_cancels_it_or_its_time_is_over()
     {
         await ReadyAsync();
@@ -112,7 +111,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
         await vm.DeleteAsync();
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_that_cannot_run_on_the_other_node_is_not_copied()
     {
         await ReadyAsync();

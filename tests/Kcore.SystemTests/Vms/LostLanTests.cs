@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -11,7 +10,7 @@ namespace Kcore.SystemTests.Vms;
 [Trait("Category", "slow")]
 public sealed class LostLanTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task VMs_leave_a_NIC_that_keeps_its_carrier_and_one_that_cannot_migrate_fails_over() => RunAsync(output, async c =>
     {
         await CreateLanAsync(c);
@@ -45,7 +44,7 @@ public sealed class LostLanTests(ITestOutputHelper output)
         });
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_dead_switch_moves_nothing_and_a_loose_cable_does() => RunAsync(output, async c =>
     {
         await c.CreateAsync("db");

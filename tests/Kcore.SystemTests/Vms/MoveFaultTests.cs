@@ -1,7 +1,6 @@
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -17,7 +16,7 @@ public sealed class MoveFaultTests(ITestOutputHelper output)
         (MovePhase.HandedOver, MoveFault.TargetDaemon),
     ];
 
-    [SkippableFact]
+    [Fact]
     public async Task After_a_fault_in_any_phase_exactly_one_node_runs_the_guest_with_all_that_it_had_flushed()
     {
         string image = await RequiresVms.TinyAsync();

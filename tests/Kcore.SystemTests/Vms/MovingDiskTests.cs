@@ -7,7 +7,6 @@ using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -38,7 +37,7 @@ public sealed class MovingDiskTests(ITestOutputHelper output)
         ) > /dev/null 2>&1 &
         """;
 
-    [SkippableFact]
+    [Fact]
     public async Task A_writing_guest_loses_nothing_and_keeps_its_replica()
     {
         string tiny = await RequiresVms.TinyAsync();

@@ -4,7 +4,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -13,7 +12,7 @@ public sealed class NicQueueTests(VmNodes nodes, ITestOutputHelper output) : VmT
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task The_NICs_of_a_guest_have_a_queue_for_each_of_its_processors_also_after_a_move_and_a_restart()
     {
         await ReadyAsync();

@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -12,7 +11,7 @@ public sealed class PlannedWorkTests(ITestOutputHelper output)
 {
     private const string Vm = "db", Text = "before the work";
 
-    [SkippableFact]
+    [Fact]
     public Task A_replica_stays_during_maintenance_and_counts_until_the_next_one_has_the_data() => RunAsync(output, async c =>
     {
         await TestVm.CreateAsync(c.A, Vm, Network, c.Image, ["--firmware", "bios", "--stopped"]);
@@ -34,7 +33,7 @@ public sealed class PlannedWorkTests(ITestOutputHelper output)
             (await c.A.EventsAsync()).Any(e => e.Message.Contains("gets the last changes", StringComparison.Ordinal)) ? null : "no event");
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_replica_counts_for_as_long_as_the_chosen_node_cannot_take_it() => RunAsync(output, async c =>
     {
         await c.CreateAsync(Vm);

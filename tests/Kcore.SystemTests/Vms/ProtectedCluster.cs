@@ -6,7 +6,6 @@ using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
 using Microsoft.Win32.SafeHandles;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 

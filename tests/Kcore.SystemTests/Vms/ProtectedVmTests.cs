@@ -3,7 +3,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -17,7 +16,7 @@ public sealed class ProtectedVmTests(ITestOutputHelper output)
     /// <summary>Longer than a node may run the VM without an answer of the log.</summary>
     private static readonly TimeSpan _outage = TimeSpan.FromSeconds(25);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_failed_switch_only_freezes_the_guest_and_after_the_loss_of_its_node_it_starts_on_another_one_with_all_that_it_had_flushed()
     {
         string image = await RequiresVms.TinyAsync();

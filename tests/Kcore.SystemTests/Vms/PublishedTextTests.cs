@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -52,7 +51,7 @@ public sealed class PublishedTextTests(VmNodes nodes, ITestOutputHelper output) 
               format: qcow2
         """;
 
-    [SkippableFact]
+    [Fact]
     public async Task Networks_are_listed_and_removed_from_one_node_as_printed()
     {
         await ReadyAsync();
@@ -88,7 +87,7 @@ public sealed class PublishedTextTests(VmNodes nodes, ITestOutputHelper output) 
         await KctlAsync("delete network inside");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_first_virtual_machine_is_created_as_printed()
     {
         await ReadyAsync();

@@ -4,7 +4,6 @@ using Kcore.SystemTests.Systemd;
 using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -15,7 +14,7 @@ public sealed class ReleasedFailoverTests(ITestOutputHelper output)
 {
     private const string Version030 = "d423c01";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_fails_over_from_a_node_of_0_3_0_to_a_new_one_and_back()
     {
         string image = await RequiresVms.TinyAsync(), released = await ClusterUpgradeTests.ReleasedAsync(Version030);

@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -10,7 +9,7 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>The objects that refer to a VM were made on other nodes than that of the VM.</summary>
 public sealed class RenamedVmTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_group_a_port_a_schedule_and_a_start_order_follow_a_rename() => RunAsync(output, async c =>
     {
         string share = Directory.CreateDirectory(Path.Combine(c.Lan.Directory, "share")).FullName;

@@ -1,4 +1,5 @@
 using Kcore.SystemTests.Lab;
+using Kcore.TestKit;
 using Kcore.TestKit.Vms;
 
 namespace Kcore.SystemTests.Vms;
@@ -11,7 +12,7 @@ internal static class RequiresVms
     public static void Hypervisor()
     {
         Requires.Kernel();
-        Skip.IfNot(File.Exists(Qemu), "needs the program qemu-system-x86_64 (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists(Qemu), "needs the program qemu-system-x86_64 (./dev setup installs it)");
     }
 
     public static Task<string> TinyAsync() => OrSkipAsync(GuestImages.TinyAsync);
@@ -28,7 +29,7 @@ internal static class RequiresVms
     {
         Hypervisor();
         GuestImage image = await build();
-        Skip.If(image.Path is null, image.MissingBecause);
+        Skip.For(image.MissingBecause);
         return image.Path!;
     }
 }

@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -11,7 +10,7 @@ public sealed class RestoredDiskTests(ITestOutputHelper output)
     private const string Vm = "db";
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task The_VM_stays_protected_and_fails_over_without_the_disk_which_its_old_node_keeps() => RunAsync(output, async cluster =>
     {
         (LanNode a, LanNode b) = (cluster.A, cluster.B);

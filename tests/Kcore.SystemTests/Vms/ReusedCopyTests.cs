@@ -5,7 +5,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
 using Microsoft.Win32.SafeHandles;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -17,7 +16,7 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
     private const int DataBytes = 128 << 20;
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Maintenance_mode_prefers_the_node_of_the_replica_to_one_with_more_capacity() => RunAsync(output, async c =>
     {
         await TestVm.CreateAsync(c.A, Vm, Network, c.Image, ["--firmware", "bios", "--protect"]);
@@ -34,7 +33,7 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task Restarts_and_moves_between_the_two_nodes_send_only_differences() => RunAsync(output, async c =>
     {
         await c.CreateAsync(Vm, "--stopped");
@@ -72,7 +71,7 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
         async Task<long> SentAsync() => (await Task.WhenAll(c.Lan.Nodes.Select(node => node.SentBytesAsync()))).Sum();
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_restart_reads_the_data_only_if_the_hypervisor_was_killed() => RunAsync(output, async c =>
     {
         await c.CreateAsync(Vm, "--stopped");
@@ -99,7 +98,7 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
         }
     });
 
-    [SkippableFact]
+    [Fact]
     public Task A_change_by_hand_is_kept_if_the_copy_learns_only_afterwards_that_the_VM_is_off() => RunAsync(output, async c =>
     {
         await c.CreateAsync(Vm);

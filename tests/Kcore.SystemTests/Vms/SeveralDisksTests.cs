@@ -1,7 +1,6 @@
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -10,7 +9,7 @@ public sealed class SeveralDisksTests(VmNodes nodes, ITestOutputHelper output) :
 {
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [SkippableFact]
+    [Fact]
     public async Task A_snapshot_moves_with_its_VM_and_a_roll_back_returns_all_disks()
     {
         await ReadyAsync();

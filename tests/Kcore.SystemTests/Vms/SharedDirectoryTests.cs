@@ -1,7 +1,6 @@
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -10,7 +9,7 @@ public sealed class SharedDirectoryTests(VmNodes nodes, ITestOutputHelper output
 {
     private const string Vm = "ledger";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_share_that_is_mounted_over_a_replica_keeps_the_disk_and_takes_no_move_or_replica()
     {
         await ReadyAsync();

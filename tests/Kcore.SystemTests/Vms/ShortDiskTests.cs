@@ -1,6 +1,5 @@
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -10,7 +9,7 @@ public sealed class ShortDiskTests(ITestOutputHelper output)
 {
     private const string Vm = "db", Text = "the books";
 
-    [SkippableFact]
+    [Fact]
     public Task The_replica_of_a_short_disk_continues_the_VM_or_is_kept_and_no_return_is_a_crash() => RunAsync(output, async cluster =>
     {
         (LanNode a, LanNode b) = (cluster.A, cluster.B);

@@ -2,14 +2,13 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>A guest that ignores the power button.</summary>
 public sealed class StoppingVmTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_restarted_daemon_shows_the_size_and_the_start_of_a_guest_that_is_shutting_down()
     {
         await ReadyAsync();

@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -15,7 +14,7 @@ public sealed class SwitchOutageTests(ITestOutputHelper output)
     /// <summary>Around the limits of gossip, the replica, the lease, the failover and the streams.</summary>
     private static readonly int[] Seconds = [45, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 14, 16, 18, 25];
 
-    [SkippableFact]
+    [Fact]
     public async Task After_each_outage_of_the_switch_the_same_guest_writes_again_and_no_event_says_that_it_failed()
     {
         string image = await RequiresVms.TinyAsync();

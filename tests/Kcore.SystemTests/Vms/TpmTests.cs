@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -10,10 +9,10 @@ public sealed class TpmTests(ITestOutputHelper output)
 {
     private const string Vm = "win";
 
-    [SkippableFact]
+    [Fact]
     public Task A_counter_in_the_TPM_never_goes_back_in_a_live_move_and_a_takeover() => RunAsync(output, async c =>
     {
-        Skip.IfNot(File.Exists(TpmGuest.Program), "needs swtpm (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists(TpmGuest.Program), "needs swtpm (./dev setup installs it)");
         BootSector.WriteImage(c.Image, TpmGuest.Sector);
         await c.CreateAsync(Vm, "--os", "windows");
         await CountsOnAsync(c.A, 3);
@@ -35,10 +34,10 @@ public sealed class TpmTests(ITestOutputHelper output)
     });
 
     /// <summary>The checks of the replica alone would send about one state for each 45 counts.</summary>
-    [SkippableFact]
+    [Fact]
     public Task The_replica_follows_a_TPM_whose_guest_writes_to_no_disk() => RunAsync(output, async c =>
     {
-        Skip.IfNot(File.Exists(TpmGuest.Program), "needs swtpm (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists(TpmGuest.Program), "needs swtpm (./dev setup installs it)");
         byte[] sector = [.. TpmGuest.Sector], diskCall = [0xcd, 0x13], success = [0xf8, 0x90];
         success.CopyTo(sector, sector.AsSpan().IndexOf(diskCall));
         BootSector.WriteImage(c.Image, sector);

@@ -5,7 +5,6 @@ using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -13,11 +12,11 @@ public sealed class VmDoctorTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Patience = ProtectedCluster.Patience;
 
-    [SkippableFact]
+    [Fact]
     public async Task Another_node_and_its_web_UI_name_a_guest_that_saturates_its_drive_and_one_without_CPU_time()
     {
         string tiny = await RequiresVms.TinyAsync();
-        Skip.If(SmallDisk.NotSlowBecause is not null, SmallDisk.NotSlowBecause);
+        Skip.For(SmallDisk.NotSlowBecause);
         await OwnLan.OnAsync(2, output, async lan =>
         {
             (LanNode owner, LanNode asked) = (lan.Nodes[0], lan.Nodes[1]);

@@ -3,14 +3,13 @@ using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>Moves of stopped VMs for which the user does not choose the node, or names it in a manifest.</summary>
 public sealed class VmDrainTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_drain_moves_the_VMs_of_a_node_and_its_end_brings_them_back()
     {
         await ReadyAsync();
@@ -56,7 +55,7 @@ public sealed class VmDrainTests(VmNodes nodes, ITestOutputHelper output) : VmTe
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_manifest_with_another_node_moves_the_VM_and_a_dry_run_says_so()
     {
         await ReadyAsync();

@@ -1,7 +1,6 @@
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -9,7 +8,7 @@ namespace Kcore.SystemTests.Vms;
 public sealed class VmElectionTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Commands_that_need_an_address_succeed_on_a_leader_that_has_just_crashed()
     {
         await ReadyAsync();

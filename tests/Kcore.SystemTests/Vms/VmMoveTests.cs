@@ -4,14 +4,13 @@ using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>Moves that cannot be completed, because nodes have failed.</summary>
 public sealed class VmMoveTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_keeps_address_and_MAC_on_another_node_and_stays_where_it_was_if_that_node_dies()
     {
         RequiresVms.Hypervisor();
@@ -65,7 +64,7 @@ public sealed class VmMoveTests(ITestOutputHelper output)
     }
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task Without_a_quorum_no_move_starts_and_the_guest_keeps_running()
     {
         RequiresVms.Hypervisor();

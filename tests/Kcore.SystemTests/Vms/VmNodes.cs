@@ -76,7 +76,7 @@ public sealed class VmNodes : SharedFixture
         return Task.CompletedTask;
     }
 
-    public override async Task DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         await using NodeLan? ended = _lan;
         (_lan, _guest, _web) = (null, null, null);

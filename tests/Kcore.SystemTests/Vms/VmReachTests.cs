@@ -3,7 +3,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -11,7 +10,7 @@ namespace Kcore.SystemTests.Vms;
 public sealed class VmReachTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
     [Trait("Category", "short")]
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_on_another_node_reaches_a_VM_by_ping_and_HTTP_and_every_node_lists_it()
     {
         await ReadyAsync();
@@ -30,7 +29,7 @@ public sealed class VmReachTests(VmNodes nodes, ITestOutputHelper output) : VmTe
     }
 
     [Trait("Category", "short")]
-    [SkippableFact]
+    [Fact]
     public async Task No_ping_is_lost_while_the_daemon_is_killed_and_started_again_from_another_file()
     {
         await ReadyAsync();
@@ -63,7 +62,7 @@ public sealed class VmReachTests(VmNodes nodes, ITestOutputHelper output) : VmTe
 
     /// <summary>The hypervisor is missing while its package is being upgraded, or after it was removed.</summary>
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_stays_running_for_a_daemon_that_does_not_find_its_hypervisor_installed()
     {
         await ReadyAsync();
@@ -88,7 +87,7 @@ public sealed class VmReachTests(VmNodes nodes, ITestOutputHelper output) : VmTe
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task VMs_created_at_the_same_time_on_all_nodes_get_different_addresses_and_all_boot()
     {
         await ReadyAsync();

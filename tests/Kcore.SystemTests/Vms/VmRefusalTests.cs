@@ -1,7 +1,6 @@
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -15,7 +14,7 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
     private const string IdleResolver = "- process dnsmasq";
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public async Task A_name_that_another_node_has_is_refused_with_that_node()
     {
         await ReadyAsync();
@@ -26,7 +25,7 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
         Assert.Equal("Running", (await web.SummaryAsync()).State);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Without_a_hypervisor_the_packages_to_install_are_named()
     {
         await ReadyAsync();
@@ -41,7 +40,7 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Without_a_quorum_a_VM_on_an_overlay_is_refused_with_the_nodes_that_are_missing()
     {
         await ReadyAsync();

@@ -1,6 +1,5 @@
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -8,7 +7,7 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>The first two nodes have the storage <c>fast</c>, and the third one lacks it.</summary>
 public sealed class VmStorageTests(ITestOutputHelper output)
 {
-    [SkippableFact]
+    [Fact]
     public Task A_running_VM_migrates_into_a_storage_with_its_snapshot_and_fails_over_within_it() => RunAsync(output, async c =>
     {
         foreach (LanNode node in (LanNode[])[c.A, c.B])

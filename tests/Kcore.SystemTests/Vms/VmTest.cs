@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using Kcore.Contracts;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
@@ -19,9 +18,9 @@ public abstract class VmTest(VmNodes nodes, ITestOutputHelper output) : IAsyncLi
     /// <summary>Prepares the shared nodes. This is not done in <see cref="InitializeAsync"/>, because a test cannot be skipped there.</summary>
     protected Task ReadyAsync() => Nodes.ReadyAsync();
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         foreach (LanNode node in Nodes.Nodes)
         {

@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Bridging;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -11,7 +10,7 @@ namespace Kcore.SystemTests.Vms;
 public sealed class VmTrunkTests(ITestOutputHelper output)
 {
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task A_trunk_stays_through_the_life_of_its_VM_and_only_an_admin_gets_another_one() => RunAsync(output, async c =>
     {
         await TrunkTests.CreateLanAsync(c.Lan);

@@ -4,7 +4,6 @@ using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 using static Kcore.SystemTests.Vms.ProtectedCluster;
 
 namespace Kcore.SystemTests.Vms;
@@ -14,7 +13,7 @@ public sealed class WitnessTests(ITestOutputHelper output)
 {
     private const string Vm = "db-01";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_witness_lets_two_servers_protect_a_VM_and_takes_no_guests()
     {
         RequiresVms.Hypervisor();

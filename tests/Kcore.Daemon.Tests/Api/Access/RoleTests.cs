@@ -85,7 +85,7 @@ public sealed class RoleTests
         POST /v1/backups/nightly/restore {'vm':'shop-1','disk':'../bank/disk0'}
         """;
 
-    [SkippableFact]
+    [Fact]
     public async Task Every_route_names_its_role_and_refuses_lower_ones()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -123,7 +123,7 @@ public sealed class RoleTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task An_operator_reaches_no_other_VM_and_a_viewer_no_secret()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -158,7 +158,7 @@ public sealed class RoleTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_team_sees_and_gets_nothing_of_another_one()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -80,7 +80,7 @@ public sealed class ShownUrlTests
         Assert.DoesNotContain(Secret, (await refusal).Message, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Only_the_spec_for_an_admin_has_the_whole_URL_and_each_role_can_apply_what_it_reads()
     {
         const string UserData = "#cloud-config\nfinal_message: https://example.invalid/?a=b\n";

@@ -15,7 +15,7 @@ public sealed class AccountTests
 {
     private const string WhoAmI = "GET /v1/whoami", Follow = "GET /v1/events?follow=true";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_link_works_once_and_a_deleted_user_loses_open_streams()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -47,7 +47,7 @@ public sealed class AccountTests
         TokenClient ClientOf(RawAnswer login) => anybody with { Token = (string?)login.Json["token"] };
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("")]
     [InlineData("--tokens")]
     public async Task The_tokens_of_a_deleted_user_are_named_and_end(string flag)
@@ -79,7 +79,7 @@ public sealed class AccountTests
             (await bench.RunAsync("get tokens")).Stdout.Trim().Split('\n').Select(line => line.Trim().Split("  ")[^1].Trim());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_token_expires_and_the_web_process_gets_nothing_without_one()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -15,7 +15,7 @@ public sealed class PasswordTests
 {
     private const string WhoAmI = "GET /v1/whoami", First = "twö good words", Second = "another good one";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_link_sets_a_password_and_a_change_ends_the_other_logins()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -56,7 +56,7 @@ public sealed class PasswordTests
         TokenClient ClientOf(RawAnswer login) => anybody with { Token = (string?)login.Json["token"] };
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_new_link_or_password_ends_the_unused_links()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -75,7 +75,7 @@ public sealed class PasswordTests
             $"POST /v1/login {{'code':'{(await bench.RunAsync("create user anna --role viewer")).Stdout.Split('#')[1].Trim()}'}}";
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_link_of_a_lost_node_works_once_and_use_prolongs_its_login()
     {
         await using VmBench bench = await VmBench.StartAsync();

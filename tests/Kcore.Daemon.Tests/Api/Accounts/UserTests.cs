@@ -15,7 +15,7 @@ public sealed class UserTests
 
     private VmBench _bench = null!;
 
-    [SkippableFact]
+    [Fact]
     public async Task Password_and_link_need_an_unused_code_until_root_resets_the_second_factor()
     {
         await using VmBench bench = await StartAsync();
@@ -58,7 +58,7 @@ public sealed class UserTests
         await EnterAsync(Anna);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task With_a_required_second_factor_a_user_without_one_can_only_set_it_up()
     {
         const string Vms = "GET /v1/vms", Settings = "POST /v1/cluster/settings";
@@ -96,7 +96,7 @@ public sealed class UserTests
         Assert.Matches("a second factor: anna, tom", (await bench.TryAsync("set cluster --require-totp on")).Stdout);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Users_end_their_own_logins_and_admins_all()
     {
         await using VmBench bench = await StartAsync();
@@ -113,7 +113,7 @@ public sealed class UserTests
         Assert.Matches($"^ID.*\n{all[2].Id} +anna +127.0.0.1 +link .*\n$", (await bench.RunAsync("get logins")).Stdout);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_new_role_ends_open_streams_and_keeps_the_login()
     {
         await using VmBench bench = await StartAsync();
@@ -139,7 +139,7 @@ public sealed class UserTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Failed_logins_are_bounded_events_without_what_a_stranger_has_typed()
     {
         await using VmBench bench = await StartAsync();
@@ -154,7 +154,7 @@ public sealed class UserTests
         Assert.DoesNotContain("typed", events, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_mail_address_is_a_name_for_a_user_but_not_for_a_token()
     {
         const string Name = "Anna.Berg@example.org";

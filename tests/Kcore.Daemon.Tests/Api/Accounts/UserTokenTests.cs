@@ -16,7 +16,7 @@ public sealed class UserTokenTests
 
     private VmBench _bench = null!;
 
-    [SkippableFact]
+    [Fact]
     public async Task Tokens_and_their_streams_follow_the_rights_of_their_user()
     {
         await using VmBench bench = await StartAsync();
@@ -44,7 +44,7 @@ public sealed class UserTokenTests
         Assert.Equal([Refused, Refused, "admin *"], await RightsAsync(laptop, shop, ofRoot));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Kept_tokens_gain_no_rights_and_belong_to_no_later_user()
     {
         await using VmBench bench = await StartAsync();
@@ -59,7 +59,7 @@ public sealed class UserTokenTests
         Assert.Equal(["operator shop-*"], await RightsAsync(ci));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_token_ends_when_its_user_expires()
     {
         await using VmBench bench = await StartAsync();
@@ -77,7 +77,7 @@ public sealed class UserTokenTests
     }
 
     /// <summary>A node that was cut off brings a token, or its renewal, after the others have replaced the user.</summary>
-    [SkippableTheory]
+    [Theory]
     [InlineData("creator/ci account/ci")]
     [InlineData("account/ci")]
     public async Task A_token_that_a_merge_brings_back_does_not_belong_to_a_new_user_with_the_old_name(string merged)
@@ -98,7 +98,7 @@ public sealed class UserTokenTests
         Assert.Null(Stored().Find("ci"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Released_tokens_follow_a_user_that_was_demoted_or_deleted_before_the_upgrade()
     {
         await using VmBench bench = await StartAsync();

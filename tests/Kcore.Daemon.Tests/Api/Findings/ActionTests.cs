@@ -73,7 +73,7 @@ public sealed class ActionTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_refusal_has_its_button_and_whoami_tells_who_may_press_it()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -25,7 +25,7 @@ public sealed class FindingDataTests
         Assert.Equal(kind, TokenExpiry.Of([(token, null)], DateTimeOffset.UnixEpoch).SingleOrDefault()?.Key.Kind);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_command_for_a_token_that_ends_soon_renews_it_and_keeps_its_secret()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -38,7 +38,7 @@ public sealed class FindingDataTests
         Assert.DoesNotContain(findings.Json.AsArray(), finding => (string?)finding!["check"] == "tokens");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_crash_is_a_finding_also_after_a_restart_of_the_daemon_and_a_stop_is_none()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -55,7 +55,7 @@ public sealed class FindingDataTests
         Assert.Equal(("vm/db", FindingInfos.Event, "db"), (crash.Object, crash.Nature, crash.Vms?.Single().Name));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_task_that_a_restart_interrupts_has_failed_and_is_a_finding()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -67,7 +67,7 @@ public sealed class FindingDataTests
         Assert.Equal("failed", (await bench.RunAsync("get tasks -o json")).Read(ApiJson.Default.TaskReport).Tasks.Single().State, ignoreCase: true);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Only_a_daemon_that_has_not_ended_before_the_boot_is_an_unclean_start()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -79,7 +79,7 @@ public sealed class FindingDataTests
         Assert.Contains("power cut", (await FindAsync(bench, "unclean-start")).Text, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_printed_commands_acknowledge_a_warning_across_a_restart_and_undo_that()
     {
         const string Acknowledge = "acknowledge tokens-expires-ci";

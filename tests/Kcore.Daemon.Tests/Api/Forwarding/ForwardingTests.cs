@@ -20,9 +20,9 @@ public sealed class ForwardingTests : IAsyncLifetime
 
     private readonly TwoNodes _nodes = new();
 
-    public async Task InitializeAsync() => await _nodes.StartAsync();
+    public async ValueTask InitializeAsync() => await _nodes.StartAsync();
 
-    public async Task DisposeAsync() => await _nodes.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _nodes.DisposeAsync();
 
     [Fact]
     public async Task A_request_arrives_as_it_was_sent_and_its_answer_comes_back()

@@ -11,7 +11,7 @@ namespace Kcore.Daemon.Tests.Api.Requests;
 
 public sealed partial class ApiQueryTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task Every_route_obeys_a_query_parameter_or_refuses_it()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Tests.Api.Requests;
 
 public sealed class ObeyedOrRefusedTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_client_that_asks_for_JSON_gets_one_object_with_the_true_status_and_a_dry_run_agrees()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -35,7 +35,7 @@ public sealed class ObeyedOrRefusedTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task The_refusal_of_a_restore_by_a_schedule_suggests_a_command_with_this_schedule()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -51,7 +51,7 @@ public sealed class ObeyedOrRefusedTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_body_is_obeyed_or_refused()
     {
         await using VmBench bench = await VmBench.StartAsync();

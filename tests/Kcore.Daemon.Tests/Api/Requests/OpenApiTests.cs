@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Tests.Api.Requests;
 
 public sealed class OpenApiTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task Real_answers_match_the_served_description()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -20,7 +20,7 @@ public sealed class SocketConnectionsTests : IAsyncLifetime
     private readonly SemaphoreSlim _waiting = new(0);
     private WebApplication? _server;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         WebApplicationBuilder builder = ApiHost.NewBuilder();
         var connections = new SocketConnections(Max);
@@ -43,7 +43,7 @@ public sealed class SocketConnectionsTests : IAsyncLifetime
         await _server.StartAsync();
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _end.TrySetResult();
         _opened.ForEach(s => s.Dispose());

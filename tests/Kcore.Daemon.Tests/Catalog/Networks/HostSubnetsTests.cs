@@ -27,7 +27,7 @@ public sealed class HostSubnetsTests
     });
 
     /// <summary>Other programs may also create a device with the name vxlan7.</summary>
-    [SkippableFact]
+    [Fact]
     public async Task Our_devices_are_left_out_by_their_mark_and_not_by_their_name()
     {
         await using KernelLab lab = new();

@@ -13,7 +13,7 @@ public sealed class KubernetesPortTests
 {
     private const string Pods = "create network pods --type routed --pod-cidr 10.244.0.0/16";
 
-    [SkippableFact]
+    [Fact]
     public async Task Whichever_comes_second_is_refused_with_a_command_that_helps()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -40,7 +40,7 @@ public sealed class KubernetesPortTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_port_that_an_older_version_has_accepted_stays_and_can_get_another_guest()
     {
         await using VmBench bench = await VmBench.StartAsync();

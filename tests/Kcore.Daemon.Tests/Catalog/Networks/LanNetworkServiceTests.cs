@@ -19,7 +19,7 @@ public sealed class LanNetworkServiceTests : IAsyncLifetime
 
     private Network Network => Assert.Single(Now.View.LanNetworks);
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _node.StartAsync();
         _service = _node.Networks(vxlanDisabled: true);
@@ -112,7 +112,7 @@ public sealed class LanNetworkServiceTests : IAsyncLifetime
         Assert.Equal("created", (await service.CreateAsync(Lan with { VlanId = 4000 }, updates: false, default)).Verb);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _service.Dispose();
         await _node.DisposeAsync();

@@ -20,7 +20,7 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
 
     private ulong Digest => _node.Catalog.Current.Current.Gossip.Digest;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _node.StartAsync();
         _service = _node.Networks(vxlanDisabled: false);
@@ -219,7 +219,7 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => keeping);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _service.Dispose();
         await _node.DisposeAsync();

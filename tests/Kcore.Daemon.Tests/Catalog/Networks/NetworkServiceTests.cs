@@ -22,7 +22,7 @@ public sealed class NetworkServiceTests : IAsyncLifetime
 
     private ulong Digest => _node.Catalog.Current.Current.Gossip.Digest;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _node.StartAsync();
         _service = _node.Networks(vxlanDisabled: false);
@@ -267,7 +267,7 @@ public sealed class NetworkServiceTests : IAsyncLifetime
         await RefusedAsync(ErrorCode.FailedPrecondition, "10.88.0.77/32", () => _service.CreateAsync(Prod, updates: false, default), "10.88.0.0/24", "node-a");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _service.Dispose();
         await _node.DisposeAsync();

@@ -25,7 +25,7 @@ public sealed class PublicNetworkTests : IAsyncLifetime
 
     private NetworkSpec Spec => Now.View.Networks["prod"].Spec;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _node.StartAsync();
         _service = _node.Networks(vxlanDisabled: false);
@@ -166,7 +166,7 @@ public sealed class PublicNetworkTests : IAsyncLifetime
         }
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _service.Dispose();
         await _node.DisposeAsync();

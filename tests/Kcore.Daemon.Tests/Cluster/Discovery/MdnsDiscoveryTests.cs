@@ -20,7 +20,7 @@ public sealed class MdnsDiscoveryTests
     private static readonly Announcement NodeA = DnsCodecTests.Node;
     private static readonly Announcement NodeB = NodeA with { NodeUid = 0xCD, ClusterId = null, GossipPort = 8946, RaftPort = 8947 };
 
-    [SkippableFact]
+    [Fact]
     public async Task The_interfaces_are_listed_while_others_come_and_go()
     {
         using Namespaces namespaces = Namespaces.MakeOrSkip();
@@ -57,7 +57,7 @@ public sealed class MdnsDiscoveryTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Two_hosts_find_each_other_without_a_default_route()
     {
         using Namespaces hosts = Namespaces.MakeOrSkip();
@@ -77,7 +77,7 @@ public sealed class MdnsDiscoveryTests
         await a.NextAsync(peer => peer.IsGoodbye && peer.Node == founded, Until.Patience);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_late_host_is_found_soon()
     {
         using Namespaces hosts = Namespaces.MakeOrSkip();
@@ -89,7 +89,7 @@ public sealed class MdnsDiscoveryTests
         await b.NextAsync(peer => peer.Node == NodeA, Until.Patience);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Two_daemons_of_one_host_see_each_other()
     {
         using Namespaces hosts = Namespaces.MakeOrSkip();
@@ -100,7 +100,7 @@ public sealed class MdnsDiscoveryTests
         await b.NextAsync(peer => peer.Node == NodeA, Until.Patience);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_host_whose_address_changed_is_seen_at_the_new_one()
     {
         using Namespaces hosts = Namespaces.MakeOrSkip();
@@ -115,7 +115,7 @@ public sealed class MdnsDiscoveryTests
             MdnsDiscovery.ScanInterval + Until.Patience);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Port_5353_is_shared_with_a_responder_bound_to_every_address()
     {
         // Opens the socket like avahi: SO_REUSEADDR and SO_REUSEPORT, bound to every address, and a member of the group.
@@ -149,7 +149,7 @@ public sealed class MdnsDiscoveryTests
         Assert.Equal([NodeA.NodeUid, NodeB.NodeUid], heard.Order());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_independent_implementation_finds_a_node_and_is_found_by_it()
     {
         using Namespaces hosts = Namespaces.MakeOrSkip();
@@ -193,7 +193,7 @@ public sealed class MdnsDiscoveryTests
         Assert.Equal((place.Target, IPAddress.Parse("10.77.0.1")), (address.Name, address.Address));
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_address_to_advertise_is_read_from_the_kernel()
     {
         using Namespaces hosts = Namespaces.MakeOrSkip();
@@ -209,7 +209,7 @@ public sealed class MdnsDiscoveryTests
             AdvertisedAddress.Choose(read, advertise: null));
     }
 
-    [SkippableFact]
+    [Fact]
     public void Only_the_card_is_used_and_it_is_up()
     {
         using Namespaces hosts = Namespaces.MakeOrSkip();
@@ -275,7 +275,7 @@ public sealed class MdnsDiscoveryTests
 
         public static Namespaces MakeOrSkip()
         {
-            Skip.IfNot(Environment.IsPrivilegedProcess, "creating network namespaces needs root");
+            Assert.SkipUnless(Environment.IsPrivilegedProcess, "creating network namespaces needs root");
             var made = new Namespaces();
             try
             {

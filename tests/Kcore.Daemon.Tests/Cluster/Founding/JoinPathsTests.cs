@@ -11,7 +11,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kcore.Daemon.Tests.Cluster.Founding;
 
 /// <summary>The other node listens on loopback. All further addresses appear only in messages.</summary>
-public sealed class JoinPathsTests : IAsyncLifetime, IDisposable
+public sealed class JoinPathsTests : IAsyncLifetime
 {
     private static readonly NodeId Other = new(0xB), Stranger = new(0xC);
     private static readonly IPAddress Router = IPAddress.Parse("203.0.113.77"), SecondNic = IPAddress.Parse("192.168.1.10");
@@ -84,21 +84,17 @@ public sealed class JoinPathsTests : IAsyncLifetime, IDisposable
         Assert.Equal(refused, Verdict(await CheckMemberAsync(_closed, arrivedAt: null, own: SecondNic)));
     }
 
-    public Task InitializeAsync()
+    public ValueTask InitializeAsync()
     {
         var listener = new PeerListener(_open, _other, new Dictionary<StreamKind, StreamHandler>(), _time, NullLogger.Instance);
         _listening = listener.RunAsync(_stop.Token);
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await _listening;
-    }
-
-    public void Dispose()
-    {
         _own.Dispose();
         _other.Dispose();
         _ring.Dispose();

@@ -22,14 +22,14 @@ public sealed class PeerRelayTests : IAsyncLifetime
     private PeerConnector _connector = null!;
     private Member? _knownToRelay;
 
-    public Task InitializeAsync()
+    public ValueTask InitializeAsync()
     {
         _knownToRelay = _target;
         Listen(_target, StreamKind.Api, EchoAsync);
         Listen(_older, StreamKind.Api, EchoAsync);
         Listen(_relay, StreamKind.Relay, new PeerRelay(_ => _knownToRelay, _time).ServeAsync);
         _connector = new PeerConnector(Tls(Caller), _time) { RelaysTo = _ => [_older, _relay] };
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 
     [Fact]
@@ -158,7 +158,7 @@ public sealed class PeerRelayTests : IAsyncLifetime
         }
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await Task.WhenAll(_running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -23,7 +23,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
     private readonly IPEndPoint _endpoint = TestPorts.ReserveOnLoopback();
     private Task _listening = Task.CompletedTask;
 
-    public Task InitializeAsync()
+    public ValueTask InitializeAsync()
     {
         var listener = new PeerListener(
             _endpoint,
@@ -50,7 +50,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
                 },
             });
         _listening = listener.RunAsync(_stop.Token);
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 
     [Fact]
@@ -216,7 +216,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
         Assert.Equal(0, await read.WaitAsync(Patience));
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await _listening.WaitAsync(Patience);

@@ -11,7 +11,7 @@ public sealed class GuestListenersKernelTests
 {
     private static readonly IPAddress _vip = IPAddress.Parse(FloatingCatalog.Vip);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_with_a_virtual_MAC_is_heard_at_its_port_also_after_the_port_was_created_again()
     {
         await using KernelLab lab = new();

@@ -4,7 +4,6 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Gossip;
-using Xunit.Abstractions;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
 namespace Kcore.Daemon.Tests.Dataplane.Handlers;

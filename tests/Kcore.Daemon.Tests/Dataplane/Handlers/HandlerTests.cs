@@ -7,7 +7,6 @@ using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Daemon.Tests.Attachments;
 using Kcore.Gossip;
-using Xunit.Abstractions;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
 namespace Kcore.Daemon.Tests.Dataplane.Handlers;

@@ -55,11 +55,11 @@ public sealed class EchoTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_loopback_host_answers()
     {
         using var socket = EchoSocket.Open(out string? refusal);
-        Skip.If(socket is null, $"no ICMP socket here: {refusal}");
+        Assert.SkipWhen(socket is null, $"no ICMP socket here: {refusal}");
 
         // Listens before it sends, like the prober.
         using var limit = new CancellationTokenSource(Until.Patience);
@@ -99,7 +99,7 @@ public sealed class EchoTests
     }
 
     /// <summary>The host of a VM uses its transit address for all packets to the VM. The VM knows only the address of the gateway.</summary>
-    [SkippableFact]
+    [Fact]
     public async Task The_first_router_is_known_by_the_address_from_which_it_sends()
     {
         await using KernelLab lab = new();

@@ -11,7 +11,7 @@ public sealed class LostDeviceKernelTests
 {
     private const string Router = "192.0.2.254";
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(true, false)]
     [InlineData(true, true)]
     [InlineData(false, false)]
@@ -51,7 +51,7 @@ public sealed class LostDeviceKernelTests
         Assert.True(Leaks(lab, web));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task The_route_is_repaired_and_goes_with_its_tunnels_but_one_of_the_host_stays(bool isInMesh)

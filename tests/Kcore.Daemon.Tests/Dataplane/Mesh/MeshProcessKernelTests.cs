@@ -21,10 +21,10 @@ namespace Kcore.Daemon.Tests.Dataplane.Mesh;
 /// <summary>The process that creates the mesh device if the kernel has no WireGuard, in a network namespace of the test.</summary>
 public sealed class MeshProcessKernelTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_killed_process_is_replaced_by_one_other_however_long_its_device_takes_to_go()
     {
-        Skip.IfNot(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
         await using KernelLab lab = new();
         LabNode node = lab.AddNode(1);
         HomeNamespace home = new(NetworkNamespace.Named(node.Namespace));
@@ -40,7 +40,7 @@ public sealed class MeshProcessKernelTests
         try
         {
             await status.WhenAsync(s => s.IsUp, stop.Token).WaitAsync(Until.Patience);
-            Skip.If(TunnelProcess.FindAll(ns).Count == 0, "this kernel has WireGuard of its own");
+            Assert.SkipWhen(TunnelProcess.FindAll(ns).Count == 0, "this kernel has WireGuard of its own");
             TunnelProcess first = TunnelProcess.FindAll(ns)[0];
 
             // Under load, the threads of a killed process end at different times. The device exists until the last thread has ended.
@@ -65,10 +65,10 @@ public sealed class MeshProcessKernelTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Another_WireGuard_that_restarts_gets_its_port_back_also_when_the_daemon_starts_first()
     {
-        Skip.IfNot(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
         await using KernelLab lab = new();
         LabNode node = lab.AddNode(1);
         HomeNamespace home = new(NetworkNamespace.Named(node.Namespace));

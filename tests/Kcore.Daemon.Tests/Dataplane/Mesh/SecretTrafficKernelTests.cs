@@ -16,7 +16,7 @@ public sealed partial class SecretTrafficKernelTests
     private static readonly IPAddress Own = IPAddress.Parse("100.127.192.1");
     private static readonly IPAddress Other = IPAddress.Parse("100.127.192.2");
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_frame_in_clear_from_a_member_enters_only_a_network_that_is_not_encrypted(bool encrypted)
@@ -40,7 +40,7 @@ public sealed partial class SecretTrafficKernelTests
         Assert.Equal(encrypted ? 0 : 5, Received(a));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task With_its_addresses_on_the_card_of_the_LAN_a_frame_leaves_only_a_network_that_is_not_encrypted(bool encrypted)
@@ -68,7 +68,7 @@ public sealed partial class SecretTrafficKernelTests
         Assert.True(encrypted ? packets == 0 : packets > 0, seen);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_path_probe_that_comes_out_of_the_mesh_is_handed_to_the_daemon()
     {
         await using KernelLab lab = new();
@@ -99,7 +99,7 @@ public sealed partial class SecretTrafficKernelTests
         await KernelLab.UntilAsync(() => KernelLab.In(a.Namespace, "nft list chain inet watch seen").Contains("packets 1 ", StringComparison.Ordinal), "the probe, and nothing else, is handed over");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task What_was_written_for_the_mesh_is_listed_as_it_was_written()
     {
         await using KernelLab lab = new();

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Net;
 using Kcore.Daemon.Cluster.Addressing;
-using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Dataplane.MeshPaths;
 

@@ -15,7 +15,7 @@ public sealed class TunnelSocketKernelTests
 {
     private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(300);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_probe_passes_where_overlays_pass_and_no_packet_of_an_overlay_is_taken_for_one()
     {
         await using KernelLab lab = new();
@@ -34,7 +34,7 @@ public sealed class TunnelSocketKernelTests
         Assert.Null(await pair.AskAsync(PathPacket.BytesMin, Silence));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_probe_is_lost_where_it_is_larger_than_the_path_and_never_cut_up()
     {
         await using KernelLab lab = new();

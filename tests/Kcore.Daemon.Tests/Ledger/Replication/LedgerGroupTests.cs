@@ -3,7 +3,6 @@ using Kcore.Daemon.Ledger.Replication;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Tests.Ledger.State;
 using Kcore.Raft;
-using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Ledger.Replication;
 

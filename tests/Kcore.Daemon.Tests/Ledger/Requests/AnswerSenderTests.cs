@@ -25,7 +25,7 @@ public sealed class AnswerSenderTests : IAsyncLifetime
     private readonly IPEndPoint _endpoint = TestPorts.ReserveOnLoopback();
     private Task _listening = Task.CompletedTask;
 
-    public Task InitializeAsync()
+    public ValueTask InitializeAsync()
     {
         _listening = new PeerListener(
             _endpoint,
@@ -34,7 +34,7 @@ public sealed class AnswerSenderTests : IAsyncLifetime
             TimeProvider.System,
             NullLogger.Instance,
             new Dictionary<StreamKind, SessionHandler> { [StreamKind.Propose] = ServeAsync }).RunAsync(_stop.Token);
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 
     [Fact]
@@ -110,7 +110,7 @@ public sealed class AnswerSenderTests : IAsyncLifetime
         await _listening.WaitAsync(Patience);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await _listening.WaitAsync(Patience);

@@ -18,7 +18,7 @@ public sealed class ProposalStreamTests : IAsyncLifetime
     private NetworkStream _server = null!;
     private ProposalStream _lane = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -117,7 +117,7 @@ public sealed class ProposalStreamTests : IAsyncLifetime
         await Assert.ThrowsAsync<IOException>(() => asked.WaitAsync(Patience));
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _lane.DisposeAsync();
         await _server.DisposeAsync();

@@ -13,7 +13,7 @@ public sealed class AddressFramesKernelTests
 {
     private static readonly PhysicalAddress _mac = PhysicalAddress.Parse("525400000001"), _other = PhysicalAddress.Parse("525400000002");
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("10.0.0.5", "10.0.0.6", "/24", 0)]
     [InlineData("10.0.0.5", "10.0.0.6", "/24", 1)]
     [InlineData("fd00::5", "fd00::6", "/64 nodad", 0)]

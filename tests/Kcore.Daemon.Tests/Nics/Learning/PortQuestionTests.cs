@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Tests.Nics.Learning;
 
 public sealed class PortQuestionTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task Only_the_guest_answers_and_its_node_needs_no_route()
     {
         await using KernelLab lab = new();
@@ -39,7 +39,7 @@ public sealed class PortQuestionTests
                 .IsAnsweredAsync(new HomeNamespace(ns), TimeSpan.FromSeconds(0.5), TimeProvider.System, default);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Another_computer_at_the_learnt_address_counts_neither_for_a_wait_nor_for_Ansible()
     {
         await using VmBench bench = await VmBench.StartAsync();

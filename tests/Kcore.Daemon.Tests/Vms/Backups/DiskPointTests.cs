@@ -23,13 +23,13 @@ public sealed class DiskPointTests : IDisposable
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(1, 0)]
     [InlineData(2, 0)]
     [InlineData(2, 4608)]
     public async Task Each_backup_of_changes_equals_the_disk_also_after_interrupted_ones_and_with_two_series(int seed, int tail)
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
         var files = new VmFiles(_directory, _directory);
         await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton, launch =>
         {
@@ -100,7 +100,7 @@ public sealed class DiskPointTests : IDisposable
         Assert.True(IsEqual(disk.Content, files.Disk), "the disk has what was written");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task QEMU_survives_a_resize_while_it_exports_changes_and_accepts_it_when_the_exports_are_removed()
     {
         await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton);
@@ -116,7 +116,7 @@ public sealed class DiskPointTests : IDisposable
         Assert.Equal(2 * QemuGuest.DiskBytes, new FileInfo(guest.Launch.Disk).Length);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Two_disks_are_read_as_they_are_at_the_same_moment()
     {
         var files = new VmFiles(_directory, _directory);

@@ -32,9 +32,9 @@ public sealed class DiskReaderTests : IAsyncLifetime
         _reader = new DiskReader(_node.Self, locals, _jobs, null!, VmDirectories.Usual, new CopyLimit(null), _time);
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _node.DisposeAsync();
         _database.Dispose();

@@ -41,9 +41,9 @@ public sealed class DiskWriterTests : IAsyncLifetime
         File.WriteAllText(_files.Disk + ".part", "restored");
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _node.DisposeAsync();
         _database.Dispose();

@@ -14,7 +14,7 @@ public sealed class AddressCommandTests
 {
     private const string Old = "10.213.77.20", New = "10.213.77.21";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_running_guest_keeps_its_address_until_a_restart_and_no_other_guest_gets_the_next_one()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -43,7 +43,7 @@ public sealed class AddressCommandTests
         await LeasesAreAsync(bench, New, "10.213.77.30");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_clone_is_refused_a_released_address_and_a_dry_run_an_excluded_one()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -63,7 +63,7 @@ public sealed class AddressCommandTests
         Assert.Contains("10.213.78.9 is excluded", dryRun.Stderr, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Changes_that_a_crash_has_interrupted_are_undone_or_completed()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -84,7 +84,7 @@ public sealed class AddressCommandTests
         await LeasesAreAsync(bench, New);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task One_of_several_NICs_changes_and_a_clone_takes_its_addresses_in_the_networks_of_its_original()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -106,7 +106,7 @@ public sealed class AddressCommandTests
         Assert.Equal("10.213.79.32/24", await AddressesAsync(bench, "two"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_manifest_changes_the_address_and_takes_it_back_and_may_name_the_image_by_another_URL()
     {
         await using VmBench bench = await VmBench.StartAsync();

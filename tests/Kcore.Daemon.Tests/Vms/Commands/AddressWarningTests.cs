@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 [Trait("Category", "long")]
 public sealed class AddressWarningTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task Windows_gets_a_warning_whose_command_ends_it_and_a_cloud_image_gets_none()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>Test messages of alerts, with a receiver on the loopback device.</summary>
 public sealed class AlertRouteTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_test_message_goes_to_the_stored_URL_which_no_answer_shows()
     {
         await using VmBench bench = await VmBench.StartAsync();

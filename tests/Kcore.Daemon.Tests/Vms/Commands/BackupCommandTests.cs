@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>The commands that read all disks of a VM, and that create a VM from them.</summary>
 public sealed class BackupCommandTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task The_latest_backup_returns_all_disks_and_the_identity_of_a_deleted_VM(bool isRunning)
@@ -40,7 +40,7 @@ public sealed class BackupCommandTests
         Assert.NotEqual(before.GenerationId, after.GenerationId);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_disk_that_a_client_reads_or_writes_is_listed_until_the_connection_ends()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -54,7 +54,7 @@ public sealed class BackupCommandTests
         await Until.SeenAsync("no transfer is listed", () => Task.FromResult(Listed() is [var open, ..] ? $"{open}" : null));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Further_backups_of_a_running_VM_read_only_changes_also_after_a_restart_of_the_daemon()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -79,7 +79,7 @@ public sealed class BackupCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Without_a_bitmap_only_the_blocks_with_other_checksums_are_read(bool isRunning)
@@ -114,7 +114,7 @@ public sealed class BackupCommandTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_export_has_a_file_for_each_disk()
     {
         await using VmBench bench = await VmBench.StartAsync();

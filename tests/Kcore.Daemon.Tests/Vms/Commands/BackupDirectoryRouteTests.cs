@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 public sealed class BackupDirectoryRouteTests
 {
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_directory_is_created_and_accepted_only_on_request_and_then_serves_a_schedule()
     {
         await using VmBench bench = await VmBench.StartAsync();

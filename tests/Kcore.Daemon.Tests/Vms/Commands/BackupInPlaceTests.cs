@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary><c>kctl restore disk --read-only</c>.</summary>
 public sealed class BackupInPlaceTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task The_guest_gets_the_disk_without_a_copy_also_after_restarts_and_nothing_remains()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -39,7 +39,7 @@ public sealed class BackupInPlaceTests
         await Until.SeenAsync("the lock has ended", () => Task.FromResult(Locks(share).FirstOrDefault()));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Damaged_data_is_an_error_for_the_reader_and_a_deleted_VM_leaves_no_placeholder()
     {
         await using VmBench bench = await VmBench.StartAsync();

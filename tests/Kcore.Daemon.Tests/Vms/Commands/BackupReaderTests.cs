@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>Who can read the disks of a backup while root lists its files. A script stands for guestfish.</summary>
 public sealed partial class BackupReaderTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task Each_visit_has_a_user_of_its_own_and_shares_no_files()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -13,7 +13,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>Cancels real downloads, snapshots and roll backs.</summary>
 public sealed class CancelCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_cancelled_download_ends_its_command()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -30,7 +30,7 @@ public sealed class CancelCommandTests
             (await bench.RunAsync("get images")).Stdout is var images && images.Contains("disk.raw", StringComparison.Ordinal) ? images : null);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_snapshot_that_is_cancelled_during_its_copy_leaves_no_file_and_can_be_repeated()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -49,7 +49,7 @@ public sealed class CancelCommandTests
         Assert.Equal(hypervisor, bench.Processes());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_roll_back_is_a_task_that_cannot_be_cancelled_once_it_shuts_the_guest_down()
     {
         await using VmBench bench = await VmBench.StartAsync();

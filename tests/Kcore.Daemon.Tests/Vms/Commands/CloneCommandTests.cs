@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>A clone does not take the address of its original in a LAN.</summary>
 public sealed class CloneCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task Each_kind_of_clone_of_a_guest_with_a_static_address_is_disconnected_until_the_suggested_command_runs()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -42,7 +42,7 @@ public sealed class CloneCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_clone_is_disconnected_unless_its_original_has_asked_for_its_address_by_DHCP_since_its_start()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -89,7 +89,7 @@ public sealed class CloneCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_renamed_VM_is_no_clone_of_itself_but_the_heir_of_its_name_is_one_while_it_exists()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -115,7 +115,7 @@ public sealed class CloneCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_VM_keeps_its_DHCP_identity_for_life_and_its_clone_uses_the_MAC(bool isNew)

@@ -26,7 +26,7 @@ public sealed class ClusterMemberTests
     public void Every_member_has_an_example() =>
         Assert.Empty(ApiJson.Default.ClusterSettingsRequest.Properties.Select(member => member.Name).Except(Examples.Keys));
 
-    [SkippableFact]
+    [Fact]
     public async Task No_member_is_ignored_alone_or_beside_another_one()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -42,7 +42,7 @@ public sealed class ClusterMemberTests
             Assert.ThrowsAny<ProblemException>(() => client.SetCluster(RequestOf(value, members))).Problem.Message;
     }
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "long")]
     public async Task Another_value_is_a_difference_and_survives_a_restart()
     {

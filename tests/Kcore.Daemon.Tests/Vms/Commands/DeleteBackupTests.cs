@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 [Trait("Category", "long")]
 public sealed class DeleteBackupTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_schedule_shows_what_is_left_and_only_a_deleted_VM_loses_all_backups()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -38,7 +38,7 @@ public sealed class DeleteBackupTests
         Assert.Empty(client.ListSchedules().Value);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_old_backups_of_a_VM_whose_name_is_taken_show_their_space_and_can_be_deleted()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -59,7 +59,7 @@ public sealed class DeleteBackupTests
         await ShowsAsync(client, vms => vms is [{ Vm: "db", Backups: 1 }]);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_change_of_a_fact_ends_although_the_daemon_withdraws_that_fact()
     {
         await using VmBench bench = await VmBench.StartAsync();

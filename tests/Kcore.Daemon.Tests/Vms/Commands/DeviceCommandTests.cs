@@ -11,7 +11,7 @@ public sealed class DeviceCommandTests
 {
     private const string Disk = "disk-ata-Disk_S1", Stick = "usb-10c4:ea60-A";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_disk_belongs_to_one_VM_and_neither_its_clone_nor_its_restore_gets_it()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -35,7 +35,7 @@ public sealed class DeviceCommandTests
         Assert.Equal([(Disk, DeviceInfo.Free, null)], await ListAsync(bench));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_manifest_assigns_devices_and_a_VM_does_not_start_with_a_disk_that_the_host_has_mounted_meanwhile()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -63,7 +63,7 @@ public sealed class DeviceCommandTests
         await Until.SeenAsync("the VM has no device", async () => (await bench.DescribeAsync("nas")).Devices?[0].ToString());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_starts_without_its_stick_and_says_so_and_a_running_VM_gets_a_disk_only_later()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -90,7 +90,7 @@ public sealed class DeviceCommandTests
         await ListsAsync(bench, (Disk, DeviceInfo.Free, null));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("detach device desk 00:02.0")]
     [InlineData("delete vm desk")]
     public async Task A_card_keeps_its_options_in_a_manifest_and_returns_to_the_host_at_the_end(string end)
@@ -116,7 +116,7 @@ public sealed class DeviceCommandTests
         Assert.Equal(Address, bench.Host.Files.Text("/sys/bus/pci/drivers_probe"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Doctor_says_how_to_switch_the_IOMMU_on()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>The commands that attach, enlarge, detach and delete disks.</summary>
 public sealed class DiskCommandTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData("")]
     [InlineData("--stopped")]
     public async Task Disks_are_attached_and_enlarged_but_never_shrunk(string state)
@@ -25,7 +25,7 @@ public sealed class DiskCommandTests
         Assert.Equal((12 << 20, 24 << 20), await SizesAsync(bench));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task New_sizes_are_rounded_up_and_their_manifest_is_no_change()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -52,7 +52,7 @@ public sealed class DiskCommandTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_existing_disk_that_ends_within_a_sector_keeps_its_size_and_works()
     {
         const int Odd = (8 << 20) + 512;
@@ -78,7 +78,7 @@ public sealed class DiskCommandTests
         Assert.Equal(content, await File.ReadAllBytesAsync((await bench.DisksAsync("db"))[0].Path));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_data_disk_outlives_its_VM_and_serves_another_one_until_it_is_deleted_by_name()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -103,7 +103,7 @@ public sealed class DiskCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task No_disk_is_enlarged_while_a_backup_reads_it()
     {
         await using VmBench bench = await VmBench.StartAsync();

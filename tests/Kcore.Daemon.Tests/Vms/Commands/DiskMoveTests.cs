@@ -5,7 +5,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 
 public sealed class DiskMoveTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData("")]
     [InlineData("--stopped")]
     public async Task A_disk_moves_there_and_back_and_keeps_its_snapshots_and_its_chain_of_backups(string state)
@@ -46,7 +46,7 @@ public sealed class DiskMoveTests
         Assert.Equal("fast", (await bench.DisksAsync("db"))[0].StorageName);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_refused_move_changes_nothing()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");
@@ -66,7 +66,7 @@ public sealed class DiskMoveTests
         await bench.IsAsync("db", "Running");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_running_VM_needs_the_whole_size_of_its_disk_on_a_file_system_without_holes()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");

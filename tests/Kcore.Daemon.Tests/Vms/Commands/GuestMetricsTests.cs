@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 public sealed class GuestMetricsTests
 {
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task Promtool_accepts_the_metrics_of_VMs_the_rules_and_the_queries_of_the_dashboard()
     {
         await using VmBench bench = await VmBench.StartAsync("node-a");
@@ -25,7 +25,7 @@ public sealed class GuestMetricsTests
         Assert.Matches("""kcore_vm_backup_timestamp_seconds\{vm="db",schedule="nightly"} \d""", page);
 
         string promtool = Path.Combine(Repository.Root, "out/tools/promtool");
-        Skip.IfNot(File.Exists(promtool), "needs out/tools/promtool, which ./dev test long extracts");
+        Assert.SkipUnless(File.Exists(promtool), "needs out/tools/promtool, which ./dev test long extracts");
         string[] queries =
         [
             .. from panel in JsonNode.Parse(Repository.Read("packaging/grafana/kcore.dashboard.json"))!["panels"]!.AsArray()

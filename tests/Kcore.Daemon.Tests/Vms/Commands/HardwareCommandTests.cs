@@ -32,7 +32,7 @@ public sealed class HardwareCommandTests
               - {name: old, controller: ide}
         """;
 
-    [SkippableFact]
+    [Fact]
     public async Task The_hardware_stays_in_manifests_restores_and_copies()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -70,7 +70,7 @@ public sealed class HardwareCommandTests
         Has("pc-i440fx-", (await bench.DescribeAsync("db")).Spec!.Hardware!.Machine!);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Devices_change_while_the_VM_runs_if_their_controller_allows_it()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -98,10 +98,10 @@ public sealed class HardwareCommandTests
         Assert.DoesNotContain("-tpmdev", CommandLine(bench), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_older_guest_gets_the_small_firmware_and_its_version_of_the_TPM()
     {
-        Skip.IfNot(File.Exists("/usr/share/OVMF/OVMF_VARS.fd") && File.Exists("/usr/bin/swtpm"), "needs swtpm and the 2 MB build of OVMF");
+        Assert.SkipUnless(File.Exists("/usr/share/OVMF/OVMF_VARS.fd") && File.Exists("/usr/bin/swtpm"), "needs swtpm and the 2 MB build of OVMF");
         await using VmBench bench = await VmBench.StartAsync();
         (await ApplyAsync(bench, With("firmware: bios", "firmware: uefi") + "\n    uefiLayout: 2m\n    tpm: tis\n    tpmVersion: 1.2")).OrThrow();
         await bench.IsAsync("db", "Running");
@@ -110,10 +110,10 @@ public sealed class HardwareCommandTests
         Assert.Equal(131072, new FileInfo(bench.Directories.Of("db").FirmwareVariables).Length);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_stopped_VM_changes_its_controller_boot_disk_NIC_model_and_TPM()
     {
-        Skip.IfNot(File.Exists("/usr/bin/swtpm"), "needs swtpm");
+        Assert.SkipUnless(File.Exists("/usr/bin/swtpm"), "needs swtpm");
         await using VmBench bench = await VmBench.StartAsync();
         (await ApplyAsync(bench, Manifest + "\n    tpm: tis")).OrThrow();
         Has("kctl stop vm db", (await bench.TryAsync("set vm db --controller ahci")).Stderr);
@@ -140,11 +140,11 @@ public sealed class HardwareCommandTests
         Assert.True(File.Exists(bench.Directories.Of("db").Tpm));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Variables_of_the_small_firmware_are_converted_before_a_start_with_the_large_one()
     {
         const string Small = "/usr/share/OVMF/OVMF_VARS.ms.fd";
-        Skip.IfNot(File.Exists(Small) && File.Exists("/usr/share/OVMF/OVMF_VARS_4M.fd"), "needs both builds of OVMF");
+        Assert.SkipUnless(File.Exists(Small) && File.Exists("/usr/share/OVMF/OVMF_VARS_4M.fd"), "needs both builds of OVMF");
         await using VmBench bench = await VmBench.StartAsync();
         (await ApplyAsync(bench, With("firmware: bios", "firmware: uefi\n  desiredState: stopped"))).OrThrow();
         Has("has no driver for pvscsi", (await bench.TryAsync("set vm db --controller pvscsi")).Stderr);
@@ -159,7 +159,7 @@ public sealed class HardwareCommandTests
         Assert.True(variables.AsSpan().IndexOf("Microsoft Corporation"u8) > 0, "the keys are lost");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Impossible_hardware_is_refused_with_its_cause()
     {
         await using VmBench bench = await VmBench.StartAsync();

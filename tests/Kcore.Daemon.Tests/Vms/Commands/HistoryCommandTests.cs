@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>What events, tasks and the status say about the commands of a user.</summary>
 public sealed class HistoryCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task Events_name_the_user_and_the_old_and_new_values()
     {
         await using VmBench bench = await VmBench.StartAsync("node-a");
@@ -36,7 +36,7 @@ public sealed class HistoryCommandTests
             "VM db was deleted");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Events_name_the_source_of_a_copy_a_restore_and_a_roll_back()
     {
         await using VmBench bench = await VmBench.StartAsync("node-a");
@@ -60,7 +60,7 @@ public sealed class HistoryCommandTests
         Assert.Contains(" CREATED ", (await bench.RunAsync("get snapshots -o wide")).Stdout, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Tasks_are_listed_and_a_drain_names_the_VMs_that_stay()
     {
         await using VmBench bench = await VmBench.StartAsync("node-a");
@@ -82,7 +82,7 @@ public sealed class HistoryCommandTests
             ? null : status);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_name_that_matches_no_guest_gets_a_warning_unless_the_same_file_creates_the_guest()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -23,10 +23,10 @@ public sealed class ImageCommandTests
     ];
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task Every_format_becomes_the_same_disk_and_boots()
     {
-        Skip.IfNot(File.Exists("/usr/bin/zstd"), "needs the program zstd (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/zstd"), "needs the program zstd (./dev setup installs it)");
         await using VmBench bench = await VmBench.StartAsync();
 
         // The disk has a hole between two parts with data.

@@ -4,7 +4,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 
 public sealed class ImageDigestCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_keeps_the_SHA_512_of_its_URL_so_its_manifest_still_fits_after_a_restart_and_a_restore()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -20,11 +20,11 @@ public sealed class ImportCommandTests
     private static readonly byte[] Data = [.. Enumerable.Range(0, DiskBytes).Select(i => (byte)(i % 251))];
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_backup_of_Proxmox_brings_mixed_disks_variables_and_TPM_and_a_truncated_one_leaves_nothing()
     {
         await using VmBench bench = await VmBench.StartAsync();
-        Skip.IfNot(File.Exists(Variables) && File.Exists("/usr/bin/swtpm"), "needs OVMF and swtpm");
+        Assert.SkipUnless(File.Exists(Variables) && File.Exists("/usr/bin/swtpm"), "needs OVMF and swtpm");
         byte[] variables = await File.ReadAllBytesAsync(Variables), tpm = FirmwareState.TpmVolumeOf([2, 1, 0, 10, 0, 0, 0, 0, 0, 11, 7]);
         byte[] archive = VmaWriter.Of(
             $"{Descriptions.Proxmox}bios: ovmf\nefidisk0: a:b,efitype=4m\ntpmstate0: a:c,version=v2.0\nvirtio3: a:d,backup=0",
@@ -47,7 +47,7 @@ public sealed class ImportCommandTests
         Assert.Equal(tpm, await File.ReadAllBytesAsync(bench.Directories.Of("db").Tpm));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_domain_of_libvirt_brings_its_backing_files_unless_it_runs_or_one_is_truncated()
     {
         await using VmBench bench = await StartWithDisksAsync();
@@ -68,7 +68,7 @@ public sealed class ImportCommandTests
         Assert.Equal(top, await File.ReadAllBytesAsync(bench.PathOf("boot.qcow2")));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_appliance_brings_its_disks_and_leads_to_no_other_file()
     {
         await using VmBench bench = await StartWithDisksAsync();
@@ -99,7 +99,7 @@ public sealed class ImportCommandTests
         await bench.IsAsync("db", "Running");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_compressed_appliance_with_a_compressed_disk_can_be_imported_twice_and_the_dry_run_knows_its_MAC()
     {
         await using VmBench bench = await StartWithDisksAsync();
@@ -121,7 +121,7 @@ public sealed class ImportCommandTests
         Assert.NotEqual((await bench.DescribeAsync("db")).Uuid, (await bench.DescribeAsync("other")).Uuid, StringComparer.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_file_is_shown_with_its_path_and_an_uncertain_one_is_refused()
     {
         await using VmBench bench = await StartWithDisksAsync();
@@ -141,11 +141,11 @@ public sealed class ImportCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_TPM_state_of_a_newer_version_is_refused_by_the_dry_run_and_in_a_pipe()
     {
         await using VmBench bench = await VmBench.StartAsync();
-        Skip.IfNot(File.Exists("/usr/bin/swtpm"), "needs swtpm");
+        Assert.SkipUnless(File.Exists("/usr/bin/swtpm"), "needs swtpm");
         byte[] tpm = FirmwareState.TpmVolumeOf([2, 1, 0, 10, 0, 0, 0, 0, 0, 18, 0, 9, 0xAB, 0x36, 0x47, 0x23, 0, 9]);
         byte[] archive = VmaWriter.Of(
             $"{Descriptions.Proxmox}tpmstate0: a:c,version=v2.0", seed: 1, ("drive-scsi1", Boot), ("drive-tpmstate0-backup", [.. tpm, .. new byte[8192]]));

@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>A copy of a VM has the limits of the firewall groups of its original.</summary>
 public sealed class InheritedGroupTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_clone_has_the_limits_until_the_suggested_command_runs()
     {
         await using VmBench bench = await StartAsync();
@@ -27,7 +27,7 @@ public sealed class InheritedGroupTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task Each_kind_of_copy_inherits_them_and_its_NIC_never_lacks_them()
     {
         await using VmBench bench = await StartAsync();
@@ -62,7 +62,7 @@ public sealed class InheritedGroupTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task They_stay_through_the_life_of_the_copy_and_in_a_new_cluster()
     {
         await using VmBench bench = await StartAsync();
@@ -97,7 +97,7 @@ public sealed class InheritedGroupTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_copy_stays_off_unless_its_missing_group_is_created_again()
     {
         await using VmBench bench = await StartAsync();
@@ -116,7 +116,7 @@ public sealed class InheritedGroupTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_restore_under_an_old_name_inherits_the_groups_that_have_followed_the_rename()
     {
         await using VmBench bench = await StartAsync();
@@ -134,7 +134,7 @@ public sealed class InheritedGroupTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task Only_a_user_who_may_change_groups_lifts_or_adds_limits()
     {
         await using VmBench bench = await StartAsync();

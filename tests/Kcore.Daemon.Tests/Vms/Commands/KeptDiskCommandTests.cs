@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>What a kept disk brings to its next VM.</summary>
 public sealed class KeptDiskCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_data_disk_keeps_its_name_and_its_omission_unless_the_command_or_a_warning_names_others()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -32,7 +32,7 @@ public sealed class KeptDiskCommandTests
         async Task<string[]> SettingsAsync() => [.. (await bench.DisksAsync("heir")).Select(disk => $"{disk.Name} {disk.Backup}")];
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_warning_says_that_a_restored_disk_becomes_writable()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -45,10 +45,10 @@ public sealed class KeptDiskCommandTests
         Assert.Contains("was read-only", (await bench.RunAsync("attach disk db --from db-restored")).Stderr, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_from_a_kept_disk_gets_its_UEFI_variables_unless_they_would_switch_Secure_Boot_off()
     {
-        Skip.IfNot(File.Exists("/usr/share/OVMF/OVMF_VARS_4M.ms.fd"), "needs the package ovmf (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/share/OVMF/OVMF_VARS_4M.ms.fd"), "needs the package ovmf (./dev setup installs it)");
         await using VmBench bench = await VmBench.StartAsync();
         string plain = await KeepAsync("plain", "uefi"), secure = await KeepAsync("secure", "secure-boot");
 

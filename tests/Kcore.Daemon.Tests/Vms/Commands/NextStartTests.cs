@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 [Trait("Category", "long")]
 public sealed class NextStartTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task No_command_stops_a_guest_that_could_not_start_again()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -38,7 +38,7 @@ public sealed class NextStartTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Sizes_that_the_host_lacks_or_that_are_final_get_a_warning_and_a_dry_run_changes_nothing()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 public sealed class NicCommandTests
 {
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task Spoofing_is_allowed_for_single_NICs_and_changes_while_the_VM_runs()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -51,7 +51,7 @@ public sealed class NicCommandTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task On_a_bridge_network_the_MAC_of_a_name_stays_in_its_cluster_and_differs_in_another_one()
     {
         List<string> macs = [];

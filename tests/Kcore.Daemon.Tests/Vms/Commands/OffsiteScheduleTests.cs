@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 [Trait("Category", "long")]
 public sealed class OffsiteScheduleTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_schedule_claims_no_copy_in_a_damaged_or_missing_repository_and_reports_another_one()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -3,7 +3,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>Disks that backups and snapshots leave out.</summary>
 public sealed class OmittedDiskTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task Each_backup_snapshot_restore_and_rollback_names_the_disk_and_none_changes_it()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -44,7 +44,7 @@ public sealed class OmittedDiskTests
         Assert.Equal(["data first", "disk0 first", "films later"], await bench.TextsAsync("whole"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_snapshot_or_backup_from_before_the_choice_sets_the_disk_back_only_if_it_is_lost()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -69,7 +69,7 @@ public sealed class OmittedDiskTests
         Assert.Equal(["disk0 first", "films first", "later first"], await bench.TextsAsync("db"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_manifest_changes_the_choice_only_if_it_names_one()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 public sealed class OtherBackupTests
 {
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_damaged_backup_and_a_lost_directory_lead_to_another_schedule_with_the_same_flags()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -41,7 +41,7 @@ public sealed class OtherBackupTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task An_unreadable_folder_fails_only_the_restore_of_its_own_VM()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>The commands that create, start, stop and delete a VM.</summary>
 public sealed class PowerCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_is_created_stopped_started_and_deleted_and_leaves_nothing()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -36,7 +36,7 @@ public sealed class PowerCommandTests
         Assert.Equal("", (await bench.RunAsync("get nics -o name")).Stdout);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_starts_although_an_earlier_one_with_its_name_was_killed()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -48,7 +48,7 @@ public sealed class PowerCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_that_is_stopped_while_it_boots_shuts_down_by_its_power_button()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -60,7 +60,7 @@ public sealed class PowerCommandTests
         await bench.SaidAsync("hasty", TestVm.ButtonLine, 1);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_new_daemon_takes_over_the_running_hypervisor_and_leaves_a_stopped_VM_off()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -75,7 +75,7 @@ public sealed class PowerCommandTests
         Assert.Equal([hypervisor], bench.Processes());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_restart_continues_although_the_daemon_ends_before_the_guest_is_off()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -96,7 +96,7 @@ public sealed class PowerCommandTests
         });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_stop_ends_a_restart()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>VMs that cannot be created or changed.</summary>
 public sealed class RefusedCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_path_without_an_image_is_refused_with_the_path_and_nothing_of_the_VM_remains()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -20,7 +20,7 @@ public sealed class RefusedCommandTests
         Assert.False(Directory.Exists(bench.Directories.Of("lost").Directory) || Directory.Exists(bench.Directories.Of("lost").Sockets));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_refused_VM_leaves_the_disk_of_an_earlier_one_in_its_place()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -43,7 +43,7 @@ public sealed class RefusedCommandTests
         Assert.Equal("disk0 precious", DiskText.In(disk));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_dry_run_refuses_what_the_real_run_refuses()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -13,7 +13,7 @@ public sealed class ReleasedBackupTests
     private const string Vm = "off-1";
     private const int DiskBytes = 4 << 20;
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("d4ee113", 2)]
     [InlineData("18e2f6a", 2)]
     [InlineData("b4e8cc8", 3)]
@@ -51,7 +51,7 @@ public sealed class ReleasedBackupTests
         Assert.Equal([DiskWith(), DiskWith("FIRST")], await ContentAsync(bench, "oldest"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_new_cluster_restores_and_continues_the_offsite_copy()
     {
         await using VmBench bench = await VmBench.StartAsync();

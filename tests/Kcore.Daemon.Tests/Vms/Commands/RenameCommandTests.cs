@@ -26,7 +26,7 @@ public sealed class RenameCommandTests
         Assert.Contains("the rename also needs kctl stop vm db", refusal.Details);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_renamed_VM_keeps_its_disks_snapshots_and_identity_and_its_old_name_is_free()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -56,7 +56,7 @@ public sealed class RenameCommandTests
         static string IdentityOf(VmDetail vm) => $"{vm.Summary.Id} {vm.Uuid} {vm.InstanceId} {vm.Nics[0].Mac} {vm.Summary.Address}";
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_rename_waits_for_the_reader_of_a_backup_that_has_just_ended()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -74,7 +74,7 @@ public sealed class RenameCommandTests
         await bench.IsAsync("shop", "Stopped");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_rename_refuses_what_is_in_use_and_its_references_follow()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -109,7 +109,7 @@ public sealed class RenameCommandTests
             Assert.Contains(cause, (await bench.TryAsync($"rename vm db {name}")).Stderr, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_rule_that_names_the_VM_follows_it()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -123,7 +123,7 @@ public sealed class RenameCommandTests
         Assert.Equal(["any:443", "shop:5432"], web.Outgoing!.Value.Order(StringComparer.Ordinal));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_references_follow_after_a_crash_too()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -144,7 +144,7 @@ public sealed class RenameCommandTests
         Assert.Equal(("stores", "8443:shop:443/tcp"), (Assert.Single(shop.Groups!.Value).Name, Assert.Single(shop.Published!.Value).Rule));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_refused_change_of_a_reference_is_a_warning()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -164,7 +164,7 @@ public sealed class RenameCommandTests
         Assert.Equal($"{name}\n", (await bench.RunAsync("get vms -o name")).Stdout);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_manifest_copies_and_renames_a_VM_once()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>The commands that list, check and restore backups.</summary>
 public sealed class RestoreCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_backup_replaces_the_disks_of_a_VM_whose_present_disks_become_a_snapshot()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -34,7 +34,7 @@ public sealed class RestoreCommandTests
         await bench.IsAsync("db", "Stopped");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_transfer_that_is_not_completed_leaves_no_file()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -68,7 +68,7 @@ public sealed class RestoreCommandTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task One_disk_is_attached_read_only_to_a_running_VM_which_can_still_be_backed_up()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -101,7 +101,7 @@ public sealed class RestoreCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task After_a_disaster_the_VM_returns_with_all_settings_on_a_host_with_another_name()
     {
         await using VmBench bench = await VmBench.StartAsync("lost-host");
@@ -141,7 +141,7 @@ public sealed class RestoreCommandTests
         Assert.Contains("unchanged VM 'db'", (await next.RunAsync($"restore vm --all --from {folder}")).Stdout, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_copy_that_joins_a_group_stays_off_and_another_one_inherits_its_limits()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -168,7 +168,7 @@ public sealed class RestoreCommandTests
         Assert.Equal("stopped", (await bench.DescribeAsync("web-01")).DesiredState);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_check_names_the_damaged_backups_and_the_latest_whole_one()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -187,7 +187,7 @@ public sealed class RestoreCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableTheory]
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_check_starts_a_temporary_copy_and_removes_it(bool isAlive)

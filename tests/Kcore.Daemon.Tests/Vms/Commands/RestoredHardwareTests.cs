@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 
 public sealed class RestoredHardwareTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_restored_VM_has_its_machine_type_and_its_PCI_ports()
     {
         await using VmBench bench = await VmBench.StartAsync();

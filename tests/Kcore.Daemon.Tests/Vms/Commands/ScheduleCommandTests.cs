@@ -10,7 +10,7 @@ public sealed class ScheduleCommandTests
     private const string Password = "correct horse battery";
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_schedule_backs_up_checks_and_copies_in_tasks_and_no_answer_has_its_password()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -49,7 +49,7 @@ public sealed class ScheduleCommandTests
         await bench.RunAsync("backup vm db --schedule nightly --wait");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_new_schedule_lists_the_backups_that_its_directory_has_and_restores_them_with_the_warnings_of_kctl()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -72,7 +72,7 @@ public sealed class ScheduleCommandTests
         Assert.Contains(client.ListTasks().Value.Tasks, task => task is { Kind: "restore", Subject: "one", State: "done" });
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("--at 01:00,25:00", "'25:00' is not a time of day")]
     [InlineData("--time-zone Mars/Olympus", "is not a time zone")]
     [InlineData("--copy-to rest:https://user:hunter2@far/kcore", "contains a credential")]
@@ -88,7 +88,7 @@ public sealed class ScheduleCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task Both_spellings_of_a_clone_are_a_task_of_the_daemon()
     {
         await using VmBench bench = await VmBench.StartAsync();

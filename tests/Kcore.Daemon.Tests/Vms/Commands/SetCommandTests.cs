@@ -12,7 +12,7 @@ public sealed class SetCommandTests
 {
     private const string Key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIMMs7JGe62jOB8k/FRSXjw6vnlWBhiD8vwUKE/+Maj1u";
 
-    [SkippableFact]
+    [Fact]
     public async Task Description_and_labels_are_set_selected_applied_copied_and_restored()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -43,7 +43,7 @@ public sealed class SetCommandTests
         Assert.Equal(("Orders", "env=prod,sql"), await NotesAsync(bench, "db"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task New_keys_and_a_password_reach_the_seed_and_a_restored_VM_and_the_instance_stays_the_same()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -85,7 +85,7 @@ public sealed class SetCommandTests
         Assert.Contains("once keys 2-", await File.ReadAllTextAsync(bench.Directories.Of("web").Seed), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task One_command_is_one_event_with_the_old_and_the_new_values()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -102,7 +102,7 @@ public sealed class SetCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_shows_its_groups_its_ports_and_its_memory_and_is_warned_of_a_network_of_one_node()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -124,7 +124,7 @@ public sealed class SetCommandTests
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_shutdown_timeout_limits_each_stop_and_reaches_suggested_commands_clones_and_backups()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -7,11 +7,11 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 
 public sealed class SharePasswordTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_password_is_in_no_answer_stays_with_its_server_and_goes_with_its_last_schedule()
     {
         // With systemd, the schedules would write units on this machine.
-        Skip.If(Directory.Exists("/run/systemd/system") && File.Exists("/sbin/mount.cifs"), "this machine could mount the share");
+        Assert.SkipWhen(Directory.Exists("/run/systemd/system") && File.Exists("/sbin/mount.cifs"), "this machine could mount the share");
         await using VmBench bench = await VmBench.StartAsync();
         var client = new KcoreClient(new SocketEndpoint(bench.Socket), CancellationToken.None);
         SharePasswordSource stored = bench.Services.GetRequiredService<SharePasswordSource>();

@@ -10,14 +10,14 @@ public sealed class SharedBlockTests
     private const int Pieces = 24, PieceBytes = 4 << 20;
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_copy_shares_its_blocks_and_has_the_disk_of_one_moment()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "xfs");
         string root = bench.PathOf("xfs"), drive = bench.PathOf("drive");
         await Command.OutputAsync("truncate", "--size", "8G", drive);
         await Command.OutputAsync("mkfs.xfs", "-q", drive);
-        Skip.If((await Command.RunAsync("mount", ["-o", "loop", drive, root])).ExitCode != 0, "needs loop devices and XFS");
+        Assert.SkipWhen((await Command.RunAsync("mount", ["-o", "loop", drive, root])).ExitCode != 0, "needs loop devices and XFS");
         try
         {
             await bench.CreateAsync("db");

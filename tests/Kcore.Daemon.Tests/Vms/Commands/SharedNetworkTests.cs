@@ -13,7 +13,7 @@ public sealed class SharedNetworkTests
 {
     private const string Mac = "02:00:00:00:00:07";
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_keeps_several_NICs_on_one_network_through_all_commands()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -41,7 +41,7 @@ public sealed class SharedNetworkTests
         Assert.Equal(vm.Nics.Skip(1).Select(n => (n.Mac, n.AllowSpoofing)), (await bench.DescribeAsync("router")).Nics.Select(n => (n.Mac, n.AllowSpoofing)));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_link_changes_while_the_VM_runs_and_is_down_after_a_start()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -83,7 +83,7 @@ public sealed class SharedNetworkTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_dry_run_of_an_import_checks_the_addresses()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -18,7 +18,7 @@ public sealed class ShortDiskTests
 {
     private const string Short = "is too short";
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("disk0")]
     [InlineData("data")]
     public async Task A_short_disk_neither_starts_nor_replaces_a_backup_and_the_backup_repairs_it(string disk)
@@ -40,7 +40,7 @@ public sealed class ShortDiskTests
         Assert.Equal(["data books", "disk0 books"], await bench.TextsAsync("db"));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("disk0", "data")]
     [InlineData("data", "disk0")]
     public async Task A_backup_replaces_a_missing_disk_and_the_other_disk_is_kept(string lost, string other)
@@ -62,7 +62,7 @@ public sealed class ShortDiskTests
         Assert.Contains($"{other} later", await bench.TextsAsync("db"), StringComparer.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Nothing_is_restored_below_a_mount_point_until_the_user_gives_the_file_system_up()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -81,7 +81,7 @@ public sealed class ShortDiskTests
         Assert.Equal(["data books", "disk0 books"], await bench.TextsAsync("db"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_backup_is_restored_onto_a_drive_that_has_nothing_of_the_VM()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -95,7 +95,7 @@ public sealed class ShortDiskTests
         Assert.Equal(["data books", "disk0 books"], await bench.TextsAsync("db"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_whose_disk_shrinks_is_paused_and_the_status_names_the_way_forward()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -115,7 +115,7 @@ public sealed class ShortDiskTests
         await bench.IsAsync("db", "Running");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_backup_fails_if_the_disk_shrinks_while_it_is_read()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -138,7 +138,7 @@ public sealed class ShortDiskTests
         await serving;
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_interrupted_resize_and_a_roll_back_to_a_smaller_disk_are_no_damage()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>Snapshots of a VM with a data disk.</summary>
 public sealed class SnapshotCommandTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_roll_back_keeps_both_states_of_all_disks_and_a_snapshot_becomes_another_VM(bool isRunning)
@@ -48,7 +48,7 @@ public sealed class SnapshotCommandTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_deleted_snapshot_leaves_no_file_and_the_guest_runs_on()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -5,7 +5,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>A boot sector answers no ping, so these VMs wait in vain.</summary>
 public sealed class StartOrderCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_waits_also_after_a_restart_of_the_daemon_until_its_time_is_over()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -23,7 +23,7 @@ public sealed class StartOrderCommandTests
         Assert.Contains("starts although VM db has not answered", (await bench.RunAsync("events")).Stdout, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_cycle_is_refused_and_an_unknown_name_gets_a_warning()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -7,7 +7,7 @@ public sealed class StorageSpaceTests
 {
     private const long MiB = ByteSize.MiB;
 
-    [SkippableFact]
+    [Fact]
     public async Task Each_kind_of_file_counts_in_its_storage_and_the_suggested_command_deletes_the_largest_one()
     {
         await using VmBench bench = await VmBench.StartAsync("node-a", storage: "fast");
@@ -37,7 +37,7 @@ public sealed class StorageSpaceTests
         Assert.Equal((3, 0, 0, 0, 0), InMebibytes(await SpaceAsync(bench, "fast")));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_new_node_shows_the_space_for_its_first_VM_but_not_that_of_a_missing_storage()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");

@@ -8,10 +8,10 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 [Trait("Category", "long")]
 public sealed class TpmCommandTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task The_TPM_goes_wherever_the_boot_disk_goes()
     {
-        Skip.IfNot(File.Exists(TpmGuest.Program), "needs swtpm (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists(TpmGuest.Program), "needs swtpm (./dev setup installs it)");
         await using VmBench bench = await VmBench.StartAsync();
         string folder = Directory.CreateDirectory(bench.PathOf("backups")).FullName;
         BootSector.WriteImage(bench.Image, TpmGuest.Sector);

@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 public sealed class UploadRouteTests
 {
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task An_uploaded_backup_is_imported_after_a_dry_run_and_a_description_reaches_no_file_of_the_host()
     {
         await using VmBench bench = await VmBench.StartAsync();

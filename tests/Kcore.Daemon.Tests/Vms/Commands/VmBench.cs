@@ -77,7 +77,7 @@ internal sealed class VmBench : IAsyncDisposable
     /// <summary>Starts a node that has the network <see cref="Network"/>. Skips the test if this machine cannot run it.</summary>
     public static async Task<VmBench> StartAsync(string? node = null, string? storage = null)
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
         Assert.True(HypervisorUser.Find() is null, "the user of the installed package cannot open the devices of another namespace: ./dev test hides it");
         VmBench bench = new(node, storage);
         try

@@ -11,7 +11,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary><c>--storage</c> for the VM itself.</summary>
 public sealed class VmStorageTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task A_VM_lives_in_its_storage_from_its_creation_to_its_kept_disk()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");
@@ -37,7 +37,7 @@ public sealed class VmStorageTests
         Assert.All([bench.Directories.Data, bench.PathOf("fast")], root => Assert.Empty(Directory.GetDirectories($"{root}/vms")));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Clones_and_restores_keep_the_storage_or_get_the_named_one()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");
@@ -64,7 +64,7 @@ public sealed class VmStorageTests
         }
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("disk0", "data fast", "disk0 default")]
     [InlineData("data", "data default", "disk0 fast")]
     public async Task A_restore_replaces_only_the_storage_that_is_missing(string lost, params string[] expected)
@@ -87,7 +87,7 @@ public sealed class VmStorageTests
         Assert.Equal(["data first", "disk0 first"], await bench.TextsAsync("db"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_stopped_VM_moves_there_and_back_with_its_snapshots_and_its_chain_of_backups()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");
@@ -119,7 +119,7 @@ public sealed class VmStorageTests
         await bench.IsAsync("db", "Running");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Nothing_is_written_in_place_of_a_storage_that_is_not_mounted_or_not_configured()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");
@@ -141,7 +141,7 @@ public sealed class VmStorageTests
         Assert.Contains("stay in storage 'fast'", (await bench.RunAsync("delete vm db --keep-disk")).ToString(), StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_status_names_a_VM_in_a_storage_whose_record_is_lost()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");
@@ -156,7 +156,7 @@ public sealed class VmStorageTests
                 : text);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_restored_disk_gets_the_storage_of_its_VM_and_the_clone_of_a_snapshot_keeps_the_usual_directory()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");
@@ -173,7 +173,7 @@ public sealed class VmStorageTests
         Assert.Equal(["fast", "fast"], (await bench.DisksAsync("db")).Where(d => d.Name != "logs").Select(d => d.StorageName));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_move_checks_the_space_for_the_data_disks_first_and_names_those_that_stay()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");
@@ -195,7 +195,7 @@ public sealed class VmStorageTests
         Assert.Contains("kctl move disk db data --storage fast", repeated, StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_rollback_names_the_storage_in_which_a_failover_has_left_its_snapshot()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");
@@ -213,7 +213,7 @@ public sealed class VmStorageTests
         await bench.RunAsync("rollback vm db/old");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_deletion_names_no_detached_disk_for_one_that_was_read_in_a_backup()
     {
         await using VmBench bench = await VmBench.StartAsync(storage: "fast");

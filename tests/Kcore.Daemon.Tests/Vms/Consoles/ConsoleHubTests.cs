@@ -22,13 +22,13 @@ public sealed class ConsoleHubTests : IAsyncLifetime
 
     private string LogPath => Path.Combine(_directory, "console.log");
 
-    public Task InitializeAsync()
+    public ValueTask InitializeAsync()
     {
         Listen();
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _hub.DisposeAsync();
         _listening.Dispose();

@@ -207,10 +207,10 @@ public sealed class HostDevicesTests : IDisposable
         Assert.False(File.Exists(note));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_card_stays_with_vfio_after_a_stop_and_returns_when_it_is_detached_from_the_renamed_VM()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "giving a file to root needs root");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "giving a file to root needs root");
         string card = _host.Card(Nic, "0107", "1000:0097", group: 2), unbind = _host.Files.PathOf("/sys/bus/pci/drivers/sas/unbind");
         string probe = _host.Files.PathOf("/sys/bus/pci/drivers_probe");
         _host.Put("", ("sys/bus/pci/drivers/vfio-pci/unbind", ""), ("sys/bus/pci/drivers/sas/bind", ""), ("dev/vfio/2", ""));

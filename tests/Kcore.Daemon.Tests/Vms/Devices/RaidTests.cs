@@ -118,16 +118,16 @@ public sealed class RaidTests : IDisposable
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);
     }
 
-    [SkippableFact]
+    [Fact]
     [Trait("Category", "long")]
     public async Task A_real_btrfs_mirror_that_lacks_a_drive_is_found()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess && File.Exists("/sbin/mkfs.btrfs"), "needs root and mkfs.btrfs");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess && File.Exists("/sbin/mkfs.btrfs"), "needs root and mkfs.btrfs");
         string place = Directory.CreateDirectory($"{_root}/place").FullName;
         string[] drives = [$"{_root}/one", $"{_root}/two"];
         await Command.OutputAsync("truncate", ["-s", "256M", .. drives]);
         await Command.OutputAsync("/sbin/mkfs.btrfs", ["-q", "-d", "raid1", "-m", "raid1", .. drives]);
-        Skip.If((await Command.RunAsync("mount", ["-o", "loop,degraded", drives[0], place])).ExitCode != 0, "this kernel lacks btrfs");
+        Assert.SkipWhen((await Command.RunAsync("mount", ["-o", "loop,degraded", drives[0], place])).ExitCode != 0, "this kernel lacks btrfs");
         try
         {
             RaidFault fault = Assert.Single(new RaidHealth(new KernelFiles("")).Below($"{place}/vms"));

@@ -36,9 +36,9 @@ public sealed class GuestDisksTests : IAsyncLifetime
 
     private ImmutableDictionary<string, string> Waiting => _vm.Status.Current.Disks!.Waiting;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _vm.CloseMonitorAsync();
         await _node.DisposeAsync();
@@ -47,7 +47,7 @@ public sealed class GuestDisksTests : IAsyncLifetime
     }
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_running_guest_gets_a_disk_and_loses_it_at_the_latest_when_it_ends()
     {
         await using (QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton, launch => launch with { HasPorts = true }))
@@ -74,7 +74,7 @@ public sealed class GuestDisksTests : IAsyncLifetime
         Assert.Equal("web-01-data", Assert.Single(_files.Kept.All()).Name);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_that_was_started_without_ports_gets_the_disk_at_its_next_start()
     {
         await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton);

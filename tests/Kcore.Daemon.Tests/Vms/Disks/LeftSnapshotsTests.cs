@@ -21,9 +21,9 @@ public sealed class LeftSnapshotsTests : IAsyncLifetime
 
     private LeftFolder Folder => Assert.Single(_node.Snapshots.Folders());
 
-    public Task InitializeAsync() => _node.CopyAsync("boot", "data1", "log");
+    public async ValueTask InitializeAsync() => await _node.CopyAsync("boot", "data1", "log");
 
-    public async Task DisposeAsync() => await _node.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     [Fact]
     public void A_snapshot_outlives_the_replica_and_a_rename_with_all_its_files_and_its_time()

@@ -44,9 +44,9 @@ public sealed class SharedRootsTests : IAsyncLifetime
 
     private SharedRoots Roots => _node.Roots!;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync() => await _node.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     [Theory]
     [MemberData(nameof(Cases))]

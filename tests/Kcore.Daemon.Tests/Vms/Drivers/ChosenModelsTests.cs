@@ -20,7 +20,7 @@ public sealed class ChosenModelsTests : IDisposable
 
     public void Dispose() => _directory.Delete(recursive: true);
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_guest_boots_from_each_controller_and_finds_its_other_devices_in_their_slots(bool isWindows)
@@ -44,7 +44,7 @@ public sealed class ChosenModelsTests : IDisposable
         Assert.Single(layouts);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_stopped_VM_changes_its_models_and_its_clone_has_them()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -67,10 +67,10 @@ public sealed class ChosenModelsTests : IDisposable
         Assert.Matches("virtio-blk-pci,drive=disk0.*virtio-net-pci,bus=port8.*mq=on", await StartOnceAsync(bench, "db"));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Windows_gets_the_secure_firmware_without_keys_and_changes_to_virtio()
     {
-        Skip.IfNot(File.Exists("/usr/share/OVMF/OVMF_CODE_4M.ms.fd"), "needs ovmf");
+        Assert.SkipUnless(File.Exists("/usr/share/OVMF/OVMF_CODE_4M.ms.fd"), "needs ovmf");
         await using VmBench bench = await VmBench.StartAsync();
         await bench.RunAsync("create vm win --network private --os windows --firmware secure-boot-off --memory 160M --disk 16M --stopped");
 
@@ -83,7 +83,7 @@ public sealed class ChosenModelsTests : IDisposable
         Assert.Matches("unchanged", (await bench.RunAsync($"apply -f {bench.PathOf("win.yaml")}")).Stdout);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_manifest_for_an_older_version_changes_neither_the_NIC_nor_the_memory_of_Windows()
     {
         await using VmBench bench = await VmBench.StartAsync();

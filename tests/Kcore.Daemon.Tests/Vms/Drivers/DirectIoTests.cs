@@ -14,14 +14,14 @@ public sealed class DirectIoTests : IDisposable
     [Fact]
     public void A_disk_on_ZFS_uses_the_cache() => Assert.False(DirectIo.IsSafeOn(0x2fc12fc1));
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("ext4", true)]
     [InlineData("btrfs", false)]
     public async Task A_disk_of_whole_4K_sectors_bypasses_the_page_cache_except_on_btrfs(string fileSystem, bool isDirect)
     {
         string program = $"/sbin/mkfs.{fileSystem}", volume = Path.Combine(_directory, "volume");
-        Skip.IfNot(Environment.IsPrivilegedProcess, "mounting a file system needs root");
-        Skip.IfNot(File.Exists(program), $"needs {program}");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "mounting a file system needs root");
+        Assert.SkipUnless(File.Exists(program), $"needs {program}");
         using (FileStream file = File.Create(volume))
         {
             file.SetLength(128 << 20);
@@ -29,7 +29,7 @@ public sealed class DirectIoTests : IDisposable
 
         string place = Directory.CreateDirectory(Path.Combine(_directory, "place")).FullName, disk = Path.Combine(place, "disk0.raw");
         await Command.OutputAsync(program, "-q", volume);
-        Skip.If((await Command.RunAsync("mount", ["-o", "loop", volume, place])).ExitCode != 0, $"this kernel cannot mount {fileSystem}");
+        Assert.SkipWhen((await Command.RunAsync("mount", ["-o", "loop", volume, place])).ExitCode != 0, $"this kernel cannot mount {fileSystem}");
         try
         {
             await File.WriteAllBytesAsync(disk, new byte[4096]);

@@ -43,7 +43,7 @@ public sealed class HostProcessorTests
         Assert.Null(guest.Obstacle(host));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_hypervisor_that_waits_for_its_guest_names_the_features()
     {
         DirectoryInfo directory = Directory.CreateTempSubdirectory("kcore-features-");

@@ -19,7 +19,7 @@ public sealed class ImportedDevicesTests : IDisposable
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("i440fx", "ide", null)]
     [InlineData("i440fx", "ahci", "07")]
     [InlineData("i440fx", "virtio-blk", "0a")]
@@ -38,7 +38,7 @@ public sealed class ImportedDevicesTests : IDisposable
         await BootedAsync(guest);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task All_models_migrate_and_accept_their_last_target()
     {
         var hardware = new VmHardware
@@ -62,7 +62,7 @@ public sealed class ImportedDevicesTests : IDisposable
         await QemuGuest.ReportsAsync(receiver, GuestState.Running);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_buses_of_Proxmox_keep_their_numbers()
     {
         var hardware = new VmHardware
@@ -78,7 +78,7 @@ public sealed class ImportedDevicesTests : IDisposable
         Assert.Equal((6, 10), (buses["at-1e_0-01_0-05_0"], buses["balloon"]));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_buses_of_libvirt_keep_their_numbers()
     {
         var hardware = new VmHardware

@@ -47,7 +47,7 @@ public sealed class LinuxTuningTests
         Assert.True(new VmComparison(old).AndMachine(null, null, tunesForLinux: true).Apply(old).IsTunedForLinux);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_new_Linux_VM_starts_with_long_queues_and_other_kinds_of_VMs_get_none()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -70,7 +70,7 @@ public sealed class MachineIdentityTests : IDisposable
         Assert.Equal("2", options["--disk"].First()["num_queues"]);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task QEMU_has_the_ids_the_balloon_and_a_disk_queue_for_each_processor()
     {
         PluggedDisk data = new("disk-data", 0, Path.Combine(_directory, "data.raw"), "data", HasDirectIo: false);

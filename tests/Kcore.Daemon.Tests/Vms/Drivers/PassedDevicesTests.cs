@@ -21,7 +21,7 @@ public sealed class PassedDevicesTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     /// <summary>This machine has no device to spare, so files stand in for the disks, and an emulated device for the card.</summary>
-    [SkippableTheory]
+    [Theory]
     [InlineData(null)]
     [InlineData("i440fx")]
     [InlineData("q35")]
@@ -54,7 +54,7 @@ public sealed class PassedDevicesTests : IDisposable
         Assert.Equal("S,8", serial.GetString());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task QEMU_receives_the_descriptor_of_a_file_and_keeps_none_if_it_is_no_USB_device()
     {
         await using QemuGuest guest = await QemuGuest.StartAsync(
@@ -86,7 +86,7 @@ public sealed class PassedDevicesTests : IDisposable
             (PassedDevices.HasOptions(options, card), PassedDevices.HasOptions(options, Card), PassedDevices.IsIn(options, Card)));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Only_a_guest_with_a_card_gets_the_address_bits_of_the_host_up_to_those_of_the_narrowest_IOMMU()
     {
         new DeviceTree(_directory).Put("", ("dmar0/intel-iommu/cap", "8d2078c106f0466"), ("dmar1/intel-iommu/cap", "d2008c40660462"));

@@ -76,10 +76,10 @@ public sealed class ProcessorChoiceTests
         Assert.Contains(obstacle ?? "accepted", refusal?.Message ?? "accepted", StringComparison.Ordinal);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_list_of_the_real_QEMU_is_understood()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
         (string answers, _) = await new UnitCommands(TimeProvider.System).AnswerAsync(
             "qemu-system-x86_64", ProcessorModels.Arguments.Replace("kvm", "tcg", StringComparer.Ordinal), default, TimeSpan.FromMinutes(1),
             ProcessorModels.Question);

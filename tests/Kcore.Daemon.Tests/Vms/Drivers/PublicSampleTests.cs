@@ -7,7 +7,6 @@ using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.TestKit.Imports;
 using Kcore.Transfers.Imports;
-using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 
@@ -22,7 +21,7 @@ public sealed class PublicSampleTests(ITestOutputHelper output)
 
     private static readonly string? Folder = Environment.GetEnvironmentVariable("KCORE_IMPORT_SAMPLES");
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("*.conf")]
     [InlineData("virt-install-*.xml")]
     [InlineData("*.ovf")]
@@ -38,7 +37,7 @@ public sealed class PublicSampleTests(ITestOutputHelper output)
         Assert.Contains("taken", outcomes);
     }
 
-    [SkippableFact]
+    [Fact]
     public void Disks_and_NICs_have_the_controllers_and_addresses_of_the_recorded_command_lines_of_Proxmox()
     {
         static bool Has(string path, string text) => File.ReadAllText(path).Contains(text, StringComparison.Ordinal);
@@ -65,7 +64,7 @@ public sealed class PublicSampleTests(ITestOutputHelper output)
         Assert.NotEqual(0, devices);
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_real_truncated_backup_is_read_to_its_end_and_refused()
     {
         using FileStream file = File.OpenRead(Assert.Single(Files("test.vma.gz")));
@@ -93,7 +92,7 @@ public sealed class PublicSampleTests(ITestOutputHelper output)
 
     private static string[] Files(string pattern)
     {
-        Skip.If(Folder is null, "needs the samples of other projects in KCORE_IMPORT_SAMPLES");
+        Assert.SkipWhen(Folder is null, "needs the samples of other projects in KCORE_IMPORT_SAMPLES");
         return Directory.GetFiles(Folder, pattern, SearchOption.AllDirectories);
     }
 

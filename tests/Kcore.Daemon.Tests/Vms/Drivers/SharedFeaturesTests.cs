@@ -130,10 +130,10 @@ public sealed class SharedFeaturesTests
         Assert.InRange(FactCodec.Encode(host.ToFact()!).Length, 1, WireLimits.ValueBytes);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_real_QEMU_accepts_the_features_that_it_has_reported()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
         var commands = new UnitCommands(TimeProvider.System);
         string[] arguments = [.. ProcessorModels.Arguments.Replace("kvm", "tcg", StringComparer.Ordinal)];
         (string answers, _) = await commands.AnswerAsync("qemu-system-x86_64", arguments, default, TimeSpan.FromMinutes(1), ProcessorModels.Question);

@@ -14,7 +14,7 @@ public sealed class ClusterImageTests : IAsyncLifetime
     private readonly LabCatalog _catalog = new();
     private ImageLab _a = null!, _b = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         (_a, _b) = (await ImageLab.MakeAsync(), await ImageLab.MakeAsync());
         (_a.Peers, _b.Peers) = (new LabPeers([_a, _b], _catalog, 0), new LabPeers([_a, _b], _catalog, 1));
@@ -23,7 +23,7 @@ public sealed class ClusterImageTests : IAsyncLifetime
         _b.Restart();
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _a.DisposeAsync();
         await _b.DisposeAsync();

@@ -11,9 +11,9 @@ public sealed class ImageCheckTests : IAsyncLifetime
 
     private ImageLab _lab = null!;
 
-    public async Task InitializeAsync() => _lab = await ImageLab.MakeAsync();
+    public async ValueTask InitializeAsync() => _lab = await ImageLab.MakeAsync();
 
-    public async Task DisposeAsync() => await _lab.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _lab.DisposeAsync();
 
     [Fact]
     public async Task A_usable_image_passes_without_a_download()

@@ -12,9 +12,9 @@ public sealed class ImageDownloadTests : IAsyncLifetime
 
     private ImageLab _lab = null!;
 
-    public async Task InitializeAsync() => _lab = await ImageLab.MakeAsync();
+    public async ValueTask InitializeAsync() => _lab = await ImageLab.MakeAsync();
 
-    public async Task DisposeAsync() => await _lab.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _lab.DisposeAsync();
 
     [Theory]
     [InlineData(null)]

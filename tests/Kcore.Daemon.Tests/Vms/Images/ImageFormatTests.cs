@@ -12,11 +12,11 @@ public sealed class ImageFormatTests : IAsyncLifetime
 
     private ImageLab _lab = null!;
 
-    public async Task InitializeAsync() => _lab = await ImageLab.MakeAsync();
+    public async ValueTask InitializeAsync() => _lab = await ImageLab.MakeAsync();
 
-    public async Task DisposeAsync() => await _lab.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _lab.DisposeAsync();
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("a.vmdk", "qemu-img convert -f raw -O vmdk disk.raw a.vmdk")]
     [InlineData("stream.vmdk", "qemu-img convert -f raw -O vmdk -o subformat=streamOptimized disk.raw stream.vmdk")]
     [InlineData("a.vdi", "qemu-img convert -f raw -O vdi disk.raw a.vdi")]
@@ -32,7 +32,7 @@ public sealed class ImageFormatTests : IAsyncLifetime
     [InlineData("pax.tar", "tar --format=pax -Scf pax.tar disk.raw")]
     public async Task An_image_is_used_if_it_is_complete(string name, string command)
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-img") && File.Exists("/usr/bin/zstd"), "needs the programs qemu-img and zstd (./dev setup installs them)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-img") && File.Exists("/usr/bin/zstd"), "needs the programs qemu-img and zstd (./dev setup installs them)");
         byte[] disk = ImageLab.Disk(4 * Mebibyte);
         await File.WriteAllBytesAsync(_lab.At("disk.raw"), disk);
         await ShellAsync($"fallocate --dig-holes disk.raw && {command}");
@@ -54,7 +54,7 @@ public sealed class ImageFormatTests : IAsyncLifetime
     }
 
     /// <summary>A negative length counts from the end. The first three cuts leave tables that look like those of an empty disk.</summary>
-    [SkippableTheory]
+    [Theory]
     [InlineData("qemu-img convert -c -O qcow2 disk.raw image", 196_608)]
     [InlineData("qemu-img convert -O qcow2 disk.raw image", 200_000)]
     [InlineData("qemu-img convert -O qcow2 -o compat=0.10 disk.raw image", 262_144)]
@@ -64,7 +64,7 @@ public sealed class ImageFormatTests : IAsyncLifetime
     [InlineData("xorriso -as mkisofs -quiet -no-pad -o image disk.raw", -2048)]
     public async Task A_truncated_file_is_no_image(string command, int length)
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-img") && File.Exists("/usr/bin/xorriso"), "needs qemu-img and xorriso (./dev setup installs them)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-img") && File.Exists("/usr/bin/xorriso"), "needs qemu-img and xorriso (./dev setup installs them)");
         await File.WriteAllBytesAsync(_lab.At("disk.raw"), ImageLab.Disk(4 * Mebibyte));
         await ShellAsync(command);
         string path = _lab.At("image");
@@ -79,10 +79,10 @@ public sealed class ImageFormatTests : IAsyncLifetime
         Assert.Equal(ImageLab.Sha256(content), (await _lab.EnsureAsync(path, caller: ImageLab.Self)).Sha256);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_VHD_of_fixed_size_has_the_size_of_its_disk()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-img"), "needs the program qemu-img (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-img"), "needs the program qemu-img (./dev setup installs it)");
         byte[] disk = ImageLab.Disk(4 * Mebibyte);
         await File.WriteAllBytesAsync(_lab.At("disk.raw"), disk);
         await ShellAsync("qemu-img convert -f raw -O vpc -o subformat=fixed,force_size=on disk.raw a.vhd");
@@ -92,7 +92,7 @@ public sealed class ImageFormatTests : IAsyncLifetime
         Assert.Equal(disk.Length, (await _lab.Store.EnsureAsync(asked, null, default)).SizeBytes);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("a.vmdk", "qemu-img create -q -f vmdk -o subformat=monolithicFlat a.vmdk 1M", "other files", "qemu-img convert ")]
     [InlineData("a.vmdk", "qemu-img create -q -f vmdk b.vmdk 1M && qemu-img create -q -f vmdk -b b.vmdk -F vmdk a.vmdk", "the disk that it is based on", "qemu-img convert ")]
     [InlineData("a.ova", "truncate -s 1M a.vmdk b.vmdk && tar -cf a.ova a.vmdk b.vmdk", "2 disks", "tar -xf ")]
@@ -102,7 +102,7 @@ public sealed class ImageFormatTests : IAsyncLifetime
     [InlineData("a.vmdk.gz", "qemu-img create -q -f vmdk -o subformat=monolithicFlat a.vmdk 1M && gzip a.vmdk", "other files", null)]
     public async Task An_unsuitable_file_is_refused_with_the_reason_and_leaves_nothing(string name, string command, string reason, string? next)
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-img"), "needs the program qemu-img (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-img"), "needs the program qemu-img (./dev setup installs it)");
         await File.WriteAllTextAsync(_lab.At("disk.raw.txt"), "text");
         await ShellAsync(command);
 
@@ -114,10 +114,10 @@ public sealed class ImageFormatTests : IAsyncLifetime
         Assert.Empty(_lab.Files());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_vhdx_file_with_a_parent_is_refused()
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-img"), "needs the program qemu-img (./dev setup installs it)");
+        Assert.SkipUnless(File.Exists("/usr/bin/qemu-img"), "needs the program qemu-img (./dev setup installs it)");
         await ShellAsync("qemu-img create -q -f vhdx a.vhdx 4M");
         byte[] file = await File.ReadAllBytesAsync(_lab.At("a.vhdx"));
 

@@ -17,9 +17,9 @@ public sealed class ImageStoreTests : IAsyncLifetime
 
     private static bool HasQemu => File.Exists("/usr/bin/qemu-img");
 
-    public async Task InitializeAsync() => _lab = await ImageLab.MakeAsync();
+    public async ValueTask InitializeAsync() => _lab = await ImageLab.MakeAsync();
 
-    public async Task DisposeAsync() => await _lab.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _lab.DisposeAsync();
 
     [Fact]
     public async Task A_raw_file_of_the_host_becomes_an_image_and_a_disk()
@@ -39,10 +39,10 @@ public sealed class ImageStoreTests : IAsyncLifetime
         Assert.InRange(await UsedAsync(disk), 2 * Mebibyte, 3 * Mebibyte);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_qcow2_file_is_converted()
     {
-        Skip.IfNot(HasQemu, NeedsQemu);
+        Assert.SkipUnless(HasQemu, NeedsQemu);
         byte[] content = ImageLab.Disk(3 * Mebibyte);
         string raw = await WriteAsync("content.raw", content);
         string path = _lab.At("image.qcow2");
@@ -61,13 +61,13 @@ public sealed class ImageStoreTests : IAsyncLifetime
         Assert.DoesNotContain(steps, step => step.StartsWith("converting", StringComparison.Ordinal));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("a backing file", "-b", "/etc/hostname", "-F", "raw")]
     [InlineData("an external data file", "-o", "data_file=DATA,data_file_raw=on")]
     [InlineData("is encrypted", "--object", "secret,id=s,data=x", "-o", "encrypt.format=aes,encrypt.key-secret=s")]
     public async Task An_image_that_could_name_files_of_the_host_is_refused(string reason, params string[] options)
     {
-        Skip.IfNot(HasQemu, NeedsQemu);
+        Assert.SkipUnless(HasQemu, NeedsQemu);
         string path = await _lab.Qcow2Async("hostile.qcow2", [.. options.Select(o => o.Replace("DATA", _lab.At("data"), StringComparison.Ordinal))]);
         byte[] content = await File.ReadAllBytesAsync(path);
         _lab.Publish("hostile", content);
@@ -95,12 +95,12 @@ public sealed class ImageStoreTests : IAsyncLifetime
         Assert.False(File.Exists(_lab.At("disk0.raw")));
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_full_disk_is_reported_before_or_during_the_download_and_nothing_stays(bool isLengthUnknown)
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "needs root to mount a small file system");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "needs root to mount a small file system");
         (ServedFile served, _) = _lab.Publish("large", ImageLab.Disk(32 * Mebibyte));
         served.IsChunked = isLengthUnknown;
         Directory.CreateDirectory(_lab.Cache);
@@ -134,11 +134,11 @@ public sealed class ImageStoreTests : IAsyncLifetime
         Assert.Equal(ErrorCode.InvalidArgument, (await RefusedAsync(_lab.EnsureAsync(await WriteAsync("empty", []), caller: ImageLab.Self))).Code);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_disk_of_a_running_VM_is_no_image()
     {
         const string Qemu = "/usr/bin/qemu-system-x86_64";
-        Skip.IfNot(File.Exists(Qemu), $"{Qemu} is missing");
+        Assert.SkipUnless(File.Exists(Qemu), $"{Qemu} is missing");
         string disk = await WriteAsync("running.raw", ImageLab.Disk(Mebibyte));
         string log = _lab.At("qemu.log");
         await using (BackgroundProcess.Start(Qemu, ["-display", "none", "-S", "-drive", $"format=raw,if=virtio,file={disk}"], log))
@@ -153,10 +153,10 @@ public sealed class ImageStoreTests : IAsyncLifetime
         Assert.Equal(Mebibyte, (await _lab.EnsureAsync(disk, caller: ImageLab.Self)).SizeBytes);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_path_is_opened_with_the_permissions_of_the_caller()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "needs root to become another user");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "needs root to become another user");
         const uint Nobody = 65534;
         const uint Unknown = 54321;
         string path = await WriteAsync("secret.raw", ImageLab.Disk(Mebibyte));

@@ -27,13 +27,13 @@ public sealed class SparseFileTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_length_that_the_file_system_does_not_support_is_refused_with_its_size()
     {
         string path = Path.GetTempFileName();
         try
         {
-            Skip.If(new DriveInfo(path).DriveFormat == "tmpfs", "tmpfs supports every length");
+            Assert.SkipWhen(new DriveInfo(path).DriveFormat == "tmpfs", "tmpfs supports every length");
             using SafeFileHandle file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite);
             RefusedException refused = Assert.Throws<RefusedException>(() => SparseFile.SetLength(new LinuxFile(file), long.MaxValue));
             Assert.Equal(ErrorCode.InvalidArgument, refused.Problem.Code);

@@ -39,9 +39,9 @@ public sealed class GuestAgentTests : IAsyncLifetime
 
     private IEnumerable<string> Done => _done.Where(d => d is not (Sync or Status));
 
-    public async Task InitializeAsync() => _monitor = await QmpMonitor.ConnectAsync(Path.Combine(_directory, "control"), TimeProvider.System, default);
+    public async ValueTask InitializeAsync() => _monitor = await QmpMonitor.ConnectAsync(Path.Combine(_directory, "control"), TimeProvider.System, default);
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _agent.ForgetAsync().WaitAsync(_patience);
         await _monitor.DisposeAsync();

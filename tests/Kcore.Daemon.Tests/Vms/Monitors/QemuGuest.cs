@@ -33,8 +33,8 @@ internal sealed class QemuGuest : IAsyncDisposable
     public static async Task<QemuGuest> StartAsync(string directory, byte[] bootSector, Func<VmLaunch, VmLaunch>? change = null, params string[] further)
     {
         HostCapabilities host = await new CapabilityProbe(new VmOptions(), TimeProvider.System).ReadAsync(CancellationToken.None);
-        Skip.If(host.Qemu is null, "needs QEMU (./dev setup installs it)");
-        Skip.If(host.Architecture != System.Runtime.InteropServices.Architecture.X64, "the guests of this test are built for amd64");
+        Assert.SkipWhen(host.Qemu is null, "needs QEMU (./dev setup installs it)");
+        Assert.SkipWhen(host.Architecture != System.Runtime.InteropServices.Architecture.X64, "the guests of this test are built for amd64");
         string disk = Path.Combine(directory, "disk,0.raw");
         using (FileStream file = File.Create(disk))
         {

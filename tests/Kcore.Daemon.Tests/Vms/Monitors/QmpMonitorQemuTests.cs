@@ -17,7 +17,7 @@ public sealed class QmpMonitorQemuTests : IDisposable
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_is_asked_switched_off_and_says_why_it_ended()
     {
         // Older versions of Kcore started VMs without a version in the machine type.
@@ -55,7 +55,7 @@ public sealed class QmpMonitorQemuTests : IDisposable
         await Assert.ThrowsAsync<IOException>(() => control.ReportAsync(CancellationToken.None));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_power_button_wakes_a_guest_that_has_suspended_itself()
     {
         await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.Suspends, launch => launch with { HasDirectIo = false });
@@ -72,7 +72,7 @@ public sealed class QmpMonitorQemuTests : IDisposable
         Assert.False(await monitor.TryWakeAsync(CancellationToken.None));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_disk_grows_while_the_guest_runs_and_a_signal_ends_it()
     {
         await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton);
@@ -93,7 +93,7 @@ public sealed class QmpMonitorQemuTests : IDisposable
         Assert.Equal(0, await guest.ExitCodeAsync());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task After_a_panic_QEMU_ends_with_an_error_so_that_the_VM_is_started_again()
     {
         await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.Panics);
@@ -101,11 +101,11 @@ public sealed class QmpMonitorQemuTests : IDisposable
         Assert.NotEqual(0, await guest.ExitCodeAsync());
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task Sixty_four_processors_and_UEFI_start_and_firmware_output_is_logged()
     {
         HostCapabilities host = await new CapabilityProbe(new VmOptions(), TimeProvider.System).ReadAsync(CancellationToken.None);
-        Skip.If(host.Uefi is null, "needs UEFI firmware (./dev setup installs it)");
+        Assert.SkipWhen(host.Uefi is null, "needs UEFI firmware (./dev setup installs it)");
         string variables = Path.Combine(_directory, "vars.fd");
         File.Copy(host.Uefi!.Variables, variables);
         await using (QemuGuest guest = await QemuGuest.StartAsync(
@@ -125,10 +125,10 @@ public sealed class QmpMonitorQemuTests : IDisposable
         });
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_full_host_disk_stops_the_guest_until_there_is_room()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "mounting a small file system needs root");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "mounting a small file system needs root");
         string small = Path.Combine(_directory, "small");
         Directory.CreateDirectory(small);
         await Command.OutputAsync("mount", "-t", "tmpfs", "-o", "size=1m", "kcore-test", small);

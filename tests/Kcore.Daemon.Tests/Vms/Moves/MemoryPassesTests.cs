@@ -19,7 +19,7 @@ public sealed class MemoryPassesTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task A_guest_without_KVM_that_changes_its_memory_faster_than_it_is_sent_arrives_with_every_write()
     {
         string line = $"unix:{_directory.FullName}/memory";
@@ -27,7 +27,7 @@ public sealed class MemoryPassesTests : IDisposable
         await using QemuGuest target = await QemuGuest.StartAsync(_directory.CreateSubdirectory("b").FullName, BootSector.ChangesMemory, null, "-S", "-incoming", line);
         await using var from = (QmpMonitor)await source.ConnectAsync();
         await using var to = (QmpMonitor)await target.ConnectAsync();
-        Skip.If(from.Version.Major > 8, "this QEMU does not miss writes, and would never finish at this speed");
+        Assert.SkipWhen(from.Version.Major > 8, "this QEMU does not miss writes, and would never finish at this speed");
         await Until.SeenAsync(_patience, "the guest changes its memory", async () => Enumerable.SequenceEqual(await PagesAsync(from), await PagesAsync(from)) ? "not yet" : null);
 
         // Without a limit for its passes, QEMU would now send the changed pages again while the guest runs.

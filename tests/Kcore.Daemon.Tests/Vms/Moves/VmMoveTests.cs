@@ -44,9 +44,9 @@ public sealed class VmMoveTests : IAsyncLifetime
             new ChildSupervisor(new HomeNamespace(null), TimeProvider.System), new VmUnits("/usr/sbin/kcored", _directories), TimeProvider.System);
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _node.DisposeAsync();
         _database.Dispose();

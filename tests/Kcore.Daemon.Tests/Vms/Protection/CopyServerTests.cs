@@ -16,9 +16,9 @@ public sealed class CopyServerTests : IAsyncLifetime
 
     public CopyServerTests() => _copy = new ServedCopy(Path.Combine(_directory, "disk"), Size);
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _copy.DisposeAsync();
         Directory.Delete(_directory, recursive: true);

@@ -13,7 +13,7 @@ public sealed partial class DiskMirrorTests
 {
     private const int InputOutputError = 5;
 
-    [SkippableFact]
+    [Fact]
     public async Task A_read_that_the_disk_fails_waits_in_the_relay()
     {
         TaskCompletionSource reported = new(), released = new();
@@ -37,7 +37,7 @@ public sealed partial class DiskMirrorTests
         AssertEqual(disk, "after the error");
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task QEMU_drops_a_backup_only_if_it_cannot_read_the_disk(bool isUnreadable)
@@ -53,7 +53,7 @@ public sealed partial class DiskMirrorTests
         Assert.Equal((isUnreadable, isUnreadable), (failure is IOException, connection.WasDropped));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_update_overwrites_the_blocks_that_the_replica_cannot_read()
     {
         WrittenDisk disk = await DiskAsync(1);

@@ -13,7 +13,7 @@ namespace Kcore.Daemon.Tests.Vms.Protection;
 // The comparison of a replica with its disk.
 public sealed partial class DiskMirrorTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData(0, 0)]
     [InlineData(1, 1)]
     [InlineData(ReplicaComparison.RepairsMax, ReplicaComparison.RepairsMax)]
@@ -43,7 +43,7 @@ public sealed partial class DiskMirrorTests
         }
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(0)]
     [InlineData(300)]
     public async Task A_comparison_does_not_take_writes_on_their_way_to_the_replica_for_damage(int delayMilliseconds)
@@ -64,7 +64,7 @@ public sealed partial class DiskMirrorTests
         AssertEqual(disk, "compared");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_write_that_begins_during_the_last_look_at_a_block_is_not_taken_for_damage()
     {
         WrittenDisk disk = await DiskAsync(1);
@@ -101,7 +101,7 @@ public sealed partial class DiskMirrorTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_write_that_only_the_replica_has_is_not_taken_for_damage_while_its_guest_is_paused()
     {
         WrittenDisk disk = await DiskAsync(1);
@@ -124,7 +124,7 @@ public sealed partial class DiskMirrorTests
         AssertEqual(disk, "compared");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_replica_wins_if_only_it_has_the_checksum_of_the_last_comparison()
     {
         (WrittenDisk disk, DiskErrorMark mark) = await ComparedOnceAsync();
@@ -137,7 +137,7 @@ public sealed partial class DiskMirrorTests
         Assert.Equal([2L * BlockSum.BlockBytes], _copy.Kept.Keys);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_replica_that_has_lost_a_write_does_not_win_with_its_old_checksum()
     {
         (WrittenDisk disk, DiskErrorMark mark) = await ComparedOnceAsync();
@@ -151,7 +151,7 @@ public sealed partial class DiskMirrorTests
         AssertEqual(disk, "repaired");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_replica_does_not_win_if_it_is_damaged_too()
     {
         (_, DiskErrorMark mark) = await ComparedOnceAsync();
@@ -164,7 +164,7 @@ public sealed partial class DiskMirrorTests
         Assert.All(_copy.Kept[2L * BlockSum.BlockBytes], value => Assert.Equal(1, value));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task An_update_after_a_crash_saves_the_blocks_that_no_write_of_the_new_guest_explains()
     {
         const int Block = BlockSum.BlockBytes;

@@ -11,7 +11,7 @@ namespace Kcore.Daemon.Tests.Vms.Protection;
 // A replica that fails, and daemons that end.
 public sealed partial class DiskMirrorTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData("hangs")]
     [InlineData("ends")]
     [InlineData("fails")]
@@ -55,7 +55,7 @@ public sealed partial class DiskMirrorTests
         Assert.InRange(_copy.Received - before, 1, 3 * 1_000_000);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_question_to_a_QEMU_that_waits_for_its_copy_is_cancelled_when_the_copy_is_silent()
     {
         WrittenDisk disk = await DiskAsync(1);
@@ -72,7 +72,7 @@ public sealed partial class DiskMirrorTests
         await writing;
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_QEMU_that_waits_for_the_relay_of_an_earlier_daemon_answers_again_when_a_relay_discards_its_writes()
     {
         WrittenDisk disk = await DiskAsync(1);
@@ -105,7 +105,7 @@ public sealed partial class DiskMirrorTests
         Assert.Equal(MirrorState.None, await _mirror.LookAsync(CancellationToken.None));
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task If_one_copy_fails_the_writes_to_its_disk_wait_until_all_mirrors_are_released()
     {
         WrittenDisk boot = await DiskAsync(1), data = new(_writer, await File.ReadAllBytesAsync(DataPath), new Random(1), _data.Id);
@@ -132,7 +132,7 @@ public sealed partial class DiskMirrorTests
         Assert.True(data.Content.AsSpan().SequenceEqual(copied), "the second copy equals its disk");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_mirror_job_of_an_older_daemon_is_replaced_while_the_guest_runs()
     {
         WrittenDisk disk = await DiskAsync(1);

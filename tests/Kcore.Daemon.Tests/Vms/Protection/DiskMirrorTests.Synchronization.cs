@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Tests.Vms.Protection;
 // What is sent before a mirror begins.
 public sealed partial class DiskMirrorTests
 {
-    [SkippableFact]
+    [Fact]
     public async Task After_a_failed_synchronization_the_guest_runs_and_the_next_one_copies_the_rest()
     {
         WrittenDisk disk = await DiskAsync(1);
@@ -37,7 +37,7 @@ public sealed partial class DiskMirrorTests
         AssertEqual(disk, "synchronized");
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData("is empty")]
     [InlineData("has gone back in time")]
     public async Task The_whole_disk_is_sent_although_QEMU_has_records_if_the_copy(string what)
@@ -60,7 +60,7 @@ public sealed partial class DiskMirrorTests
         Assert.Equal(0, await FailedRequestsAsync());
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task After_a_start_only_the_differences_are_sent_also_if_the_copy_was_not_exact(bool isExact)
@@ -86,7 +86,7 @@ public sealed partial class DiskMirrorTests
         Assert.InRange(_copy.Received, 1, disk.Content.Count(b => b != 0) / 2);
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(1)]
     [InlineData(2)]
     public async Task What_a_busy_guest_has_written_is_sent_beside_its_next_writes_and_not_while_it_is_paused(int seed)
@@ -113,7 +113,7 @@ public sealed partial class DiskMirrorTests
         AssertEqual(disk, "filled");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task The_first_replica_completes_although_the_guest_rewrites_its_whole_disk_in_every_round()
     {
         WrittenDisk disk = await DiskAsync(1);

@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Tests.Vms.Protection;
 // Each write that the guest saw completed is on both nodes.
 public sealed partial class DiskMirrorTests
 {
-    [SkippableTheory]
+    [Theory]
     [InlineData(1)]
     [InlineData(2)]
     public async Task Each_completed_write_is_on_both_nodes_whatever_happens_between(int seed)
@@ -72,7 +72,7 @@ public sealed partial class DiskMirrorTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_mirror_can_begin_and_end_while_the_disk_is_backed_up()
     {
         WrittenDisk disk = await DiskAsync(1);
@@ -93,7 +93,7 @@ public sealed partial class DiskMirrorTests
         }
     }
 
-    [SkippableTheory]
+    [Theory]
     [InlineData(1)]
     [InlineData(2)]
     public async Task Each_completed_write_to_any_disk_is_on_both_nodes_and_an_attached_disk_is_added_to_the_others(int seed)
@@ -153,7 +153,7 @@ public sealed partial class DiskMirrorTests
         }
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_write_neither_reaches_the_copy_nor_completes_before_the_firmware_files_are_sent()
     {
         WrittenDisk disk = await DiskAsync(1);
@@ -174,7 +174,7 @@ public sealed partial class DiskMirrorTests
         AssertEqual(disk, "after the firmware files");
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_flush_of_the_guest_completes_only_after_the_flush_of_the_replica()
     {
         WrittenDisk disk = await DiskAsync(1);

@@ -10,7 +10,6 @@ using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit.Vms;
 using Kcore.Transfers.Formats;
-using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
 
@@ -40,7 +39,7 @@ public sealed partial class DiskMirrorTests(ITestOutputHelper output) : IAsyncLi
 
     private string DataPath => Path.Combine(_directory, "attached-data.raw");
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _files = new VmFiles(_directory, _directory);
 
@@ -65,7 +64,7 @@ public sealed partial class DiskMirrorTests(ITestOutputHelper output) : IAsyncLi
         _mirror = New();
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         // Without QEMU, the test is skipped before anything exists.
         foreach (IAsyncDisposable? used in (IAsyncDisposable?[])[_mirror, _copy, _writer, _monitor, _guest])

@@ -19,9 +19,9 @@ public sealed class FirmwareMirrorTests : IAsyncLifetime
 
     private FirmwareFiles Copy => _node.Directories.Of(CopyNode.Vm.Name).Firmware;
 
-    public Task InitializeAsync() => _node.AnnounceAsync(CopyNode.Vm);
+    public async ValueTask InitializeAsync() => await _node.AnnounceAsync(CopyNode.Vm);
 
-    public async Task DisposeAsync() => await _node.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     [Fact]
     public async Task Only_changes_are_sent_also_if_size_and_time_of_a_file_stay_the_same()

@@ -18,19 +18,19 @@ public sealed class FullFileSystemTests : IAsyncLifetime
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-full-").FullName;
     private bool _isMounted;
 
-    public async Task InitializeAsync() =>
+    public async ValueTask InitializeAsync() =>
         _isMounted = (await Command.RunAsync("mount", ["-t", "tmpfs", "-o", $"size={Size}", "tmpfs", _directory])).ExitCode == 0;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await (_isMounted ? Command.OutputAsync("umount", "--lazy", _directory) : Task.CompletedTask);
         Directory.Delete(_directory, recursive: true);
     }
 
-    [SkippableFact]
+    [Fact]
     public void The_files_for_the_first_start_after_a_failover_need_no_further_space()
     {
-        Skip.IfNot(_isMounted, "mounting a small file system needs root");
+        Assert.SkipUnless(_isMounted, "mounting a small file system needs root");
         var files = new VmFiles(_directory, _directory);
         var seed = SeedText.For("db", "test", [], [], null);
         SeedImage.Reserve(files.Seed);
@@ -44,10 +44,10 @@ public sealed class FullFileSystemTests : IAsyncLifetime
         Assert.Equal("{}", File.ReadAllText(files.Start));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_file_with_a_spare_can_be_replaced_again_and_again()
     {
-        Skip.IfNot(_isMounted, "mounting a small file system needs root");
+        Assert.SkipUnless(_isMounted, "mounting a small file system needs root");
         string path = Path.Combine(_directory, "start.json"), plain = Path.Combine(_directory, "disks.json");
         SparedFile.Write(path, "{}"u8.ToArray());
         File.WriteAllText(plain, "{}");
@@ -64,10 +64,10 @@ public sealed class FullFileSystemTests : IAsyncLifetime
         Assert.Equal("{}", File.ReadAllText(plain));
     }
 
-    [SkippableFact]
+    [Fact]
     public void A_protected_VM_can_begin_a_new_epoch()
     {
-        Skip.IfNot(_isMounted, "mounting a small file system needs root");
+        Assert.SkipUnless(_isMounted, "mounting a small file system needs root");
         VmRecord vm = VmSample.Record with { Protection = new VmProtection(null, 1) };
         var directories = new VmDirectories(_directory, _directory);
         Directory.CreateDirectory(Path.GetDirectoryName(directories.Of(vm.Name).Label)!);
@@ -81,10 +81,10 @@ public sealed class FullFileSystemTests : IAsyncLifetime
         Assert.Equal(after.Last, labels.Of(vm)?.History?.Last);
     }
 
-    [SkippableFact]
+    [Fact]
     public async Task A_replica_stops_growing_before_it_takes_the_space_of_guests()
     {
-        Skip.IfNot(_isMounted, "mounting a small file system needs root");
+        Assert.SkipUnless(_isMounted, "mounting a small file system needs root");
         var disk = new Disk(VmDisk.ForBoot(2 * Size), Path.Combine(_directory, "disk0.raw"));
         await using (FileStream file = File.Create(disk.Path))
         {

@@ -15,9 +15,9 @@ public sealed class KeptBlocksTests : IAsyncLifetime
 
     private KeptDisks Kept => new DiskStore(_node.Directories).Kept;
 
-    public Task InitializeAsync() => _node.CopyAsync("boot", "data1", "log");
+    public async ValueTask InitializeAsync() => await _node.CopyAsync("boot", "data1", "log");
 
-    public async Task DisposeAsync() => await _node.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     [Fact]
     public async Task An_equal_replica_leaves_nothing()

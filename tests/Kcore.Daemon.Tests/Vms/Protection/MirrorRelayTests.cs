@@ -18,7 +18,7 @@ public sealed class MirrorRelayTests : IAsyncLifetime
 
     private string Socket => Path.Combine(_directory, "mirror");
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _copy = new ServedCopy(Path.Combine(_directory, "copy"), Size);
         PeerConnection first = await _copy.ConnectAsync(default);
@@ -27,7 +27,7 @@ public sealed class MirrorRelayTests : IAsyncLifetime
         await ConnectAsync();
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _connection.DisposeAsync();
         await _relay.DisposeAsync();

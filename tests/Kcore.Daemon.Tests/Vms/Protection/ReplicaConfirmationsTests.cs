@@ -17,13 +17,13 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
     private ConfirmationRequest Report =>
         new(CopyNode.Vm.Id, 1, ReplicaSource.ReportOf(CopyNode.Vm, ReplicaNews.Unchanged, _node.History, null));
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _node.CopyAsync("boot", "data1", "log");
         Change(vm => vm with { Nics = [], Spec = VmSample.Spec with { MemoryBytes = 1 << 20 } });
     }
 
-    public async Task DisposeAsync() => await _node.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     [Fact]
     public async Task A_refused_replica_does_not_affect_the_others_of_its_request()

@@ -20,9 +20,9 @@ public sealed class ReplicaStoreTests : IAsyncLifetime
 
     private readonly CopyNode _node = new();
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync() => await _node.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     [Fact]
     public async Task A_complete_copy_stays_sound_until_it_is_written_again()

@@ -17,9 +17,9 @@ public sealed class ReusedCopyTests : IAsyncLifetime
 
     private readonly CopyNode _node = new();
 
-    public Task InitializeAsync() => _node.CopyAsync(Before);
+    public async ValueTask InitializeAsync() => await _node.CopyAsync(Before);
 
-    public async Task DisposeAsync() => await _node.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     [Fact]
     public async Task The_updated_copy_becomes_the_disks()

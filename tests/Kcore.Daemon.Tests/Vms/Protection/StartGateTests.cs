@@ -21,7 +21,7 @@ using ProgramStates = System.Collections.Immutable.ImmutableDictionary<string, K
 namespace Kcore.Daemon.Tests.Vms.Protection;
 
 /// <summary>A daemon starts on a host with systemd and one VM. Time passes only if a test advances it.</summary>
-public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAsyncLifetime, IDisposable
+public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAsyncLifetime
 {
     private static readonly VmRecord Existing = VmSample.Record with { Nics = [] };
     private static readonly ClusterState Member = new(ClusterPhase.Member, new ClusterRef(9, 1), [], null);
@@ -59,20 +59,15 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAs
 
     Task<ConfirmedView> IConfirmedCatalog.ReadAsync(TimeSpan patience, CancellationToken token) => _answer.Task.WaitAsync(token);
 
-    public Task InitializeAsync()
+    public ValueTask InitializeAsync()
     {
         _running = _gate.RunAsync(_stopping.Token);
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    public void Dispose()
-    {
+        await StopAsync();
         _stopping.Dispose();
         _database.Dispose();
     }
@@ -129,7 +124,7 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAs
     [Fact]
     public async Task A_unit_starts_its_guest_if_the_daemon_has_ended_meanwhile()
     {
-        await DisposeAsync();
+        await StopAsync();
         Task unit = PassAsync();
         Assert.False(unit.IsCompleted);
 
@@ -196,5 +191,11 @@ public sealed class StartGateTests : ICatalog, IConfirmedCatalog, IOwnFacts, IAs
 
         public Task<ProgramStates> ReadAsync(IReadOnlyCollection<ProgramDescription> programs, CancellationToken token) =>
             Task.FromResult(ProgramStates.Empty);
+    }
+
+    private async Task StopAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

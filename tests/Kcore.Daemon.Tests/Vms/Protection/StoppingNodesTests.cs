@@ -21,9 +21,9 @@ public sealed class StoppingNodesTests : IAsyncLifetime
         _node.Catalog.Current.Replace(Snapshot([], Member(A), Member(B), Member(C)));
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync() => await _node.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     [Fact]
     public void A_running_VM_waits_for_its_owner_for_a_while_and_a_stopped_one_without_a_limit()

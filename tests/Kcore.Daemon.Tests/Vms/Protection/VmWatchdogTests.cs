@@ -21,7 +21,7 @@ public sealed class VmWatchdogTests : IAsyncLifetime
     private VmUnits _units = null!;
     private VmWatchdog _guard = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         string daemon = Path.Combine(_directory, "kcored");
         Executable.Write(daemon, "#!/bin/sh\nexec sleep 600\n");
@@ -30,7 +30,7 @@ public sealed class VmWatchdogTests : IAsyncLifetime
         (_hypervisor, _guard) = (RunningProcess.Find(_process.Id, _ => true)!, New());
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         _guard.End(Vm, _hypervisor);
         _process.Kill();

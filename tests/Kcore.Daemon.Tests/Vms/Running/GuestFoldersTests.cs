@@ -12,10 +12,10 @@ public sealed class GuestFoldersTests : IDisposable
 
     public void Dispose() => Directory.Delete(_root, recursive: true);
 
-    [SkippableFact]
+    [Fact]
     public void A_hypervisor_gets_its_directory_and_loses_those_of_other_VMs()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "needs root");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "needs root");
         string[] folders = [Make("own", _neighbour), Make("same-id-before", _hypervisor), Make("older-version", _common), Make("running", _neighbour)];
 
         GuestFolders.Give("own", [Path.Combine(_root, "not-mounted"), _root], _hypervisor, _common);
@@ -25,10 +25,10 @@ public sealed class GuestFoldersTests : IDisposable
         Assert.All(folders, f => Assert.Equal(_common.UserId, SystemUser.OwnerOf(f).UserId));
     }
 
-    [SkippableFact]
+    [Fact]
     public void Giving_files_away_keeps_the_hypervisor_in_its_directory_and_follows_no_link()
     {
-        Skip.IfNot(Environment.IsPrivilegedProcess, "needs root");
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "needs root");
         const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         string folder = Make("own", _hypervisor), disk = Path.Combine(folder, "disk"), link = Path.Combine(folder, "link");
         string secret = Path.Combine(_root, "secret");

@@ -13,7 +13,7 @@ public sealed class InstallerKeysTests : IDisposable
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
-    [SkippableFact]
+    [Fact]
     public async Task Only_a_new_Windows_VM_with_an_empty_disk_gets_the_key_for_which_its_boot_loader_waits()
     {
         VmRecord vm = VmSample.Record with { Os = GuestSystem.Windows, Isos = [new VmImage("/srv/win.iso", null, null)] };

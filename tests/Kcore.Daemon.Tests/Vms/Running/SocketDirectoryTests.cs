@@ -11,11 +11,11 @@ public sealed class SocketDirectoryTests : IDisposable
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
-    [SkippableFact]
+    [Fact]
     public async Task Without_systemd_the_user_of_the_hypervisor_can_create_its_sockets()
     {
         SystemUser? user = SystemUser.Find("nobody");
-        Skip.If(user is null, "changing the user needs root");
+        Assert.SkipWhen(user is null, "changing the user needs root");
         File.SetUnixFileMode(_directory, File.GetUnixFileMode(_directory) | UnixFileMode.OtherExecute);
         var files = new VmFiles(Path.Combine(_directory, "data"), Path.Combine(_directory, "run", "web-01"));
 

@@ -89,7 +89,7 @@ public sealed class CloudConfigTests
 
     /// <summary>Changes samples at random, and compares the result with the reader of cloud-init.</summary>
     [Trait("Category", "long")]
-    [SkippableFact]
+    [Fact]
     public async Task PyYAML_reads_the_same_texts()
     {
         var random = new Random(1);
@@ -128,7 +128,7 @@ public sealed class CloudConfigTests
 
     private static async Task<bool[]> ReadAsync(string[] texts)
     {
-        Skip.IfNot(Directory.Exists("/usr/lib/python3/dist-packages/yaml"), "the package python3-yaml is missing");
+        Assert.SkipUnless(Directory.Exists("/usr/lib/python3/dist-packages/yaml"), "the package python3-yaml is missing");
         CommandResult python = await Command.RunAsync(
             "/usr/bin/python3", ["-c", Reader], input: JsonSerializer.Serialize(texts), limit: TimeSpan.FromMinutes(10));
         return JsonSerializer.Deserialize<bool[]>(python.OrThrow().Stdout)!;

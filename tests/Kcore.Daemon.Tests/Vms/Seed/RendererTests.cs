@@ -49,11 +49,11 @@ public sealed class RendererTests : IDisposable
 
     public void Dispose() => _directory.Delete(recursive: true);
 
-    [SkippableFact]
+    [Fact]
     public async Task Every_distribution_gets_all_addresses_one_default_route_and_one_name_server()
     {
         CommandResult unpacked = await Command.RunAsync("sh", ["-euc", "cd $0; apt-get -qq -o APT::Sandbox::User=root download cloud-init; dpkg-deb -x *.deb .", _directory.FullName]);
-        Skip.If(unpacked.ExitCode != 0, $"cloud-init cannot be downloaded: {unpacked.Stderr}");
+        Assert.SkipWhen(unpacked.ExitCode != 0, $"cloud-init cannot be downloaded: {unpacked.Stderr}");
         SeedNic[] nics = [Nic(0), Nic(1), new SeedNic(PhysicalAddress.Parse("52:54:00:00:00:02"), 1500, null)];
         nics[0] = nics[0] with { Address = nics[0].Address! with { Ipv6 = new SeedAddress(IPAddress.Parse("fd00::afa:3"), 64, IPAddress.Parse("fd00::afa:1")) } };
 

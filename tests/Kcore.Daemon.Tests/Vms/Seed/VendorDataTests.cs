@@ -20,7 +20,7 @@ public sealed class VendorDataTests
 
         """;
 
-    [SkippableFact]
+    [Fact]
     public async Task The_script_sends_answers_by_the_NIC_that_was_asked()
     {
         await using KernelLab lab = new();

@@ -1,5 +1,3 @@
-using Xunit.Abstractions;
-
 namespace Kcore.SystemTests.Drills.Generated;
 
 // The tests of one class run one after the other, so each first mishap has a class.
@@ -28,7 +26,7 @@ public abstract class GeneratedDrills(ITestOutputHelper output)
 public sealed class MainDrills(ITestOutputHelper output) : GeneratedDrills(output)
 {
     [Trait(Drill.Procedure, "A host")]
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(Few))]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }
@@ -36,7 +34,7 @@ public sealed class MainDrills(ITestOutputHelper output) : GeneratedDrills(outpu
 public sealed class HostDiesDrills(ITestOutputHelper output) : GeneratedDrills(output)
 {
     [Trait("Category", "slow")]
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(After), FirstMishap.HostDies)]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }
@@ -44,7 +42,7 @@ public sealed class HostDiesDrills(ITestOutputHelper output) : GeneratedDrills(o
 public sealed class LearnerDiesDrills(ITestOutputHelper output) : GeneratedDrills(output)
 {
     [Trait("Category", "slow")]
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(After), FirstMishap.LearnerDies)]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }
@@ -52,7 +50,7 @@ public sealed class LearnerDiesDrills(ITestOutputHelper output) : GeneratedDrill
 public sealed class CableLostDrills(ITestOutputHelper output) : GeneratedDrills(output)
 {
     [Trait("Category", "slow")]
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(After), FirstMishap.CableLost)]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }
@@ -60,7 +58,7 @@ public sealed class CableLostDrills(ITestOutputHelper output) : GeneratedDrills(
 public sealed class PowerCutDrills(ITestOutputHelper output) : GeneratedDrills(output)
 {
     [Trait("Category", "slow")]
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(After), FirstMishap.PowerCut)]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }
@@ -69,7 +67,7 @@ public sealed class TwoHostsDieDrills(ITestOutputHelper output) : GeneratedDrill
 {
     [Trait("Category", "slow")]
     [Trait(Drill.Procedure, "The quorum")]
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(After), FirstMishap.TwoHostsDie)]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }
@@ -77,7 +75,7 @@ public sealed class TwoHostsDieDrills(ITestOutputHelper output) : GeneratedDrill
 public sealed class PairCutDrills(ITestOutputHelper output) : GeneratedDrills(output)
 {
     [Trait("Category", "slow")]
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(After), FirstMishap.PairCut)]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }
@@ -85,7 +83,7 @@ public sealed class PairCutDrills(ITestOutputHelper output) : GeneratedDrills(ou
 public sealed class OneWayCutDrills(ITestOutputHelper output) : GeneratedDrills(output)
 {
     [Trait("Category", "slow")]
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(After), FirstMishap.OneWayCut)]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }
@@ -93,7 +91,7 @@ public sealed class OneWayCutDrills(ITestOutputHelper output) : GeneratedDrills(
 public sealed class DriveHangsDrills(ITestOutputHelper output) : GeneratedDrills(output)
 {
     [Trait("Category", "slow")]
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(After), FirstMishap.DriveHangs)]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }
@@ -102,7 +100,7 @@ public sealed class DisksLostDrills(ITestOutputHelper output) : GeneratedDrills(
 {
     [Trait("Category", "slow")]
     [Trait(Drill.Procedure, "The disk below a VM")]
-    [SkippableTheory]
+    [Theory]
     [MemberData(nameof(After), FirstMishap.DisksLost)]
     public Task Each_VM_returns(Shape shape, FirstMishap first, SecondMishap second) => RunAsync(shape, first, second);
 }

@@ -4,7 +4,6 @@ using Kcore.SystemTests.Lab;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Vms;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd.Parts;
 
@@ -20,10 +19,10 @@ public sealed class AnyPartTests(ITestOutputHelper output)
 
     private readonly Dictionary<Fate, long> _steps = [];
 
-    [SkippableFact]
+    [Fact]
     public async Task With_two_servers_a_witness_and_a_direct_cable_no_single_failure_needs_a_person()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync(3, losesUnflushed: true);
         await using var office = new Office(lan);

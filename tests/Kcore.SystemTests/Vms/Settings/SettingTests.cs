@@ -1,5 +1,4 @@
 using Kcore.SystemTests.Lab;
-using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms.Settings;
 
@@ -17,11 +16,11 @@ public sealed class SettingTests(ITestOutputHelper output)
         Assert.Equal(members.Order(StringComparer.Ordinal), known.Order(StringComparer.Ordinal));
     }
 
-    [SkippableFact]
+    [Fact]
     public Task Each_operation_keeps_each_setting_or_names_the_change() => CrossAsync(isImported: false);
 
     [Trait("Category", "slow")]
-    [SkippableFact]
+    [Fact]
     public Task So_does_each_operation_on_an_imported_VM() => CrossAsync(isImported: true);
 
     private Task CrossAsync(bool isImported)

@@ -27,10 +27,10 @@ public sealed class RaftTransportTests : IAsyncLifetime
     private Task _listening = Task.CompletedTask;
     private int _sessions;
 
-    public Task InitializeAsync()
+    public ValueTask InitializeAsync()
     {
         Listen(Server);
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 
     [Fact]
@@ -154,7 +154,7 @@ public sealed class RaftTransportTests : IAsyncLifetime
         Assert.False(RaftGreeting.TryDecode([.. bytes, 0], out _));
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await _listening.WaitAsync(Patience);
