@@ -102,6 +102,23 @@ internal sealed class SourceDisks(TransferContext context) : IDisposable
             {
                 throw ProblemException.Invalid($"{(depth == 0 ? file.Name : path)} is damaged or incomplete: qemu-img check finds errors");
             }
+
+            // The check does not compare these formats with the length of their file.
+            long length = depth == 0 ? file.Length ?? new FileInfo(SourceFiles.TargetOf(file.Path)).Length : new FileInfo(SourceFiles.TargetOf(path)).Length;
+            if (format is "vdi" or "vpc" && length > 0 && EndOfData(format, path) > length)
+            {
+                throw ProblemException.Invalid($"{(depth == 0 ? file.Name : path)} is damaged or incomplete: its end is missing");
+            }
         }
+    }
+
+    /// <summary>Returns how long a file must be for all its data.</summary>
+    private long EndOfData(string format, string path)
+    {
+        var parts = new StringBuilder();
+        using var map = new ChildProgram(context, "qemu-img", ["map", "--output=json", "-f", format, path]);
+        return map.Wait(line => parts.Append(line)) != 0
+            ? long.MaxValue
+            : JsonNode.Parse(parts.ToString())!.AsArray().Max(part => (long?)part!["offset"] + (long?)part["length"]) ?? 0;
     }
 }

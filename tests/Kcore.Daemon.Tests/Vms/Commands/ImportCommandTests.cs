@@ -68,6 +68,23 @@ public sealed class ImportCommandTests
         Assert.Equal(top, await File.ReadAllBytesAsync(bench.PathOf("boot.qcow2")));
     }
 
+    [Theory]
+    [InlineData("vdi")]
+    [InlineData("vpc")]
+    public async Task A_disk_without_its_end_is_refused_although_its_check_passes(string format)
+    {
+        await using VmBench bench = await StartWithDisksAsync();
+        string file = bench.PathOf("boot.qcow2");
+        KernelLab.Run("qemu-img", $"convert -O {format} {bench.PathOf("boot.raw")} {file}");
+        await File.WriteAllTextAsync(bench.PathOf("db.xml"), Descriptions.Libvirt.Replace("'qcow2'", $"'{format}'", StringComparison.Ordinal));
+        byte[] whole = await File.ReadAllBytesAsync(file);
+
+        await File.WriteAllBytesAsync(file, whole[..(whole.Length / 2)]);
+        await RefusesAsync(bench, "db.xml", "damaged");
+        await File.WriteAllBytesAsync(file, whole);
+        await bench.RunAsync(Import(bench, "db.xml"));
+    }
+
     [Fact]
     public async Task An_appliance_brings_its_disks_and_leads_to_no_other_file()
     {
