@@ -51,7 +51,8 @@ public sealed class BackupBrowser : IDisposable
     /// <summary>True after a reader has left during <see cref="Read"/>. This object then reads nothing more.</summary>
     public bool HasEnded => _shell?.WasKilled == true;
 
-    private GuestDevices Disks => new(_backup.Stored.AllDisks, _backup.Stored.Disks);
+    private GuestDevices Disks =>
+        new(_backup.Stored.AllDisks, _backup.Stored.Disks) { WithoutVirtioBlk = GuestDevices.WithoutVirtioBlkIn(_backup.Stored.Request) };
 
     /// <param name="path">As the user has typed it.</param>
     /// <param name="fileSystem">As <see cref="GuestFileSystem.Device"/>. Null for the directories as the guest sees them.</param>

@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.RegularExpressions;
+using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Files;
 
@@ -9,6 +11,7 @@ namespace Kcore.Transfers.Files;
 internal sealed partial record GuestDevices(ImmutableArray<string> All, ImmutableArray<string> Stored)
 {
     private const int Letters = 26;
+    private const string VirtioBlk = "virtio-blk";
 
     /// <summary>The tags of fstab(5), with their directories in <c>/dev/disk</c> and their keys in the output of blkid.</summary>
     private static readonly ImmutableArray<(string Tag, string Directory, string Key)> _tags =
@@ -19,6 +22,14 @@ internal sealed partial record GuestDevices(ImmutableArray<string> All, Immutabl
 
     /// <summary>What blkid says about each file system.</summary>
     public ImmutableArray<(string Device, string Key, string Value)> Properties { get; init; } = [];
+
+    /// <summary>The disks that the guest calls <c>/dev/sd*</c>. It calls the others <c>/dev/vd*</c>.</summary>
+    public ImmutableArray<string> WithoutVirtioBlk { get; init; } = [];
+
+    /// <summary>Returns the disks of a VM that are not on <c>virtio-blk</c>. Only Linux has an fstab, so other systems do not matter.</summary>
+    public static ImmutableArray<string> WithoutVirtioBlkIn(CreateVmRequest vm) => vm.Hardware?.Disks is { } imported
+        ? [.. imported.Where(disk => disk.Controller != VirtioBlk).Select(disk => disk.Name)]
+        : vm.Controller is null or VirtioBlk ? [] : [NbdClient.BootDisk];
 
     /// <summary>True for a name of which libguestfs only guesses the disk. It could mount another disk there.</summary>
     public static bool NamesDisk(string source) =>
@@ -31,8 +42,11 @@ internal sealed partial record GuestDevices(ImmutableArray<string> All, Immutabl
         if (letter.Success)
         {
             // The seed of cloud-init and the order of attachments shift the letters, so only "a" and a single data disk are sure.
-            string? onlyDataDisk = All.Length == 2 ? All[1] : null;
-            return DeviceOf(letter.Groups["letter"].Value == "a" ? All[0] : onlyDataDisk, letter.Groups["part"].Value);
+            bool isScsi = source.StartsWith("/dev/sd", StringComparison.Ordinal);
+            string[] alike = [.. All.Where(disk => WithoutVirtioBlk.Contains(disk) == isScsi)];
+            bool isBoot = letter.Groups["letter"].Value == "a" && alike.Contains(All[0]);
+            string? onlyDataDisk = alike.Where(disk => disk != All[0]).ToArray() is [var only] ? only : null;
+            return DeviceOf(isBoot ? All[0] : onlyDataDisk, letter.Groups["part"].Value);
         }
 
         Match serial = BySerial().Match(source);

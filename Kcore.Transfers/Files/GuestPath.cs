@@ -29,20 +29,10 @@ public static partial class GuestPath
                 $"a backup does not say which file system is drive {path[..2]}; name it with --filesystem, and begin the path with C:");
         }
 
-        List<string> parts = [];
-        foreach (string part in path.Split('/').Where(part => part is not ("" or ".")))
-        {
-            if (part != "..")
-            {
-                parts.Add(part);
-            }
-            else if (parts.Count > 0)
-            {
-                parts.RemoveAt(parts.Count - 1);
-            }
-        }
-
-        return "/" + string.Join('/', parts);
+        string[] parts = [.. path.Split('/').Where(part => part is not ("" or ".")).SkipWhile(part => part == "..")];
+        return parts.Contains("..")
+            ? throw ProblemException.Invalid("a path in a backup cannot have '..' after a name, because that name may be a link")
+            : "/" + string.Join('/', parts);
     }
 
     /// <summary>Returns the last part of a path of <see cref="Of"/>. That of the top directory is <c>root</c>.</summary>

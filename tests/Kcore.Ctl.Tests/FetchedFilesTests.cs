@@ -17,7 +17,7 @@ public sealed class FetchedFilesTests : IDisposable
     [Theory]
     [InlineData(null, "/")]
     [InlineData("etc//nginx/", "/etc/nginx")]
-    [InlineData("/../etc/./a/../b", "/etc/b")]
+    [InlineData("/../etc/./b", "/etc/b")]
     [InlineData(@"C:\Users\me", "/Users/me")]
     [InlineData(@"/srv/a\b ", @"/srv/a\b ")]
     public void A_path_is_accepted_as_people_type_it(string? typed, string expected) => Assert.Equal(expected, GuestPath.Of(typed));
@@ -79,6 +79,9 @@ public sealed class FetchedFilesTests : IDisposable
             await Command.OutputAsync("umount", "--lazy", _root.FullName);
         }
     }
+
+    [Fact]
+    public void The_parent_of_a_name_is_not_guessed() => Assert.Throws<ProblemException>(() => GuestPath.Of("/opt/current/../conf"));
 
     [Fact]
     public void Another_drive_of_Windows_is_not_taken_for_the_first() => Assert.Throws<ProblemException>(() => GuestPath.Of(@"D:\etc"));

@@ -25,6 +25,20 @@ public sealed class GuestMountTests
     public void A_device_is_found_only_on_the_disk_that_the_guest_means(string source, string? expected) =>
         Assert.Equal(expected, _devices.Find(source));
 
+    [Theory]
+    [InlineData("virtio-scsi", "/dev/vda1", "/dev/sdb1")]
+    [InlineData("ahci", "/dev/sda2", "/dev/sda2")]
+    [InlineData("ahci", "/dev/sdb1", null)]
+    [InlineData(null, "/dev/vda2", "/dev/sda2")]
+    [InlineData(null, "/dev/sda2", null)]
+    public void A_letter_counts_only_among_the_disks_with_its_driver(string? controller, string source, string? expected)
+    {
+        var vm = new Kcore.Contracts.CreateVmRequest { Name = "db", Controller = controller };
+        var devices = new GuestDevices(["disk0", "data"], ["disk0", "data"]) { WithoutVirtioBlk = GuestDevices.WithoutVirtioBlkIn(vm) };
+
+        Assert.Equal(expected, devices.Find(source));
+    }
+
     [Fact]
     public void Any_later_letter_is_the_only_data_disk_unless_the_backup_omits_it()
     {
