@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Disks;
@@ -79,14 +80,18 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
         ImmutableArray<CreateGroupRequest> groups = [.. context.Client.ListGroups().Value.Select(group => group.Spec)];
         request = request with { InheritedGroups = request.InheritedGroups ?? CloneGroups.For(groups, original, request.Name) };
         CheckAddresses(context, request);
-        var seen = new CloneOriginal(original, CloneOriginal.WithoutDhcpIn(context.Client.GetVm(name).Value));
+        VmDetail detail = context.Client.GetVm(name).Value;
+        var seen = new CloneOriginal(original, CloneOriginal.WithoutDhcpIn(detail));
         (request, string[] precautions) =
             CloneLinks.ForNew(seen, request, CloneLinks.LansOf(context.Client), wanted => VmFromDisk.Check(context, wanted));
+
+        // Guests name their data disks by their ports.
+        string? ports = detail.Layout is { } layout ? JsonSerializer.Serialize(new VmLayout(layout.Ports), ApiJson.Default.VmLayout) : null;
         string[] dataDisks = [.. RemoteDisk.Further(request).Select(d => d.Name!)];
         var disks = new VmFromDisk(
             use => RemoteDisk.UseAll(context, Source, dataDisks, (name, disk) => use(name, new ServedContent(disk))),
             context.Client.GetUefiVariables(Source),
-            new UploadOrigin { CloneOf = Source });
+            new UploadOrigin { CloneOf = Source, Layout = ports });
 
         // The disks may be encrypted with a key in the TPM.
         disks = disks with { Tpm = VmFromDisk.Optional(() => context.Client.GetTpm(Source)), NeedsAddresses = true };

@@ -90,6 +90,19 @@ public sealed class CloneCommandTests
 
     [Trait("Category", "long")]
     [Fact]
+    public async Task The_data_disks_of_a_clone_keep_their_ports()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await CreateAsync(bench, "--stopped");
+        await bench.RunAsync("attach disk db --size 16M --name zz --backup=false");
+        await bench.RunAsync("attach disk db --size 16M --name mm");
+
+        await bench.RunAsync("clone vm db twin --stopped");
+
+        Assert.Equal<DevicePort>((await bench.DescribeAsync("db")).Layout!.Ports, (await bench.DescribeAsync("twin")).Layout!.Ports);
+    }
+
+    [Fact]
     public async Task A_renamed_VM_is_no_clone_of_itself_but_the_heir_of_its_name_is_one_while_it_exists()
     {
         await using VmBench bench = await VmBench.StartAsync();
