@@ -16,8 +16,16 @@ var utf8 = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false);
 // For regular files, use the console stream. A FileStream keeps its own position, which is wrong if several commands append to the same file.
 static Stream Open(int descriptor, Func<Stream> console)
 {
-    var stream = new FileStream(new SafeFileHandle(descriptor, ownsHandle: false), FileAccess.Write, bufferSize: 0);
-    return stream.CanSeek ? console() : stream;
+    try
+    {
+        var stream = new FileStream(new SafeFileHandle(descriptor, ownsHandle: false), FileAccess.Write, bufferSize: 0);
+        return stream.CanSeek ? console() : stream;
+    }
+    catch (UnauthorizedAccessException)
+    {
+        // The caller has closed the descriptor.
+        return Stream.Null;
+    }
 }
 
 var output = new StreamWriter(Open(1, Console.OpenStandardOutput), utf8, bufferSize: 16 * 1024);
