@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
@@ -207,7 +208,14 @@ internal sealed class DiskService(
         VmRecord Grow(VmRecord present)
         {
             _files.CheckSizes(present, "change its disks");
-            DiskStore.Grow(_files.PathOf(vm.Name, disk), bytes);
+            string path = _files.PathOf(vm.Name, disk), stamp = DiskStamp.Of(path);
+            DiskStore.Grow(path, bytes);
+            if (locals.Of(present).Status.Current is { State: VmState.Stopped, Process: null })
+            {
+                // The replica then needs no comparison, which would copy unnoticed damage into it.
+                DiskStamp.Give(path, stamp);
+            }
+
             return present.Resized(disk.Name, bytes);
         }
 

@@ -114,10 +114,11 @@ internal sealed class ArrivalFiles(
             }
         }
 
-        // The disks on the other node become the copy. With equal stamps, nobody needs to compare them.
-        foreach (Disk disk in set.Where(d => copy?.Bases.ContainsKey(d.Name) == true))
+        // The disks on the other node become the copy, or a third node has it. With equal stamps, nobody needs to compare them.
+        SortedDictionary<string, string> stamps = copy?.Bases ?? vm.Move?.Stamps ?? [];
+        foreach (Disk disk in set.Where(d => stamps.ContainsKey(d.Name)))
         {
-            DiskStamp.Give(disk.Pending, copy!.Bases[disk.Name]);
+            DiskStamp.Give(disk.Pending, stamps[disk.Name]);
         }
 
         NewDisks.Commit(set.BootLast);

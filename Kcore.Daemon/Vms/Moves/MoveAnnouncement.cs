@@ -58,8 +58,11 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
                 [.. own.LaunchOf(vm).Where(n => devices.Contains(n.Id))]);
         }
 
-        return await destination.AnnounceAsync(
-            move.Peer, vm with { Move = move with { Guest = guest, HasTpm = files.Firmware.HasTpm } }, DataBytesOf(vm, files), token);
+        bool hasStamps = vm is { Protection: not null, IsWanted: false } && move is { IsLive: false, History: not null }
+            && await runner.LookAsync(vm, files, token) is { Process: null, IsStarting: false };
+        SortedDictionary<string, string>? stamps = hasStamps ? DiskStamp.Of(_store.Of(vm.Replicated()).Reachable) : null;
+        VmMove announced = move with { Guest = guest, HasTpm = files.Firmware.HasTpm, Stamps = stamps };
+        return await destination.AnnounceAsync(move.Peer, vm with { Move = announced }, DataBytesOf(vm, files), token);
     }
 
     public static IReadOnlyList<string> CommandLineOf(VmRun run) => run.Process?.CommandLine() ?? throw new IOException("its hypervisor has ended");

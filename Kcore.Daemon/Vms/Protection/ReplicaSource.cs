@@ -405,9 +405,11 @@ internal sealed class ReplicaSource(
         foreach (Disk disk in all.Where(d => !DiskStamp.IsSameFile(present.Bases.GetValueOrDefault(d.Name), stamps[d.Name])))
         {
             await using PeerConnection connection = await replicas.ConnectAsync(peer, vm, disk.Name, isComparison: false, token);
-            await StoppedDisk.CopyAsync(
-                disk, stamps[disk.Name], connection.Stream, limit.Pace(time), vms.Of(vm).Synchronization.Report, time, token,
-                present.MustMatch(disk.Name, _labels.Of(vm)));
+            (string stamp, Action<TransferProgress> report) = (stamps[disk.Name], vms.Of(vm).Synchronization.Report);
+            await (DiskStamp.HasOnlyGrown(present.Bases.GetValueOrDefault(disk.Name), stamp)
+                ? StoppedDisk.CopyRangesAsync(disk, new RangeSet([]), stamp, connection.Stream, report, time, token)
+                : StoppedDisk.CopyAsync(
+                    disk, stamp, connection.Stream, limit.Pace(time), report, time, token, present.MustMatch(disk.Name, _labels.Of(vm))));
         }
     }
 

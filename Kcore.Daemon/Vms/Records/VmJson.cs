@@ -71,7 +71,7 @@ internal static class VmJson
             r.IsWanted, (int)r.Phase, r.KeepDisk, r.CreatedAt, r.Starts,
             r.Move is { } m ? new MoveRow(m.Attempt.ToString("x32", CultureInfo.InvariantCulture), m.Peer.ToString(), (int)m.Stage, m.IsLive,
                 m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History, m.Limits,
-                m.Storage) : null,
+                m.Storage, m.Stamps) : null,
             r.IsRestarting, r.InstanceId, r.StopSeconds, r.Machine, (int?)r.Firmware, r.DrainedFrom?.ToString(), r.Continued, r.RollbackSnapshot,
             r.Protection is not { } p ? null : new ProtectionRow(
                 p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot,
@@ -166,6 +166,7 @@ internal static class VmJson
                         History = move.History,
                         Limits = move.Limits,
                         Storage = move.Storage,
+                        Stamps = move.Stamps,
                     }
                     : null,
             };
@@ -241,7 +242,8 @@ internal static class VmJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool HasTpm = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] DiskHistory? History = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] MoveLimits? Limits = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Storage = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Storage = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] SortedDictionary<string, string>? Stamps = null);
 
     internal sealed record ProtectionRow(
         string? Peer, string Copy, bool IsChosen, bool IsAlone, string? FlushedSinceBoot,

@@ -56,6 +56,12 @@ internal sealed record VmMove(UInt128 Attempt, NodeId Peer, MoveStage Stage)
     /// <summary>The history of the disks that are sent. Null before the transfer begins, and from older nodes.</summary>
     public DiskHistory? History { get; init; }
 
+    /// <summary>
+    /// The stamps of the disks of a protected VM that is off, on the target node only. With them, the replica on a third node needs no
+    /// comparison, which would copy unnoticed damage into it.
+    /// </summary>
+    public SortedDictionary<string, string>? Stamps { get; init; }
+
     /// <summary>Null if the user has set none. Used on the source node only.</summary>
     public MoveLimits? Limits { get; init; }
 

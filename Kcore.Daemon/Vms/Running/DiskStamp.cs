@@ -36,6 +36,11 @@ internal static class DiskStamp
     /// <summary>Whether two stamps name the same state of a file, exactly or not.</summary>
     public static bool IsSameFile(string? one, string? other) => one is not null && one.TrimEnd(Inexact) == other?.TrimEnd(Inexact);
 
+    /// <summary>Whether a file has only grown between two exact stamps. Such a file keeps its time.</summary>
+    public static bool HasOnlyGrown(string? before, string after) =>
+        IsExact(before) && before!.Split(':') is [_, var was, var time] && after.Split(':') is [_, var bytes, var same] && time == same
+        && long.TryParse(was, out long less) && long.TryParse(bytes, out long more) && less < more;
+
     /// <summary>Whether the stamps of all these disks name the same states as the known ones.</summary>
     public static bool AreSameFiles(IReadOnlyDictionary<string, string> stamps, IReadOnlyDictionary<string, string> known) =>
         stamps.All(s => IsSameFile(s.Value, known.GetValueOrDefault(s.Key)));

@@ -121,6 +121,28 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
     });
 
     [Fact]
+    public Task Neither_a_resize_nor_a_move_of_a_stopped_VM_copies_its_damage_into_the_replica() => RunAsync(output, async c =>
+    {
+        await c.CreateAsync("db", "--stopped");
+        await c.WriteProtectedAsync("db", "good");
+        await c.A.TerminateAsync();
+        DateTime written = File.GetLastWriteTimeUtc(DiskOf(c.A, "db"));
+        Write(c.A, "db", "damaged");
+        File.SetLastWriteTimeUtc(DiskOf(c.A, "db"), written);
+        c.A.Start();
+        await c.A.AnswersAsync(Patience);
+        await ProtectedAsync(c.A, "db");
+
+        (await c.A.KctlAsync("set", "vm", "db", "--disk", "2")).OrThrow();
+        await ProtectedAsync(c.A, "db");
+        Assert.Equal(("good", 2L << 30), (TextIn(DiskOf(c.B, "db")), new FileInfo(DiskOf(c.B, "db")).Length));
+
+        (await c.A.KctlAsync("move", "vm", "db", "--to", c.C.Name)).OrThrow();
+        await ProtectedAsync(c.C, "db");
+        Assert.Equal("good", TextIn(DiskOf(c.B, "db")));
+    });
+
+    [Fact]
     public Task A_stopped_VM_stays_protected_and_no_restored_state_deletes_its_disk() => RunAsync(output, async c =>
     {
         await c.CreateAsync("db", "--stopped");
