@@ -37,9 +37,15 @@ internal sealed class RecoveryCheck(ICatalog catalog, LocalVms locals, Protected
     public static bool IsInDoubt(VmRecord vm, ProtectionFact? row) => vm.Protection is { IsAlone: false } && row is { IsComplete: false };
 
     /// <summary>Returns the VM that would go on with its older disk if a detached disk of this node disappeared. Null if there is none.</summary>
-    public static HostedVm? WaitingFor(KeptNote? note, NodeId self, CatalogSnapshot now) => now.View.Vms.FirstOrDefault(vm =>
-        note?.Label?.IsOf(vm.Fact.Id) == true && vm.Fact.HaState is HaState.Paused or HaState.AtRisk
-        && now.View.Protections.GetValueOrDefault(vm.Fact.Id) is { IsComplete: false, Ending: CopyEnding.None } row && row.Copy == self);
+    public static HostedVm? WaitingFor(KeptNote? note, NodeId self, CatalogSnapshot now) =>
+        WaitingFor(self, now).FirstOrDefault(vm => note?.Label?.IsOf(vm.Fact.Id) == true);
+
+    /// <summary>Returns the VMs of other nodes that wait because of what a node has, or may have.</summary>
+    public static IEnumerable<HostedVm> WaitingFor(NodeId node, CatalogSnapshot now) => now.Gossip.Log.Epoch <= 1 ? [] :
+        from vm in now.View.Vms
+        where vm.Fact.HaState is HaState.Paused or HaState.AtRisk
+        where now.View.Protections.GetValueOrDefault(vm.Fact.Id) is { IsComplete: false, Ending: CopyEnding.None } row && row.Copy == node
+        select vm;
 
     /// <summary>Notes that a VM needs no check in this epoch of the log.</summary>
     public void Settle(VmRecord vm, CatalogSnapshot now)

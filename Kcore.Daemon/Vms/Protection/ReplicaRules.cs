@@ -28,7 +28,8 @@ internal sealed record ReplicaInputs(NodeId Self, ProtectionFact? Row, TimeSpan 
     public bool IsRenamed { get; init; }
 
     /// <summary>
-    /// The files were the disks of the VM, or the owner does not list the VM. So they may be newer than those of the owner.
+    /// The files may be newer than those of the owner: they were the disks of the VM, the owner does not list the VM, or it waits after
+    /// a recovery of the Raft log.
     /// </summary>
     public bool MayBeNewer { get; init; }
 

@@ -94,7 +94,8 @@ internal sealed class VmStandby(
     private async Task<TimeSpan> StepAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
         CatalogSnapshot now = local.Watch.Read(
-            catalog.Current, s => (OwnerOf(vm, s), DriveFailover.CauseOf(vm, s), DriveFailover.IsHeldByMark(vm, s), IsNext(vm, s)));
+            catalog.Current,
+            s => (OwnerOf(vm, s), DriveFailover.CauseOf(vm, s), DriveFailover.IsHeldByMark(vm, s), IsNext(vm, s), IsAwaited(vm, s)));
         ReplicaInputs inputs = await InputsOfAsync(vm, now, token);
         ProtectionFact? row = inputs.Row;
         switch (ReplicaRules.Next(inputs))
@@ -138,7 +139,7 @@ internal sealed class VmStandby(
             OwnerFault = fault,
             IsNext = IsNext(vm, now),
             IsRenamed = row is not null && row.Name != vm.Name,
-            MayBeNewer = isAlive && (!isListed || _labels.Of(vm)?.Role == DiskRole.Disk),
+            MayBeNewer = isAlive && (!isListed || _labels.Of(vm)?.Role == DiskRole.Disk || IsAwaited(vm, now)),
         };
         SeenClaim? claim = ReplicaRules.Track(_claims.GetValueOrDefault(vm.Id), inputs);
         if (claim is not null)
@@ -151,6 +152,8 @@ internal sealed class VmStandby(
 
     private bool IsNext(VmRecord vm, CatalogSnapshot now) =>
         now.View.Protections.GetValueOrDefault(vm.Id) is { } row && row.Name == vm.Name && now.View.NextReplicaOf(row) == self.Id;
+
+    private bool IsAwaited(VmRecord vm, CatalogSnapshot now) => RecoveryCheck.WaitingFor(self.Id, now).Any(v => v.Fact.Id == vm.Id);
 
     private TimeSpan? TrackSilence(VmRecord vm, bool isOwnerAlive)
     {
