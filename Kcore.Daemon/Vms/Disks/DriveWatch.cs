@@ -82,6 +82,11 @@ internal sealed class DriveWatch(
         ? Describe(failed.Where(drive => drive.Value.IsFailing && NeededBy(vm).Contains(drive.Key, StringComparer.Ordinal)))
         : null;
 
+    /// <summary>Whether a VM needs a drive that fails, although none of its disks is on such a drive.</summary>
+    public bool SparesDisksOf(VmRecord vm) => FaultOf(vm) is not null && !vm.AllDisks
+        .Select(disk => disk.Storage is null ? directories.Data : directories.Storages.GetValueOrDefault(disk.Storage))
+        .Any(root => Failed.Current.Any(drive => drive.Key == root && drive.Value.IsFailing));
+
     /// <summary>Probes the drives that a VM needs, because a verdict comes later than the fault. Waits while one of them hangs.</summary>
     public async Task<bool> WorkAsync(VmRecord vm, CancellationToken token) => FaultOf(vm) is null
         && Array.TrueForAll(await Task.WhenAll(NeededBy(vm).Select(Host.Current.Drives.ProbeAsync)).WaitAsync(token), e => e is null);

@@ -28,6 +28,9 @@ internal sealed class DriveFailover(
     /// <summary>How long a failed read waits for the failover. Guests give up a request after 30 s or more.</summary>
     private static readonly TimeSpan ReadWait = TimeSpan.FromSeconds(20);
 
+    /// <summary>How long a guest that could run waits for the failover after a claim. This is almost twice the usual time.</summary>
+    private static readonly TimeSpan ClaimWait = TimeSpan.FromSeconds(25);
+
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly DiskLabels _labels = new(directories);
@@ -65,6 +68,14 @@ internal sealed class DriveFailover(
 
         return drives.FaultOf(vm) ?? (vms.Of(vm).Loss is null ? locals.Of(vm).DiskMark.Error ?? AbsenceOf(vm) : null);
     }
+
+    /// <summary>
+    /// On the owner: whether a guest with working disks has waited too long for its failover. The drive of the other node may hang too,
+    /// which that node reports only later. It claims the VM again when its drives work.
+    /// </summary>
+    public bool IsOverdue(VmRecord vm, ProtectionFact row) =>
+        vms.Of(vm).Claim is { } claim && claim.Index == row.ChangedIndex && Host.Uptime - claim.SeenAt > ClaimWait
+        && locals.Of(vm).DiskMark.Error is null && drives.SparesDisksOf(vm);
 
     /// <summary>
     /// On the owner, before a replica stops counting. A failing drive also interrupts the mirror, and the replica is then the only good

@@ -90,7 +90,7 @@ internal sealed class OwnerView(
         }
 
         // A node that has died after its claim completes no failover. The guest must not wait for it.
-        bool isClaimed = row is { IsClaimed: true } && now.MemberOf(row.Copy) is { IsActive: true };
+        bool isClaimed = row is { IsClaimed: true } && now.MemberOf(row.Copy) is { IsActive: true } && !failover.IsOverdue(vm, row);
         string? fault = isClaimed ? failover.SoughtFor(vm) : null;
         return fault is null ? null : HaCause.OwnerFault(fault);
     }

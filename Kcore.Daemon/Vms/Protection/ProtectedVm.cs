@@ -29,6 +29,10 @@ internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstac
     public bool FitsAlone { get; init; }
 }
 
+/// <param name="Index">The log index of the claim.</param>
+/// <param name="SeenAt">When the owner read it first (<see cref="Host.Uptime"/>).</param>
+internal sealed record ClaimSighting(ulong Index, TimeSpan SeenAt);
+
 /// <summary>
 /// What this node has learned about one of its protected VMs since the start of the daemon. Never stored. Times are as
 /// <see cref="Host.Uptime"/>. The lease, the mirror, the synchronization and the checks advance independently, on different threads.
@@ -78,6 +82,9 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 
     /// <summary>Until when no other node can start the VM.</summary>
     public TimeSpan LeaseEnd { get; private set; }
+
+    /// <summary>The claim in the last confirmed read of the log. Null if there was none.</summary>
+    public ClaimSighting? Claim { get; private set; }
 
     /// <summary>The hypervisor whose watchdog was armed last.</summary>
     public RunningProcess? Watched { get; private set; }
@@ -131,8 +138,11 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
         protection.IsAlone ? Host.Uptime >= _inDoubtUntil : MirrorOf(hypervisor) == MirrorState.InSync && Host.Uptime < LeaseEnd;
 
     /// <summary>Only a confirmed read of the log changes the lease. See <see cref="ProtectionRules.LeaseAfter"/>.</summary>
-    public void Renew(TimeSpan asked, ProtectionFact? row, NodeId self) =>
+    public void Renew(TimeSpan asked, ProtectionFact? row, NodeId self)
+    {
         LeaseEnd = ProtectionRules.LeaseAfter(LeaseEnd, asked, row, self);
+        Claim = row is not { IsClaimed: true } ? null : Claim?.Index == row.ChangedIndex ? Claim : new ClaimSighting(row.ChangedIndex, asked);
+    }
 
     /// <returns>Whether the VM was in doubt.</returns>
     public bool EndDoubt()

@@ -1,7 +1,9 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
@@ -87,9 +89,15 @@ internal sealed class ReplicaConfirmations(
         {
             Servers = _servers.Of(vm),
             LackOfQuorum = vm.Protection?.Peer is { } owner ? risks.LackOfQuorum(owner) : null,
-            LackOfSpace = risks.LackOfSpace(),
+            LackOfSpace = risks.LackOfSpace() ?? LackOfDiskSpace(vm),
         };
     }
+
+    /// <summary>A replica is thin. On a full file system, its guest would be paused at the first write to a new block.</summary>
+    private string? LackOfDiskSpace(VmRecord vm) => !vm.IsWanted ? null : new DiskStore(directories).Of(vm).Reachable
+        .Where(disk => Host.Files.SpaceOf(disk.Folder).Free < ByteSize.MiB)
+        .Select(disk => $"its guest could not write on node {self.Name}: the file system of {disk.Folder} is full")
+        .FirstOrDefault();
 
     /// <summary>Another VM that is too large by itself would not start, so it takes no memory from this one.</summary>
     private VmRecord[] Together(VmRecord vm, CatalogSnapshot now, long free) =>
