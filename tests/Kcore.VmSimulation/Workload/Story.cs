@@ -199,6 +199,8 @@ internal sealed class Story : IDisposable
             Users.Give(Command.Start, spent);
         }
 
+        // Only a write of its guest ends a bad sector.
+        _promises.Wishes.FindAll(wish => _promises.HoldersOf(wish.Vm).Any(IsOffWithBadSector)).ForEach(wish => Users.Give(Command.Start, wish));
         await SettleAsync();
 
         // The disks of stopped VMs are compared when they run.
@@ -247,6 +249,10 @@ internal sealed class Story : IDisposable
         Promises.IsProtected(node, vm) && node.Daemon!.Get<LocalVms>().Of(vm).DiskMark.Error is null
         && !(node.IsFull && node.Machine.Hypervisors.Exists(qemu => qemu.Vm == vm.Name))
         && Promises.Store.Of(vm).All(disk => node.Machine.Find(disk.Path)?.Content.Length >= disk.Spec.Bytes);
+
+    private static bool IsOffWithBadSector((SimulatedNode Node, VmRecord Vm) holder) =>
+        holder.Vm is { IsWanted: false, Protection.IsAlone: true }
+        && Promises.Store.Of(holder.Vm).Any(disk => holder.Node.Machine.Find(disk.Path) is { Content.BadPages.IsEmpty: false });
 
     private void Look()
     {
