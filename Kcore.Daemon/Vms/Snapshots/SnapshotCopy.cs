@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -39,9 +40,16 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
         DiskSet disks = new(_snapshots.SetOf(snapshot).Where(disk => disk.Spec.IsBoot || next.Any(d => d.Name == disk.Name)));
         ShortDisk.ThrowIfAny(disks);
         using var copies = new DiskPairs();
-        copies.Open(disks, new DiskSet(next.Prepend(disks.Boot.Spec).Select(d => _files.Of(snapshot.Vm.Name, d))));
+        var targets = new DiskSet(next.Prepend(disks.Boot.Spec).Select(d => _files.Of(snapshot.Vm.Name, d)));
+        copies.Open(disks, targets);
         await copies.CopyIdleAsync(report, token);
         copies.Flush();
         snapshot.Firmware.CopyTo(snapshot.Vm.Firmware.Pending);
+
+        // After a power cut, a missing copy would count as one that is in place already.
+        foreach (string folder in targets.Select(disk => disk.Folder).Distinct())
+        {
+            Host.Files.FlushDirectory(folder);
+        }
     }
 }
