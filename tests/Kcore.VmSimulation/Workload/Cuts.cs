@@ -1,6 +1,7 @@
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Qemu;
@@ -23,7 +24,8 @@ internal sealed class Cuts(SimulatedCluster cluster, Promises promises)
         if (promises.IsRewound || promises.HasLosses || cluster.Nodes.Exists(node => !node.Hears(node) || node.IsFull || node.IsDrained)
             || promises.Wishes.SelectMany(wish => promises.HoldersOf(wish.Vm)).FirstOrDefault() is not ({ } owner, var vm)
             || owner.Machine.Hypervisors.Find(qemu => qemu.Vm == vm.Name) is not { Runs: true } guest || !Promises.IsProtected(owner, vm)
-            || owner.Daemon!.Get<AutomaticSteps>().WaitOf(vm.Id, StepReason.ReplicaLost) > TimeSpan.Zero)
+            || owner.Daemon!.Get<AutomaticSteps>().WaitOf(vm.Id, StepReason.ReplicaLost) > TimeSpan.Zero
+            || owner.Daemon.Get<LocalVms>().Of(vm).DiskMark.Error is not null)
         {
             return;
         }

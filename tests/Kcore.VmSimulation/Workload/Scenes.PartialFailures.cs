@@ -156,6 +156,56 @@ internal sealed partial class Scenes
         storage.IsFull = false;
     }
 
+    /// <summary>The copy of a data disk is in another directory than the files that the rollback flushes anyway.</summary>
+    private async Task CutPowerDuringRollbacksAsync()
+    {
+        await users.GiveAsync(Command.Unprotect, wish, owner);
+        await users.GiveAsync(Command.AttachDisk, wish, owner, peer);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(10));
+        await users.GiveAsync(Command.Snapshot, wish, owner);
+        for (int round = 0; round < 6; round++)
+        {
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(15));
+            Scheduler.Observe(users.GiveAsync(Command.RollBack, wish, owner));
+            if (await Scheduler.AtOnceWhenAsync(() => owner.Find(wish.Vm) is { Phase: VmPhase.RollingBack }, 10))
+            {
+                await faults.CauseAsync(Fault.PowerCut, owner, () => Scheduler.DelayAsync(TimeSpan.FromSeconds(1)));
+            }
+        }
+    }
+
+    /// <summary>The guest waits for space, so no write shows that its replica has none either.</summary>
+    private async Task FillBothDrivesAsync()
+    {
+        Array.ForEach(owner.Machine.Volumes, volume => volume.IsFull = true);
+        if (await Scheduler.UntilAsync(() => owner.Machine.Hypervisors is [{ State: "io-error" }], 60))
+        {
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(5));
+            Array.ForEach(peer.Machine.Volumes, volume => volume.IsFull = true);
+            await DemandAsync(() => !IsProtected(), 15, "a VM is called protected, although its guest could not write after a failover");
+        }
+
+        Array.ForEach([.. owner.Machine.Volumes, .. peer.Machine.Volumes], volume => volume.IsFull = false);
+    }
+
+    /// <summary>The disks are in a storage that works. <see cref="Availability"/> checks that the guest does not stay paused.</summary>
+    private async Task HangBothDrivesAsync()
+    {
+        await users.GiveAsync(Command.Unprotect, wish, owner);
+        await users.GiveAsync(Command.Relocate, wish, owner);
+        await users.GiveAsync(Command.Start, wish, owner);
+        await users.GiveAsync(Command.Protect, wish, owner, peer);
+        await Scheduler.UntilAsync(IsProtected, 30);
+        owner.Machine.Data.IsHanging = true;
+        if (await Scheduler.AtOnceWhenAsync(() => cluster.Log.Protections.Values.Any(row => row.IsClaimed), 60))
+        {
+            peer.Machine.Data.IsHanging = true;
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(45));
+        }
+
+        (owner.Machine.Data.IsHanging, peer.Machine.Data.IsHanging) = (false, false);
+    }
+
     /// <summary>The file grows, and then the database refuses its new size.</summary>
     private async Task GrowDiskWhileFullAsync()
     {

@@ -58,6 +58,9 @@ internal enum Scene
     DaemonStopsDuringDiskMove,
     ProtectionEndsDuringHang,
     SourceMissesDeletion,
+    RollbackLosesPower,
+    BothDrivesAreFull,
+    BothDrivesHangAtClaim,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -145,6 +148,9 @@ internal sealed partial class Scenes(
         Scene.SystemDriveOfReplicaIsFull => faults.CauseAsync(Fault.FullSystemDrive, peer, check.TryAsync),
         Scene.WitnessLosesDrive => faults.CauseAsync(Fault.DeadWitnessDrive, Witness, check.TryAsync),
         Scene.ReplicaLacksWitness => CutWitnessAsync(),
+        Scene.RollbackLosesPower => CutPowerDuringRollbacksAsync(),
+        Scene.BothDrivesAreFull => FillBothDrivesAsync(),
+        Scene.BothDrivesHangAtClaim => HangBothDrivesAsync(),
         Scene.DiskIsAddedToFullStorage => AddDiskWhileFullAsync(),
         Scene.DiskGrowsOnFullSystemDrive => GrowDiskWhileFullAsync(),
         Scene.RenameBesideDeadStorage => RenameBesideDeadStorageAsync(),
