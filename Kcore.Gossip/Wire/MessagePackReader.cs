@@ -140,5 +140,5 @@ public ref struct MessagePackReader(ReadOnlyMemory<byte> bytes)
         count <= max ? count : throw new WireFormatException($"{count} items announced, at most {max} allowed");
 
     private static WireFormatException Refusal(DecodeResult result, string expected) =>
-        new(result == DecodeResult.InsufficientBuffer ? $"the input ends before the end of the {expected}" : $"no {expected} where one belongs");
+        new(result == DecodeResult.InsufficientBuffer ? $"the {expected} is cut off" : $"no {expected} where one belongs");
 }

@@ -86,7 +86,8 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
             CloneLinks.ForNew(seen, request, CloneLinks.LansOf(context.Client), wanted => VmFromDisk.Check(context, wanted));
 
         // Guests name their data disks by their ports.
-        string? ports = detail.Layout is { } layout ? JsonSerializer.Serialize(new VmLayout(layout.Ports), ApiJson.Default.VmLayout) : null;
+        string? ports =
+            detail.Layout is { } layout ? JsonSerializer.Serialize(new VmLayout(layout.Ports), ApiJson.Default.VmLayout) : null;
         string[] dataDisks = [.. RemoteDisk.Further(request).Select(d => d.Name!)];
         var disks = new VmFromDisk(
             use => RemoteDisk.UseAll(context, Source, dataDisks, (name, disk) => use(name, new ServedContent(disk))),

@@ -26,7 +26,7 @@ internal sealed partial record GuestDevices(ImmutableArray<string> All, Immutabl
     /// <summary>The disks that the guest calls <c>/dev/sd*</c>. It calls the others <c>/dev/vd*</c>.</summary>
     public ImmutableArray<string> WithoutVirtioBlk { get; init; } = [];
 
-    /// <summary>Returns the disks of a VM that are not on <c>virtio-blk</c>. Only Linux has an fstab, so other systems do not matter.</summary>
+    /// <summary>Returns the disks of a VM that are not on <c>virtio-blk</c>. Only Linux matters here.</summary>
     public static ImmutableArray<string> WithoutVirtioBlkIn(CreateVmRequest vm) => vm.Hardware?.Disks is { } imported
         ? [.. imported.Where(disk => disk.Controller != VirtioBlk).Select(disk => disk.Name)]
         : vm.Controller is null or VirtioBlk ? [] : [NbdClient.BootDisk];

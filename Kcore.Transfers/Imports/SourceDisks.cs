@@ -104,7 +104,7 @@ internal sealed class SourceDisks(TransferContext context) : IDisposable
             }
 
             // The check does not compare these formats with the length of their file.
-            long length = depth == 0 ? file.Length ?? new FileInfo(SourceFiles.TargetOf(file.Path)).Length : new FileInfo(SourceFiles.TargetOf(path)).Length;
+            long length = (depth == 0 ? file.Length : null) ?? new FileInfo(SourceFiles.TargetOf(depth == 0 ? file.Path : path)).Length;
             if (format is "vdi" or "vpc" && length > 0 && EndOfData(format, path) > length)
             {
                 throw ProblemException.Invalid($"{(depth == 0 ? file.Name : path)} is damaged or incomplete: its end is missing");

@@ -82,9 +82,10 @@ internal sealed class DriveWatch(
         ? Describe(failed.Where(drive => drive.Value.IsFailing && NeededBy(vm).Contains(drive.Key, StringComparer.Ordinal)))
         : null;
 
-    /// <summary>Whether a VM needs a drive that fails, although none of its disks is on such a drive.</summary>
+    /// <summary>Whether a VM needs a drive that fails, which has neither its disks nor the state of this node.</summary>
     public bool SparesDisksOf(VmRecord vm) => FaultOf(vm) is not null && !vm.AllDisks
         .Select(disk => disk.Storage is null ? directories.Data : directories.Storages.GetValueOrDefault(disk.Storage))
+        .Append(node.DataDir)
         .Any(root => Failed.Current.Any(drive => drive.Key == root && drive.Value.IsFailing));
 
     /// <summary>Probes the drives that a VM needs, because a verdict comes later than the fault. Waits while one of them hangs.</summary>

@@ -428,7 +428,8 @@ internal sealed class VmDeparture(
         if (Elsewhere(now) is not { } other)
         {
             // If all NICs are gone, the VM has been deleted on the other node. The guest here is older than the one that has run there.
-            if (!now.View.Nics.Any(n => vm.Nics.Any(nic => n.Fact.Name == nic.NameIn(vm.Name))) && now.MemberOf(move.Peer) is { IsActive: true })
+            bool hasNic = now.View.Nics.Any(n => vm.Nics.Any(nic => n.Fact.Name == nic.NameIn(vm.Name)));
+            if (!hasNic && now.MemberOf(move.Peer) is { IsActive: true })
             {
                 await local.CloseMonitorAsync();
                 await runner.KillAsync(vm, directories.Of(vm), token);

@@ -79,7 +79,8 @@ internal sealed class DriveFailover(
 
     /// <summary>
     /// On the owner, before a replica stops counting. A failing drive also interrupts the mirror, and the replica is then the only good
-    /// disk. Marked disks keep their replica only while it can start the VM, because their guest could otherwise run without HA.
+    /// disk. Marked disks, and disks on another drive, keep their replica only while it can start the VM, because their guest could
+    /// otherwise run without HA.
     /// </summary>
     /// <exception cref="RefusedException">Unavailable: the VM should fail over instead.</exception>
     public async Task CheckReleaseAsync(VmRecord vm, CancellationToken token)
@@ -89,7 +90,8 @@ internal sealed class DriveFailover(
             return;
         }
 
-        if (!await drives.WorkAsync(vm, token))
+        bool staysAnyway = drives.SparesDisksOf(vm) && !CanReplicaStart(vm);
+        if (!staysAnyway && !await drives.WorkAsync(vm, token))
         {
             throw Errors.Unavailable($"VM '{vm.Name}' keeps its replica, because a drive of node {self.Name} fails", Remedy.ShowStatus);
         }

@@ -141,7 +141,9 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     public void Renew(TimeSpan asked, ProtectionFact? row, NodeId self)
     {
         LeaseEnd = ProtectionRules.LeaseAfter(LeaseEnd, asked, row, self);
-        Claim = row is not { IsClaimed: true } ? null : Claim?.Index == row.ChangedIndex ? Claim : new ClaimSighting(row.ChangedIndex, asked);
+        Claim = row is not { IsClaimed: true } ? null
+            : Claim?.Index == row.ChangedIndex ? Claim
+            : new ClaimSighting(row.ChangedIndex, asked);
     }
 
     /// <returns>Whether the VM was in doubt.</returns>

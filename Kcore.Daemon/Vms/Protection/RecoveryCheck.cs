@@ -36,7 +36,7 @@ internal sealed class RecoveryCheck(ICatalog catalog, LocalVms locals, Protected
     /// <summary>A recovery leaves this state: the replica counts for the owner, but not for the log.</summary>
     public static bool IsInDoubt(VmRecord vm, ProtectionFact? row) => vm.Protection is { IsAlone: false } && row is { IsComplete: false };
 
-    /// <summary>Returns the VM that would go on with its older disk if a detached disk of this node disappeared. Null if there is none.</summary>
+    /// <summary>Returns the VM that would go on with its older disk if a detached disk of this node disappeared, or null.</summary>
     public static HostedVm? WaitingFor(KeptNote? note, NodeId self, CatalogSnapshot now) =>
         WaitingFor(self, now).FirstOrDefault(vm => note?.Label?.IsOf(vm.Fact.Id) == true);
 

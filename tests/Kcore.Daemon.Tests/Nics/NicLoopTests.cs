@@ -242,7 +242,8 @@ public sealed class NicLoopTests
 
             // The status follows the answer to a proposal.
             await Until.SeenAsync(
-                "the status has all proposals", () => Task.FromResult(Node.Ledger.Status!.AppliedIndex >= before + own ? null : "not yet"));
+                "the status has all proposals",
+                () => Task.FromResult(Node.Ledger.Status!.AppliedIndex >= before + own ? null : "not yet"));
             return Node.Ledger.Status!.AppliedIndex - before - own;
         }
 

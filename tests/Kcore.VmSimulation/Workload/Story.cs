@@ -200,7 +200,8 @@ internal sealed class Story : IDisposable
         }
 
         // Only a write of its guest ends a bad sector.
-        _promises.Wishes.FindAll(wish => _promises.HoldersOf(wish.Vm).Any(IsOffWithBadSector)).ForEach(wish => Users.Give(Command.Start, wish));
+        _promises.Wishes.FindAll(wish => _promises.HoldersOf(wish.Vm).Any(IsOffWithBadSector))
+            .ForEach(wish => Users.Give(Command.Start, wish));
         await SettleAsync();
 
         // The disks of stopped VMs are compared when they run.

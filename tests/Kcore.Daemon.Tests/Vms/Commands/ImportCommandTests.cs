@@ -76,7 +76,8 @@ public sealed class ImportCommandTests
         await using VmBench bench = await StartWithDisksAsync();
         string file = bench.PathOf("boot.qcow2");
         KernelLab.Run("qemu-img", $"convert -O {format} {bench.PathOf("boot.raw")} {file}");
-        await File.WriteAllTextAsync(bench.PathOf("db.xml"), Descriptions.Libvirt.Replace("'qcow2'", $"'{format}'", StringComparison.Ordinal));
+        string domain = Descriptions.Libvirt.Replace("'qcow2'", $"'{format}'", StringComparison.Ordinal);
+        await File.WriteAllTextAsync(bench.PathOf("db.xml"), domain);
         byte[] whole = await File.ReadAllBytesAsync(file);
 
         await File.WriteAllBytesAsync(file, whole[..(whole.Length / 2)]);
