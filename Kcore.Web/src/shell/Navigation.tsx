@@ -45,7 +45,7 @@ export function Sidebar() {
         </a>
       ))}
       <Menu label={`${name} via ${servingNode.value}: account`} look="account" items={ownItems()}>
-        <span class="avatar" aria-hidden="true">{name.charAt(0).toUpperCase()}</span>
+        <span class="avatar" aria-hidden="true" data-initial={name.charAt(0).toUpperCase()} />
         <div><span>{name}</span> <small>via {servingNode.value}</small></div>
         <ChevronsUpDown />
       </Menu>
