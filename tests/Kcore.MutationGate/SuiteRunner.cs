@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Reflection;
 using System.Runtime.Loader;
 using System.Text.Json;
+using Xunit;
 using Xunit.Sdk;
 using Xunit.v3;
 
@@ -37,6 +38,7 @@ internal static class SuiteRunner
 
     private static async Task<int> RunAsync(Assembly assembly, string[] contains)
     {
+        TestContext.SetForInitialization(diagnosticMessageSink: null, diagnosticMessages: false, internalDiagnosticMessages: false);
         await using var framework = new XunitTestFramework();
         List<ITestCase> cases = [];
         await framework.GetDiscoverer(assembly).Find(Select, new Settings());
