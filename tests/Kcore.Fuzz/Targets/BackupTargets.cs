@@ -114,7 +114,7 @@ internal static class BackupTargets
     private static FuzzTarget GuestPaths() => new(
         "guest-path",
         new ByteMutator(isBigEndian: true),
-        ["/etc/../nginx/./a b"u8.ToArray(), @"C:\Users\..\me"u8.ToArray()],
+        ["/../etc/nginx/./a b"u8.ToArray(), @"C:\Users\.\me"u8.ToArray()],
         bytes =>
         {
             string path = GuestPath.Of(Encoding.UTF8.GetString(bytes)), name = GuestPath.NameOf(path);

@@ -150,6 +150,14 @@ internal sealed class TestNetwork : IAsyncDisposable
     /// <summary>Removes what is left. Throws no exception, because it would hide the failure that ended the test early.</summary>
     public async ValueTask DisposeAsync()
     {
+        await DeleteWhenFreeAsync();
+
+        // The next test on these nodes may use the same names.
+        await Task.WhenAll(_guests.Select(_lan.RemoveGuestAsync));
+    }
+
+    private async Task DeleteWhenFreeAsync()
+    {
         // The first member may not know yet that another one has detached its guests.
         const int Attempts = 5, Refused = 4;
         for (int attempt = 1; await RemoveAsync() is { ExitCode: Refused } refusal; attempt++)

@@ -28,7 +28,7 @@ public sealed class BadDayTests(ITestOutputHelper output)
         using Listener open = new(web.Namespace, web.Address, Ssh);
         Socket? first = null;
         await Until.SeenAsync("the rule holds", async () => (first = await sql.TryConnectAsync(web.Namespace)) is null ? "no" : null);
-        using Socket client = first!, server = await sql.AcceptAsync();
+        using Socket client = first!, server = await sql.AcceptAsync(client);
 
         await node.TerminateAsync();
         await Netns.NftAsync(node.Namespace, "flush ruleset\n");

@@ -57,6 +57,19 @@ internal sealed class Listener : IDisposable
     /// <summary>Returns the next connection that the kernel has completed.</summary>
     public Task<Socket> AcceptAsync() => _socket.AcceptAsync().WaitAsync(Until.Patience);
 
+    /// <summary>Returns the other end of a connection without NAT. An attempt that has timed out may have connected before it.</summary>
+    public async Task<Socket> AcceptAsync(Socket client)
+    {
+        Socket server = await AcceptAsync();
+        while (!Equals(server.RemoteEndPoint, client.LocalEndPoint))
+        {
+            server.Dispose();
+            server = await AcceptAsync();
+        }
+
+        return server;
+    }
+
     public void Dispose() => _socket.Dispose();
 
     private static Socket Open(string netns) =>
