@@ -159,6 +159,8 @@ internal sealed partial class SettingOperations(SettingScene scene) : IAsyncDisp
 
     private async Task<string> CutPowerAndReturnAsync()
     {
+        // The node of the replica learns of a changed setting a moment after the command, and no status shows when.
+        await Task.Delay(TimeSpan.FromSeconds(5));
         long known = await Cluster.C.LastEventAsync();
         await Cluster.PowerOffAsync(Cluster.B, Name);
         scene.Owner = Cluster.C;
