@@ -68,7 +68,7 @@ internal sealed class SourceDisks(TransferContext context) : IDisposable
     private static JsonObject NodeOf(FilePart file, string format)
     {
         // A block device has no length.
-        bool isDevice = file.Length is null && new FileInfo(SourceFiles.TargetOf(file.Path)).Length == 0;
+        bool isDevice = file.Length is null && LengthOf(file.Path) == 0;
         var content = new JsonObject { ["driver"] = isDevice ? "host_device" : "file", ["filename"] = file.Path };
         if (file.Length is { } length)
         {
@@ -104,13 +104,15 @@ internal sealed class SourceDisks(TransferContext context) : IDisposable
             }
 
             // The check does not compare these formats with the length of their file.
-            long length = (depth == 0 ? file.Length : null) ?? new FileInfo(SourceFiles.TargetOf(depth == 0 ? file.Path : path)).Length;
+            long length = depth == 0 ? file.Length ?? LengthOf(file.Path) : LengthOf(path);
             if (format is "vdi" or "vpc" && length > 0 && EndOfData(format, path) > length)
             {
                 throw ProblemException.Invalid($"{(depth == 0 ? file.Name : path)} is damaged or incomplete: its end is missing");
             }
         }
     }
+
+    private static long LengthOf(string path) => new FileInfo(SourceFiles.TargetOf(path)).Length;
 
     /// <summary>Returns how long a file must be for all its data.</summary>
     private long EndOfData(string format, string path)
