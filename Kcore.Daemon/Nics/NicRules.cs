@@ -84,7 +84,9 @@ internal static class NicRules
     {
         if (move.Nic.To == self && !move.TargetKnows)
         {
-            return Arrival(move, record, observed);
+            // The NIC has left again, and is about to return. Otherwise both arrivals would replace each other's record for ever.
+            bool isOvertaken = view.Moves.Any(later => later.Move == record?.PreparedFor && later.Begun > move.Begun);
+            return isOvertaken ? null : Arrival(move, record, observed);
         }
 
         if (move.Nic.From == self && !move.IsPending && !move.SourceKnows)

@@ -148,6 +148,18 @@ public sealed class NicRulesTests
     }
 
     [Fact]
+    public void An_arrival_that_was_never_processed_waits_for_the_return_of_its_NIC()
+    {
+        CatalogEntry away = Move(71, 5, begun: 30, handedOver: 40, from: B, to: A, targetKnows: true);
+        AttachmentRecord returning = Prepared with { PreparedFor = new MoveId(72) };
+
+        Assert.Null(Next(B, [Over, away, Move(72, 5, begun: 50)], returning));
+
+        // The return was aborted.
+        Assert.IsType<NicStep.Prepare>(Next(B, [Over, away], returning));
+    }
+
+    [Fact]
     public void A_prepared_NIC_is_handed_over_as_soon_as_its_lease_or_its_move_says_so()
     {
         Assert.True(Prepared.IsArriving(View(Pending, Lease(1, 5, "10.88.0.2", A)), B));

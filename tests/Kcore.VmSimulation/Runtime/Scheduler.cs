@@ -9,6 +9,9 @@ internal sealed class Scheduler(int seed, TextWriter? journal)
 {
     private const int MostTurns = 100_000;
 
+    /// <summary>An average run has 8,000 steps.</summary>
+    private const int MostSteps = 500_000;
+
     private readonly PriorityQueue<Action, (TimeSpan At, long Number)> _events = new();
     private readonly List<(Func<bool> Condition, TaskCompletionSource<bool> Met)> _watches = [];
     private long _scheduled;
@@ -129,8 +132,11 @@ internal sealed class Scheduler(int seed, TextWriter? journal)
             }
 
             Now = key.At;
-            Steps++;
             action();
+            if (++Steps == MostSteps)
+            {
+                Fail("the run does not end");
+            }
         }
     }
 }
