@@ -191,6 +191,7 @@ internal sealed class VmChanges(
                 receipt = await WithAddressesAsync(locals.Find(vm.Name), receipt, token);
             }
 
+            warnings = [.. warnings, .. await protection.UntilReplicaKnowsAsync(vm, token)];
             bool isNewlyProtected = vm.Protection is null && (protect ?? copyOn is not null);
             return receipt with { Warnings = [.. warnings, .. receipt.Warnings, .. isNewlyProtected ? UncopiedSnapshots(vm) : []] };
         }

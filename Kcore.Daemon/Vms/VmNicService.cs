@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Running;
@@ -10,7 +11,9 @@ using Kcore.Daemon.Vms.Running;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Attaches and detaches NICs of this node's VMs at the request of users. <see cref="GuestNics"/> does the work, which continues after a crash of the daemon.</summary>
-internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms locals, VmAdmission admission, VmReports reports, TimeProvider time)
+internal sealed class VmNicService(
+    ICatalog catalog, VmTable table, LocalVms locals, VmAdmission admission, VmReports reports, ProtectionService protection,
+    TimeProvider time)
 {
     /// <summary>How long a command waits for the guest.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(12);
@@ -41,7 +44,9 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
         locals.Edit(vm, v => VmNicRules.Remove(v, found.Key, instanceId));
         await TimeLimit.TryAsync(t => table.Current.WhenAsync(s => s.Find(name)?.Nics.Any(n => n.Key == found.Key) != true, t), Timeout, time, token);
         NicInfo after = InfoOf(locals.Find(name), found) ?? before with { State = "Detached", Reason = null };
-        return after with { Warnings = DetachedNic.Warnings(name, found, before.Mac) };
+        ImmutableArray<string> unknown = await protection.UntilReplicaKnowsAsync(vm, token);
+        ImmutableArray<string> warnings = [.. DetachedNic.Warnings(name, found, before.Mac) ?? [], .. unknown];
+        return after with { Warnings = warnings.IsEmpty ? null : warnings };
     }
 
     /// <summary>Returns the request of a manifest with the numbers of the NICs that the VM has. Without such a VM, it is the same one.</summary>
@@ -131,7 +136,9 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
 
         NicInfo made = InfoOf(locals.Find(name), asked) ?? throw Errors.Unavailable(
             $"VM '{name}' has no address on network '{asked.Network}' yet; it gets the NIC by itself", Remedy.ShowVm(name));
-        return made with { Warnings = AddressWarnings.Of(vm, [asked], catalog.Current.Current.View) is [_, ..] warnings ? warnings : null };
+        ImmutableArray<string> warnings =
+            [.. AddressWarnings.Of(vm, [asked], catalog.Current.Current.View), .. await protection.UntilReplicaKnowsAsync(vm, token)];
+        return made with { Warnings = warnings.IsEmpty ? null : warnings };
     }
 
     private NicChoice ChoiceFor(VmRecord vm) => new(vm, reports.NicsOf(vm));

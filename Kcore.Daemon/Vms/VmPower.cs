@@ -1,14 +1,17 @@
+using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Starts and stops the VMs of this node at the request of users.</summary>
-internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports, IRunPermit permit, NextStart nextStart)
+internal sealed class VmPower(
+    VmTable table, LocalVms locals, VmReports reports, IRunPermit permit, NextStart nextStart, ProtectionService protection)
 {
     /// <summary>Time to wait in addition to the limit of a stop, so that the caller receives the result.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
@@ -43,7 +46,8 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports,
 
         locals.Edit(vm, v => v with { IsWanted = false, IsRestarting = false, StopSeconds = (int)timeout.TotalSeconds });
         await local.WithinAsync(t => local.Status.WhenAsync(s => s.State == VmState.Stopped, t), timeout + Grace, token);
-        return reports.Receipt("stopped", locals.Find(name), []);
+        ImmutableArray<string> warnings = await protection.UntilReplicaKnowsAsync(vm, token);
+        return reports.Receipt("stopped", locals.Find(name), []) with { Warnings = warnings };
     }
 
     /// <summary>Restarts a VM, and starts one that is off. The restart continues if the caller disconnects or the daemon restarts.</summary>

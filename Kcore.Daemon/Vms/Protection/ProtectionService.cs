@@ -20,6 +20,9 @@ internal sealed class ProtectionService(
     /// <summary>How long the log may take to confirm that a replica does not count any more.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
+    /// <summary>How long a command waits until other nodes know its change. It usually takes one round trip.</summary>
+    private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(5);
+
     private static readonly TimeSpan Slow = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(20);
@@ -109,7 +112,32 @@ internal sealed class ProtectionService(
             }
         }
 
+        if (!dryRun && wanted is null)
+        {
+            // Until then, the survivors of this node would offer the outdated replica, and refuse a restore.
+            await catalog.Current.WhenAsync(now => !AwaitsEnd(vm, now), NewsTimeout, time, token);
+        }
+
         return copyOn is null ? ["protect"] : ["copyOn"];
+    }
+
+    /// <summary>Waits until a failover would keep the present settings of a VM. Call this before a command reports a change.</summary>
+    /// <returns>A warning if the node of the replica does not answer in time.</returns>
+    public async Task<ImmutableArray<string>> UntilReplicaKnowsAsync(VmRecord vm, CancellationToken token)
+    {
+        long start = time.GetTimestamp();
+        while (table.Current.Current.Find(vm.Id) is { } present && ReplicaSource.NeedsAnnouncement(present, vms.Of(present)))
+        {
+            if (time.GetElapsedTime(start) >= NewsTimeout)
+            {
+                string node = catalog.Current.Current.NameOf(present.Protection!.Peer!.Value);
+                return [$"node {node} with the replica of VM '{vm.Name}' does not know this change yet, so a failover would undo it"];
+            }
+
+            await Task.Delay(Look, time, token);
+        }
+
+        return [];
     }
 
     /// <summary>
@@ -137,6 +165,10 @@ internal sealed class ProtectionService(
 
         await change();
     }
+
+    /// <summary>Whether <see cref="ProtectionLoop"/> is about to record that a VM without high availability needs no replica.</summary>
+    private bool AwaitsEnd(VmRecord vm, CatalogSnapshot now) =>
+        now.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row && row.Owner == self.Id && VmOwnership.CanEnd(now);
 
     /// <summary>Names another node for a replica that counts. It keeps counting until <see cref="ReplicaSuccession"/> is done.</summary>
     /// <returns>False if the VM has no such replica.</returns>

@@ -159,8 +159,6 @@ internal sealed partial class SettingOperations(SettingScene scene) : IAsyncDisp
 
     private async Task<string> CutPowerAndReturnAsync()
     {
-        // The node of the replica learns of a changed setting a moment after the command, and no status shows when.
-        await Task.Delay(TimeSpan.FromSeconds(5));
         long known = await Cluster.C.LastEventAsync();
         await Cluster.PowerOffAsync(Cluster.B, Name);
         scene.Owner = Cluster.C;
@@ -194,7 +192,6 @@ internal sealed partial class SettingOperations(SettingScene scene) : IAsyncDisp
     private async Task<string> LoseNodeAsync()
     {
         await scene.KctlAsync($"set vm {Name} --protect=false");
-        await Until.SeenAsync(Patience, "the replica is gone", async () => (await scene.Owner.VmAsync(Name)).Copy?.ToString());
         await Cluster.PowerOffAsync(Cluster.B, Name);
         scene.Owner = Cluster.A;
         await Until.SeenAsync(Patience, "the node of the VM is known to be dead", async () =>
