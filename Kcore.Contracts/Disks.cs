@@ -75,7 +75,7 @@ public sealed record DiskInfo(string Name, string? Vm, string Node, string State
     /// <summary>Name of the directory in the configuration of the node. Null for the usual one.</summary>
     public string? StorageName { get; init; }
 
-    /// <summary>Why the disk is not attached or detached yet. Null otherwise.</summary>
+    /// <summary>Why the disk is not attached or detached yet, or why Kcore keeps it for a limited time. Null otherwise.</summary>
     public string? Reason { get; init; }
 
     /// <summary>What the user should know about a requested size. Null if there is nothing, and in lists.</summary>

@@ -35,6 +35,7 @@ internal static class DiskText
         string state = output is TerminalWriter && disk.State == "Kept" ? "Detached" : disk.State;
         return disk switch
         {
+            { State: "Kept", Reason: { } reason } => $"{state}, {reason}",
             { ReadOnly: true } => $"{state}, read-only",
             { Backup: false } => $"{state}, no backup",
             _ => state,

@@ -392,5 +392,13 @@ internal sealed class DiskService(
     public DiskInfo Describe(VmRecord vm, string disk) => reports.DisksOf(locals.Find(vm.Name)).FirstOrDefault(d => d.Name == disk)
         ?? throw Errors.NotFound($"another command has detached the disk '{disk}' of VM '{vm.Name}'", Remedy.ListDisks);
 
-    private DiskInfo Describe(DiskFile kept) => new(kept.Name, null, self.Name, "Kept", Host.Files.LengthOf(kept.Path), Host.Files.UsedBytes(kept.Path), kept.Path) { StorageName = kept.Storage };
+    private DiskInfo Describe(DiskFile kept)
+    {
+        DateTimeOffset? end = KeptNote.Read(kept)?.ExpiresAt;
+        return new(kept.Name, null, self.Name, "Kept", Host.Files.LengthOf(kept.Path), Host.Files.UsedBytes(kept.Path), kept.Path)
+        {
+            StorageName = kept.Storage,
+            Reason = end is null ? null : $"old blocks of a replica, until {end:yyyy-MM-dd}",
+        };
+    }
 }

@@ -35,6 +35,9 @@ public readonly record struct CopyRequest(CopyCommand Command, ushort Flags, ulo
     /// <summary>NBD_CMD_FLAG_FUA, for <see cref="CopyCommand.Keep"/>.</summary>
     public const ushort Flushes = 1;
 
+    /// <summary>Not part of NBD. With this flag, <see cref="CopyCommand.Keep"/> also succeeds if the blocks do not fit.</summary>
+    public const ushort Optional = 0x8000;
+
     private const uint Magic = 0x25609513;
 
     /// <summary>The number of bytes that follow the header.</summary>

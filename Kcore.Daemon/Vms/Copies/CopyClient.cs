@@ -1,27 +1,10 @@
 using System.Text;
-using Kcore.Daemon.Vms.Files;
-using Kcore.Daemon.Vms.Running;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Copies;
 
 /// <param name="Reply">Filled when the reply arrives.</param>
 internal sealed record AskedSums(ulong Cookie, byte[] Reply);
-
-/// <param name="Bases">As <see cref="Files.DiskLabel.Bases"/>. A disk without a base must be compared completely.</param>
-internal sealed record CopyBases(SortedDictionary<string, string> Bases)
-{
-    /// <summary>The id of the epoch in which the copy was last complete. Null if it is new or damaged, and from older versions.</summary>
-    public long? Epoch { get; init; }
-
-    public static CopyBases Of(SortedDictionary<string, string> bases, DiskLabel? copy) =>
-        new(bases) { Epoch = copy?.FlushedAt is null ? null : copy.History?.Last.Id };
-
-    /// <summary>Whether a disk needs <see cref="DiskSender.SaveAndSendAsync"/>, because its copy counted until the guest crashed.</summary>
-    /// <param name="own">The label of the disks.</param>
-    public bool MustMatch(string disk, DiskLabel? own) =>
-        Epoch is not null && Epoch == own?.StoppedIn && !DiskStamp.IsExact(Bases.GetValueOrDefault(disk));
-}
 
 /// <summary>
 /// Writes a copy on another node (<see cref="CopyServer"/>). A call returns when its request is sent, so that many small requests do not wait for each other's replies.
@@ -99,14 +82,16 @@ internal sealed class CopyClient
 
     /// <summary>Returns when the other node has durably saved what its copy has in these ranges.</summary>
     /// <param name="ranges">Whole blocks. On a connection for checksums, each range is one block.</param>
-    public async Task KeepAsync(DiskRange[] ranges, CancellationToken token)
+    /// <param name="isOptional">As <see cref="BlockSaving.Optional"/>. Needs <see cref="CopyBases.HasEarlierState"/>.</param>
+    public async Task KeepAsync(DiskRange[] ranges, bool isOptional, CancellationToken token)
     {
+        ushort kind = isOptional ? CopyRequest.Optional : default;
         foreach (DiskRange range in ranges)
         {
             for (long at = range.From; at < range.To; at += RangeMax)
             {
                 long length = Math.Min(RangeMax, range.To - at);
-                ushort flags = at + length == ranges[^1].To ? CopyRequest.Flushes : default;
+                ushort flags = at + length == ranges[^1].To ? (ushort)(kind | CopyRequest.Flushes) : kind;
                 await SendAsync(CopyCommand.Keep, at, (uint)length, default, token, flags);
             }
         }

@@ -34,8 +34,14 @@ internal static class CopyLabels
         disks.Where(d => !IsIntact(label, d)).Aggregate(label, (rest, disk) => Damaged(rest, disk.Name));
 
     /// <summary>The replica cannot become the disk until this file was compared completely.</summary>
-    public static DiskLabel Damaged(DiskLabel label, string disk) =>
-        label with { Role = DiskRole.OutdatedCopy, Bases = Without(label.Bases, disk), Files = Without(label.Files, disk), FlushedAt = null };
+    public static DiskLabel Damaged(DiskLabel label, string disk) => label with
+    {
+        Role = DiskRole.OutdatedCopy,
+        Bases = Without(label.Bases, disk),
+        Files = Without(label.Files, disk),
+        FlushedAt = null,
+        WasDisk = false,
+    };
 
     private static SortedDictionary<string, string>? Without(SortedDictionary<string, string>? all, string disk) =>
         all is null ? null : new(all.Where(entry => entry.Key != disk).ToDictionary(StringComparer.Ordinal), StringComparer.Ordinal);

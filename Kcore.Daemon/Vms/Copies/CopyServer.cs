@@ -205,17 +205,17 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         }
         else
         {
-            KeepData(range, keeper);
+            KeepData(range, keeper, isOptional: (request.Flags & CopyRequest.Optional) != 0);
         }
 
-        if (request.Flags == CopyRequest.Flushes)
+        if ((request.Flags & CopyRequest.Flushes) != 0)
         {
             keeper.Flush();
         }
     }
 
     /// <summary>An update also names all holes of the disk. So this skips zeros, and blocks that the copy has lost anyway.</summary>
-    private void KeepData(DiskRange range, IBlockKeeper keeper)
+    private void KeepData(DiskRange range, IBlockKeeper keeper, bool isOptional)
     {
         _unsaved ??= new RangeSet(disk.DataRanges().Select(data => new DiskRange(data.From, data.To)));
         long at = range.From;
@@ -224,9 +224,18 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
             for (at = Math.Max(at, data.From); at < data.To; at += BlockSum.BlockBytes)
             {
                 Span<byte> block = ReadUnlessBad(at, Math.Min(BlockSum.BlockBytes, data.To - at));
-                if (block.ContainsAnyExcept((byte)0))
+                if (!block.ContainsAnyExcept((byte)0))
+                {
+                    continue;
+                }
+
+                if (!isOptional)
                 {
                     keeper.Add(block, at);
+                }
+                else if (!keeper.TryAdd(block, at))
+                {
+                    return;
                 }
             }
         }

@@ -42,7 +42,7 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     /// <summary>Names the mirror of a copy, and precedes the numbers of its bitmaps.</summary>
     public static string NameOf(UInt128 copy) => string.Create(CultureInfo.InvariantCulture, $"{DirtyBitmaps.Mirrored}{copy:x32}");
 
-    /// <summary>Names the bitmap that begins when a running guest arrives by a move. The disks that it leaves behind are a copy with this base.</summary>
+    /// <summary>Names the bitmap that begins when a running guest arrives by a move. If the former disks stay as a copy, this is their base.</summary>
     public static string AfterMove(UInt128 copy) => NameOf(copy) + ".0";
 
     /// <summary>Copies the changes in a bitmap, and flushes the copy, which then lacks only later changes.</summary>
@@ -70,9 +70,8 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
 
     /// <summary>Returns the bitmap of what must be copied next. If there is none, compares the whole disk with the copy first.</summary>
     /// <param name="stored">The name that the other node has stored after the last flush of the copy. Null if there is none.</param>
-    /// <param name="mustMatch">As <see cref="CopyBases.MustMatch"/>.</param>
     public async Task<string> FirstAsync(
-        string? stored, bool mustMatch, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
+        string? stored, BlockSaving saving, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
     {
         string[] all = [.. (await _bitmaps.AllAsync(token)).Select(m => m.Name)];
         string? since = BitmapAfter(stored);
@@ -85,15 +84,12 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
         await (all.Contains(Unfinished, StringComparer.Ordinal) ? _bitmaps.RemoveAsync(Unfinished, token) : Task.CompletedTask);
         await _bitmaps.AddAsync(Unfinished, DirtyBitmaps.MirrorBlockBytes, isRecording: true, token);
         await _exports.AddAsync(_reading, disk.Node, _reading, null, null, token);
-        await SendAsync(null, to, pace, report, SendAllAsync, token);
+        await SendAsync(null, to, pace, report, (sender, parts) => sender.UpdateAsync(parts, saving, ListWrittenAsync, token), token);
         await _exports.RemoveAsync(_reading, token);
         return Unfinished;
 
-        Task<long> SendAllAsync(DiskSender sender, IEnumerable<DiskPart> parts) =>
-            mustMatch ? sender.SaveAndSendAsync(parts, ListWrittenAsync, token) : sender.SendAsync(parts, compares: true, token);
-
         Task<RangeSet> ListWrittenAsync() => new DiskChanges(guest, files, copy, disk, "written.")
-            .ListAloneAsync(Array.Find(all, DiskStamp.IsSinceStart) ?? Unfinished, to.Bytes, token);
+            .ListAloneAsync(Array.Find(all, DiskStamp.IsSinceStart) ?? Array.Find(all, IsAfterMove) ?? Unfinished, to.Bytes, token);
     }
 
     /// <summary>As <see cref="ListAsync"/>, for work whose remains the end of a mirror does not remove.</summary>
@@ -220,6 +216,9 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
             await _bitmaps.RemoveAsync(old.Name, token);
         }
     }
+
+    private static bool IsAfterMove(string bitmap) =>
+        bitmap.StartsWith(DirtyBitmaps.Mirrored, StringComparison.Ordinal) && bitmap.EndsWith(".0", StringComparison.Ordinal);
 
     private bool IsOwn(string bitmap) => bitmap.StartsWith(_name + ".", StringComparison.Ordinal);
 

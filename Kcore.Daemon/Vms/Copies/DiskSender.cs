@@ -27,14 +27,20 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
         ScanAsync(Measure(parts, token), compares, (part, data) => WriteAsync(part, data, token), token);
 
     /// <summary>
-    /// Updates a copy that must equal the disk except where the guest has written. A drive has changed any other block that differs, and
-    /// nobody knows on which side. So the other node saves all these blocks before the first one is overwritten.
+    /// Updates a copy by comparing the whole disk. If a block differs without a known write, a drive may have changed it, and nobody
+    /// knows on which side. So the other node saves these blocks before the first one is overwritten.
     /// </summary>
     /// <param name="parts">All parts of the disk, in ascending order.</param>
-    /// <param name="listWritten">Returns what the guest has written until now.</param>
+    /// <param name="listWritten">Returns what the guest is known to have written until now.</param>
     /// <inheritdoc cref="SendAsync" path="/returns"/>
-    public async Task<long> SaveAndSendAsync(IEnumerable<DiskPart> parts, Func<Task<RangeSet>> listWritten, CancellationToken token)
+    public async Task<long> UpdateAsync(
+        IEnumerable<DiskPart> parts, BlockSaving saving, Func<Task<RangeSet>> listWritten, CancellationToken token)
     {
+        if (saving == BlockSaving.None)
+        {
+            return await SendAsync(parts, compares: true, token);
+        }
+
         List<DiskPart> differing = [];
         await ScanAsync(InWholeBlocks(Measure(parts, token)), compares: true, NoteAsync, token);
         var unexplained = new RangeSet(differing.Select(part => new DiskRange(part.At, part.At + part.Length)));
@@ -43,7 +49,7 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
             unexplained.Remove(written.InWholeBlocks(to.Bytes));
         }
 
-        await to.KeepAsync([.. unexplained.All], token);
+        await to.KeepAsync([.. unexplained.All], isOptional: saving == BlockSaving.Optional, token);
         return await SendAsync(differing.OrderBy(part => part.At), compares: false, token);
 
         Task NoteAsync(DiskPart part, ReadOnlyMemory<byte> data)

@@ -18,8 +18,8 @@ internal sealed class GuestCopy(QmpMonitor guest, ImmutableArray<(DiskChanges Ch
     /// <summary>For each disk, the bitmap of what its copy lacks.</summary>
     private readonly string[] _since = new string[disks.Length];
 
-    /// <summary>As <see cref="CopyBases.MustMatch"/>, by the name of the disk.</summary>
-    public Func<string, bool>? MustMatch { get; init; }
+    /// <summary>As <see cref="CopyBases.SavingOf"/>, by the name of the disk. Null saves nothing.</summary>
+    public Func<string, BlockSaving>? SavingOf { get; init; }
 
     /// <param name="bytes">What the last round has copied.</param>
     /// <param name="bytesBefore">What the round before it has copied.</param>
@@ -33,7 +33,8 @@ internal sealed class GuestCopy(QmpMonitor guest, ImmutableArray<(DiskChanges Ch
         foreach ((int i, (DiskChanges changes, CopyClient to)) in disks.Index())
         {
             string name = changes.Disk.Name;
-            _since[i] = await changes.FirstAsync(bases.GetValueOrDefault(name), MustMatch?.Invoke(name) == true, to, pace, report, token);
+            BlockSaving saving = SavingOf?.Invoke(name) ?? BlockSaving.None;
+            _since[i] = await changes.FirstAsync(bases.GetValueOrDefault(name), saving, to, pace, report, token);
         }
 
         long last, size = long.MaxValue;

@@ -15,15 +15,12 @@ internal static class StoppedDisk
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
 
     /// <param name="stamp">The <see cref="Running.DiskStamp"/> of the disk before this call. The other node stores it after the flush.</param>
-    /// <param name="mustMatch">As <see cref="CopyBases.MustMatch"/>.</param>
     /// <exception cref="IOException">The disk cannot be read, or the other node has failed.</exception>
     public static Task CopyAsync(
         Disk disk, string stamp, Stream connection, SendingPace? pace, Action<TransferProgress> report, TimeProvider time,
-        CancellationToken token, bool mustMatch = false) => SendAsync(
+        CancellationToken token, BlockSaving saving = BlockSaving.None) => SendAsync(
         disk, stamp, connection, pace, report, time,
-        (sender, file, t) => mustMatch
-            ? sender.SaveAndSendAsync(PartsOf(file), () => Task.FromResult(new RangeSet([])), t)
-            : sender.SendAsync(PartsOf(file), compares: true, t),
+        (sender, file, t) => sender.UpdateAsync(PartsOf(file), saving, () => Task.FromResult(new RangeSet([])), t),
         token);
 
     /// <summary>Copies only some ranges. The copy must have the rest of the named state already.</summary>

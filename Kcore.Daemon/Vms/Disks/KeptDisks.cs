@@ -25,10 +25,13 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
            select new DiskFile(Path.GetFileNameWithoutExtension(file), storage, file),
     ];
 
-    /// <summary>Returns the kept disks whose names show that a VM had them.</summary>
+    /// <summary>Returns the kept disks whose names show that a VM had them, except those that expire.</summary>
     /// <param name="known">The VMs of this node. A disk counts for the longest name with which it begins.</param>
-    public IEnumerable<DiskFile> Of(string vm, VmSet known) =>
-        All().Where(k => known.Records.Keys.Append(vm).Where(v => k.Name.StartsWith(v + "-", StringComparison.Ordinal)).MaxBy(v => v.Length) == vm);
+    public IEnumerable<DiskFile> LastingOf(string vm, VmSet known) =>
+        from disk in All()
+        let owners = known.Records.Keys.Append(vm).Where(name => disk.Name.StartsWith(name + "-", StringComparison.Ordinal))
+        where owners.MaxBy(name => name.Length) == vm && KeptNote.Read(disk)?.ExpiresAt is null
+        select disk;
 
     /// <exception cref="RefusedException">NotFound, or FailedPrecondition: two storages have a disk of this name, because one of them was not mounted for a while.</exception>
     public DiskFile Find(string name) => All().Where(k => k.Name == name.Trim()).ToArray() switch

@@ -80,6 +80,10 @@ internal sealed record DiskLabel(
     /// </summary>
     public long? StoppedIn { get; init; }
 
+    /// <summary>Whether a replica was the disk of its VM until a failover, and no damage was found since.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool WasDisk { get; init; }
+
     /// <summary>The UUID that the guest on the disk knows (<see cref="VmRecord.Identity"/>). Null if it knows none.</summary>
     public Guid? Uuid { get; init; }
 

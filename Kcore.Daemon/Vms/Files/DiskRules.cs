@@ -14,7 +14,7 @@ internal abstract record DiskWarrant
     /// <summary>A move or a restore has created the disk, and has failed.</summary>
     public static DiskWarrant Unused { get; } = new ByFailure();
 
-    /// <summary>The disk has only writes that a crash has interrupted, and its <see cref="KeptNote.ExpiresAt"/> has passed.</summary>
+    /// <summary>The disk has only saved blocks that prove no damage, and its <see cref="KeptNote.ExpiresAt"/> has passed.</summary>
     public static DiskWarrant Expired { get; } = new ByExpiry();
 
     /// <summary>The node that has the VM has found all its disks, and has sent their history.</summary>

@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Vms.Files;
 /// <param name="Label">The label that the boot disk had, for people who choose between two disks.</param>
 internal sealed record KeptNote(string Vm, string Reason, DiskLabel? Label = null)
 {
-    /// <summary>When the disk is deleted, because it has only writes that a crash has interrupted. Such a disk is no finding.</summary>
+    /// <summary>When the disk is deleted, because writes of the guest can explain all its blocks. Such a disk is no finding.</summary>
     public DateTimeOffset? ExpiresAt { get; init; }
 
     public static string PathOf(DiskFile disk) => Path.ChangeExtension(disk.Path, ".kept.json");

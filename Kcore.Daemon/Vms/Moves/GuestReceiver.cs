@@ -90,9 +90,9 @@ internal sealed class GuestReceiver(
             foreach (Disk disk in _store.Of(vm))
             {
                 disk.Flush();
-                if (vm.Protection?.Peer == self.Id)
+                if (vm.Protection is not null)
                 {
-                    // The disks on the other node become the copy, which then lacks only the writes from now on.
+                    // If the former disks become the replica, it lacks only these writes. A third replica need not save them.
                     await new DirtyBitmaps(monitor, disk.Node)
                         .AddAsync(DiskChanges.AfterMove(vm.Move!.Attempt), DirtyBitmaps.MirrorBlockBytes, isRecording: true, token);
                 }

@@ -183,7 +183,7 @@ internal sealed class GuestTransfer(
         }
 
         var own = DiskLabel.Read(files.Label);
-        var copying = new GuestCopy(guest, [.. connected.Select(c => (c.Changes, c.To))]) { MustMatch = d => present.MustMatch(d, own) };
+        var copying = new GuestCopy(guest, [.. connected.Select(c => (c.Changes, c.To))]) { SavingOf = d => present.SavingOf(d, own) };
         try
         {
             await copying.CatchUpAsync(present.Bases, move.Limits?.Pace(time), report, token);

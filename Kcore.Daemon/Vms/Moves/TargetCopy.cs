@@ -34,9 +34,9 @@ internal sealed class TargetCopy(ICatalog catalog, VmDirectories directories, IV
         foreach (Disk disk in disks.Where(d => present.Bases.GetValueOrDefault(d.Name) != stamps[d.Name]))
         {
             await using PeerConnection connection = await destination.ConnectAsync(move.Peer, vm.Id, PeerConnection.Copy + disk.Name, token);
-            bool mustMatch = present.MustMatch(disk.Name, DiskLabel.Read(directories.Of(vm).Label));
+            BlockSaving saving = present.SavingOf(disk.Name, DiskLabel.Read(directories.Of(vm).Label));
             await StoppedDisk.CopyAsync(
-                disk, stamps[disk.Name], connection.Stream, move.Limits?.Pace(time), report, time, token, mustMatch);
+                disk, stamps[disk.Name], connection.Stream, move.Limits?.Pace(time), report, time, token, saving);
         }
 
         return new CopyBases(stamps);

@@ -403,7 +403,7 @@ internal sealed class VmDeparture(
         try
         {
             VmReceipt receipt = await destination.TakeOverAsync(move.Peer, vm.Id, move.Attempt, token);
-            string[] kept = [.. _store.Kept.Of(vm.Name, table.Current.Current).Select(k => k.Name)];
+            string[] kept = [.. _store.Kept.LastingOf(vm.Name, table.Current.Current).Select(k => k.Name)];
             ImmutableArray<string> warnings =
             [
                 .. receipt.Warnings, .. local.Status.Current.MoveWarnings,

@@ -83,12 +83,12 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     /// </summary>
     /// <param name="bases">As for <see cref="GuestCopy.CatchUpAsync"/>.</param>
     /// <param name="pause">Runs a step during which nobody else may continue the paused guest.</param>
-    /// <param name="mustMatch">As <see cref="GuestCopy.MustMatch"/>.</param>
+    /// <param name="savingOf">As <see cref="GuestCopy.SavingOf"/>.</param>
     /// <exception cref="IOException">The disks were not replicated. The guest goes on without a replica.</exception>
     /// <exception cref="Catalog.RefusedException">As from the connections of the disks.</exception>
     public async Task SynchronizeAsync(
         IReadOnlyDictionary<string, string> bases, Func<Func<Task>, Task> pause, Action<TransferProgress> report, CancellationToken token,
-        SendingPace? pace = null, Func<string, bool>? mustMatch = null)
+        SendingPace? pace = null, Func<string, BlockSaving>? savingOf = null)
     {
         await ReleaseAsync(token);
         _isCopying = true;
@@ -97,7 +97,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         {
             List<(DiskChanges, CopyClient)> connected = [];
             await EachAsync(async d => connected.Add(await d.ConnectAsync(limit.Token)));
-            var copying = new GuestCopy(guest, [.. connected]) { MustMatch = mustMatch };
+            var copying = new GuestCopy(guest, [.. connected]) { SavingOf = savingOf };
             await copying.CatchUpAsync(bases, pace, Report, limit.Token);
             await EachAsync(d => d.PrepareAsync(limit.Token));
             MirrorRelay[] relays = [.. disks.Select(d => d.Relay!)];

@@ -119,6 +119,10 @@ internal sealed record ReplicaAnswer(string? Obstacle, DateTimeOffset? ComparedA
     public string? LackOfQuorum { get; init; }
 
     public string? LackOfSpace { get; init; }
+
+    /// <summary>As <see cref="OwnerAbsences.AreFrequent"/>. False from older versions.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsOwnerUnsteady { get; init; }
 }
 
 /// <summary>What a node has of a VM.</summary>

@@ -127,6 +127,9 @@ internal sealed class OwnerSteps(
         await checks.ReportEndAsync(vm, token);
         await failover.CheckReleaseAsync(vm, token);
         CatalogSnapshot now = await ownership.ReadAsync(token);
+
+        // A node that could claim the VM had a quorum, so it was this node that was cut off.
+        bool wasCutOff = now.View.Protections.GetValueOrDefault(vm.Id) is { IsClaimed: true };
         switch (now.View.Protections.GetValueOrDefault(vm.Id))
         {
             case { } row when row.Owner != self.Id || row.IsDeleted || jobs.Has(vm.Name, Job.Failover):
@@ -155,7 +158,7 @@ internal sealed class OwnerSteps(
         {
             known.NoteDegraded();
             recovery.Settle(vm, now);
-            if (!vm.Protection.IsAlone && cause.IsFaultOfReplica && vm.Protection.Peer is { } peer)
+            if (!vm.Protection.IsAlone && cause.IsFaultOfReplica && !wasCutOff && vm.Protection.Peer is { } peer)
             {
                 known.ChangeReview(review => review.AfterLoss(peer, Host.Uptime));
             }

@@ -91,7 +91,17 @@ internal sealed class OwnerView(
 
         // A node that has died after its claim completes no failover. The guest must not wait for it.
         bool isClaimed = row is { IsClaimed: true } && now.MemberOf(row.Copy) is { IsActive: true } && !failover.IsOverdue(vm, row);
-        string? fault = isClaimed ? failover.SoughtFor(vm) : null;
+        string? fault = isClaimed ? failover.SoughtFor(vm) ?? UnsteadinessOf(vm) : null;
         return fault is null ? null : HaCause.OwnerFault(fault);
+    }
+
+    /// <summary>Returns why this node leaves a claim alone although it is back. Null also if the VM could not work on the other node.</summary>
+    private string? UnsteadinessOf(VmRecord vm)
+    {
+        ProtectedVm known = vms.Of(vm);
+        bool isCounting = vm is { Phase: VmPhase.Ready, Protection.IsAlone: false } && known.Loss is null;
+        return isCounting && known.Confirmation is { IsOwnerUnsteady: true, Obstacle: null, LackOfSpace: null }
+            ? $"node {self.Name} keeps losing its connection"
+            : null;
     }
 }

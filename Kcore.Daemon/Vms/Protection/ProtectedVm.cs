@@ -27,6 +27,9 @@ internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstac
 
     /// <summary>As <see cref="ReplicaAnswer.FitsAlone"/>.</summary>
     public bool FitsAlone { get; init; }
+
+    /// <summary>As <see cref="ReplicaAnswer.IsOwnerUnsteady"/>.</summary>
+    public bool IsOwnerUnsteady { get; init; }
 }
 
 /// <param name="Index">The log index of the claim.</param>
@@ -229,6 +232,7 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
             FitsAlone = answer.FitsAlone,
             LackOfQuorum = answer.LackOfQuorum,
             LackOfSpace = answer.LackOfSpace,
+            IsOwnerUnsteady = answer.IsOwnerUnsteady,
         };
     }
 

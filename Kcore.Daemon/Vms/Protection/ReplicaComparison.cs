@@ -214,7 +214,7 @@ internal sealed class ReplicaComparison(
     {
         try
         {
-            if (!await TimeLimit.TryAsync(t => replica.KeepAsync(blocks, t), Timeout, time, token))
+            if (!await TimeLimit.TryAsync(t => replica.KeepAsync(blocks, isOptional: false, t), Timeout, time, token))
             {
                 throw new IOException("no answer");
             }

@@ -17,7 +17,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class ReplicaConfirmations(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, ReplicaStore store, VmArrivals arrivals,
-    HypervisorHost hypervisors, FailoverRisks risks)
+    HypervisorHost hypervisors, FailoverRisks risks, SilentOwners owners)
 {
     /// <summary>Reading the hypervisors starts programs, so their list is used for this long unless it lacks something.</summary>
     private static readonly TimeSpan Freshness = TimeSpan.FromMinutes(10);
@@ -90,6 +90,7 @@ internal sealed class ReplicaConfirmations(
             Servers = _servers.Of(vm),
             LackOfQuorum = vm.Protection?.Peer is { } owner ? risks.LackOfQuorum(owner) : null,
             LackOfSpace = risks.LackOfSpace() ?? LackOfDiskSpace(vm),
+            IsOwnerUnsteady = owners.IsUnsteady(vm, now),
         };
     }
 

@@ -58,6 +58,9 @@ internal sealed class ReplicaIntake(
         HypervisorKind kind = await arrivals.CheckAsync(vm, announcement.HasTpm, announcement.Architecture, token, isReplica: true);
         Array.ForEach([.. _store.StoragesOf(copy).OfType<string>()], s => _store.CheckStorage(s, table.Current.Current));
         await (store.IsOpen(vm.Id) ? store.DisconnectAsync(vm.Id) : Task.CompletedTask);
+
+        // A rollback begins a new generation. It explains all differences, and its snapshot has the earlier state.
+        bool isRolledBack = table.Current.Current.Find(vm.Id)?.Identity != vm.Identity;
         SortedDictionary<string, string> bases = [];
         table.Change(now =>
         {
@@ -65,7 +68,8 @@ internal sealed class ReplicaIntake(
             return prepared;
         });
         store.Open(vm.Id);
-        return CopyBases.Of(bases, _labels.Of(copy));
+        CopyBases present = CopyBases.Of(bases, _labels.Of(copy));
+        return isRolledBack ? present with { HasEarlierState = false } : present;
     }
 
     /// <summary>Whether this node is to keep the replica. A transfer must not change a replica that counts.</summary>

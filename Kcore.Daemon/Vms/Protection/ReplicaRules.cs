@@ -16,6 +16,9 @@ internal sealed record ReplicaInputs(NodeId Self, ProtectionFact? Row, TimeSpan 
     /// <summary>Since when gossip has called the owner suspect or dead without a break. Null while it is alive.</summary>
     public TimeSpan? OwnerSilentSince { get; init; }
 
+    /// <summary>As <see cref="OwnerAbsences.AreFrequent"/>.</summary>
+    public bool IsOwnerUnsteady { get; init; }
+
     public bool IsOwnerRemoved { get; init; }
 
     /// <summary>As <see cref="StoppingNodes.Awaits"/>: the owner has stopped in order, and will probably return.</summary>
@@ -122,7 +125,7 @@ internal static class ReplicaRules
 
     /// <summary>
     /// Returns the claim in the row. Null if there is none. The wait begins again when a silent owner answers, so that the owner can
-    /// remove the claim after a failure of the switch.
+    /// remove the claim after a failure of the switch. An unsteady owner gets no such time.
     /// </summary>
     /// <param name="known">The last result that was not null.</param>
     public static SeenClaim? Track(SeenClaim? known, ReplicaInputs s)
@@ -137,7 +140,8 @@ internal static class ReplicaRules
         {
             null => first,
             _ when known.Index != row.ChangedIndex => first,
-            { WasOwnerSilent: true, Returns: < ReturnsMax } when s.IsOwnerAlive => first with { Returns = known.Returns + 1 },
+            { WasOwnerSilent: true, Returns: < ReturnsMax } when s.IsOwnerAlive && !s.IsOwnerUnsteady =>
+                first with { Returns = known.Returns + 1 },
             _ => known with { WasOwnerSilent = !s.IsOwnerAlive, OwnerFault = s.OwnerFault ?? known.OwnerFault },
         };
     }

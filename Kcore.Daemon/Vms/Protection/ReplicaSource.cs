@@ -395,7 +395,7 @@ internal sealed class ReplicaSource(
         DiskMirror mirror = await MirrorOfAsync(vm) ?? throw new IOException("its hypervisor does not answer");
         DiskLabel? own = _labels.Of(vm);
         await mirror.SynchronizeAsync(
-            present.Bases, local.HoldAsync, vms.Of(vm).Synchronization.Report, token, limit.Pace(time), d => present.MustMatch(d, own));
+            present.Bases, local.HoldAsync, vms.Of(vm).Synchronization.Report, token, limit.Pace(time), d => present.SavingOf(d, own));
     }
 
     private async Task ReplicateStoppedAsync(
@@ -409,7 +409,7 @@ internal sealed class ReplicaSource(
             await (DiskStamp.HasOnlyGrown(present.Bases.GetValueOrDefault(disk.Name), stamp)
                 ? StoppedDisk.CopyRangesAsync(disk, new RangeSet([]), stamp, connection.Stream, report, time, token)
                 : StoppedDisk.CopyAsync(
-                    disk, stamp, connection.Stream, limit.Pace(time), report, time, token, present.MustMatch(disk.Name, _labels.Of(vm))));
+                    disk, stamp, connection.Stream, limit.Pace(time), report, time, token, present.SavingOf(disk.Name, _labels.Of(vm))));
         }
     }
 

@@ -29,7 +29,8 @@ internal sealed record Successor(NodeId? Node, VmProtection? CompleteFor = null)
 /// </summary>
 internal sealed class ReplicaSuccession(
     LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, VmDirectories directories,
-    VmDisks disks, ReplicaMoves moves, Detours detours, IReplicaHost replicas, CopyLimit limit, TimeProvider time, ILogger logger)
+    VmDisks disks, ReplicaMoves moves, ReplicaComparisons comparisons, Detours detours, IReplicaHost replicas, CopyLimit limit,
+    TimeProvider time, ILogger logger)
     : Upkeep<VmRecord>("the moves of replicas", time, logger)
 {
     /// <summary>The mirror of a guest sends no notification.</summary>
@@ -144,7 +145,7 @@ internal sealed class ReplicaSuccession(
         (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
         VmStatus status = local.Status.Current;
         QmpMonitor? guest = known.MirrorOf(status.Process) == MirrorState.InSync ? known.Disk?.Guest : null;
-        if (guest is null && ReplicaSource.PresenceOf(status) != GuestPresence.Off)
+        if (known.Loss is not null || (guest is null && ReplicaSource.PresenceOf(status) != GuestPresence.Off))
         {
             return false;
         }
@@ -157,22 +158,37 @@ internal sealed class ReplicaSuccession(
         DiskSet all = _store.Of(vm.Replicated()).Reachable;
         Dictionary<string, string> bases = new((await AnnounceAsync(vm, node, all, token)).Bases, StringComparer.Ordinal);
         known.Succession.Begin(node, Host.Uptime);
+        await SendRoundAsync();
+
+        // The present replica is deleted at the end. If the disks are damaged, it is the only file with the right data.
+        if (!await comparisons.RunAsync(vm, bytesPerSecond: null, token))
+        {
+            return false;
+        }
+
         long last, sent = long.MaxValue;
         do
         {
-            (last, sent) = (sent, 0);
-            foreach (Disk disk in all)
-            {
-                string? since = bases.GetValueOrDefault(disk.Name);
-                (bases[disk.Name], long bytes) = await SendAsync(vm, node, disk, guest, since, token);
-                sent += bytes;
-            }
+            (last, sent) = (sent, await SendRoundAsync());
         }
         while (guest is not null && GuestCopy.IsWorthAnotherRound(sent, last));
 
         known.Succession.Succeed();
         known.Successor.Replace(new Successor(node, vm.Protection));
         return true;
+
+        async Task<long> SendRoundAsync()
+        {
+            long total = 0;
+            foreach (Disk disk in all)
+            {
+                string? since = bases.GetValueOrDefault(disk.Name);
+                (bases[disk.Name], long bytes) = await SendAsync(vm, node, disk, guest, since, token);
+                total += bytes;
+            }
+
+            return total;
+        }
     }
 
     private async Task<CopyBases> AnnounceAsync(VmRecord vm, NodeId node, DiskSet all, CancellationToken token)

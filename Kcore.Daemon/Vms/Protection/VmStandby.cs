@@ -29,7 +29,7 @@ internal sealed class VmStandby(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, ReplicaStore store,
     HeldCopy held, LeftSnapshots snapshots,
     VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, IConfirmedCatalog log, IProposals proposals, VmOwnership ownership,
-    StoppingNodes stopping, DriveFailover failover, ProtectedVms vms)
+    StoppingNodes stopping, DriveFailover failover, ProtectedVms vms, SilentOwners owners)
 {
     /// <summary>How often the rules are asked while the other node may have failed. Its failure must be noticed soon.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
@@ -40,7 +40,6 @@ internal sealed class VmStandby(
 
     private readonly DiskLabels _labels = new(directories);
     private readonly ConcurrentDictionary<UInt128, SeenClaim> _claims = [];
-    private readonly ConcurrentDictionary<UInt128, TimeSpan> _ownerSilentSince = [];
 
     /// <summary>Performs the next step for a replica.</summary>
     /// <param name="vm">A VM in the phase <see cref="VmPhase.Standby"/>.</param>
@@ -133,7 +132,8 @@ internal sealed class VmStandby(
         {
             IsSound = store.IsSound(vm),
             IsOwnerAlive = isAlive,
-            OwnerSilentSince = TrackSilence(vm, isAlive),
+            OwnerSilentSince = owners.NoteSilence(vm, isAlive),
+            IsOwnerUnsteady = owners.IsUnsteady(vm, now),
             IsOwnerRemoved = row is not null && now.View.Removals.ContainsKey(row.Owner),
             IsOwnerAwaited = row is not null && stopping.Awaits(row.Owner, vm),
             OwnerFault = fault,
@@ -144,10 +144,12 @@ internal sealed class VmStandby(
         SeenClaim? claim = ReplicaRules.Track(_claims.GetValueOrDefault(vm.Id), inputs);
         if (claim is not null)
         {
+            inputs = inputs with { Claim = claim };
             _claims[vm.Id] = claim;
+            owners.NoteClaim(vm, inputs, now);
         }
 
-        return inputs with { Claim = claim };
+        return inputs;
     }
 
     private bool IsNext(VmRecord vm, CatalogSnapshot now) =>
@@ -155,26 +157,21 @@ internal sealed class VmStandby(
 
     private bool IsAwaited(VmRecord vm, CatalogSnapshot now) => RecoveryCheck.WaitingFor(self.Id, now).Any(v => v.Fact.Id == vm.Id);
 
-    private TimeSpan? TrackSilence(VmRecord vm, bool isOwnerAlive)
-    {
-        if (isOwnerAlive)
-        {
-            _ownerSilentSince.TryRemove(vm.Id, out _);
-            return null;
-        }
-
-        return _ownerSilentSince.GetOrAdd(vm.Id, Host.Uptime);
-    }
-
     private async Task ClaimAsync(VmRecord vm, LocalVm local, ReplicaInputs inputs, CancellationToken token)
     {
         await ProposeAsync(ProtectionRules.Command(ReplicaStep.Claim, inputs.Row!, []), token);
         CatalogSnapshot now = catalog.Current.Current;
         if (OwnerOf(vm, now).Row is { IsClaimed: true })
         {
-            string condition = inputs.OwnerFault is null ? "stays silent" : $"keeps reporting that {inputs.OwnerFault}";
+            string owner = now.NameOf(inputs.Row!.Owner);
+            string condition = inputs switch
+            {
+                { OwnerFault: { } fault } => $" if node {owner} keeps reporting that {fault}",
+                { IsOwnerUnsteady: true } => $", because node {owner} keeps losing its connection",
+                _ => $" if node {owner} stays silent",
+            };
             local.Event(
-                EventTypes.VmClaimed, $" fails over to node {self.Name} if node {now.NameOf(inputs.Row!.Owner)} {condition}",
+                EventTypes.VmClaimed, $" fails over to node {self.Name}{condition}",
                 ("state", nameof(HaState.FailingOver)), ("reason", ReplicaRules.WhyClaim(inputs)!.Reason));
         }
     }
@@ -305,7 +302,7 @@ internal sealed class VmStandby(
         string former = confirmed.Snapshot.NameOf(row.Copy);
         vms.Of(vm).NoteDegrading(role == DiskRole.Disk ? HaCause.ReplicaIncomplete : HaCause.FailedOver(former));
         _claims.TryRemove(vm.Id, out SeenClaim? claim);
-        _ownerSilentSince.TryRemove(vm.Id, out _);
+        owners.Forget(vm);
         local.Report(s => s with { State = VmState.Starting, Reason = null });
         string what = role == DiskRole.Disk ? "its own" : "the replica of its";
         local.Event(
@@ -383,7 +380,7 @@ internal sealed class VmStandby(
         if (_labels.Of(vm) is { Role: DiskRole.Disk } label)
         {
             CheckMounted(vm);
-            _labels.Write(vm, label with { Role = DiskRole.OutdatedCopy, Error = null });
+            _labels.Write(vm, label with { Role = DiskRole.OutdatedCopy, Error = null, WasDisk = label.Error is null });
         }
     }
 
@@ -413,6 +410,7 @@ internal sealed class VmStandby(
             disposal.Discard(vm, warrant, reason);
         });
         table.Remove(vm, VmPhase.Standby);
+        owners.Forget(vm);
         return TimeSpan.Zero;
     }
 

@@ -47,6 +47,9 @@ internal enum Job
 
     /// <summary>Moves a disk to another storage. Ends with a <see cref="Change"/>.</summary>
     MoveDisk,
+
+    /// <summary>Compares the disks with their replica.</summary>
+    Compare,
 }
 
 /// <summary>What happens if a job begins while another one runs for the same VM.</summary>
@@ -77,6 +80,9 @@ internal static class JobRules
 
     public static Overlap Of(Job running, Job next) => (running, next) switch
     {
+        // The move of a replica must not wait for the slow weekly comparison. Each ends by itself when the VM changes.
+        (Job.Compare, Job.Compare) => Overlap.Replace,
+        (Job.Compare, _) => Overlap.Allow,
         (Job.Rename, _) => Overlap.Refuse,
         (_, Job.Rename) => Overlap.Wait,
 

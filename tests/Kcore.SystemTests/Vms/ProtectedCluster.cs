@@ -74,9 +74,18 @@ internal sealed class ProtectedCluster(NodeLan lan)
         RandomAccess.Write(file, Encoding.UTF8.GetBytes(text.PadRight(64, '\0')), TextAt);
     }
 
-    /// <summary>Returns the texts in the kept disks of a node.</summary>
-    public static string[] KeptOn(LanNode node) =>
-        Path.Combine(node.VmDirectory, "kept") is var kept && Directory.Exists(kept) ? [.. Directory.GetFiles(kept, "*.raw").Select(TextIn)] : [];
+    /// <summary>Returns the texts in the kept disks of a node. Any write at the moment of a failure can leave blocks that expire.</summary>
+    public static string[] KeptOn(LanNode node)
+    {
+        string kept = Path.Combine(node.VmDirectory, "kept");
+        return Directory.Exists(kept) ? [.. Directory.GetFiles(kept, "*.raw").Where(disk => !Expires(disk)).Select(TextIn)] : [];
+
+        static bool Expires(string disk)
+        {
+            string note = Path.ChangeExtension(disk, ".kept.json");
+            return File.Exists(note) && File.ReadAllText(note).Contains("\"ExpiresAt\"", StringComparison.Ordinal);
+        }
+    }
 
     public static Task UntilAsync(string what, Func<bool> condition) => Until.SeenAsync(Patience, what, () => Task.FromResult(condition() ? null : "not yet"));
 

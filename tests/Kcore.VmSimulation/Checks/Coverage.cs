@@ -94,6 +94,9 @@ internal enum Situation
     /// <summary>A drive returns wrong data after a power cut, and the right data of the replica survives its update.</summary>
     WrongDataSparesReplica,
 
+    /// <summary>The same for a migration, a failover, or the move of a replica.</summary>
+    CommandSparesRightData,
+
     /// <summary>The periodic comparison finds that a drive returns wrong data, and the VM continues with its replica.</summary>
     VmLeavesWrongData,
 

@@ -206,6 +206,22 @@ internal sealed partial class Scenes
         (owner.Machine.Data.IsHanging, peer.Machine.Data.IsHanging) = (false, false);
     }
 
+    /// <summary>As with a loose cable, the owner returns in time to remove each claim.</summary>
+    private async Task CutOwnerBrieflyAsync()
+    {
+        await users.GiveAsync(Command.Protect, wish, owner, peer);
+        for (int cut = 0; cut < 6 && !HasLeft(); cut++)
+        {
+            await Scheduler.UntilAsync(IsProtected, 30);
+            await faults.CauseAsync(Fault.Split, owner, () => Scheduler.DelayAsync(TimeSpan.FromSeconds(11)));
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(12));
+        }
+
+        await DemandAsync(HasLeft, 10, "a VM stays on a host that keeps losing its connection");
+
+        bool HasLeft() => peer.Find(wish.Vm) is { IsHere: true };
+    }
+
     /// <summary>The file grows, and then the database refuses its new size.</summary>
     private async Task GrowDiskWhileFullAsync()
     {

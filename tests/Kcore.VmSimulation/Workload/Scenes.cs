@@ -61,6 +61,7 @@ internal enum Scene
     RollbackLosesPower,
     BothDrivesAreFull,
     BothDrivesHangAtClaim,
+    OwnerComesAndGoes,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -110,6 +111,7 @@ internal sealed partial class Scenes(
                 await Scheduler.DelayAsync(TimeSpan.FromSeconds(10));
                 await users.GiveAsync(Command.Delete, wish, target);
             })),
+        Scene.OwnerComesAndGoes => CutOwnerBrieflyAsync(),
         Scene.OwnerReturnsLate => ReturnLateAsync(),
         Scene.OwnerDiesAlone => DieAloneAsync(),
         Scene.OwnerIsShutDownForGood => faults.CauseAsync(Fault.ShutDownForGood, owner),

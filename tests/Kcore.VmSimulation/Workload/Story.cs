@@ -129,9 +129,10 @@ internal sealed class Story : IDisposable
             await cuts.CutDuringAsync(GiveCommandsAsync(faults, RoundsAfterScene));
             await RecoverAsync(faults);
         }
-        else if (Scheduler.OneIn(3))
+        else if (Scheduler.OneIn(2))
         {
-            await new WrongData(_cluster, _promises).AfterPowerCutAsync(faults);
+            var wrongData = new WrongData(_cluster, _promises);
+            await (Scheduler.OneIn(3) ? wrongData.AfterPowerCutAsync(faults) : wrongData.BeforeCommandAsync(Users));
         }
         else
         {

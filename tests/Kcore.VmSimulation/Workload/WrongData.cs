@@ -53,13 +53,38 @@ internal sealed class WrongData(SimulatedCluster cluster, Promises promises)
         cluster.Nodes.FindAll(node => node != peer).ForEach(node => node.Start());
         await Scheduler.DelayAsync(Scheduler.Between(0.1, 120));
         peer.Start();
-        Demand(await Scheduler.UntilAsync(() => promises.Unsettled() is null, 420), $"after a power cut, {promises.Unsettled()}", vm);
+        await DemandRightDataAsync("a power cut", vm);
+        cluster.Coverage.Note(Situation.WrongDataSparesReplica);
+    }
+
+    /// <summary>The same for work that spreads the wrong data to another node, and then overwrites or deletes the right one.</summary>
+    public async Task BeforeCommandAsync(Users users)
+    {
+        if (await promises.FindHealthyAsync() is not var (owner, peer, vm))
+        {
+            return;
+        }
+
+        SimulatedNode? third = cluster.Nodes.Find(node => node != owner && node != peer && !node.IsWitness);
+        Command command = third is null ? Command.Failover : Scheduler.Pick([Command.Move, Command.Protect, Command.Failover]);
+        SimulatedNode damaged = command == Command.Failover ? peer : owner;
+        Array.ForEach([owner, peer], node => Put(node, vm, Right));
+        damaged.Machine.Note($"returns wrong data for {vm.Name}");
+        Put(damaged, vm, Wrong);
+        await users.GiveAsync(command, promises.Wishes.Find(w => w.Vm == Wish.FirstNameOf(vm.Name))!, owner, third);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(10));
+        await DemandRightDataAsync($"the command {command}", vm);
+        cluster.Coverage.Note(Situation.CommandSparesRightData);
+    }
+
+    private async Task DemandRightDataAsync(string cause, VmRecord vm)
+    {
+        Demand(await Scheduler.UntilAsync(() => promises.Unsettled() is null, 420), $"after {cause}, {promises.Unsettled()}", vm);
 
         // A replica that is of no use any more is deleted within this time.
         await Scheduler.DelayAsync(TimeSpan.FromSeconds(40));
         IEnumerable<Inode> files = cluster.Nodes.SelectMany(node => node.Machine.Volumes).SelectMany(volume => volume.Names.Values);
-        Demand(files.Any(file => IsRight(file.Flushed)), "a disk with wrong data destroys the right data of its replica", vm);
-        cluster.Coverage.Note(Situation.WrongDataSparesReplica);
+        Demand(files.Any(file => IsRight(file.Flushed)), $"after {cause}, a disk with wrong data has destroyed the right data", vm);
     }
 
     private static Inode DiskOf(SimulatedNode node, VmRecord vm) => node.Machine.Find(node.Machine.FilesOf(vm.Name).Disk)!;

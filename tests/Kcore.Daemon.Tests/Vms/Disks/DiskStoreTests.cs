@@ -159,8 +159,8 @@ public sealed class DiskStoreTests : IDisposable
         _files.Kept.KeepAll("db-02");
 
         var known = new VmSet(ImmutableSortedDictionary<string, VmRecord>.Empty.Add("db-02", _db with { Name = "db-02" }));
-        Assert.Equal(["db-data", "db-log"], _files.Kept.Of("db", known).Select(k => k.Name));
-        Assert.Equal(["db-02-data"], _files.Kept.Of("db-02", known).Select(k => k.Name));
+        Assert.Equal(["db-data", "db-log"], _files.Kept.LastingOf("db", known).Select(k => k.Name));
+        Assert.Equal(["db-02-data"], _files.Kept.LastingOf("db-02", known).Select(k => k.Name));
     }
 
     [Fact]

@@ -176,7 +176,7 @@ public sealed partial class DiskMirrorTests
         Spoil(_files.Disk, block: 2);
         await Command.OutputAsync("fallocate", "--punch-hole", "--offset", $"{4 * Block}", "--length", $"{Block}", _files.Disk);
 
-        await _mirror.SynchronizeAsync(Bases, disk.PausedAsync, _ => { }, default, mustMatch: _ => true);
+        await _mirror.SynchronizeAsync(Bases, disk.PausedAsync, _ => { }, default, savingOf: _ => BlockSaving.Required);
 
         Assert.Equal([2L * Block, 4L * Block], _copy.Kept.Keys);
         Assert.All(_copy.Kept.Values.SelectMany(block => block), value => Assert.Equal(1, value));

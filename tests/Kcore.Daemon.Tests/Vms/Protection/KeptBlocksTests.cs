@@ -85,32 +85,67 @@ public sealed class KeptBlocksTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_update_of_a_stopped_VM_after_a_crash_saves_what_it_overwrites()
+    public void Blocks_that_the_guest_may_have_written_are_never_a_finding()
     {
-        await File.WriteAllTextAsync(Disk, "b\0\0t");
-        (Stream stream, Task serving) = await _node.ConnectAsync("disk0");
-        await using (stream)
-        {
-            var disk = new Disk(CopyNode.Vm.AllDisks[0], Disk);
-            await StoppedDisk.CopyAsync(disk, "file:1", stream, null, _ => { }, TimeProvider.System, default, mustMatch: true);
-        }
+        var kept = new KeptBlocks(Kept, CopyNode.Vm.Name, _node.Files.Of(_node.Record)[0], DateTimeOffset.UnixEpoch);
 
-        await serving;
+        Assert.All(Enumerable.Range(0, 2 * KeptBlocks.InFlightMax), i => Assert.True(kept.TryAdd("data"u8, i * 4)));
+
+        Assert.Equal(DateTimeOffset.UnixEpoch, KeptNote.Read(Assert.Single(Kept.All()))?.ExpiresAt);
+        Assert.Empty(_node.Disposal.Findings);
+    }
+
+    [Theory]
+    [InlineData(nameof(BlockSaving.Required))]
+    [InlineData(nameof(BlockSaving.Optional))]
+    public async Task An_update_of_a_stopped_VM_saves_what_it_overwrites(string saving)
+    {
+        await UpdateAsync("b\0\0t", Enum.Parse<BlockSaving>(saving));
+
         Assert.Equal("b\0\0t", _node.ContentOf(_node.Record)[0]);
         Assert.Equal(["boot"], _node.Kept);
     }
 
-    [Theory]
-    [InlineData(5L, 5L, "mirror.1.1", true)]
-    [InlineData(5L, 5L, "file:4:1~", true)]
-    [InlineData(5L, 5L, "file:4:1", false)]
-    [InlineData(5L, 4L, "mirror.1.1", false)]
-    [InlineData(null, null, "mirror.1.1", false)]
-    public void A_replica_must_match_only_if_it_counted_until_a_crash(long? epoch, long? stoppedIn, string stored, bool mustMatch)
+    [Fact]
+    public async Task Only_blocks_that_prove_damage_keep_an_update_from_a_node_that_cannot_save_them()
     {
-        var bases = new CopyBases(new(StringComparer.Ordinal) { ["disk0"] = stored }) { Epoch = epoch };
+        Directory.Delete(_node.Directories.Kept);
+        await File.WriteAllTextAsync(_node.Directories.Kept, "no directory");
 
-        Assert.Equal(mustMatch, bases.MustMatch("disk0", DiskLabel.Of(CopyNode.Vm) with { StoppedIn = stoppedIn }));
+        await Assert.ThrowsAnyAsync<IOException>(() => UpdateAsync("b\0\0t", BlockSaving.Required));
+        Assert.Equal("boot", _node.ContentOf(_node.Record)[0]);
+
+        await UpdateAsync("b\0\0t", BlockSaving.Optional);
+        Assert.Equal("b\0\0t", _node.ContentOf(_node.Record)[0]);
+    }
+
+    [Theory]
+    [InlineData(5L, 5L, "mirror.1.1", nameof(BlockSaving.Required))]
+    [InlineData(5L, 5L, "file:4:1~", nameof(BlockSaving.Required))]
+    [InlineData(5L, 5L, "file:4:1", nameof(BlockSaving.Optional))]
+    [InlineData(5L, 4L, "mirror.1.1", nameof(BlockSaving.Optional))]
+    [InlineData(null, null, "mirror.1.1", nameof(BlockSaving.None))]
+    public void A_replica_must_match_only_if_it_counted_until_a_crash(long? epoch, long? stoppedIn, string stored, string saving)
+    {
+        var bases = new CopyBases(new(StringComparer.Ordinal) { ["disk0"] = stored }) { Epoch = epoch, HasEarlierState = epoch > 0 };
+
+        Assert.Equal(saving, bases.SavingOf("disk0", DiskLabel.Of(CopyNode.Vm) with { StoppedIn = stoppedIn }).ToString());
+    }
+
+    private async Task UpdateAsync(string content, BlockSaving saving)
+    {
+        await File.WriteAllTextAsync(Disk, content);
+        (Stream stream, Task serving) = await _node.ConnectAsync("disk0");
+        try
+        {
+            var disk = new Disk(CopyNode.Vm.AllDisks[0], Disk);
+            await StoppedDisk.CopyAsync(disk, "file:1", stream, null, _ => { }, TimeProvider.System, default, saving);
+        }
+        finally
+        {
+            await stream.DisposeAsync();
+            await serving;
+        }
     }
 
     private async Task<int?> CompareAsync(string content)

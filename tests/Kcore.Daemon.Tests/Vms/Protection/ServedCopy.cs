@@ -134,6 +134,8 @@ internal sealed class ServedCopy : IAsyncDisposable
 
         public void Add(ReadOnlySpan<byte> block, long at) => _unflushed.Add(at, block.ToArray());
 
+        public bool TryAdd(ReadOnlySpan<byte> block, long at) => _unflushed.TryAdd(at, block.ToArray());
+
         public void Flush()
         {
             _unflushed.ToList().ForEach(block => kept.Add(block.Key, block.Value));
