@@ -49,9 +49,12 @@ export function Popover({ label, look, role, trigger, children }: PopoverProps) 
   }
 
   const close = () => panel.current?.hidePopover();
+
+  // The button of a dialog shows a summary. Voice control needs this text as its name.
+  const name = role === "menu" ? label : undefined;
   return (
     <>
-      <button type="button" ref={button} class={look} aria-label={label} aria-haspopup={role} aria-expanded={isOpen}>{trigger}</button>
+      <button type="button" ref={button} class={look} aria-label={name} aria-haspopup={role} aria-expanded={isOpen}>{trigger}</button>
       <div ref={panel} class="popover" popover="auto" role={role} aria-label={label} onKeyDown={move} onToggle={event => setOpen(event.newState === "open")}>
         {isOpen && children(close)}
       </div>

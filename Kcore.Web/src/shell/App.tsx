@@ -55,7 +55,7 @@ export function App() {
       <header class="header">
         <Brand />
         <button type="button" class="find" aria-label="Search VMs, addresses, actions" onClick={find}>
-          <Search /><span>Search VMs, addresses, actions</span><kbd aria-hidden="true">Ctrl K</kbd>
+          <Search /><span>Search VMs, addresses, actions</span><kbd aria-hidden="true" data-keys="Ctrl K" />
         </button>
         <RunningTasks />
         <span class="help"><Button kind="plain" icon={CircleHelp} label="Help" onClick={openManual} /></span>

@@ -242,7 +242,8 @@ public sealed class PageTests : PageTest
         Assert.Equal(("Delete…", ""), (Page.Text("[role=menuitem]"), Page.Text(".page-head .button")));
         Page.Type(Keys.Escape);
 
-        await Page.PressAsync("Running tasks");
+        await Page.FindsAsync("button.running");
+        Page.Run("all('button.running')[0].click()");
         await Page.SeesAsync("memory: 1 of 4 GiB", ":popover-open");
         await Page.PressAsync("Cancel");
         await Cluster.ChangedAsync("DELETE /v1/tasks/node-a-0a0b0c");

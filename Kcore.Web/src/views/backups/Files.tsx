@@ -57,7 +57,7 @@ function DownloadButton({ place, file, onFailure }: DownloadProps) {
   }
 
   return (
-    <Button icon={Download} label={`Download ${file.name}`} disabled={isBusy} onClick={start}>
+    <Button icon={Download} label={`${isBusy ? "Downloading" : "Download"} ${file.name}`} disabled={isBusy} onClick={start}>
       {isBusy ? "Downloading…" : "Download"}
     </Button>
   );
