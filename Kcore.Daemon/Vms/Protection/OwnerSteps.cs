@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <summary>Carries out the steps of <see cref="OwnerRules"/>.</summary>
 internal sealed class OwnerSteps(
     LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, VmOwnership ownership, ReplicaSource source,
-    ReplicaChecks checks, Fencing fencing, DriveFailover failover, RecoveryCheck recovery)
+    ReplicaChecks checks, Fencing fencing, DriveFailover failover, RecoveryCheck recovery, OwnerView view)
 {
     /// <param name="row">The row from which the step follows. The Raft log refuses the step if the row has changed since.</param>
     public Task RunAsync(VmRecord vm, OwnerDecision decision, ProtectionFact? row, CancellationToken token)
@@ -132,7 +132,8 @@ internal sealed class OwnerSteps(
         bool wasCutOff = now.View.Protections.GetValueOrDefault(vm.Id) is { IsClaimed: true };
         switch (now.View.Protections.GetValueOrDefault(vm.Id))
         {
-            case { } row when row.Owner != self.Id || row.IsDeleted || jobs.Has(vm.Name, Job.Failover):
+            // The read may have waited for a quorum, and may show a claim that the rules have not seen.
+            case { } row when row.Owner != self.Id || row.IsDeleted || view.FailoverOf(vm, row, now) is not null:
             case not null when RecoveryCheck.WhyWait(vm, known, now) is not null:
                 return;
             case { } row:

@@ -82,7 +82,8 @@ internal sealed class OwnerView(
         };
     }
 
-    private HaCause? FailoverOf(VmRecord vm, ProtectionFact? row, CatalogSnapshot now)
+    /// <inheritdoc cref="OwnerInputs.Failover"/>
+    public HaCause? FailoverOf(VmRecord vm, ProtectionFact? row, CatalogSnapshot now)
     {
         if (jobs.Has(vm.Name, Job.Failover))
         {
@@ -95,7 +96,7 @@ internal sealed class OwnerView(
         return fault is null ? null : HaCause.OwnerFault(fault);
     }
 
-    /// <summary>Returns why this node leaves a claim alone although it is back. Null also if the VM could not work on the other node.</summary>
+    /// <summary>Returns why this node leaves a claim alone although it is back. Null if the VM could not work on the peer.</summary>
     private string? UnsteadinessOf(VmRecord vm)
     {
         ProtectedVm known = vms.Of(vm);
