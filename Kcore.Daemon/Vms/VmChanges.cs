@@ -178,6 +178,8 @@ internal sealed class VmChanges(
         ImmutableArray<string> fields = [.. await ProtectAsync(vm, protect, copyOn, dryRun, token), .. difference.Changed];
         if (dryRun || fields.IsEmpty)
         {
+            // The user may repeat a command because of this warning.
+            warnings = dryRun ? warnings : [.. warnings, .. await protection.UntilReplicaKnowsAsync(vm, token)];
             return reports.Receipt(fields.IsEmpty ? "unchanged" : "updated", vm, fields) with { Warnings = warnings };
         }
 

@@ -41,7 +41,7 @@ internal sealed class VmPower(
         bool isOff = !vm.IsWanted && local.Status.Current.State == VmState.Stopped;
         if (isOff)
         {
-            return reports.Receipt("unchanged", vm, []);
+            return reports.Receipt("unchanged", vm, []) with { Warnings = await protection.UntilReplicaKnowsAsync(vm, token) };
         }
 
         locals.Edit(vm, v => v with { IsWanted = false, IsRestarting = false, StopSeconds = (int)timeout.TotalSeconds });

@@ -54,7 +54,7 @@ internal sealed class DiskReader(
         }
 
         await ReadAsync(
-            SourceOf(vm, snapshot, query.DataDisks),
+            SourceOf(snapshot is null ? locals.CheckNotWaiting(vm) : vm, snapshot, query.DataDisks),
             query.Point,
             moment => query.Moment is { } name ? HoldAsync(vm, name, moment, accept) : moment.ServeAsync(VmDisk.Boot, accept, token, query, pace),
             token);

@@ -85,6 +85,11 @@ internal static class ReplicaPlacement
     /// <exception cref="RefusedException">The node does not exist, or takes no replicas.</exception>
     public static NodeId Named(string name, string vm, IEnumerable<VmDisk> disks, NodeId self, CatalogSnapshot now)
     {
+        if (string.IsNullOrWhiteSpace(name))
+        {
+            throw Errors.Invalid($"--replica-on needs the name of a node for the replica of VM '{vm}'", Remedy.ListNodes);
+        }
+
         NodeId node = MoveCheck.FindNode(name, now);
         Witnesses.Exclude(node, now, "replicas", "--replica-on");
         FailedDrives.Exclude(node, VmDisk.StoragesOf(disks), now);

@@ -103,7 +103,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         string[][] refused =
         [
             ["move", "vm", "db", "--to", c.B.Name, "--offline"], ["restart", "vm", "db"], ["attach", "disk", "db", "--size", "1G"],
-            ["attach", "disk", "other", "--from", kept],
+            ["attach", "disk", "other", "--from", kept], ["backup", "vm", "db", "--to", c.Lan.Directory, "--new"],
         ];
         foreach (string[] words in refused)
         {
