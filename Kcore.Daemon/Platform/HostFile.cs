@@ -34,6 +34,9 @@ internal abstract class HostFile : Stream
     /// <summary>Returns the ranges that are not holes.</summary>
     public abstract List<(long From, long To)> DataRanges();
 
+    /// <summary>Whether a range is known to be a hole within the file. Reading it would give the same zeros, only slower.</summary>
+    public virtual bool IsHole(long at, long bytes) => false;
+
     public abstract void SetLastWrite(DateTime utc);
 
     /// <param name="isDataOnly">Whether the time of the last write may be lost.</param>

@@ -7,6 +7,9 @@ namespace Kcore.Daemon.Platform;
 /// <param name="file">Closed with this object.</param>
 internal sealed class LinuxFile(SafeFileHandle file) : HostFile
 {
+    /// <summary>ENXIO: there is no data behind the offset.</summary>
+    private const int NoDevice = 6;
+
     // FICLONERANGE in linux/fs.h: _IOW(0x94, 13, struct file_clone_range)
     private const nuint ShareBlocks = 0x4020940d;
 
@@ -42,9 +45,14 @@ internal sealed class LinuxFile(SafeFileHandle file) : HostFile
         return Control(file, ShareBlocks, range) == 0;
     }
 
+    public override bool IsHole(long at, long bytes)
+    {
+        long data = Seek(file, at, SeekData);
+        return data < 0 ? Marshal.GetLastPInvokeError() == NoDevice && at + bytes <= RandomAccess.GetLength(file) : data >= at + bytes;
+    }
+
     public override List<(long From, long To)> DataRanges()
     {
-        const int NoDevice = 6; // ENXIO: there is no data behind the offset.
         long length = RandomAccess.GetLength(file);
         List<(long From, long To)> parts = [];
         for (long at = 0; at < length;)

@@ -245,13 +245,20 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     {
         if (_block is null)
         {
+            _block = new byte[BlockSum.BlockBytes];
+
             // After a failed flush, the page cache shows data that the disk does not have.
             disk.Sync(isDataOnly: true);
             disk.Uncache();
         }
 
-        using var sum = new BlockSum(key);
         byte[] sums = new byte[SumBytesOf(request.Length)];
+        if (disk.IsHole((long)request.At, request.Length))
+        {
+            return sums;
+        }
+
+        using var sum = new BlockSum(key);
         for (int done = 0; done < request.Length; done += BlockSum.BlockBytes)
         {
             Span<byte> block = ReadUnlessBad((long)request.At + done, Math.Min(BlockSum.BlockBytes, request.Length - done));

@@ -42,7 +42,7 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     /// <summary>Names the mirror of a copy, and precedes the numbers of its bitmaps.</summary>
     public static string NameOf(UInt128 copy) => string.Create(CultureInfo.InvariantCulture, $"{DirtyBitmaps.Mirrored}{copy:x32}");
 
-    /// <summary>Names the bitmap that begins when a running guest arrives by a move. If the former disks stay as a copy, this is their base.</summary>
+    /// <summary>Names the bitmap that begins when a running guest arrives by a move. Former disks that stay have this base.</summary>
     public static string AfterMove(UInt128 copy) => NameOf(copy) + ".0";
 
     /// <summary>Copies the changes in a bitmap, and flushes the copy, which then lacks only later changes.</summary>

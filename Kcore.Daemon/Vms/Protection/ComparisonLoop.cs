@@ -39,7 +39,7 @@ internal sealed class ComparisonLoop(
 
     protected override async Task<StepFailure?> DoAsync(VmRecord step, CancellationToken token)
     {
-        await comparisons.RunAsync(step, rules.BytesPerSecond, token);
+        await comparisons.RunAsync(step, rules.BytesPerSecond, report: null, token);
         return null;
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
@@ -27,6 +28,9 @@ internal sealed class ReplicaComparison(
     /// <summary>Holes are read without the disk, so they count this much less for the pace.</summary>
     private const int HoleSpeedup = 16;
 
+    /// <summary>One request covers a hole of this size, because a thin disk would otherwise cost a round trip for each MiB.</summary>
+    private const int HoleBytes = CopyProtocol.DataMax;
+
     /// <summary>How long the other node may take for the checksums of a piece.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
 
@@ -41,6 +45,8 @@ internal sealed class ReplicaComparison(
 
     /// <summary>Null if the replica must not win. Needs <see cref="Mark"/>.</summary>
     public StoredSums? Stored { get; init; }
+
+    public Action<TransferProgress>? Report { get; init; }
 
     /// <summary>The side whose block has the checksum of the last comparison.</summary>
     private enum Match
@@ -87,10 +93,21 @@ internal sealed class ReplicaComparison(
     private async Task<List<Difference>> ScanAsync(HostFile file, CancellationToken token)
     {
         List<Difference> found = [];
-        for (long at = 0; at < replica.Bytes; at += _piece.Length)
+        long at = 0;
+        while (at < replica.Bytes)
         {
+            Report?.Invoke(new TransferProgress("comparison", at, replica.Bytes));
+
             // Nothing pauses once the replica is known to protect nothing.
             bool isUrgent = found.Count > (mirror is null ? 0 : RepairsMax);
+            SendingPace? limit = isUrgent ? null : pace;
+            if (at % HoleBytes == 0 && await AreBothEmptyAsync(file, at, token))
+            {
+                await (limit?.WaitAsync(HoleBytes / HoleSpeedup, token) ?? Task.CompletedTask);
+                at += HoleBytes;
+                continue;
+            }
+
             (byte[] equal, Difference[] differences) = await CompareAsync(file, at, token);
             if (differences is not [] && mirror is not null && !isUrgent)
             {
@@ -104,10 +121,24 @@ internal sealed class ReplicaComparison(
             int bytes = BytesAt(at);
             file.NoteCopied(bytes);
             bool isHole = !_piece.AsSpan(0, bytes).ContainsAnyExcept((byte)0);
-            await ((isUrgent ? null : pace)?.WaitAsync(bytes / (isHole ? HoleSpeedup : 1), token) ?? Task.CompletedTask);
+            await (limit?.WaitAsync(bytes / (isHole ? HoleSpeedup : 1), token) ?? Task.CompletedTask);
+            at += bytes;
         }
 
         return found;
+    }
+
+    private async Task<bool> AreBothEmptyAsync(HostFile file, long at, CancellationToken token) =>
+        at + HoleBytes <= replica.Bytes && file.IsHole(at, HoleBytes)
+        && !(await SumsOfReplicaAsync(at, HoleBytes, token)).AsSpan().ContainsAnyExcept((byte)0);
+
+    private async Task<byte[]> SumsOfReplicaAsync(long at, int bytes, CancellationToken token)
+    {
+        byte[] sums = [];
+        async Task AskAsync(CancellationToken t) => sums = await replica.SumsAsync(await replica.AskSumsAsync(Key, at, bytes, t), t);
+        return await TimeLimit.TryAsync(AskAsync, Timeout, time, token)
+            ? sums
+            : throw new IOException($"the replica of disk '{disk.Name}' cannot be read");
     }
 
     /// <summary>Whether the checksums prove damage of the disk, and none of the replica.</summary>
@@ -177,12 +208,10 @@ internal sealed class ReplicaComparison(
     private async Task<(byte[] Equal, Difference[] Differences)> CompareAsync(HostFile file, long at, CancellationToken token)
     {
         int bytes = BytesAt(at);
-        byte[] sums = [];
-        async Task AskAsync(CancellationToken t) => sums = await replica.SumsAsync(await replica.AskSumsAsync(Key, at, bytes, t), t);
-        if (!await TimeLimit.TryAsync(AskAsync, Timeout, time, token)
-            || await file.ReadAtAsync(_piece.AsMemory(0, bytes), at, token) != bytes)
+        byte[] sums = await SumsOfReplicaAsync(at, bytes, token);
+        if (await file.ReadAtAsync(_piece.AsMemory(0, bytes), at, token) != bytes)
         {
-            throw new IOException($"disk '{disk.Name}' or its replica cannot be read");
+            throw new IOException($"disk '{disk.Name}' cannot be read");
         }
 
         ShortDisk.ThrowIfAny(disk);

@@ -15,7 +15,8 @@ namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>Compares all disks of a VM with a replica that counts, and acts on the result.</summary>
 internal sealed class ReplicaComparisons(
-    VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, VmDirectories directories, IReplicaHost replicas, TimeProvider time)
+    VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, VmDirectories directories, IReplicaHost replicas, ICatalog catalog,
+    TimeProvider time)
 {
     private readonly DiskStore _store = new(directories);
 
@@ -24,7 +25,7 @@ internal sealed class ReplicaComparisons(
     /// <returns>True if all disks were compared, and the replica still counts.</returns>
     /// <exception cref="IOException">A disk is damaged or cannot be read, or a connection has ended.</exception>
     /// <exception cref="RefusedException">The other node does not answer, or lacks the replica.</exception>
-    public async Task<bool> RunAsync(VmRecord vm, long? bytesPerSecond, CancellationToken token)
+    public async Task<bool> RunAsync(VmRecord vm, long? bytesPerSecond, Action<TransferProgress>? report, CancellationToken token)
     {
         LocalVm local = locals.Of(vm);
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Compare, token);
@@ -32,8 +33,8 @@ internal sealed class ReplicaComparisons(
         try
         {
             // The replica stops counting before the guest starts or its disks change, and the record then has another protection.
-            NodeId peer = vm.Protection!.Peer!.Value;
-            await local.WhileAsync(now => IsSame(now, vm), async t => isGood = await CompareAsync(vm, peer, bytesPerSecond, t), job.Token);
+            await local.WhileAsync(
+                now => IsSame(now, vm), async t => isGood = await CompareAsync(vm, bytesPerSecond, report, t), job.Token);
         }
         catch (OperationCanceledException) when (job.Token.IsCancellationRequested && !token.IsCancellationRequested)
         {
@@ -51,8 +52,9 @@ internal sealed class ReplicaComparisons(
     private static bool IsSame(VmRecord? vm, VmRecord compared) =>
         vm is { Phase: VmPhase.Ready } && ReferenceEquals(vm.Protection, compared.Protection);
 
-    private async Task<bool> CompareAsync(VmRecord vm, NodeId peer, long? bytesPerSecond, CancellationToken token)
+    private async Task<bool> CompareAsync(VmRecord vm, long? bytesPerSecond, Action<TransferProgress>? report, CancellationToken token)
     {
+        NodeId peer = vm.Protection!.Peer!.Value;
         (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
         VmStatus status = local.Status.Current;
         DiskMirror? mirror = known.MirrorOf(status.Process) == MirrorState.InSync ? known.Disk : null;
@@ -81,7 +83,12 @@ internal sealed class ReplicaComparisons(
 
             // A replica with a damaged disk is no better than the disks.
             StoredSums? stored = repaired is null ? null : sums;
-            var comparison = new ReplicaComparison(disk, replica, running, pace, time) { Mark = local.DiskMark, Stored = stored };
+            var comparison = new ReplicaComparison(disk, replica, running, pace, time)
+            {
+                Mark = local.DiskMark,
+                Stored = stored,
+                Report = report,
+            };
             repaired += await comparison.RunAsync(token);
         }
 
@@ -89,18 +96,19 @@ internal sealed class ReplicaComparisons(
         await replicas.ReportAsync(
             peer, vm, ReplicaSource.ReportOf(vm, repaired is null ? ReplicaNews.Damaged : ReplicaNews.Compared, null, null), token);
         known.NoteComparison(Host.Uptime);
+        string saved = $"node {catalog.Current.Current.NameOf(peer)} has saved the old blocks as a detached disk";
         if (repaired is null)
         {
             known.Lose(ReplicaChecks.Differs);
             local.Event(
                 EventTypes.VmReplicaDiffered,
-                " had a replica that differed from its disks; the VM is protected again when the replica is repaired");
+                $" had a replica that differed from its disks; {saved}, and the VM is protected again when the replica is repaired");
         }
         else if (repaired > 0)
         {
             local.Event(
                 EventTypes.VmReplicaDiffered,
-                $" had a replica that differed from its disks in {repaired} blocks, which were sent again");
+                $" had a replica that differed from its disks in {repaired} blocks, which were sent again; {saved}");
         }
 
         return repaired is not null;

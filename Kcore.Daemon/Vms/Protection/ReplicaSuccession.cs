@@ -161,7 +161,7 @@ internal sealed class ReplicaSuccession(
         await SendRoundAsync();
 
         // The present replica is deleted at the end. If the disks are damaged, it is the only file with the right data.
-        if (!await comparisons.RunAsync(vm, bytesPerSecond: null, token))
+        if (!await comparisons.RunAsync(vm, bytesPerSecond: null, known.Succession.Report, token))
         {
             return false;
         }

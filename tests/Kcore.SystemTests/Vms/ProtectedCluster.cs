@@ -74,7 +74,7 @@ internal sealed class ProtectedCluster(NodeLan lan)
         RandomAccess.Write(file, Encoding.UTF8.GetBytes(text.PadRight(64, '\0')), TextAt);
     }
 
-    /// <summary>Returns the texts in the kept disks of a node. Any write at the moment of a failure can leave blocks that expire.</summary>
+    /// <summary>Returns the texts in the kept disks of a node, except blocks that expire. Any interrupted write can leave these.</summary>
     public static string[] KeptOn(LanNode node)
     {
         string kept = Path.Combine(node.VmDirectory, "kept");

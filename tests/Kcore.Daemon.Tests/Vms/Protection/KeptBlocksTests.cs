@@ -85,6 +85,31 @@ public sealed class KeptBlocksTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_comparison_reads_no_common_hole_and_finds_data_that_the_disk_has_lost()
+    {
+        const long Bytes = 16L << 30, At = 5L << 30;
+        await using var replica = new ServedCopy(Disk + ".replica", Bytes);
+        await Command.OutputAsync("truncate", "--size", $"{Bytes}", Disk);
+        await using (FileStream file = File.OpenWrite(replica.Path))
+        {
+            file.Position = At;
+            file.WriteByte(7);
+        }
+
+        List<long> reads = [];
+        await using ServedCopy sums = replica.ForChecksums();
+        sums.BeforeRead = reads.Add;
+        await using PeerConnection connection = await sums.ConnectAsync(default);
+        CopyClient client = await CopyClient.ConnectAsync(connection.Stream, default);
+        var disk = new Disk(CopyNode.Vm.AllDisks[0], Disk);
+
+        Assert.Null(await new ReplicaComparison(disk, client, null, null, TimeProvider.System).RunAsync(default));
+
+        Assert.Equal([At], replica.Kept.Keys);
+        Assert.All(reads, at => Assert.InRange(at, At, At + (32 << 20)));
+    }
+
+    [Fact]
     public void Blocks_that_the_guest_may_have_written_are_never_a_finding()
     {
         var kept = new KeptBlocks(Kept, CopyNode.Vm.Name, _node.Files.Of(_node.Record)[0], DateTimeOffset.UnixEpoch);

@@ -171,6 +171,8 @@ internal sealed class ServedCopy : IAsyncDisposable
 
         public override List<(long From, long To)> DataRanges() => file.DataRanges();
 
+        public override bool IsHole(long at, long bytes) => file.IsHole(at, bytes);
+
         public override void SetLastWrite(DateTime utc) => file.SetLastWrite(utc);
 
         public override void Uncache() => file.Uncache();
