@@ -90,9 +90,15 @@ internal sealed class OwnerView(
             return HaCause.FailoverRequested;
         }
 
-        // A node that has died after its claim completes no failover. The guest must not wait for it.
-        bool isClaimed = row is { IsClaimed: true } && now.MemberOf(row.Copy) is { IsActive: true } && !failover.IsOverdue(vm, row);
-        string? fault = isClaimed ? failover.SoughtFor(vm) ?? UnsteadinessOf(vm) : null;
+        if (row is not { IsClaimed: true } || failover.IsOverdue(vm, row))
+        {
+            return null;
+        }
+
+        // A node that has died after its claim completes no failover, so the guest must not wait for it. An unsteady owner cannot tell,
+        // because it takes all nodes for dead when it returns.
+        bool isPeerActive = now.MemberOf(row.Copy) is { IsActive: true };
+        string? fault = (isPeerActive ? failover.SoughtFor(vm) : null) ?? UnsteadinessOf(vm);
         return fault is null ? null : HaCause.OwnerFault(fault);
     }
 
