@@ -118,6 +118,9 @@ internal sealed class ReplicaIntake(
         DiskLabel? known = hasBoot && present is not null && _labels.Common(present) is { Role: DiskRole.Copy or DiskRole.OutdatedCopy } own
             ? CopyLabels.Checked(own, _store.Of(present).Where(d => d.IsBoot || kept.Any(k => IsSame(k, d.Spec))))
             : null;
+
+        // After a failover, this request can arrive before the former disk is labelled as a replica.
+        bool wasDisk = known?.WasDisk ?? (hasBoot && present is not null && _labels.Of(present) is { Role: DiskRole.Disk, Error: null });
         bool isUnchanged = known?.Role == DiskRole.Copy && kept.Length == copy.Disks.Length && HasSameDisks(present!, copy);
         var stored = (known?.Bases ?? []).Where(b => b.Key == VmDisk.Boot || kept.Any(d => d.Name == b.Key)).ToDictionary(StringComparer.Ordinal);
         var bases = new SortedDictionary<string, string>(stored, StringComparer.Ordinal);
@@ -144,6 +147,7 @@ internal sealed class ReplicaIntake(
             Bases = bases,
             Files = new(stamps, StringComparer.Ordinal),
             Uuid = copy.Identity?.Uuid,
+            WasDisk = wasDisk,
         });
         Array.ForEach([.. changing.Where(d => !d.IsBoot)], d => _store.Create(copy.Name, d.Spec));
         MakeBootFile(copy, files, hasBoot);

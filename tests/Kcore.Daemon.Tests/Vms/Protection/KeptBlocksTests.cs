@@ -109,6 +109,19 @@ public sealed class KeptBlocksTests : IAsyncLifetime
         Assert.All(reads, at => Assert.InRange(at, At, At + (32 << 20)));
     }
 
+    [Theory]
+    [InlineData(null, true)]
+    [InlineData("a read has failed", false)]
+    public async Task A_former_disk_is_saved_also_if_its_update_begins_before_it_is_labelled_as_a_replica(string? error, bool isSaved)
+    {
+        var labels = new DiskLabels(_node.Directories);
+        labels.Write(_node.Record, DiskLabel.Of(_node.Record) with { Role = DiskRole.Disk, History = _node.History, Error = error });
+
+        await _node.AnnounceAsync(CopyNode.Vm);
+
+        Assert.Equal(isSaved, CopyBases.Of([], labels.Of(_node.Record)).HasEarlierState);
+    }
+
     [Fact]
     public void Blocks_that_the_guest_may_have_written_are_never_a_finding()
     {
