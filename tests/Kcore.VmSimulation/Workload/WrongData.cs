@@ -33,7 +33,7 @@ internal sealed class WrongData(SimulatedCluster cluster, Promises promises)
         // An earlier failover of the story can delay this one.
         bool hasLeft = await Scheduler.UntilAsync(
             () => peer.Find(vm.Name) is { } moved && Promises.IsProtected(peer, moved), (int)StepRule.Pause.TotalSeconds + 180);
-        Demand(hasLeft && IsRight(DiskOf(peer, vm).Content), "a disk with wrong data wins the comparison", vm);
+        Demand(hasLeft && Has(DiskOf(peer, vm).Content, Right), "a disk with wrong data wins the comparison", vm);
         cluster.Coverage.Note(Situation.VmLeavesWrongData);
     }
 
@@ -53,12 +53,21 @@ internal sealed class WrongData(SimulatedCluster cluster, Promises promises)
         cluster.Nodes.FindAll(node => node != peer).ForEach(node => node.Start());
         await Scheduler.DelayAsync(Scheduler.Between(0.1, 120));
         peer.Start();
-        await DemandRightDataAsync("a power cut", vm);
+        await DemandRightDataAsync("a power cut", vm, Right);
         cluster.Coverage.Note(Situation.WrongDataSparesReplica);
     }
 
     /// <summary>The same for work that spreads the wrong data to another node, and then overwrites or deletes the right one.</summary>
     public async Task BeforeCommandAsync(Users users)
+    {
+        await BeforeCommandAsync(users, Scheduler.Pick([Command.Move, Command.Failover]), Right);
+
+        // Other data, because the first command has saved its blocks.
+        await BeforeCommandAsync(users, Command.Protect, Right + 1);
+    }
+
+    /// <param name="wanted">Becomes a failover if the cluster has no third server.</param>
+    private async Task BeforeCommandAsync(Users users, Command wanted, byte right)
     {
         if (await promises.FindHealthyAsync() is not var (owner, peer, vm))
         {
@@ -66,25 +75,25 @@ internal sealed class WrongData(SimulatedCluster cluster, Promises promises)
         }
 
         SimulatedNode? third = cluster.Nodes.Find(node => node != owner && node != peer && !node.IsWitness);
-        Command command = third is null ? Command.Failover : Scheduler.Pick([Command.Move, Command.Protect, Command.Failover]);
+        Command command = third is null ? Command.Failover : wanted;
         SimulatedNode damaged = command == Command.Failover ? peer : owner;
-        Array.ForEach([owner, peer], node => Put(node, vm, Right));
+        Array.ForEach([owner, peer], node => Put(node, vm, right));
         damaged.Machine.Note($"returns wrong data for {vm.Name}");
         Put(damaged, vm, Wrong);
         await users.GiveAsync(command, promises.Wishes.Find(w => w.Vm == Wish.FirstNameOf(vm.Name))!, owner, third);
         await Scheduler.DelayAsync(TimeSpan.FromSeconds(10));
-        await DemandRightDataAsync($"the command {command}", vm);
+        await DemandRightDataAsync($"the command {command}", vm, right);
         cluster.Coverage.Note(Situation.CommandSparesRightData);
     }
 
-    private async Task DemandRightDataAsync(string cause, VmRecord vm)
+    private async Task DemandRightDataAsync(string cause, VmRecord vm, byte right)
     {
         Demand(await Scheduler.UntilAsync(() => promises.Unsettled() is null, 420), $"after {cause}, {promises.Unsettled()}", vm);
 
         // A replica that is of no use any more is deleted within this time.
         await Scheduler.DelayAsync(TimeSpan.FromSeconds(40));
         IEnumerable<Inode> files = cluster.Nodes.SelectMany(node => node.Machine.Volumes).SelectMany(volume => volume.Names.Values);
-        Demand(files.Any(file => IsRight(file.Flushed)), $"after {cause}, a disk with wrong data has destroyed the right data", vm);
+        Demand(files.Any(file => Has(file.Flushed, right)), $"after {cause}, a disk with wrong data has destroyed the right data", vm);
     }
 
     private static Inode DiskOf(SimulatedNode node, VmRecord vm) => node.Machine.Find(node.Machine.FilesOf(vm.Name).Disk)!;
@@ -92,7 +101,7 @@ internal sealed class WrongData(SimulatedCluster cluster, Promises promises)
     private static void Put(SimulatedNode node, VmRecord vm, byte value) =>
         DiskOf(node, vm).Damage(content => content.Written([value], At));
 
-    private static bool IsRight(FileContent content) => content.Pages.GetValueOrDefault(At)?[0] == Right;
+    private static bool Has(FileContent content, byte value) => content.Pages.GetValueOrDefault(At)?[0] == value;
 
     private void Demand(bool isKept, string violation, VmRecord vm)
     {
