@@ -133,7 +133,21 @@ internal sealed class DriveFailover(
         vm, StepReason.DriveFailed, $"VM {vm.Name} failed over from node {former} to node {self.Name}, because {fault}", token);
 
     /// <summary>A command of a user, such as a deletion, overrides this.</summary>
-    private bool NeedsReplica(VmRecord vm) => vm is { Phase: VmPhase.Ready, Protection.IsAlone: false } && !jobs.Has(vm.Name, Job.Change);
+    private bool NeedsReplica(VmRecord vm)
+    {
+        if (vm is not { Phase: VmPhase.Ready, Protection.IsAlone: false })
+        {
+            return false;
+        }
+
+        if (!jobs.Has(vm.Name, Job.Change))
+        {
+            return true;
+        }
+
+        // The change still waits for the Raft log. It would have been refused if the disks had failed a moment earlier.
+        return !vms.Of(vm).IsUnprotecting && locals.Of(vm).DiskMark.Error is not null;
+    }
 
     private bool IsPausing(VmRecord vm) => steps.WaitOf(vm.Id, StepReason.DriveFailed) > TimeSpan.Zero;
 

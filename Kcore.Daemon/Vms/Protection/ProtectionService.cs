@@ -146,14 +146,12 @@ internal sealed class ProtectionService(
     /// <exception cref="RefusedException">Unavailable: the log does not answer, so the replica still counts.</exception>
     public async Task WithoutReplicaAsync(VmRecord vm, Func<Task> change, CancellationToken token)
     {
-        if (!vms.Of(vm).IsUnprotecting)
-        {
-            locals.Of(locals.CheckNotWaiting(vm)).DiskMark.CheckNeedsNoReplica(vm);
-        }
-
+        CheckMayLoseReplica(vm);
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Change, token);
         if (!await TimeLimit.TryAsync(t => ReleasedAsync(vm, vms.Of(vm), t), Timeout, time, token))
         {
+            // A disk may have failed meanwhile.
+            CheckMayLoseReplica(vm);
             throw MayWaitForMirror(vm)
                 ? Errors.Unavailable(
                     $"the hypervisor of VM '{vm.Name}' does not answer, so it may still use its replica",
@@ -164,6 +162,14 @@ internal sealed class ProtectionService(
         }
 
         await change();
+    }
+
+    private void CheckMayLoseReplica(VmRecord vm)
+    {
+        if (!vms.Of(vm).IsUnprotecting)
+        {
+            locals.Of(locals.CheckNotWaiting(vm)).DiskMark.CheckNeedsNoReplica(vm);
+        }
     }
 
     /// <summary>Whether <see cref="ProtectionLoop"/> is about to record that a VM without high availability needs no replica.</summary>

@@ -58,6 +58,21 @@ internal sealed partial class Scenes
         }
     }
 
+    /// <summary>The command waits for the log, so the replica still counts. <see cref="Availability"/> checks the read.</summary>
+    private async Task ReadBadSectorDuringChangeAsync()
+    {
+        SimulatedQemu guest = owner.Machine.Hypervisors[0];
+        await Scheduler.UntilAsync(() => IsIdleWithData(guest), 120);
+        cluster.Log.IsElecting = true;
+        Scheduler.Observe(users.GiveAsync(Command.AttachDisk, wish, owner));
+        await faults.CauseAsync(Fault.BadSector, owner, () => Scheduler.AtOnceWhenAsync(() => guest.Guest.HasReadBadSector, 5));
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(1));
+        cluster.Log.IsElecting = false;
+    }
+
+    private static bool IsIdleWithData(SimulatedQemu guest) => guest.Guest.WaitingSince is null
+        && guest.Blocks.Disks.Any(disk => disk.File.Content.Pages.Keys.Any(disk.File.Flushed.Pages.ContainsKey));
+
     private async Task CutFromPeerAsync(SimulatedNode node)
     {
         cluster.Wiring.Cut(peer, node);
@@ -80,9 +95,7 @@ internal sealed partial class Scenes
     private async Task<bool> TryReadBadSectorAsync(SimulatedNode node)
     {
         SimulatedQemu guest = node.Machine.Hypervisors[0];
-        bool IsIdleWithData() => guest.Guest.WaitingSince is null
-            && guest.Blocks.Disks.Any(disk => disk.File.Content.Pages.Keys.Any(disk.File.Flushed.Pages.ContainsKey));
-        await Scheduler.UntilAsync(IsIdleWithData, 120);
+        await Scheduler.UntilAsync(() => IsIdleWithData(guest), 120);
         await faults.CauseAsync(Fault.BadSector, node, () => Scheduler.AtOnceWhenAsync(() => guest.Guest.HasReadBadSector, 120));
         return guest.Guest.HasReadBadSector;
     }

@@ -62,6 +62,7 @@ internal enum Scene
     BothDrivesAreFull,
     BothDrivesHangAtClaim,
     OwnerComesAndGoes,
+    BadSectorDuringChange,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -112,6 +113,7 @@ internal sealed partial class Scenes(
                 await users.GiveAsync(Command.Delete, wish, target);
             })),
         Scene.OwnerComesAndGoes => CutOwnerBrieflyAsync(),
+        Scene.BadSectorDuringChange => ReadBadSectorDuringChangeAsync(),
         Scene.OwnerReturnsLate => ReturnLateAsync(),
         Scene.OwnerDiesAlone => DieAloneAsync(),
         Scene.OwnerIsShutDownForGood => faults.CauseAsync(Fault.ShutDownForGood, owner),
