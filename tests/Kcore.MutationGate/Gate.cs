@@ -91,7 +91,9 @@ internal sealed class Gate(GateOptions options, string repository, CancellationT
             List<SuiteAnswer> answers = [];
             foreach (Suite suite in folder.Suites.Where(suite => mutation.Suites.IsEmpty || mutation.Suites.Contains(suite.Project)))
             {
-                answers.Add(await AskAsync(folder, suite, place, options.Limit));
+                MutationFolder narrowed = folder with { Environment = folder.Environment.SetItems(mutation.FirstTry) };
+                SuiteAnswer? quick = mutation.FirstTry.IsEmpty ? null : await AskAsync(narrowed, suite, place, options.Limit);
+                answers.Add(quick is { IsCatch: true } ? quick : await AskAsync(folder, suite, place, options.Limit));
                 if (answers[^1].IsCatch && !options.IsEverySuite)
                 {
                     break;

@@ -37,7 +37,8 @@ internal sealed record Edit(string Find, string Replace)
 /// Further pairs of find and replace may follow. They are applied in order. An optional line <c>suites:</c> names the
 /// test projects to run, if the other suites of the folder cannot detect the bug. <c>by-default: no</c> excludes the
 /// mutation from runs without a filter. These runs have only minutes, so they try only bugs that break an invariant or
-/// repeat a famous bug.
+/// repeat a famous bug. A line <c>first-try: NAME=VALUE …</c> gives the suites other environment variables for a quick attempt,
+/// such as the one seed that is known to find the bug. If it fails to, the usual run follows.
 /// </summary>
 /// <param name="Group">The folder of the file, which determines the suites.</param>
 /// <param name="Name">The name of the file.</param>
@@ -59,6 +60,9 @@ internal sealed record Mutation(
     private const string FindMark = "--- find";
     private const string ReplaceMark = "--- replace";
 
+    /// <summary>The environment variables of the line <c>first-try:</c>.</summary>
+    public ImmutableDictionary<string, string> FirstTry { get; private init; } = ImmutableDictionary<string, string>.Empty;
+
     public string FullName => $"{Group}/{Name}";
 
     /// <exception cref="InvalidDataException">The file does not follow the format.</exception>
@@ -68,6 +72,7 @@ internal sealed record Mutation(
         string? standsFor = null, project = null;
         ImmutableArray<string> suites = [];
         bool isByDefault = true;
+        ImmutableDictionary<string, string> firstTry = ImmutableDictionary<string, string>.Empty;
         List<Edit> edits = [];
         int at = 0;
         for (; at < lines.Length && lines[at] != FindMark; at++)
@@ -86,6 +91,9 @@ internal sealed record Mutation(
                     break;
                 case "by-default" when value == "no":
                     isByDefault = false;
+                    break;
+                case "first-try":
+                    firstTry = value.Split(' ').Select(word => word.Split('=', 2)).ToImmutableDictionary(pair => pair[0], pair => pair[1]);
                     break;
                 case "":
                     break;
@@ -113,7 +121,10 @@ internal sealed record Mutation(
                 project,
                 suites,
                 isByDefault,
-                [.. edits]);
+                [.. edits])
+            {
+                FirstTry = firstTry,
+            };
     }
 
     private static string Block(string[] lines, ref int at, string mark)
