@@ -15,6 +15,7 @@ using Kcore.Daemon.Nics;
 using Kcore.Daemon.Nics.Reserve;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Vms.Disks;
 
 namespace Kcore.Daemon.Api.Departures;
 
@@ -35,6 +36,7 @@ internal sealed class NodeDepartures(
     ClusterReports reports,
     DataplaneFeed feed,
     DataplaneReports kernel,
+    DiskDisposal disks,
     EventLog events,
     TimeProvider time) : IDisposable
 {
@@ -111,12 +113,13 @@ internal sealed class NodeDepartures(
         await (request.Force ? Task.CompletedTask : PassReplicasOnAsync(token));
         identity.Duty = Duty.Leaving;
         await PrepareAsync(request.Force, before, token);
+        ImmutableArray<string> warnings = LeftBehind(catalog.Current.Current);
         await RemoveAsync(request.Force, before);
         identity.Depart();
         events.Add(EventTypes.NodeLeft, $"node {self.Name} has left its cluster", self.Id.ToString());
         await TryAsync(t => cluster.State.WhenAsync(s => s.Phase != ClusterPhase.Member, t), LogPatience, token);
         await KernelIsEmptyAsync(token);
-        return new ChangeReceipt("left", "Node", self.Name, self.Name);
+        return new ChangeReceipt("left", "Node", self.Name, self.Name) { Warnings = warnings.IsEmpty ? null : warnings };
     }
 
     public async Task<ChangeReceipt> ResetAsync(ResetRequest request, CancellationToken token)
@@ -195,6 +198,14 @@ internal sealed class NodeDepartures(
         static bool IsMoving(ProtectionFact row, CatalogSnapshot now) =>
             now.View.NextReplicaOf(row) is not null && now.MemberOf(row.Owner) is { IsActive: true };
     }
+
+    /// <summary>Names the replicas that have not moved, and the disks whose findings the cluster loses with this node.</summary>
+    private ImmutableArray<string> LeftBehind(CatalogSnapshot now) =>
+    [
+        .. ReplicasIn(now).Select(row => row.Name).Order(StringComparer.Ordinal)
+            .Select(vm => $"VM '{vm}' has lost its replica with this node; on its own node, kctl describe vm {vm} says what it needs"),
+        .. disks.Findings.Select(finding => finding.Text),
+    ];
 
     private IEnumerable<ProtectionFact> ReplicasIn(CatalogSnapshot now) =>
         now.View.Protections.Values.Where(row => row is { IsComplete: true, Ending: CopyEnding.None } && row.Copy == self.Id);
