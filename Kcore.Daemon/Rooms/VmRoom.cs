@@ -80,6 +80,7 @@ internal static class VmRoom
             .AddSingleton<ReplicaIntake>()
             .AddSingleton<HeldCopy>()
             .AddSingleton<SilentOwners>()
+            .AddSingleton<FormerReplicas>()
             .AddSingleton<VmStandby>()
             .AddSingleton<DriveFailover>()
             .AddSingleton<VmFailover>()

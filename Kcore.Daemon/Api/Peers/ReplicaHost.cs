@@ -36,7 +36,7 @@ internal sealed class ReplicaHost(LocalNode self, ICatalog catalog, NodeProxy pr
         }
 
         byte[] request = JsonSerializer.SerializeToUtf8Bytes(
-            new ReplicaRequest(vm.Id, vm.Protection!.Copy, disk, isComparison), ReplicaJson.Default.ReplicaRequest);
+            ReplicaRequest.Of(self.Id, vm, disk, isComparison), ReplicaJson.Default.ReplicaRequest);
         NodeStream stream = await proxy.Streams.OpenReplicaAsync(node, request, token);
         return new PeerConnection(stream.Stream, stream);
     }

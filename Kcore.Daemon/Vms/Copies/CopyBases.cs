@@ -31,7 +31,7 @@ internal sealed record CopyBases(SortedDictionary<string, string> Bases)
     public static CopyBases Of(SortedDictionary<string, string> bases, DiskLabel? copy) => new(bases)
     {
         Epoch = copy?.FlushedAt is null ? null : copy.History?.Last.Id,
-        HasEarlierState = copy is { FlushedAt: not null } or { WasDisk: true },
+        HasEarlierState = copy is { HasEarlierState: true },
     };
 
     /// <param name="own">The label of the disks.</param>

@@ -31,7 +31,7 @@ internal sealed class KeptBlocks(KeptDisks kept, string vm, Disk replica, DateTi
     public static readonly TimeSpan QuietFor = TimeSpan.FromDays(30);
 
     /// <summary>Optional blocks are usually outdated ones, so they take at most this much, and a tenth of the free space.</summary>
-    private const long OptionalBytesMax = ByteSize.GiB;
+    public const long OptionalBytesMax = ByteSize.GiB;
 
     private readonly KeptNote _note = new(vm, "its replica differed from its disks in these blocks");
 

@@ -90,6 +90,10 @@ internal sealed record DiskLabel(
     /// <summary>For the creation and its event. Null unless <see cref="IsRestored"/> is true.</summary>
     public DiskOrigin? Origin { get; init; }
 
+    /// <summary>Whether the files were complete at some time, and no damage is known.</summary>
+    [JsonIgnore]
+    public bool HasEarlierState => FlushedAt is not null || WasDisk || this is { Role: DiskRole.Disk, Error: null };
+
     /// <summary>The part of the id that names of kept disks contain.</summary>
     public string ShortId => Vm[..ShownDigits];
 

@@ -105,7 +105,19 @@ internal sealed record ConfirmationResult(ReplicaAnswer? Answer, ReplicaRefusal?
 
 /// <summary>Names the replica of a disk for a connection.</summary>
 /// <param name="IsComparison">Whether the connection is only for checksums. It can then exist beside the one of the mirror.</param>
-internal sealed record ReplicaRequest(UInt128 Vm, UInt128 Copy, string Disk, bool IsComparison = false);
+internal sealed record ReplicaRequest(UInt128 Vm, UInt128 Copy, string Disk, bool IsComparison = false)
+{
+    /// <summary>The sender, if it has a former replica. Its comparison must not end that of the owner. Null for the owner.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? FormerNode { get; init; }
+
+    /// <param name="vm">The record of the sender.</param>
+    public static ReplicaRequest Of(NodeId sender, VmRecord vm, string disk, bool isComparison) =>
+        new(vm.Id, vm.Protection!.Copy, disk, isComparison) { FormerNode = vm.Phase == VmPhase.Standby ? sender.ToString() : null };
+}
+
+/// <summary>Names the replica that a node has, and its disks.</summary>
+internal sealed record HeldReplica(UInt128 Copy, string[] Disks);
 
 /// <param name="Obstacle">Why the node could not start the VM now, although its replica is good. Null if it could.</param>
 /// <param name="ComparedAt">As <see cref="DiskLabel.ComparedAt"/>. Null from older versions, which cannot compare.</param>
@@ -133,6 +145,9 @@ internal sealed record ReplicaAnswer(string? Obstacle, DateTimeOffset? ComparedA
 internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? History, DateTimeOffset? FlushedAt, bool IsMixed = false)
 {
     public static VmHolding Nothing { get; } = new(null, false, null, null);
+
+    /// <summary>Null if the node has no replica of the VM, and from older versions.</summary>
+    public HeldReplica? Replica { get; init; }
 
     /// <summary>The histories of its other files of the VM: a replica, or a disk that it has given up or has detached.</summary>
     public DiskHistory[]? Others { get; init; }

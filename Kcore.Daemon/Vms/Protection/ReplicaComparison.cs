@@ -100,10 +100,9 @@ internal sealed class ReplicaComparison(
 
             // Nothing pauses once the replica is known to protect nothing.
             bool isUrgent = found.Count > (mirror is null ? 0 : RepairsMax);
-            SendingPace? limit = isUrgent ? null : pace;
             if (at % HoleBytes == 0 && await AreBothEmptyAsync(file, at, token))
             {
-                await (limit?.WaitAsync(HoleBytes / HoleSpeedup, token) ?? Task.CompletedTask);
+                await KeepPaceAsync(HoleBytes, isHole: true, isUrgent, token);
                 at += HoleBytes;
                 continue;
             }
@@ -121,11 +120,19 @@ internal sealed class ReplicaComparison(
             int bytes = BytesAt(at);
             file.NoteCopied(bytes);
             bool isHole = !_piece.AsSpan(0, bytes).ContainsAnyExcept((byte)0);
-            await (limit?.WaitAsync(bytes / (isHole ? HoleSpeedup : 1), token) ?? Task.CompletedTask);
+            await KeepPaceAsync(bytes, isHole, isUrgent, token);
             at += bytes;
         }
 
         return found;
+    }
+
+    private async Task KeepPaceAsync(int bytes, bool isHole, bool isUrgent, CancellationToken token)
+    {
+        if (pace is not null && !isUrgent)
+        {
+            await pace.WaitAsync(isHole ? bytes / HoleSpeedup : bytes, token);
+        }
     }
 
     private async Task<bool> AreBothEmptyAsync(HostFile file, long at, CancellationToken token) =>

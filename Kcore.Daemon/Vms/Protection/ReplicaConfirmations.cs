@@ -17,7 +17,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class ReplicaConfirmations(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, ReplicaStore store, VmArrivals arrivals,
-    HypervisorHost hypervisors, FailoverRisks risks, SilentOwners owners)
+    HypervisorHost hypervisors, FailoverRisks risks, SilentOwners owners, FormerReplicas former)
 {
     /// <summary>Reading the hypervisors starts programs, so their list is used for this long unless it lacks something.</summary>
     private static readonly TimeSpan Freshness = TimeSpan.FromMinutes(10);
@@ -68,6 +68,11 @@ internal sealed class ReplicaConfirmations(
     internal async Task<ReplicaAnswer> AcceptAsync(ConfirmationRequest report, long free, CancellationToken token)
     {
         (VmRecord vm, DateTimeOffset? comparedAt) = store.Accept(report.Vm, report.Copy, report.Report);
+        if (report.Report.News == ReplicaNews.Compared)
+        {
+            former.NoteCompared(vm);
+        }
+
         CatalogSnapshot now = catalog.Current.Current;
         string? obstacle = null;
         try

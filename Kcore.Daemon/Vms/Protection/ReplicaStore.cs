@@ -122,7 +122,8 @@ internal sealed class ReplicaStore(LocalNode self, ICatalog catalog, VmTable tab
     public async Task ServeAsync(ReplicaRequest request, Func<Task<Stream>> accept, CancellationToken token)
     {
         // Names of disks have no slash.
-        if (!await AccessOf(request.Vm).TryUseAsync(request.Disk + (request.IsComparison ? "/sums" : ""), UseAsync, token))
+        string use = request.IsComparison ? $"{request.Disk}/sums{request.FormerNode}" : request.Disk;
+        if (!await AccessOf(request.Vm).TryUseAsync(use, UseAsync, token))
         {
             throw Missing(request.Vm);
         }

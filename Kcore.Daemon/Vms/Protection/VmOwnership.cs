@@ -72,7 +72,10 @@ internal sealed class VmOwnership(
         // Until the next start is prepared, the disk of an older version has no history.
         DiskHistory? history = label is not null ? label.History ?? disks.Claim(vm) : null;
         ReplicaAge? age = store.AgeOf(vm);
-        return new VmHolding(vm.Phase, vm.Protection is not null, history, age?.CompleteAt, age is { IsMixed: true });
+        return new VmHolding(vm.Phase, vm.Protection is not null, history, age?.CompleteAt, age is { IsMixed: true })
+        {
+            Replica = age is null ? null : new HeldReplica(vm.Protection!.Copy, [.. vm.AllDisks.Select(disk => disk.Name)]),
+        };
     }
 
     /// <summary>Returns what another node has of a VM. Null if it does not answer, or is too old to know.</summary>

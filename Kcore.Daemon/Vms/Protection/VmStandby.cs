@@ -29,7 +29,7 @@ internal sealed class VmStandby(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, ReplicaStore store,
     HeldCopy held, LeftSnapshots snapshots,
     VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, IConfirmedCatalog log, IProposals proposals, VmOwnership ownership,
-    StoppingNodes stopping, DriveFailover failover, ProtectedVms vms, SilentOwners owners)
+    StoppingNodes stopping, DriveFailover failover, ProtectedVms vms, SilentOwners owners, FormerReplicas former)
 {
     /// <summary>How often the rules are asked while the other node may have failed. Its failure must be noticed soon.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
@@ -299,8 +299,8 @@ internal sealed class VmStandby(
                 Protection = row.Ending == CopyEnding.None ? protection : null,
             };
         });
-        string former = confirmed.Snapshot.NameOf(row.Copy);
-        vms.Of(vm).NoteDegrading(role == DiskRole.Disk ? HaCause.ReplicaIncomplete : HaCause.FailedOver(former));
+        string formerOwner = confirmed.Snapshot.NameOf(row.Copy);
+        vms.Of(vm).NoteDegrading(role == DiskRole.Disk ? HaCause.ReplicaIncomplete : HaCause.FailedOver(formerOwner));
         _claims.TryRemove(vm.Id, out SeenClaim? claim);
         owners.Forget(vm);
         local.Report(s => s with { State = VmState.Starting, Reason = null });
@@ -308,12 +308,12 @@ internal sealed class VmStandby(
         local.Event(
             EventTypes.VmTakenOver,
             $" {(vm.IsWanted ? "starts" : "is now")} on node {self.Name} with {what} {(vm.Disks.IsEmpty ? "disk" : "disks")}"
-                + (role == DiskRole.Disk ? ", because the Raft log names this node" : $", instead of node {former}")
+                + (role == DiskRole.Disk ? ", because the Raft log names this node" : $", instead of node {formerOwner}")
                 + (vm.Protection?.Losses is { } losses ? $"; {losses}" : ""),
-            role == DiskRole.Disk ? [] : [("from", former)]);
+            role == DiskRole.Disk ? [] : [("from", formerOwner)]);
         if (role != DiskRole.Disk && claim?.OwnerFault is not null)
         {
-            await failover.RecordAsync(vm, former, claim.OwnerFault, token);
+            await failover.RecordAsync(vm, formerOwner, claim.OwnerFault, token);
         }
 
         return TimeSpan.Zero;
@@ -364,6 +364,10 @@ internal sealed class VmStandby(
             case { } history when (isNeeded || (row is null && there.IsProtected)) && disks.Permit(vm, new DiskWarrant.Newer(history)):
                 WhileStandby(vm, () => Demote(vm));
                 return PollInterval;
+            case { } history when !isNeeded && row is not null && former.IsDue(vm, row) && disks.Permit(vm, new DiskWarrant.Newer(history)):
+                // This takes long, so the next turn asks for a new proof.
+                await former.CompareAsync(vm, row, token);
+                return TimeSpan.Zero;
             case { } history:
                 // A recovered log can lack the move of the NICs to this node, so no move takes them back.
                 bool wasRewound = confirmed.Snapshot.Gossip.Log.Epoch > 1 && _labels.Of(vm)?.History?.Continues(history) == true;
@@ -411,6 +415,7 @@ internal sealed class VmStandby(
         });
         table.Remove(vm, VmPhase.Standby);
         owners.Forget(vm);
+        former.Forget(vm);
         return TimeSpan.Zero;
     }
 

@@ -143,6 +143,29 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
     });
 
     [Fact]
+    public Task A_former_disk_keeps_the_right_data_if_the_VM_has_failed_over_to_a_damaged_replica() => RunAsync(output, async c =>
+    {
+        await c.CreateAsync("db");
+        Write(c.A, "db", "good");
+        Write(c.B, "db", "damaged");
+        await c.PowerOffAsync(c.A, "db");
+        await UntilAsync("the third node has the damage", () => TextIn(DiskOf(c.C, "db")) == "damaged");
+
+        await c.Lan.HealAsync();
+        c.A.Start();
+
+        await NodeLan.OneClusterAsync(c.Lan.Nodes, Patience);
+        await UntilAsync("the former disk is gone", () => !File.Exists(DiskOf(c.A, "db")));
+        Assert.Equal("good", TextIn(Path.Combine(c.A.VmDirectory, "kept", "db-disk0-blocks.raw")));
+        Assert.Contains("old blocks of a replica", (await c.A.KctlAsync("get", "disks")).OrThrow().Stdout, StringComparison.Ordinal);
+
+        // A replica on a chosen node does not move.
+        (await c.B.KctlAsync("set", "vm", "db", "--replica-on", c.C.Name)).OrThrow();
+        await ProtectedAsync(c.B, "db");
+        Assert.Contains("VM 'db' has lost its replica", (await c.C.KctlAsync("node", "leave")).Stdout, StringComparison.Ordinal);
+    });
+
+    [Fact]
     public Task A_stopped_VM_stays_protected_and_no_restored_state_deletes_its_disk() => RunAsync(output, async c =>
     {
         await c.CreateAsync("db", "--stopped");

@@ -56,7 +56,7 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
     public Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token) => OpenAsync(
         node,
         call => call.Get<ReplicaStore>().ServeAsync(
-            new ReplicaRequest(vm.Id, vm.Protection!.Copy, disk, isComparison), call.AcceptAsync, call.Aborted),
+            ReplicaRequest.Of(self.Id, vm, disk, isComparison), call.AcceptAsync, call.Aborted),
         null, token, mayUseRelay: false);
 
     public Task<ReplicaAnswer> ReportAsync(NodeId node, VmRecord vm, ReplicaReport report, CancellationToken token) =>

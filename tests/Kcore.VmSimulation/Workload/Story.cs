@@ -132,7 +132,7 @@ internal sealed class Story : IDisposable
         else if (Scheduler.OneIn(2))
         {
             var wrongData = new WrongData(_cluster, _promises);
-            await (Scheduler.OneIn(3) ? wrongData.AfterPowerCutAsync(faults) : wrongData.BeforeCommandAsync(Users));
+            await (Scheduler.OneIn(3) ? wrongData.AfterPowerCutAsync(faults) : wrongData.BeforeCommandAsync(Users, faults));
         }
         else
         {

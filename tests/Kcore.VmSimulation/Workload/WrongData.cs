@@ -58,12 +58,32 @@ internal sealed class WrongData(SimulatedCluster cluster, Promises promises)
     }
 
     /// <summary>The same for work that spreads the wrong data to another node, and then overwrites or deletes the right one.</summary>
-    public async Task BeforeCommandAsync(Users users)
+    public async Task BeforeCommandAsync(Users users, Faults faults)
     {
         await BeforeCommandAsync(users, Scheduler.Pick([Command.Move, Command.Failover]), Right);
 
         // Other data, because the first command has saved its blocks.
         await BeforeCommandAsync(users, Command.Protect, Right + 1);
+        await BeforeOwnerFailsAsync(faults, Wrong + 1);
+    }
+
+    /// <summary>The replica is wrong. If there is a third server, it has the next one when the owner returns with the right data.</summary>
+    private async Task BeforeOwnerFailsAsync(Faults faults, byte right)
+    {
+        if (await promises.FindHealthyAsync() is not var (owner, peer, vm))
+        {
+            return;
+        }
+
+        Put(owner, vm, right);
+        peer.Machine.Note($"returns wrong data for {vm.Name}");
+        Put(peer, vm, Wrong);
+        cluster.NoteFault();
+        faults.CutPower(owner);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(60));
+        owner.Start();
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(10));
+        await DemandRightDataAsync("the return of its owner", vm, right);
     }
 
     /// <param name="wanted">Becomes a failover if the cluster has no third server.</param>

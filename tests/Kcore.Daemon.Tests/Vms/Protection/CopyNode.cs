@@ -69,8 +69,9 @@ internal sealed class CopyNode : IAsyncDisposable
             new AttachmentTable(_database.Database), null!, _node.Events, time);
         _intake = new ReplicaIntake(_node.Self, _node.Catalog, Table, Directories, Disks, Disposal, Store, Arrivals);
         var risks = new FailoverRisks(_node.Self, new NodeOptions { DataDir = _directory }, _node.Catalog, Voters, Detours);
+        var former = new FormerReplicas(_node.Catalog, Table, Directories, Ownership, null!, new CopyLimit(null), TimeProvider.System);
         Confirmations = new ReplicaConfirmations(
-            _node.Self, _node.Catalog, Table, Directories, Store, Arrivals, _hypervisors, risks, new SilentOwners());
+            _node.Self, _node.Catalog, Table, Directories, Store, Arrivals, _hypervisors, risks, new SilentOwners(), former);
         Know();
     }
 
