@@ -154,6 +154,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         await c.Lan.HealAsync();
         c.A.Start();
 
+        await c.A.AnswersAsync(Patience);
         await NodeLan.OneClusterAsync(c.Lan.Nodes, Patience);
         await UntilAsync("the former disk is gone", () => !File.Exists(DiskOf(c.A, "db")));
         Assert.Equal("good", TextIn(Path.Combine(c.A.VmDirectory, "kept", "db-disk0-blocks.raw")));
