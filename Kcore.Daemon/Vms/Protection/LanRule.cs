@@ -50,7 +50,7 @@ internal sealed class LanRule(NodeId self, Func<NodeId, bool> isCut)
             string? uplinkFailure = to is null ? null : UplinkFailureOf(vm, to.Id, now);
             bool hasLasted = _uplinks[vm.Id].Note(isDown: uplinkFailure is not null, time);
             string? cause = hasLasted ? uplinkFailure : lostNetwork;
-            if (cause is not null && to is not null && _working.IsFor(Target.Of(vm, to), Steady, time) && !AwaitsReplica(vm, now))
+            if (cause is not null && to is not null && _working.IsFor(Target.Of(vm, to), Steady, time) && CanLeave(vm, now))
             {
                 moves.Add(new LanMove(vm, to, cause));
             }
@@ -63,7 +63,9 @@ internal sealed class LanRule(NodeId self, Func<NodeId, bool> isCut)
     private Member? WorkingPeerOf(VmRecord vm, CatalogSnapshot now)
     {
         ProtectionFact? row = now.View.Protections.GetValueOrDefault(vm.Id);
-        bool shouldRun = vm is { Phase: VmPhase.Ready, IsWanted: true, Protection: not null };
+
+        // A migration counts too, so that the failover after a failed one need not wait for the node again.
+        bool shouldRun = vm is { Phase: VmPhase.Ready or VmPhase.Leaving, IsWanted: true, Protection: not null };
         if (!shouldRun || row is not { IsClaimed: false } || row.Owner != self)
         {
             return null;
@@ -78,6 +80,8 @@ internal sealed class LanRule(NodeId self, Func<NodeId, bool> isCut)
     /// <summary>Only a network with an uplink has a connection. This node has none if its NIC has vanished, so the peer tells.</summary>
     private string? UplinkFailureOf(VmRecord vm, NodeId peer, CatalogSnapshot now) =>
         NetworkFaults.FailureOf(vm.Nics.Where(nic => NetworkFaults.PartOf(nic, peer, now.View)?.Connection is not null), self, now);
+
+    private bool CanLeave(VmRecord vm, CatalogSnapshot now) => vm.Phase == VmPhase.Ready && !AwaitsReplica(vm, now);
 
     /// <summary>Replicas use no relay, so behind a cut the wait would never end. A migration passes through the relay.</summary>
     private bool AwaitsReplica(VmRecord vm, CatalogSnapshot now)

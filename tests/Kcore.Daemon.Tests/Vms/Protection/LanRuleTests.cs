@@ -42,6 +42,17 @@ public sealed class LanRuleTests
     }
 
     [Fact]
+    public void A_VM_is_due_again_as_soon_as_its_migration_has_failed()
+    {
+        Assert.Empty(At(0, (A, Lan)));
+        Assert.Single(At(30, (A, Lan)));
+        _vm = _vm with { Phase = VmPhase.Leaving };
+        Assert.Empty(At(31, (A, Lan)));
+        _vm = _vm with { Phase = VmPhase.Ready };
+        Assert.Single(At(35, (A, Lan)));
+    }
+
+    [Fact]
     public void A_switch_whose_ports_return_seconds_apart_moves_nothing()
     {
         Assert.Empty(At(0, (A, Lan)));
