@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
@@ -109,6 +110,24 @@ internal static class ArrivalRules
             { Fact.State: VmState.Moving or VmState.Unknown } => ArrivalFate.Wait,
             _ => ArrivalFate.Forget,
         };
+    }
+
+    /// <summary>
+    /// Returns the NICs of a VM that stays on this node. If the other node was removed before it had handed a NIC over, that NIC is
+    /// attached again. The log then gives it its address back.
+    /// </summary>
+    /// <param name="own">The NICs of this node.</param>
+    public static ImmutableArray<VmNic> NicsOf(VmRecord vm, CatalogView view, AttachmentSet own)
+    {
+        if (vm.Move is not { } move || !view.Removals.ContainsKey(move.Peer))
+        {
+            return vm.Nics;
+        }
+
+        return [.. vm.Nics.Select(nic => IsLost(nic) ? nic with { Stage = VmNicStage.Joining } : nic)];
+
+        bool IsLost(VmNic nic) => nic.Stage == VmNicStage.Attached
+            && !own.All.Any(record => record.Name == nic.NameIn(vm.Name) && record.NetworkName == nic.Network);
     }
 
     /// <summary>

@@ -458,8 +458,14 @@ internal sealed class VmArrivals(
 
         held.Discard(vm, _labels.Own(vm, _ => (vm.Move?.History ?? DiskHistory.New()).Closed().NextEpoch()));
         NodeId? predecessor = ownership.MayHaveRow(vm) ? vm.Move?.Peer : null;
-        VmRecord ready = table.Change(vm, v => v with { Phase = VmPhase.Ready, Move = null, Predecessor = predecessor, Protection = ProtectionAfter(v) })
-            ?? throw Missing(vm.Id);
+        VmRecord ready = table.Change(vm, v => v with
+        {
+            Phase = VmPhase.Ready,
+            Move = null,
+            Predecessor = predecessor,
+            Protection = ProtectionAfter(v),
+            Nics = ArrivalRules.NicsOf(v, catalog.Current.Current.View, attachments.Current.Current),
+        }) ?? throw Missing(vm.Id);
         _heardAt.TryRemove(vm.Id, out _);
         string from = vm.Move is { } move ? $" from node {catalog.Current.Current.NameOf(move.Peer)}" : "";
         events.Add(EventTypes.VmArrived, $"VM {vm.Name} moved{from} to node {self.Name}", self.Id.ToString(), null, ("vm", vm.Name));

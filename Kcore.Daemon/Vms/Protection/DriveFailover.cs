@@ -90,8 +90,14 @@ internal sealed class DriveFailover(
             return;
         }
 
-        bool staysAnyway = drives.SparesDisksOf(vm) && !CanReplicaStart(vm);
-        if (!staysAnyway && !await drives.WorkAsync(vm, token))
+        // The probe of a hanging drive does not end, and the reason to wait for it can.
+        Task<bool> probing = drives.WorkAsync(vm, token);
+        while (!probing.IsCompleted && !StaysAnyway(vm))
+        {
+            await Task.WhenAny(probing, Task.Delay(PollInterval, time, token));
+        }
+
+        if (!StaysAnyway(vm) && !await probing)
         {
             throw Errors.Unavailable($"VM '{vm.Name}' keeps its replica, because a drive of node {self.Name} fails", Remedy.ShowStatus);
         }
@@ -148,6 +154,8 @@ internal sealed class DriveFailover(
         // The change still waits for the Raft log. It would have been refused if the disks had failed a moment earlier.
         return !vms.Of(vm).IsUnprotecting && locals.Of(vm).DiskMark.Error is not null;
     }
+
+    private bool StaysAnyway(VmRecord vm) => drives.SparesDisksOf(vm) && !CanReplicaStart(vm);
 
     private bool IsPausing(VmRecord vm) => steps.WaitOf(vm.Id, StepReason.DriveFailed) > TimeSpan.Zero;
 

@@ -204,11 +204,7 @@ internal sealed partial class Scenes
     /// <summary>The disks are in a storage that works. <see cref="Availability"/> checks that the guest does not stay paused.</summary>
     private async Task HangBothDrivesAsync()
     {
-        await users.GiveAsync(Command.Unprotect, wish, owner);
-        await users.GiveAsync(Command.Relocate, wish, owner);
-        await users.GiveAsync(Command.Start, wish, owner);
-        await users.GiveAsync(Command.Protect, wish, owner, peer);
-        await Scheduler.UntilAsync(IsProtected, 30);
+        await MoveToStorageAsync();
         owner.Machine.Data.IsHanging = true;
         if (await Scheduler.AtOnceWhenAsync(() => cluster.Log.Protections.Values.Any(row => row.IsClaimed), 60))
         {
@@ -217,6 +213,25 @@ internal sealed partial class Scenes
         }
 
         (owner.Machine.Data.IsHanging, peer.Machine.Data.IsHanging) = (false, false);
+    }
+
+    /// <summary>The same, but the replica dies before the owner knows that its other drive has failed.</summary>
+    private async Task LoseReplicaDuringHangAsync()
+    {
+        await MoveToStorageAsync();
+        owner.Machine.Data.IsHanging = true;
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(20));
+        await faults.CauseAsync(Fault.Crash, peer, () => Scheduler.DelayAsync(TimeSpan.FromSeconds(70)));
+        owner.Machine.Data.IsHanging = false;
+    }
+
+    private async Task MoveToStorageAsync()
+    {
+        await users.GiveAsync(Command.Unprotect, wish, owner);
+        await users.GiveAsync(Command.Relocate, wish, owner);
+        await users.GiveAsync(Command.Start, wish, owner);
+        await users.GiveAsync(Command.Protect, wish, owner, peer);
+        await Scheduler.UntilAsync(IsProtected, 30);
     }
 
     /// <summary>As with a loose cable, the owner returns in time to remove each claim.</summary>
@@ -233,6 +248,18 @@ internal sealed partial class Scenes
         await DemandAsync(HasLeft, 10, "a VM stays on a host that keeps losing its connection");
 
         bool HasLeft() => peer.Find(wish.Vm) is { IsHere: true };
+    }
+
+    /// <summary>The target of an offline move has all disks, and no NIC. <see cref="Availability"/> checks that the VM starts.</summary>
+    private async Task RemoveSourceAsync()
+    {
+        SimulatedNode target = Third;
+        Scheduler.Observe(users.GiveAsync(Command.MoveOffline, wish, owner, target));
+        if (target != peer && await Scheduler.AtOnceWhenAsync(() => target.Machine.Find(target.Machine.FilesOf(wish.Vm).Disk) != null, 60))
+        {
+            await faults.CauseAsync(Fault.RemovedHost, owner, () => Scheduler.DelayAsync(TimeSpan.FromSeconds(40)));
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(70));
+        }
     }
 
     /// <summary>The file grows, and then the database refuses its new size.</summary>

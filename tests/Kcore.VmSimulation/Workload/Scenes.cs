@@ -63,6 +63,8 @@ internal enum Scene
     BothDrivesHangAtClaim,
     OwnerComesAndGoes,
     BadSectorDuringChange,
+    ReplicaDiesDuringHang,
+    SourceIsRemovedBeforeItsNics,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -114,6 +116,8 @@ internal sealed partial class Scenes(
             })),
         Scene.OwnerComesAndGoes => CutOwnerBrieflyAsync(),
         Scene.BadSectorDuringChange => ReadBadSectorDuringChangeAsync(),
+        Scene.ReplicaDiesDuringHang => LoseReplicaDuringHangAsync(),
+        Scene.SourceIsRemovedBeforeItsNics => RemoveSourceAsync(),
         Scene.OwnerReturnsLate => ReturnLateAsync(),
         Scene.OwnerDiesAlone => DieAloneAsync(),
         Scene.OwnerIsShutDownForGood => faults.CauseAsync(Fault.ShutDownForGood, owner),

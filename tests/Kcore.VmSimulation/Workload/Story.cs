@@ -58,7 +58,10 @@ internal sealed class Story : IDisposable
         _scene = SceneOf(seed);
         bool isSmallSite = _scene is Scene.WitnessLosesDrive or Scene.ReplicaLacksWitness;
         bool hasWitness = isSmallSite || (seed - 1) % 100 >= 80;
-        _cluster = new SimulatedCluster(Scheduler, Writes, hasWitness, comparesOften: seed % 7 == 3, hosts: isSmallSite ? 3 : null);
+
+        // A host can be removed only from a cluster of more than three.
+        int? hosts = _scene == Scene.SourceIsRemovedBeforeItsNics ? 5 : isSmallSite ? 3 : null;
+        _cluster = new SimulatedCluster(Scheduler, Writes, hasWitness, comparesOften: seed % 7 == 3, hosts);
         _promises = new Promises(_cluster, Writes);
         _availability = new Availability(_cluster, _promises);
         _powerCut = new PowerCutCheck(_cluster, _promises);
