@@ -81,6 +81,7 @@ internal static class VmRoom
             .AddSingleton<HeldCopy>()
             .AddSingleton<SilentOwners>()
             .AddSingleton<FormerReplicas>()
+            .AddSingleton<FailoverReturn>()
             .AddSingleton<VmStandby>()
             .AddSingleton<DriveFailover>()
             .AddSingleton<VmFailover>()

@@ -83,14 +83,13 @@ internal sealed class DriveWatch(
         : null;
 
     /// <summary>Whether a VM needs a drive that fails, which has neither its disks nor the state of this node.</summary>
-    public bool SparesDisksOf(VmRecord vm) => FaultOf(vm) is not null && !vm.AllDisks
-        .Select(disk => disk.Storage is null ? directories.Data : directories.Storages.GetValueOrDefault(disk.Storage))
-        .Append(node.DataDir)
-        .Any(root => Failed.Current.Any(drive => drive.Key == root && drive.Value.IsFailing));
+    public bool SparesDisksOf(VmRecord vm) => FaultOf(vm) is not null && !HoldingDataOf(vm).Any(IsFailing);
 
     /// <summary>Probes the drives that a VM needs, because a verdict comes later than the fault. Waits while one of them hangs.</summary>
-    public async Task<bool> WorkAsync(VmRecord vm, CancellationToken token) => FaultOf(vm) is null
-        && Array.TrueForAll(await Task.WhenAll(NeededBy(vm).Select(Host.Current.Drives.ProbeAsync)).WaitAsync(token), e => e is null);
+    public Task<bool> WorkAsync(VmRecord vm, CancellationToken token) => WorkAsync([.. NeededBy(vm)], token);
+
+    /// <summary>The same for only the drives with the disks of a VM and the state of this node.</summary>
+    public Task<bool> DisksWorkAsync(VmRecord vm, CancellationToken token) => WorkAsync([.. HoldingDataOf(vm)], token);
 
     protected override IEnumerable<string> Due(Watch read)
     {
@@ -139,6 +138,16 @@ internal sealed class DriveWatch(
     }
 
     private DriveHealth HealthOf(string directory) => _drives.GetValueOrDefault(directory, Unprobed);
+
+    private async Task<bool> WorkAsync(string[] roots, CancellationToken token) => !roots.Any(IsFailing)
+        && Array.TrueForAll(await Task.WhenAll(roots.Select(Host.Current.Drives.ProbeAsync)).WaitAsync(token), e => e is null);
+
+    private bool IsFailing(string root) => Failed.Current.Any(drive => drive.Key == root && drive.Value.IsFailing);
+
+    private IEnumerable<string> HoldingDataOf(VmRecord vm) =>
+        NeededBy(vm).Where(root => root != directories.Data || root == node.DataDir || vm.AllDisks.Any(disk => RootOf(disk) == root));
+
+    private string? RootOf(VmDisk disk) => disk.Storage is null ? directories.Data : directories.Storages.GetValueOrDefault(disk.Storage);
 
     private IEnumerable<string> NeededBy(VmRecord vm) => RootsOf(vm).Append(node.DataDir);
 

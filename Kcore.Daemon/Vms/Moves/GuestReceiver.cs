@@ -139,7 +139,8 @@ internal sealed class GuestReceiver(
         }
         catch (IOException e)
         {
-            if ((await runner.LookAsync(vm, directories.Of(vm), token)).Process is not null)
+            // A hypervisor that systemd starts again would wait for the guest for ever. The next call ends it.
+            if (await runner.LookAsync(vm, directories.Of(vm), token) is { Process: not null } or { IsStarting: true })
             {
                 throw Refused(vm, e.Message);
             }

@@ -90,14 +90,7 @@ internal sealed class DriveFailover(
             return;
         }
 
-        // The probe of a hanging drive does not end, and the reason to wait for it can.
-        Task<bool> probing = drives.WorkAsync(vm, token);
-        while (!probing.IsCompleted && !StaysAnyway(vm))
-        {
-            await Task.WhenAny(probing, Task.Delay(PollInterval, time, token));
-        }
-
-        if (!StaysAnyway(vm) && !await probing)
+        if (!await DrivesPermitReleaseAsync(vm, token))
         {
             throw Errors.Unavailable($"VM '{vm.Name}' keeps its replica, because a drive of node {self.Name} fails", Remedy.ShowStatus);
         }
@@ -155,7 +148,19 @@ internal sealed class DriveFailover(
         return !vms.Of(vm).IsUnprotecting && locals.Of(vm).DiskMark.Error is not null;
     }
 
-    private bool StaysAnyway(VmRecord vm) => drives.SparesDisksOf(vm) && !CanReplicaStart(vm);
+    /// <summary>A drive without disks of the VM matters only for as long as the VM could fail over from it.</summary>
+    private async Task<bool> DrivesPermitReleaseAsync(VmRecord vm, CancellationToken token)
+    {
+        Task<bool>? all = CanReplicaStart(vm) ? drives.WorkAsync(vm, token) : null;
+
+        // The probe of a hanging drive does not end.
+        while (all is { IsCompleted: false } && CanReplicaStart(vm))
+        {
+            await Task.WhenAny(all, Task.Delay(PollInterval, time, token));
+        }
+
+        return await (all is { IsCompleted: true } ? all : drives.DisksWorkAsync(vm, token));
+    }
 
     private bool IsPausing(VmRecord vm) => steps.WaitOf(vm.Id, StepReason.DriveFailed) > TimeSpan.Zero;
 

@@ -29,7 +29,8 @@ internal sealed class VmStandby(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, ReplicaStore store,
     HeldCopy held, LeftSnapshots snapshots,
     VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, IConfirmedCatalog log, IProposals proposals, VmOwnership ownership,
-    StoppingNodes stopping, DriveFailover failover, ProtectedVms vms, SilentOwners owners, FormerReplicas former)
+    StoppingNodes stopping, DriveFailover failover, ProtectedVms vms, SilentOwners owners, FormerReplicas former,
+    FailoverReturn failback)
 {
     /// <summary>How often the rules are asked while the other node may have failed. Its failure must be noticed soon.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
@@ -278,6 +279,11 @@ internal sealed class VmStandby(
         await store.CloseAsync(vm.Id);
         if (role == DiskRole.Copy && !store.IsIntact(vm))
         {
+            if (await failback.TryAsync(vm, row, token))
+            {
+                return PollInterval;
+            }
+
             throw new IOException($"the Raft log names node {self.Name} as its owner, and another program has changed its replica there");
         }
 
