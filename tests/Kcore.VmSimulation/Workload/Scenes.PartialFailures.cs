@@ -262,6 +262,17 @@ internal sealed partial class Scenes
         }
     }
 
+    /// <summary>The log has given the VM to the node of its replica, which has not made it the disk yet.</summary>
+    private async Task CutReplicaAfterFailoverAsync()
+    {
+        Scheduler.Observe(users.GiveAsync(Command.Failover, wish, owner));
+        if (await Scheduler.AtOnceWhenAsync(() => cluster.Log.Protections.Values.Any(row => row.Owner == peer.Id), 60))
+        {
+            await faults.CauseAsync(Fault.ShortReplica, peer);
+            await DemandGuestAsync("a VM is on no node after its replica was cut short");
+        }
+    }
+
     /// <summary>The file grows, and then the database refuses its new size.</summary>
     private async Task GrowDiskWhileFullAsync()
     {

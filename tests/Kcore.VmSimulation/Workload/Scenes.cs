@@ -65,6 +65,7 @@ internal enum Scene
     BadSectorDuringChange,
     ReplicaDiesDuringHang,
     SourceIsRemovedBeforeItsNics,
+    ReplicaIsCutAfterItsFailover,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -118,6 +119,7 @@ internal sealed partial class Scenes(
         Scene.BadSectorDuringChange => ReadBadSectorDuringChangeAsync(),
         Scene.ReplicaDiesDuringHang => LoseReplicaDuringHangAsync(),
         Scene.SourceIsRemovedBeforeItsNics => RemoveSourceAsync(),
+        Scene.ReplicaIsCutAfterItsFailover => CutReplicaAfterFailoverAsync(),
         Scene.OwnerReturnsLate => ReturnLateAsync(),
         Scene.OwnerDiesAlone => DieAloneAsync(),
         Scene.OwnerIsShutDownForGood => faults.CauseAsync(Fault.ShutDownForGood, owner),
