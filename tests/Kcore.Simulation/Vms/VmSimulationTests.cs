@@ -31,7 +31,7 @@ public sealed class VmSimulationTests : IDisposable
     public async Task Commands_and_faults_break_no_promise()
     {
         string? first = Environment.GetEnvironmentVariable("KCORE_VM_FIRST_SEED"), seeds = Environment.GetEnvironmentVariable("KCORE_VM_SEEDS");
-        string[] output = await RunAsync("run", first ?? "1", seeds ?? "150");
+        string[] output = await RunAsync("run", first ?? "1", seeds ?? "156");
         if (first is null && seeds is null)
         {
             // The default seeds would prove nothing about a command that is always refused, or about a dangerous situation that never arises.

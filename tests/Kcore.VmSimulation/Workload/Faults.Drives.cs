@@ -56,7 +56,7 @@ internal sealed partial class Faults
         promises.NoteLoss();
     }
 
-    /// <summary>A storage dies for good. It first gets the disk of a stopped VM, because only storages in use are probed.</summary>
+    /// <summary>A storage dies for good. It first gets the disk of a stopped VM, so that the daemon has files there.</summary>
     private async Task KillArchiveAsync(SimulatedNode node, SimulatedDaemon daemon)
     {
         var request = new CreateVmRequest

@@ -1,3 +1,4 @@
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Records;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Machines;
@@ -73,6 +74,9 @@ internal sealed partial class Scenes
     private static bool IsIdleWithData(SimulatedQemu guest) => guest.Guest.WaitingSince is null
         && guest.Blocks.Disks.Any(disk => disk.File.Content.Pages.Keys.Any(disk.File.Flushed.Pages.ContainsKey));
 
+    private Task RebootAtOnceAsync(SimulatedNode node) =>
+        faults.CauseAsync(Fault.PowerCut, node, () => Scheduler.DelayAsync(TimeSpan.FromSeconds(0.3)));
+
     private async Task CutFromPeerAsync(SimulatedNode node)
     {
         cluster.Wiring.Cut(peer, node);
@@ -125,7 +129,10 @@ internal sealed partial class Scenes
     {
         await faults.CauseAsync(Fault.DeadArchive, peer);
 
-        // A storage without protected VMs is probed once a minute.
+        // The storage of a stopped VM is only probed after it has failed, so the first verdict is set directly.
+        DriveHealth failed = Enumerable.Range(0, 3).Aggregate(new DriveHealth(), (health, _) => health.AfterProbe(default, "dead", null));
+        DriveWatch drives = peer.Daemon!.Get<DriveWatch>();
+        peer.Daemon.Process.Deliver(() => drives.Failed.Replace([new(Machine.Directories.Storages[Machine.ArchiveStorage], failed)]));
         if (await Scheduler.UntilAsync(() => !IsProtected(), 75))
         {
             Scheduler.Fail($"a dead storage ends the protection of a VM that does not need it ({wish.Vm})");

@@ -66,6 +66,8 @@ internal enum Scene
     ReplicaDiesDuringHang,
     SourceIsRemovedBeforeItsNics,
     ReplicaIsCutAfterItsFailover,
+    BootAfterTwoBadSectors,
+    OwnerMissesEndOfProtection,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -151,6 +153,8 @@ internal sealed partial class Scenes(
         Scene.OtherDriveFails => new DriveScenes(cluster, wish, owner, peer).FailOtherDriveAsync(users),
         Scene.GuestReadsTwoBadSectors => ReadTwoBadSectorsAsync(_ => users.GiveAsync(Command.Restart, wish, peer)),
         Scene.CutAfterTwoBadSectors => ReadTwoBadSectorsAsync(CutFromPeerAsync),
+        Scene.BootAfterTwoBadSectors => ReadTwoBadSectorsAsync(_ => RebootAtOnceAsync(peer)),
+        Scene.OwnerMissesEndOfProtection => UnprotectAfterFailoverAsync(),
         Scene.RestartAfterBadSector => ReadBadSectorAsync(RestartSomehowAsync),
         Scene.DriveIsAbsentAtBoot => BootWithoutDriveAsync(),
         Scene.ArchiveOfReplicaDies => KillArchiveAsync(),
@@ -417,6 +421,15 @@ internal sealed partial class Scenes(
             await faults.CauseAsync(Fault.Election, peer, () => Scheduler.DelayAsync(Scheduler.Between(14, 16)));
         }
     }
+
+    /// <summary>Only the row in the log tells the former owner that its disk is old.</summary>
+    private Task UnprotectAfterFailoverAsync() => faults.CauseAsync(Fault.PowerCut, owner, async () =>
+    {
+        await HasAsync(peer, VmPhase.Ready);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(10));
+        await users.GiveAsync(Command.Unprotect, wish, peer);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(20));
+    });
 
     /// <summary>The owner goes on without its replica and fails. Either it stays dead, or it returns after a forced failover.</summary>
     private async Task DieAloneAsync()

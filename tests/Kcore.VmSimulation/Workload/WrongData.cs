@@ -1,3 +1,5 @@
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.VmSimulation.Checks;
@@ -104,7 +106,15 @@ internal sealed class WrongData(SimulatedCluster cluster, Promises promises)
         await Scheduler.DelayAsync(TimeSpan.FromSeconds(10));
         await DemandRightDataAsync($"the command {command}", vm, right);
         cluster.Coverage.Note(Situation.CommandSparesRightData);
+
+        // No write of the guest explains the block, so the damage is proved, and its right data must not expire.
+        bool hasReplicaMoved = command == Command.Protect && peer.Find(vm.Name) is null;
+        Demand(!hasReplicaMoved || cluster.Nodes.Exists(node => KeepsForGood(node, right)), "the move of a replica hides a damaged disk", vm);
     }
+
+    private static bool KeepsForGood(SimulatedNode node, byte right) => node.Daemon!.Process.Run(() =>
+        new DiskStore(Machine.Directories).Kept.All()
+            .Any(disk => KeptNote.Read(disk)?.ExpiresAt is null && Has(node.Machine.Find(disk.Path)!.Flushed, right)));
 
     private async Task DemandRightDataAsync(string cause, VmRecord vm, byte right)
     {
