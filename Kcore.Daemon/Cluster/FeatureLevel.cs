@@ -10,6 +10,9 @@ internal static class FeatureLevel
 {
     /// <summary>The highest <see cref="KcoreRelease"/>. The build of the package reads this line.</summary>
     public const int Current = 21;
+
+    /// <summary>The level of the last release. Older nodes cannot be in one cluster with this version.</summary>
+    public const int Oldest = 20;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>
