@@ -1,7 +1,10 @@
 import js from "@eslint/js";
 import { defineConfig } from "eslint/config";
+import imports, { createNodeResolver } from "eslint-plugin-import-x";
 import hooks from "eslint-plugin-react-hooks";
 import typescript from "typescript-eslint";
+
+const extensions = [".ts", ".tsx"];
 
 export default defineConfig(
   { ignores: ["bin", "obj"] },
@@ -11,8 +14,11 @@ export default defineConfig(
   {
     languageOptions: { parserOptions: { project: true } },
     linterOptions: { reportUnusedDisableDirectives: "error" },
+    plugins: { "import-x": imports },
+    settings: { "import-x/extensions": extensions, "import-x/resolver-next": [createNodeResolver({ extensions })] },
     rules: {
       "eqeqeq": "error",
+      "import-x/no-cycle": ["error", { ignoreExternal: true }],
       "max-len": ["error", 159],
       "max-lines": ["error", 300],
       "no-eval": "error",

@@ -15,9 +15,9 @@ import { DataDisks } from "../storage/DataDisks";
 import { DeviceModels } from "./DeviceModels";
 import { VmDevices } from "./Devices";
 import { ImageField, imageIn, shownImage } from "./ImageField";
+import { Labels } from "./Labels";
 import { APART, keysIn } from "./newVm";
 import { capacityOf, isOn, labelsOf, parseLabels } from "./vm";
-import { Labels } from "./Vms";
 
 interface Props { vm: Vm; detail: Schema<"VmDetail"> }
 

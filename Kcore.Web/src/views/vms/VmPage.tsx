@@ -21,7 +21,7 @@ import { Hardware } from "./Hardware";
 import { Snapshots } from "./Snapshots";
 import { Summary } from "./Summary";
 import { capacityOf, isOff, isOn, isTroubled, sizeLine, systemOf } from "./vm";
-import { Labels } from "./Vms";
+import { Labels } from "./Labels";
 import "./vm.css";
 
 const PARENT = { title: "Virtual machines", href: "#/vms" };

@@ -17,11 +17,8 @@ import { Learnt } from "../networks/NicAddresses";
 import { bulkActions, furtherActions, powerActions } from "./actions";
 import { createVm } from "./CreateVm";
 import { haStateOf } from "./HighAvailability";
+import { Labels } from "./Labels";
 import { capacityOf, isOn, isTroubled, labelsOf, lacksBackup, latestBackups, sizeLine, type LatestBackup } from "./vm";
-
-/** Each label leads to the list of the VMs that have it. */
-export const Labels = ({ of }: { of: Vm }) =>
-  <>{labelsOf(of).map(text => <a key={text} class="chip" href={`#/vms?${new URLSearchParams({ "vms-label": text })}`}>{text}</a>)}</>;
 
 function Protection({ of }: { of: Vm }) {
   if (of.protected === undefined) return <span class="inline quiet"><Minus />Off</span>;
