@@ -16,6 +16,13 @@ public static class ShownUrl
         ? string.Join('\n', text.Split('\n').Select(line => Cut(line, "?")))
         : text;
 
+    /// <summary>The same for the message and the details of an event.</summary>
+    public static EventInfo In(EventInfo item) => item with
+    {
+        Message = Of(item.Message),
+        Details = item.Details.SetItems(item.Details.Select(detail => KeyValuePair.Create(detail.Key, Of(detail.Value)))),
+    };
+
     /// <summary>Also removes the path, which is the secret of most webhooks.</summary>
     public static string OfReceiver(string receiver) => Cut(receiver, "/?");
 

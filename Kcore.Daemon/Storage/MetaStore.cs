@@ -19,6 +19,9 @@ internal sealed class MetaStore(StateDatabase database)
         database.Write(connection => Put(connection, rows));
     }
 
+    /// <summary>Writes within the transaction of the caller.</summary>
+    public static void Set(SqliteConnection connection, string key, string value) => Put(connection, Rows([(key, value)]));
+
     /// <summary>
     /// Deletes everything except the events and stores these values, in one transaction. Used when the disk was copied from another machine. The
     /// stored node id, cluster and NICs belong to that machine, which may still be running.

@@ -15,6 +15,7 @@ internal sealed class StateDatabase : IDisposable
     /// </summary>
     public const int CacheKibibytes = 2048;
 
+    /// <summary>A release refuses a higher number, so a failed upgrade could not go back. <see cref="Migrations"/> need none.</summary>
     private const int SchemaVersion = 1;
 
     private readonly Lock _turn = new();
@@ -36,6 +37,7 @@ internal sealed class StateDatabase : IDisposable
             connection.Open();
             var database = new StateDatabase(connection);
             database.Prepare(path);
+            Migrations.Run(database);
             return database;
         }
         catch (SqliteException e)
@@ -153,40 +155,6 @@ internal sealed class StateDatabase : IDisposable
             Execute($"PRAGMA user_version={SchemaVersion}");
             Execute("COMMIT");
         }
-
-        // The first version ignores these tables, so it can still use this file.
-        Execute("CREATE TABLE IF NOT EXISTS vm (id BLOB PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID");
-        Execute(
-            """
-            CREATE TABLE IF NOT EXISTS reserve (
-                network BLOB NOT NULL, address INTEGER NOT NULL, grant_index INTEGER NOT NULL, holder BLOB NOT NULL,
-                use INTEGER NOT NULL, attachment BLOB NOT NULL, PRIMARY KEY (network, address)) WITHOUT ROWID
-            """);
-        Execute(
-            """
-            CREATE TABLE IF NOT EXISTS usage (
-                slot INTEGER NOT NULL, guest TEXT NOT NULL, cpu REAL NOT NULL, memory INTEGER NOT NULL,
-                received REAL NOT NULL, sent REAL NOT NULL, dropped REAL NOT NULL, PRIMARY KEY (slot, guest)) WITHOUT ROWID
-            """);
-
-        Execute(
-            """
-            CREATE TABLE IF NOT EXISTS timeline (
-                position INTEGER PRIMARY KEY AUTOINCREMENT, time INTEGER NOT NULL, reporter TEXT NOT NULL, sequence INTEGER NOT NULL,
-                is_own INTEGER NOT NULL, is_incident INTEGER NOT NULL, vm TEXT NOT NULL, user TEXT NOT NULL, login TEXT NOT NULL,
-                body BLOB NOT NULL, UNIQUE (time, reporter, sequence))
-            """);
-
-        // Not columns of usage, because older versions insert their rows without naming the columns.
-        Execute(
-            """
-            CREATE TABLE IF NOT EXISTS guest_memory (
-                slot INTEGER NOT NULL, guest TEXT NOT NULL, used INTEGER NOT NULL, PRIMARY KEY (slot, guest)) WITHOUT ROWID;
-            CREATE TABLE IF NOT EXISTS guest_load (
-                slot INTEGER NOT NULL, guest TEXT NOT NULL, read REAL NOT NULL, written REAL NOT NULL, operations REAL NOT NULL,
-                queue REAL NOT NULL, cpu_wait REAL, PRIMARY KEY (slot, guest)) WITHOUT ROWID;
-            CREATE TABLE IF NOT EXISTS usage_recent (time INTEGER PRIMARY KEY, body BLOB NOT NULL)
-            """);
     }
 
     private void Execute(string sql)

@@ -95,7 +95,7 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
         // The API shows times in RFC 3339 with microseconds, so cut off smaller units.
         DateTimeOffset now = time.GetUtcNow();
         now = new DateTimeOffset(now.Ticks - (now.Ticks % TimeSpan.TicksPerMicrosecond), TimeSpan.Zero);
-        EventInfo item = Shown(new EventInfo(0, now, type.Name, node, reporter, network, message, more.ToImmutable()));
+        EventInfo item = ShownUrl.In(new EventInfo(0, now, type.Name, node, reporter, network, message, more.ToImmutable()));
         _queue.Writer.TryWrite(item);
         foreach (Action<EventInfo> observer in _observers)
         {
@@ -169,17 +169,10 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
     {
         Store();
         return database.Read(connection => SqlStatement.Query(connection, $"SELECT sequence, body FROM event {which}", Decode, values));
-
-        // Earlier versions stored URLs with their credentials.
-        static EventInfo Decode(SqliteDataReader row) =>
-            Shown(JsonSerializer.Deserialize((byte[])row.GetValue(1), ApiJson.Default.EventInfo)!) with { Sequence = row.GetInt64(0) };
     }
 
-    private static EventInfo Shown(EventInfo item) => item with
-    {
-        Message = ShownUrl.Of(item.Message),
-        Details = item.Details.SetItems(item.Details.Select(detail => KeyValuePair.Create(detail.Key, ShownUrl.Of(detail.Value)))),
-    };
+    private static EventInfo Decode(SqliteDataReader row) =>
+        JsonSerializer.Deserialize((byte[])row.GetValue(1), ApiJson.Default.EventInfo)! with { Sequence = row.GetInt64(0) };
 
     private void Write(List<EventInfo> batch)
     {
