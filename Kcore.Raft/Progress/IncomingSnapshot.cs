@@ -38,5 +38,5 @@ internal sealed class IncomingSnapshot(RaftMessage.SnapshotChunk first)
     }
 
     /// <summary>Returns the complete snapshot, or null if its checksum is wrong.</summary>
-    public RaftSnapshot? Finish() => SnapshotChecksum.Of(_data) == first.Checksum ? first.Header with { Data = _data } : null;
+    public RaftSnapshot? Finish() => Crc32C.Of(_data) == first.Checksum ? first.Header with { Data = _data } : null;
 }

@@ -7,7 +7,7 @@ internal sealed class OutgoingSnapshot(RaftSnapshot snapshot)
 
     public RaftSnapshot Snapshot { get; } = snapshot;
 
-    public uint Checksum { get; } = SnapshotChecksum.Of(snapshot.Data.Span);
+    public uint Checksum { get; } = Crc32C.Of(snapshot.Data.Span);
 
     /// <summary>Returns the part that starts at <paramref name="offset"/>, as fields for a message.</summary>
     public (RaftSnapshot Header, uint TotalBytes, ReadOnlyMemory<byte> Data) PieceAt(uint offset, int bytesMax) => (

@@ -83,7 +83,7 @@ public sealed class RejectionTests
         follower.Step(Append(term: 2, from: 1, previous: 1, commit: 4, Entry(2, 2), Entry(3, 2), Entry(4, 2), Entry(5, 2)));
         follower.Pump();
         byte[] data = [42];
-        follower.Step(new RaftMessage.SnapshotChunk(new RaftSnapshot(3, 2, Three, 1, default), 1, SnapshotChecksum.Of(data), 0, data)
+        follower.Step(new RaftMessage.SnapshotChunk(new RaftSnapshot(3, 2, Three, 1, default), 1, Crc32C.Of(data), 0, data)
         {
             Group = Members.Group,
             From = Members.Id(1),

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster.Trust;
 
 namespace Kcore.Daemon.Api.Accounts;
 
@@ -10,14 +11,13 @@ namespace Kcore.Daemon.Api.Accounts;
 /// <param name="Key">160 bits in Base32 (RFC 4648). The name is stored.</param>
 internal sealed record TotpSecret(string Key)
 {
-    private const string Base32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-    private const int KeyLength = 32, BitsPerLetter = 5, StepSeconds = 30, Digits = 6, Codes = 1_000_000, ClusterDigits = 8;
+    private const int KeyBytes = 20, KeyLength = 32, StepSeconds = 30, Digits = 6, Codes = 1_000_000, ClusterDigits = 8;
 
     /// <summary>The label names the cluster, because some apps replace an entry that has the same label.</summary>
     /// <param name="url">The URL of the web UI, if it is set. Users know it better than the id, but two clusters can share it.</param>
     public static TotpOffer Offer(string user, UInt128 cluster, string? url)
     {
-        string key = RandomNumberGenerator.GetString(Base32, KeyLength);
+        string key = Base32.Encode(RandomNumberGenerator.GetBytes(KeyBytes)).ToUpperInvariant();
 
         // The id begins with the time, which two clusters can share. Its end is random.
         string id = cluster.ToString("x32", CultureInfo.InvariantCulture)[^ClusterDigits..];
@@ -30,7 +30,7 @@ internal sealed record TotpSecret(string Key)
     }
 
     /// <exception cref="RefusedException">InvalidArgument.</exception>
-    public static TotpSecret Of(string key) => key.Length == KeyLength && key.All(Base32.Contains)
+    public static TotpSecret Of(string key) => Base32.Decode(key) is { Length: KeyBytes } && !key.Any(char.IsLower)
         ? new TotpSecret(key)
         : throw Errors.Invalid($"the secret needs {KeyLength} characters from A to Z and 2 to 7");
 
@@ -57,23 +57,8 @@ internal sealed record TotpSecret(string Key)
         Span<byte> counter = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64BigEndian(counter, step);
 #pragma warning disable CA5350 // Authenticator apps expect SHA-1, and its collisions do not weaken an HMAC.
-        byte[] hash = HMACSHA1.HashData(Bytes().ToArray(), counter);
+        byte[] hash = HMACSHA1.HashData(Base32.Decode(Key), counter);
 #pragma warning restore CA5350
         return (BinaryPrimitives.ReadInt32BigEndian(hash.AsSpan(hash[^1] & 0xf)) & int.MaxValue) % Codes;
-    }
-
-    private IEnumerable<byte> Bytes()
-    {
-        int buffer = 0, bits = 0;
-        foreach (char letter in Key)
-        {
-            buffer = (buffer << BitsPerLetter) | Base32.IndexOf(letter, StringComparison.Ordinal);
-            bits += BitsPerLetter;
-            if (bits >= 8)
-            {
-                bits -= 8;
-                yield return (byte)((buffer >> bits) & 0xff);
-            }
-        }
     }
 }

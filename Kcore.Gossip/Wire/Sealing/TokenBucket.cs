@@ -1,7 +1,7 @@
 namespace Kcore.Gossip.Wire.Sealing;
 
 /// <summary>Allows <paramref name="burst"/> operations at once, and <paramref name="perSecond"/> on average.</summary>
-internal sealed class TokenBucket(int burst, int perSecond)
+public sealed class TokenBucket(int burst, int perSecond)
 {
     private double _tokens = burst;
     private TimeSpan _filledAt;

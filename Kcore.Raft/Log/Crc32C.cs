@@ -3,9 +3,10 @@ using System.Numerics;
 
 namespace Kcore.Raft;
 
-/// <summary>Computes the CRC-32C checksum (Castagnoli, RFC 3720 §12.1) of a snapshot's data.</summary>
-internal static class SnapshotChecksum
+/// <summary>Computes CRC-32C (Castagnoli, RFC 3720 §12.1) for snapshots and the files of the log.</summary>
+public static class Crc32C
 {
+    /// <summary>Uses the instruction of the processor if it has one.</summary>
     public static uint Of(ReadOnlySpan<byte> bytes)
     {
         uint crc = uint.MaxValue;
