@@ -5,37 +5,21 @@ using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 
 // Upgrades clusters of released versions node by node, while guests and VMs answer pings and clients allocate addresses.
-// 'protection' runs only the part that checks the flushes of a protected VM after an upgrade.
-const string Usage = """
-    ./dev bench upgrade [--from COMMIT,...] [--order leader-last,leader-first]
-    ./dev bench upgrade protection [--old DIRECTORY] [--end stop,kill] [--owner first,last]
-    """;
+const string Usage = "./dev bench upgrade [--from COMMIT,...] [--order leader-last,leader-first]";
 
-// The last version whose replicas do not get the flushes of the guest.
-const string WithoutFlushes = "18e2f6a";
-string[] releases = ["6859027", "ad5b5cc", "d4ee113", WithoutFlushes, "b4e8cc8", "d423c01", "8febbfe"];
-string[] orders = ["leader-last", "leader-first"], ends = ["stop", "kill"], owners = ["first", "last"];
-string? old = null;
-bool isOnlyProtection = args is ["protection", ..];
-for (int i = isOnlyProtection ? 1 : 0; i < args.Length; i += 2)
+// The last release.
+string[] releases = ["8febbfe"];
+string[] orders = ["leader-last", "leader-first"];
+for (int i = 0; i < args.Length; i += 2)
 {
     string[] wanted = i + 1 < args.Length ? args[i + 1].Split(',') : [""];
     switch (args[i])
     {
-        case "--from" when !isOnlyProtection && wanted is not [""]:
+        case "--from" when wanted is not [""]:
             releases = wanted;
             break;
-        case "--order" when !isOnlyProtection && wanted.All(orders.Contains):
+        case "--order" when wanted.All(orders.Contains):
             orders = wanted;
-            break;
-        case "--old" when isOnlyProtection && wanted is not [""] && File.Exists(Path.Combine(args[i + 1], "kcored")):
-            old = Path.GetFullPath(Path.Combine(args[i + 1], "kcored"));
-            break;
-        case "--end" when isOnlyProtection && wanted.All(ends.Contains):
-            ends = wanted;
-            break;
-        case "--owner" when isOnlyProtection && wanted.All(owners.Contains):
-            owners = wanted;
             break;
         default:
             Console.Error.WriteLine($"unknown: {string.Join(' ', args[i..])}\n\n{Usage}");
@@ -45,22 +29,6 @@ for (int i = isOnlyProtection ? 1 : 0; i < args.Length; i += 2)
 
 string root = Repository.Root;
 int wrong = 0;
-if (releases.Contains(WithoutFlushes))
-{
-    old ??= await BuildAsync(WithoutFlushes);
-    foreach ((string end, string owner) in ends.SelectMany(e => owners.Select(o => (e, o))))
-    {
-        wrong += await Run(
-            $"flushes of a protected VM of {WithoutFlushes}, --end {end} --owner {owner}",
-            () => FlushGuarantee.RunAsync(old, isKilled: end == "kill", isOwnerFirst: owner == "first"));
-    }
-}
-
-if (isOnlyProtection)
-{
-    return wrong == 0 ? 0 : 1;
-}
-
 foreach (string from in releases)
 {
     string release = await BuildAsync(from);

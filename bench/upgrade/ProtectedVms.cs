@@ -6,21 +6,16 @@ using Kcore.TestKit.Vms;
 
 namespace Kcore.Bench.Upgrade;
 
-/// <summary>A running and a stopped VM that the older version protects. The current version makes copies without labels again.</summary>
+/// <summary>A running and a stopped VM that the older version protects.</summary>
 internal sealed class ProtectedVms(NodeLan lan, IReadOnlyList<TestVm> vms)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
-    /// <summary>Protects the first running VM and a new one, which is stopped afterwards. Protects none if the version cannot.</summary>
-    public static async Task<ProtectedVms> CreateAsync(NodeLan lan, string network, RunningVms running, Findings found)
+    /// <summary>Protects the first running VM and a new one, which is stopped afterwards.</summary>
+    public static async Task<ProtectedVms> CreateAsync(NodeLan lan, string network, RunningVms running)
     {
-        if (running.All.FirstOrDefault() is not { } first || (await first.Node.KctlAsync("set", "vm", first.Name, "--protect")).ExitCode != 0
-            || (await first.DetailAsync()).Copy is null)
-        {
-            found.Seen.Add("the older version protects no VMs");
-            return new ProtectedVms(lan, []);
-        }
-
+        TestVm first = running.All.First();
+        (await first.Node.KctlAsync("set", "vm", first.Name, "--protect")).OrThrow();
         TestVm stopped = await TestVm.CreateAsync(lan.Nodes[^1], "stopped", network, (await GuestImages.TinyAsync()).Path!, "--protect");
         await Task.WhenAll(CompleteAsync(first), CompleteAsync(stopped));
         (await stopped.Node.KctlAsync("stop", "vm", stopped.Name, "--force")).OrThrow();

@@ -19,7 +19,7 @@ internal static class RollingUpgrade
     private const int Clients = 4;
 
     /// <summary>
-    /// From d4ee113 on, a daemon that gets SIGTERM gives this answer to the requests that it has begun. Earlier ones close the connection. Both mean
+    /// A daemon that gets SIGTERM gives this answer to the requests that it has begun. It means
     /// that the result is unknown, and the check of the history covers such requests.
     /// </summary>
     private const string Interrupted = "kcored stops before the request is complete";
@@ -53,8 +53,8 @@ internal static class RollingUpgrade
             guests.Add(await lan.AttachAsync(node, Network, $"guest-{node.Name}"));
         }
 
-        RunningVms vms = await RunningVms.StartAsync(lan, Network, guests[0], found);
-        ProtectedVms copies = await ProtectedVms.CreateAsync(lan, Network, vms, found);
+        RunningVms vms = await RunningVms.StartAsync(lan, Network, guests[0]);
+        ProtectedVms copies = await ProtectedVms.CreateAsync(lan, Network, vms);
         List<(string Way, ContinuousPing Ping)> pings = [];
         try
         {
@@ -75,7 +75,7 @@ internal static class RollingUpgrade
             }
 
             await using var course = new FaultCourse(lan, [], new Random(1), Console.Error.WriteLine);
-            PhaseReport phase = await course.RunWhileAsync(() => UpgradeAsync(lan, isLeaderFirst, vms, found), Pace, Clients, Operations);
+            PhaseReport phase = await course.RunWhileAsync(() => UpgradeAsync(lan, isLeaderFirst, found), Pace, Clients, Operations);
             Judge(phase, found);
             foreach ((string way, ContinuousPing ping) in pings)
             {
@@ -110,7 +110,7 @@ internal static class RollingUpgrade
         found.Expect(phase.LongestGap <= LeaderChange, "no node got an address for longer than a change of the leader takes");
     }
 
-    private static async Task UpgradeAsync(NodeLan lan, bool isLeaderFirst, RunningVms vms, Findings found)
+    private static async Task UpgradeAsync(NodeLan lan, bool isLeaderFirst, Findings found)
     {
         string? leader = (await lan.Nodes[0].ClusterAsync()).Leader;
         LanNode[] order = [.. lan.Nodes.OrderBy(n => n.Name == leader != isLeaderFirst).ThenBy(n => n.Name, StringComparer.Ordinal)];
@@ -136,32 +136,6 @@ internal static class RollingUpgrade
                 string[] named = [.. (report.OlderNodes ?? []).Select(o => o.Split(' ')[0])];
                 return named.SequenceEqual(older) ? null : $"it names {string.Join(", ", named)}; its log ends with:\n{node.LogTail(12)}";
             });
-            if (older is [var last])
-            {
-                await CheckOlderAsync(node, last, vms, found);
-            }
-        }
-    }
-
-    /// <summary>Each command that needs a newer version must name the one node that does not have it, as a warning or as an error.</summary>
-    private static async Task CheckOlderAsync(LanNode node, string older, RunningVms vms, Findings found)
-    {
-        string about = (await node.ClusterAsync()).OlderNodes!.Value[0];
-        int level = int.Parse(about.Split("feature level ")[1].Split(';')[0], CultureInfo.InvariantCulture);
-        (int Level, string Command)[] commands =
-        [
-            (5, "create group db --member db-* --allow any:22"),
-            (5, "create network six --type vxlan --gateway-ip 10.249.0.1 --ipv6"),
-            (6, $"publish 8443:guest-{node.Name}:443"),
-            .. vms.All.Where(v => v.Node == node).Select(v => (4, $"move vm {v.Name} --to {older}")),
-            .. vms.All.Where(v => v.Node == node).Select(v => (10, $"set vm {v.Name} --copy-on {older}")),
-        ];
-        foreach (string command in commands.Where(c => c.Level > level).Select(c => c.Command))
-        {
-            KctlResult result = await node.KctlAsync(command.Split(' '));
-            string? named = $"{result.Stderr}\n{result.Stdout}".Split('\n').FirstOrDefault(l => l.Contains(older, StringComparison.Ordinal) && l.Contains("version", StringComparison.Ordinal));
-            found.Expect(named is not null, $"kctl {command} does not name {older}: {result}");
-            found.Seen.Add($"kctl {command}: {named}");
         }
     }
 

@@ -14,21 +14,15 @@ internal sealed class RunningVms
 
     public IEnumerable<TestVm> All => _vms.Select(v => v.Vm);
 
-    /// <summary>Starts the VMs, and waits until their guests answer. Starts none if the version has no VMs.</summary>
-    public static async Task<RunningVms> StartAsync(NodeLan lan, string network, Guest from, Findings found)
+    /// <summary>Starts the VMs, and waits until their guests answer.</summary>
+    public static async Task<RunningVms> StartAsync(NodeLan lan, string network, Guest from)
     {
         RunningVms running = new();
         GuestImage image = await GuestImages.TinyAsync();
-        if (image.Path is null || (await lan.Nodes[0].KctlAsync("get", "vms")).ExitCode != 0)
-        {
-            found.Expect(image.Path is not null, $"no VMs: {image.MissingBecause}");
-            found.Seen.Add("the older version has no VMs");
-            return running;
-        }
-
+        string disk = image.Path ?? throw new InvalidOperationException($"no VMs: {image.MissingBecause}");
         foreach (LanNode node in lan.Nodes)
         {
-            TestVm vm = await TestVm.CreateAsync(node, $"vm-{node.Name}", network, image.Path);
+            TestVm vm = await TestVm.CreateAsync(node, $"vm-{node.Name}", network, disk);
             await vm.ServesAsync(from, Boot);
             running._vms.Add((vm, await ProcessAsync(vm)));
         }
@@ -55,10 +49,7 @@ internal sealed class RunningVms
             found.Expect((await ProcessAsync(vm)).Length == 0, $"the process of {vm.Name} is still there after it was deleted");
         }
 
-        if (_vms.Count > 0)
-        {
-            found.Seen.Add($"{_vms.Count} VMs kept their process and address, and were moved, stopped, started, moved and deleted by the current version");
-        }
+        found.Seen.Add($"{_vms.Count} VMs kept their process and address, and were moved, stopped, started, moved and deleted");
     }
 
     /// <summary>Moves a running VM to another node and back.</summary>

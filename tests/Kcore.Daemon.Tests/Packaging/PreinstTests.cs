@@ -1,3 +1,5 @@
+using System.Globalization;
+using Kcore.Daemon.Cluster;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Packaging;
@@ -21,5 +23,56 @@ public sealed class PreinstTests : IDisposable
         Assert.Contains(refusal ?? "", result.Stderr, StringComparison.Ordinal);
     }
 
+    /// <param name="level">Counts from the oldest level. Null for the first release, which prints none.</param>
+    [Theory]
+    [InlineData("alive", "0.3.0", -1, true)]
+    [InlineData("dead", "0.1.0", null, true)]
+    [InlineData("alive", "0.4.0", 0, false)]
+    [InlineData("left", "0.3.0", -1, false)]
+    [InlineData("alive", "", -FeatureLevel.Oldest, false)]
+    public async Task The_package_refuses_a_cluster_with_another_node_before_the_last_release(
+        string status, string version, int? level, bool isRefused)
+    {
+        string other = NodeJson("b", status, version, FeatureLevel.Oldest + level);
+
+        CommandResult result = await UpgradeAsync($"[\n{NodeJson("a", "alive", "0.3.0", FeatureLevel.Oldest - 1)},\n{other}\n]\n");
+
+        Assert.Equal(isRefused ? 1 : 0, result.ExitCode);
+        string[] parts = [$"\n  b runs version {version}\n", "to 0.4.0 first", "systemctl stop kcored"];
+        Assert.All(parts, part => Assert.Equal(isRefused, result.Stderr.Contains(part, StringComparison.Ordinal)));
+        Assert.DoesNotContain(" a runs", result.Stderr, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_package_is_installed_while_the_daemon_is_stopped() => (await UpgradeAsync(nodes: null)).OrThrow();
+
     public void Dispose() => _tree.Dispose();
+
+    private static string NodeJson(string name, string status, string version, int? level) => string.Create(
+        CultureInfo.InvariantCulture,
+        $$"""
+          {
+            "name": "{{name}}",
+            "status": "{{status}}",
+            "version": "{{version}}",{{(level is null ? "" : $"\n    \"featureLevel\": {level},")}}
+            "drained": false
+          }
+        """);
+
+    /// <param name="nodes">What the kctl of node a lists. Null if it reaches no daemon.</param>
+    private async Task<CommandResult> UpgradeAsync(string? nodes)
+    {
+        if (nodes is not null)
+        {
+            await File.WriteAllTextAsync(_tree.PathOf("status"), "{\n  \"node\": \"a\",\n  \"nodeId\": \"1\"\n}\n");
+            await File.WriteAllTextAsync(_tree.PathOf("get"), nodes);
+        }
+
+        return await _tree.TryAsync(
+            """
+            printf '#!/bin/sh\ncat "$1"\n' > kctl
+            chmod +x kctl
+            PATH=$HOME:$PATH sh "$SOURCES/packaging/debian/preinst" upgrade 0.3.0
+            """);
+    }
 }

@@ -9,8 +9,6 @@ namespace Kcore.SystemTests.Documentation;
 [Trait("Category", "short")]
 public sealed partial class ManualTests
 {
-    private const string Upgrades = "docs/reference/old-versions.md";
-
     [Fact]
     public void The_guide_can_be_read_in_an_evening()
     {
@@ -43,12 +41,11 @@ public sealed partial class ManualTests
     }
 
     [Fact]
-    public void Only_the_page_on_old_versions_names_commits()
+    public void No_page_names_a_commit()
     {
-        Assert.Matches(Commit(), MarkdownPage.At(Upgrades).Text);
+        Assert.Matches(Commit(), "commit 8febbfe");
         Assert.Empty(
             from page in MarkdownPage.Manual
-            where page.Path != Upgrades
             from commit in Commit().Matches(page.Text)
             select $"{page.Path}: {commit.Value}");
     }

@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text.Json;
 using Kcore.Contracts;
@@ -12,22 +11,10 @@ namespace Kcore.SystemTests.Systemd;
 [Trait("Category", "slow")]
 public sealed class ClusterUpgradeTests(ITestOutputHelper output)
 {
+    /// <summary>The commit of the last release.</summary>
+    internal const string LastRelease = "8febbfe";
+
     private const string Web = "10.250.0.2", Db = "10.250.0.3";
-
-    /// <summary>Makes a package whose daemon is a link to the released one. Arguments: the present package, and the new file.</summary>
-    private const string MakeReleased = """
-        dpkg-deb --raw-extract "$0" old
-        ln -sf /opt/released/kcored old/usr/sbin/kcored
-        sed -i 's/^Version: .*/Version: 0.1.0/' old/DEBIAN/control
-        dpkg-deb --build -Znone old "$1"
-        """;
-
-    /// <summary>Arguments: the root of a host, the directory of the released daemon, and that of the .NET runtime that it needs.</summary>
-    private const string CopyReleased = """
-        cp -r "$1" "$0/opt/released"
-        mkdir "$0/usr/share/dotnet"
-        cp -r "$2/../../../host" "$2/../../../shared" "$0/usr/share/dotnet"
-        """;
 
     private const string Furnish = """
         printf '%s\n' 'timeout 1 cat > /dev/null' "printf 'HTTP/1.1 204 OK\r\nConnection: close\r\n\r\n'" > /root/receiver
@@ -45,14 +32,14 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(20), Soon = TimeSpan.FromMinutes(3);
 
     [Fact]
-    public async Task Three_hosts_are_upgraded_from_d4ee113_and_rebooted_while_two_guests_keep_their_connection()
+    public async Task Three_hosts_are_upgraded_from_the_last_release_and_rebooted_while_two_guests_keep_their_connection()
     {
         Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
         await using SystemdLan lan = await SystemdLan.BootAsync(3);
         using Workstation desk = new(lan);
         await desk.PrepareAsync();
-        await InstallReleasedAsync(lan, desk, image);
+        await InstallAsync(lan, await ReleasedAsync("--deb", LastRelease), image);
         SystemdHost first = lan.Hosts[0];
         await ConnectGuestsAsync(first);
 
@@ -62,13 +49,13 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         Assert.StartsWith("all nodes run version ", (await desk.RunAsync(command)).Stdout, StringComparison.Ordinal);
     }
 
-    /// <summary>The commands are those of docs/reference/old-versions.md. They run on a node, so the last reboot ends kctl.</summary>
+    /// <summary>The released kctl runs on a node, so the last reboot ends kctl.</summary>
     [Fact]
-    public async Task Three_hosts_with_the_package_of_18e2f6a_survive_a_broken_package_and_are_upgraded_and_rebooted_by_one_command()
+    public async Task Three_hosts_of_the_last_release_survive_a_broken_package_and_are_upgraded_and_rebooted_by_one_command()
     {
         Skip.For(SystemdLan.WhyNot());
         string image = await RequiresVms.TinyAsync();
-        string released = await ReleasedAsync("--deb", "18e2f6a");
+        string released = await ReleasedAsync("--deb", LastRelease);
         await using SystemdLan lan = await SystemdLan.BootAsync(3);
         SystemdHost first = lan.Hosts[0];
         await RootLogin.AllowAsync(first, [.. lan.Hosts]);
@@ -77,16 +64,15 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         await first.RunAsync("sh", "-euc", Furnish);
         string settings = await first.RunAsync("sh", "-euc", ListSettings), before = await VersionsAsync(first);
         File.Copy(PackageFile.Find(), first.PathOf("/root/new.deb"));
-        await first.RunAsync("sh", "-euc", "cd /root; dpkg-deb --extract new.deb new");
         PackageVariant.PlanBrokenDaemon(lan);
         string broken = await PackageVariant.MakeAsync(first, "/root/new.deb", ".1", PackageVariant.BreakDaemon);
         Task<CommandResult> UpgradeAsync(string package) =>
-            first.TryAsync(["/root/new/usr/bin/kctl", "cluster", "upgrade", "--package", package, "--reboot", "--timeout", "3m"], Patience);
+            first.TryAsync(["kctl", "cluster", "upgrade", "--package", package, "--reboot", "--timeout", "3m"], Patience);
 
         CommandResult failed = await UpgradeAsync(broken);
 
         output.WriteLine(failed.ToString());
-        Assert.Contains("node h2 runs version 0.1.0+git", failed.Stderr, StringComparison.Ordinal);
+        Assert.Contains("node h2 runs version 0.4.0", failed.Stderr, StringComparison.Ordinal);
         Assert.Equal(before, await VersionsAsync(first));
         await DataFlowsAsync(first);
 
@@ -100,6 +86,47 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         string version = await first.RunAsync("dpkg-deb", "--field", "/root/new.deb", "Version");
         Assert.Equal(string.Concat(Enumerable.Repeat(version, 3)), await VersionsAsync(first));
         Assert.Contains("this downgrade is not safe", (await UpgradeAsync(InstalledCluster.PackageInHost)).Stderr, StringComparison.Ordinal);
+    }
+
+    /// <summary>The commands are those of docs/reference/old-versions.md.</summary>
+    [Fact]
+    public async Task A_cluster_of_0_3_0_is_refused_with_both_ways_and_is_upgraded_while_its_daemons_are_stopped()
+    {
+        Skip.For(SystemdLan.WhyNot());
+        string image = await RequiresVms.TinyAsync(), released = await ReleasedAsync("--deb", "d423c01");
+        await using SystemdLan lan = await SystemdLan.BootAsync(3);
+        SystemdHost first = lan.Hosts[0];
+        await RootLogin.AllowAsync(first, [.. lan.Hosts]);
+        await InstallAsync(lan, released, image);
+        await ConnectGuestsAsync(first);
+        string before = await VersionsAsync(first), boot = (await GetAsync(first, $"{Web}/cgi-bin/observe")).Split(' ')[0];
+        Assert.All(lan.Hosts, host => File.Copy(PackageFile.Find(), host.PathOf("/root/new.deb")));
+
+        CommandResult refused = await first.TryAsync(["kctl", "cluster", "upgrade", "--package", "/root/new.deb"], Patience);
+
+        output.WriteLine(refused.ToString());
+        Assert.NotEqual(0, refused.ExitCode);
+        Assert.Contains("Upgrade all hosts to 0.4.0 first", refused.Stderr, StringComparison.Ordinal);
+        Assert.Contains("systemctl stop kcored", refused.Stderr, StringComparison.Ordinal);
+        Assert.Equal(before, await VersionsAsync(first));
+        await DataFlowsAsync(first);
+
+        await ProtectedAsync(first);
+        (await first.TryAsync(["kctl", "stop", "vm", "db-01"], Soon)).OrThrow();
+        await Task.WhenAll(lan.Hosts.Select(host => host.RunAsync("systemctl", "stop", "kcored")));
+        foreach (SystemdHost host in lan.Hosts)
+        {
+            (await host.TryAsync(["apt-get", "install", "--yes", "--no-install-recommends", "/root/new.deb"], Soon)).OrThrow();
+        }
+
+        string versions = string.Concat(Enumerable.Repeat(await first.RunAsync("dpkg-deb", "--field", "/root/new.deb", "Version"), 3));
+        await Until.SeenAsync(Soon, "all nodes are upgraded", async () =>
+            await VersionsAsync(first) is var now && now != versions ? now : null);
+        (await first.TryAsync(["kctl", "start", "vm", "db-01"], Soon)).OrThrow();
+        await Until.SeenAsync(Soon, "db-01 has booted", async () =>
+            await GetAsync(first, Db) is var name && name.Trim() == "db-01" ? null : name);
+        await ProtectedAsync(first);
+        Assert.StartsWith(boot + " ", await GetAsync(first, $"{Web}/cgi-bin/observe"), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -129,7 +156,10 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
             await first.RunAsync("kctl", "get", "nodes") is var nodes && nodes.Contains("drained", StringComparison.Ordinal) ? nodes : null);
     }
 
-    /// <summary>The upgrade changes the command line of the DHCP server, whose transient unit a running VM keeps loaded.</summary>
+    /// <summary>
+    /// A single host is upgraded from any version. This changes the command line of the DHCP server, whose transient unit a running VM
+    /// keeps loaded.
+    /// </summary>
     [Theory]
     [InlineData(DebianRelease.Bookworm)]
     [InlineData(DebianRelease.Trixie)]
@@ -212,15 +242,6 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
 
     internal static async Task<string> ReleasedAsync(params string[] arguments) =>
         (await Command.RunAsync(Path.Combine(Repository.Root, "bench/upgrade/release"), arguments, limit: TimeSpan.FromMinutes(40))).OrThrow().Stdout.Trim();
-
-    private static async Task InstallReleasedAsync(SystemdLan lan, Workstation desk, string image)
-    {
-        string released = Path.GetDirectoryName(await ReleasedAsync("d4ee113"))!, package = lan.Hosts[0].PathOf("/root/released.deb");
-        await desk.RunAsync("sh", "-euc", MakeReleased, Path.GetFullPath(PackageFile.Find()), package);
-        await Task.WhenAll(lan.Hosts.Select(host =>
-            Command.OutputAsync("sh", "-euc", CopyReleased, host.PathOf("/"), released, RuntimeEnvironment.GetRuntimeDirectory())));
-        await InstallAsync(lan, package, image);
-    }
 
     private static async Task InstallAsync(SystemdLan lan, string package, string image)
     {

@@ -69,12 +69,12 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
     private string _pin = "";
 
     [Fact]
-    public Task An_office_with_the_packages_of_b4e8cc8_is_upgraded_by_one_command_and_keeps_its_guests_users_plan_and_backups() =>
-        RunAsync("b4e8cc8", usesCable: false, rentsWitness: false);
+    public Task An_office_of_the_last_release_is_upgraded_by_one_command_and_keeps_its_guests_users_plan_and_backups() =>
+        RunAsync(usesCable: false, rentsWitness: false);
 
     [Fact]
-    public Task An_office_with_the_packages_of_d423c01_and_a_cable_is_upgraded_by_one_command_and_changes_to_a_rented_witness() =>
-        RunAsync("d423c01", usesCable: true, rentsWitness: true);
+    public Task An_office_of_the_last_release_with_a_cable_is_upgraded_by_one_command_and_changes_to_a_rented_witness() =>
+        RunAsync(usesCable: true, rentsWitness: true);
 
     public void Dispose() => _directory.Delete(recursive: true);
 
@@ -139,12 +139,13 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
         Assert.InRange(await RecordAfterBootAsync(guest, before), backup.RecordBefore, backup.RecordAfter);
     }
 
-    private async Task RunAsync(string commit, bool usesCable, bool rentsWitness)
+    private async Task RunAsync(bool usesCable, bool rentsWitness)
     {
         Skip.For(SystemdLan.WhyNot());
         Assert.SkipUnless(File.Exists(Restic), "needs the program restic (./dev setup installs it)");
         Workspace.SkipWithoutTofu();
-        string image = await RequiresVms.TinyAsync(), released = await ClusterUpgradeTests.ReleasedAsync("--deb", commit);
+        string image = await RequiresVms.TinyAsync();
+        string released = await ClusterUpgradeTests.ReleasedAsync("--deb", ClusterUpgradeTests.LastRelease);
         await using NodeLan namespaces = await NodeLan.CreateAsync(0);
         await using SystemdLan lan = await SystemdLan.BootAsync(rentsWitness ? 4 : 3, losesUnflushed: true);
         await using var office = new Office(lan);

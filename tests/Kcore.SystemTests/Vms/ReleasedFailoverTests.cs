@@ -12,12 +12,11 @@ namespace Kcore.SystemTests.Vms;
 [Collection(Alone.Name)]
 public sealed class ReleasedFailoverTests(ITestOutputHelper output)
 {
-    private const string Version030 = "d423c01";
-
     [Fact]
-    public async Task A_VM_fails_over_from_a_node_of_0_3_0_to_a_new_one_and_back()
+    public async Task A_VM_fails_over_from_a_node_of_the_last_release_to_a_new_one_and_back()
     {
-        string image = await RequiresVms.TinyAsync(), released = await ClusterUpgradeTests.ReleasedAsync(Version030);
+        string image = await RequiresVms.TinyAsync();
+        string released = await ClusterUpgradeTests.ReleasedAsync(ClusterUpgradeTests.LastRelease);
         await OwnLan.OnAsync(4, output, async lan =>
         {
             (LanNode old, LanNode upgraded, LanNode observer) = (lan.Nodes[0], lan.Nodes[1], lan.Nodes[3]);
@@ -44,7 +43,7 @@ public sealed class ReleasedFailoverTests(ITestOutputHelper output)
             output.WriteLine($"{back}");
             Assert.Equal((upgraded.Name, old.Name), (back.From, back.To));
 
-            // The new nodes find a snapshot that the node of the VM does not know.
+            // The snapshot has stayed on the new node.
             await Until.SeenAsync("the snapshot is listed", async () =>
             {
                 KctlResult list = await observer.KctlAsync("get", "snapshots", "protected", "-o", "name");
