@@ -15,8 +15,7 @@ public static class ClusterReadiness
         var log => log.Voters.OrEmpty().FirstOrDefault(v => v.State != "ok") is { } voter ? $"voter {voter.Name} is {voter.State}" : null,
     };
 
-    public static string? MissingReplica(this KcoreClient client) =>
-        client.Nodes().Any(n => n.FeatureLevel < Feature.DiskLabels.Level) ? null : client.Vms()
+    public static string? MissingReplica(this KcoreClient client) => client.Vms()
         .Where(v => v.Protected is not null)
         .Select(client.DetailOf)
         .Where(v => v.Copy is { IsComplete: false })
@@ -24,28 +23,17 @@ public static class ClusterReadiness
         .FirstOrDefault();
 
     /// <param name="own">The id of a task that does not count.</param>
-    public static string? RunningTask(this KcoreClient client, string? own = null) => IfKnown(client.ListTasks) is not { } report ? null
-        : report.Tasks.OrEmpty().FirstOrDefault(t => t.State == "running" && t.Id != own) is { } task
+    public static string? RunningTask(this KcoreClient client, string? own = null)
+    {
+        TaskReport report = client.ListTasks().Value;
+        return report.Tasks.OrEmpty().FirstOrDefault(t => t.State == "running" && t.Id != own) is { } task
             ? $"task {task.Id} is running: {task.Text}"
-        : report.Missing.OrEmpty().FirstOrDefault();
+            : report.Missing.OrEmpty().FirstOrDefault();
+    }
 
     /// <summary>A backup, restore, import or export that kctl makes itself is no task.</summary>
     public static string? RunningTransfer(this KcoreClient client) =>
-        IfKnown(client.ListTransfers)?.Transfers.OrEmpty() is [var transfer, ..]
+        client.ListTransfers().Value.Transfers.OrEmpty() is [var transfer, ..]
             ? $"a disk of VM '{transfer.Vm}' is being {(transfer.Direction == "read" ? "read" : "written")} through node {transfer.Node}"
             : null;
-
-    /// <returns>Null if the daemon is too old for the request.</returns>
-    private static T? IfKnown<T>(Func<Reply<T>> request)
-        where T : class
-    {
-        try
-        {
-            return request().Value;
-        }
-        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound)
-        {
-            return null;
-        }
-    }
 }

@@ -10,9 +10,7 @@ public sealed record PinnedVm(string Name, string Node, string Reason);
 /// <summary>Asks the daemons for a dry run of each migration that a drain would make.</summary>
 public sealed class MigrationCheck(KcoreClient client)
 {
-    /// <summary>A node without dry runs would move the VM.</summary>
-    public static bool IsPossible(IEnumerable<NodeSummary> nodes) =>
-        nodes.All(n => n.Status == "alive" && n.FeatureLevel >= Feature.MoveDryRuns.Level);
+    public static bool IsPossible(IEnumerable<NodeSummary> nodes) => nodes.All(n => n.Status == "alive");
 
     /// <summary>Returns the VMs that cannot leave their node if these nodes are drained one at a time. The nodes must pass <see cref="IsPossible"/>.</summary>
     /// <exception cref="ProblemException">A node does not answer.</exception>

@@ -92,7 +92,7 @@ public sealed record UploadOrigin
     /// <summary>As <see cref="VmDetail.Uuid"/>. Null for a clone, which gets a new one.</summary>
     public string? Uuid { get; init; }
 
-    /// <summary><see cref="VmDetail.Layout"/> as JSON. It needs <see cref="Feature.VmLayouts"/>.</summary>
+    /// <summary><see cref="VmDetail.Layout"/> as JSON.</summary>
     public string? Layout { get; init; }
 
     internal string AddTo(string path) =>

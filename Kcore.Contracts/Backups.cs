@@ -106,7 +106,7 @@ public sealed record BackupDirectoryTest(string State)
     /// <summary>Null unless the directory is ready.</summary>
     public long? FreeBytes { get; init; }
 
-    /// <summary>Nodes with different ids do not share the directory. Null unless it is ready, and beside older nodes.</summary>
+    /// <summary>Nodes with different ids do not share the directory. Null unless it is ready.</summary>
     public string? Id { get; init; }
 }
 

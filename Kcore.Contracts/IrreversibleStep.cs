@@ -4,8 +4,8 @@ namespace Kcore.Contracts;
 
 /// <summary>A kind of command that cannot be undone. Advice shows such a command only after its condition, and never as <c>Next:</c>.</summary>
 /// <remarks>
-/// The command and its flags identify a step, because they never change after a release. So this table also covers the advice of older
-/// nodes, which send only the command, and the corrections of what a user has typed.
+/// The command and its flags identify a step, because they never change after a release. So this table also covers the advice that
+/// consists only of a command, and the corrections of what a user has typed.
 /// </remarks>
 /// <param name="Command">The program and its subcommands.</param>
 /// <param name="Flag">The flag that makes the command irreversible. Null if it always is.</param>

@@ -2,7 +2,7 @@ namespace Kcore.Contracts;
 
 /// <summary>
 /// The layout of a join token: the prefix and the key, and optionally the endpoints of members between two digits that base32 lacks.
-/// The token stays one word for a double click, and versions up to 0.3.0 read its first part from standard input.
+/// The token stays one word for a double click.
 /// </summary>
 public static class JoinTokenFormat
 {

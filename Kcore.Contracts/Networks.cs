@@ -288,7 +288,7 @@ public sealed record NetworkDetail
     /// <summary>Port forwards in the form <c>ADDRESS:PORT/PROTOCOL -> NIC:PORT</c>, sorted.</summary>
     public ImmutableArray<string> Published { get; init; } = [];
 
-    /// <summary>Where clients reach each of <see cref="Published"/>. Null without published ports, and from older nodes.</summary>
+    /// <summary>Where clients reach each of <see cref="Published"/>. Null without published ports.</summary>
     public ImmutableArray<PublishedUrls>? PublishedUrls { get; init; }
 
     /// <summary>The addresses that guests move between them, such as the virtual addresses of VRRP.</summary>

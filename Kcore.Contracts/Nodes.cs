@@ -51,7 +51,7 @@ public sealed record NodeDetail
 
     public int? UnderlayMtu { get; init; }
 
-    /// <summary>The NICs of the node that have public addresses and are not trusted. Null if there are none, and for older nodes.</summary>
+    /// <summary>The NICs of the node that have public addresses and are not trusted. Null if there are none.</summary>
     public ImmutableArray<string>? PublicInterfaces { get; init; }
 
     /// <summary>

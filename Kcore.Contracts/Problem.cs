@@ -12,15 +12,14 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
     public const string MediaType = "application/problem+json";
 
 #pragma warning disable CA1720 // The member "object" has this name in JSON.
-    /// <param name="retry">Only versions up to 0.2.0 omit it.</param>
     [JsonConstructor]
     public Problem(
         ErrorCode code, string message, ImmutableArray<string> details, string? next,
         Remedy? action, string? reason, string? @object, string? retry)
         : this(code, message, details, action)
     {
-        Remedy ??= next is null ? null : retry is null ? ReleasedTexts.RemedyOf(next) : Remedy.Run(next);
-        (Reason, Object, Retry) = retry is null ? ReleasedTexts.CauseOf(this) : (reason, @object, retry);
+        Remedy ??= next is null ? null : Remedy.Run(next);
+        (Reason, Object, Retry) = (reason, @object, retry ?? Retry);
     }
 
     /// <summary>One complete command that helps and can be pasted into a shell. Null if there is none.</summary>
@@ -41,11 +40,11 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
 
     /// <summary>The request has not reached the node that can serve it.</summary>
     public static Problem Undelivered(string cause, Remedy? next = null, params ImmutableArray<string> details) =>
-        new(ErrorCode.Unavailable, cause + ReleasedTexts.Unchanged, details, next) { Reason = Reasons.Undelivered, Retry = Retries.Safe };
+        new(ErrorCode.Unavailable, $"{cause}; nothing was changed", details, next) { Reason = Reasons.Undelivered, Retry = Retries.Safe };
 
     /// <summary>A VM is occupied with work that ends by itself.</summary>
     public static Problem Busy(string vm, string message, Remedy next) =>
-        new(ErrorCode.FailedPrecondition, message, [ReleasedTexts.Busy], next)
+        new(ErrorCode.FailedPrecondition, message, ["the command can be repeated afterwards"], next)
         {
             Reason = Reasons.Busy,
             Object = $"vm/{vm}",

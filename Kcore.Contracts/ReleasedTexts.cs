@@ -1,17 +1,10 @@
-using System.Text.RegularExpressions;
 using static Kcore.Contracts.Remedy;
 
 namespace Kcore.Contracts;
 
 /// <summary>Versions up to 0.2.0 send causes and remedies only as text. This class reads them as data.</summary>
-public static partial class ReleasedTexts
+public static class ReleasedTexts
 {
-    /// <summary>A detail of <see cref="Reasons.Busy"/>. Released clients recognise it by this text.</summary>
-    public const string Busy = "the command can be repeated afterwards";
-
-    /// <summary>The released provider repeats a request whose error ends with this text.</summary>
-    public const string Unchanged = "; nothing was changed";
-
     private static readonly Remedy[] Constant =
     [
         ShowStatus, RunChecks, ShowVoters, ShowEvents, ShowUsage, ShowNodeUsage, ListVms, ListNodes, ListVersions, ListNetworks,
@@ -49,38 +42,8 @@ public static partial class ReleasedTexts
         };
     }
 
-    internal static (string? Reason, string? Object, string Retry) CauseOf(Problem problem)
-    {
-        string message = problem.Message ?? "";
-        Match named = Named().Match(message);
-        string? name = named.Success ? $"{(named.Groups["network"].Success ? "network" : "vm")}/{named.Groups["name"]}" : null;
-        return problem switch
-        {
-            { Code: ErrorCode.NotFound } when Says("no such resource") => (Reasons.NoSuchRoute, null, Retries.No),
-            { Code: ErrorCode.Unavailable } when Says(Unchanged) || Says(" no longer has ") => (Reasons.Undelivered, name, Retries.Safe),
-            { Details.IsDefault: false } when problem.Details.Contains(Busy) => (Reasons.Busy, name, Retries.Safe),
-            _ => (null, name, problem.Retry),
-        };
-
-        bool Says(string words) => message.Contains(words, StringComparison.Ordinal);
-    }
-
-    /// <summary>Makes a network the object of a problem, also for released clients.</summary>
-    public static Problem AboutNetwork(Problem problem, string name) => problem with
-    {
-        Object = $"network/{name}",
-        Message = CauseOf(problem).Object == $"network/{name}" ? problem.Message : $"network '{name}': {problem.Message}",
-    };
-
-    /// <summary>Whether a released node has refused a parameter or a field that it does not know.</summary>
-    public static bool RefusesField(Problem problem, string field) =>
-        problem.Code == ErrorCode.InvalidArgument && problem.Message.Contains(field, StringComparison.Ordinal);
-
     /// <summary>For the findings of builds that had no keys.</summary>
     public static bool IsDeathOf(string node, FindingInfo finding) => finding.Text == $"node {node} is dead";
 
     private static string VerbOf(string command) => string.Join(' ', command.Split(' ', 4).Take(3));
-
-    [GeneratedRegex(@"(^(?<network>network)|VM) '(?<name>[\w-]{1,64})'", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: -1)]
-    private static partial Regex Named();
 }

@@ -37,22 +37,22 @@ public sealed record StatusReport
     /// <summary>Every known failure of any node. If the list is not empty, <c>kctl status</c> exits with code 9.</summary>
     public required ImmutableArray<string> Degraded { get; init; }
 
-    /// <summary>The problems of <see cref="Degraded"/> and warnings, with details. Null if the node has an older version.</summary>
+    /// <summary>The problems of <see cref="Degraded"/> and warnings, with details.</summary>
     public ImmutableArray<FindingInfo>? Findings { get; init; }
 
-    /// <summary>The same for people, with the worst cause first. Null from 0.2.0 and older.</summary>
+    /// <summary>The same for people, with the worst cause first.</summary>
     public ImmutableArray<FindingSummary>? Summary { get; init; }
 
-    /// <summary>The command for the most urgent failure. Null if there is none, or if the node has an older version.</summary>
+    /// <summary>The command for the most urgent failure. Null if there is none.</summary>
     public string? Next { get; init; }
 
-    /// <summary>The number of VMs of the cluster in each state that occurs. Null if the node has an older version.</summary>
+    /// <summary>The number of VMs of the cluster in each state that occurs.</summary>
     public ImmutableArray<VmCount>? Vms { get; init; }
 
-    /// <summary>The backup schedules. Null if there are none, and from older nodes.</summary>
+    /// <summary>The backup schedules. Null if there are none.</summary>
     public ImmutableArray<ScheduleStatus>? Schedules { get; init; }
 
-    /// <summary>Why the latest attempt to join has failed. Null for a member, and from 0.3.0 and older.</summary>
+    /// <summary>Why the latest attempt to join has failed. Null for a member.</summary>
     public JoinRefusalInfo? JoinRefusal { get; init; }
 
     /// <inheritdoc cref="ClusterReport.Mesh"/>
@@ -105,6 +105,6 @@ public sealed record DataplaneStatus(
 
 public sealed record VersionInfo(string Version, string Node)
 {
-    /// <summary>The runtime that is compiled into the daemon, for example <c>.NET 11.0.0</c>. Null for 0.2.0 and older.</summary>
+    /// <summary>The runtime that is compiled into the daemon, for example <c>.NET 11.0.0</c>.</summary>
     public string? Runtime { get; init; }
 }

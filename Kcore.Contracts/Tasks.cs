@@ -11,7 +11,7 @@ namespace Kcore.Contracts;
 /// <param name="Subject">The name of the node, VM, image or schedule.</param>
 /// <param name="Text">What the task does, such as <c>move VM web-01 to node node-b</c>.</param>
 /// <param name="Node">The node whose daemon does the work.</param>
-/// <param name="User">Who has begun the task. Null if the request came through an older node.</param>
+/// <param name="User">Who has begun the task. Null if that is not known.</param>
 /// <param name="State"><c>running</c>, <c>done</c>, <c>failed</c> or <c>cancelled</c>.</param>
 public sealed record TaskInfo(string Id, string Kind, string Subject, string Text, string Node, string? User, string State, DateTimeOffset StartedAt)
 {
@@ -37,5 +37,5 @@ public sealed record TaskReport(ImmutableArray<TaskInfo> Tasks, ImmutableArray<s
 public sealed record DiskTransfer(string Vm, string Direction, string Node, DateTimeOffset StartedAt);
 
 /// <param name="Transfers">The oldest one comes first.</param>
-/// <param name="Missing">The nodes that did not answer, each with the reason. A node with an earlier build is left out.</param>
+/// <param name="Missing">The nodes that did not answer, each with the reason.</param>
 public sealed record TransferReport(ImmutableArray<DiskTransfer> Transfers, ImmutableArray<string> Missing);

@@ -71,7 +71,7 @@ public sealed record ImportSummary(
     /// <summary>The number of lines at the end of <see cref="Lost"/> that name settings which a guest rarely misses.</summary>
     public int? HarmlessLosses { get; init; }
 
-    /// <summary>What the user should know or do before the first start. Null if the node has an older version.</summary>
+    /// <summary>What the user should know or do before the first start.</summary>
     public ImmutableArray<ImportAdvice>? BeforeStart { get; init; }
 }
 

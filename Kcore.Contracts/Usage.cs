@@ -16,7 +16,7 @@ public sealed record NodeUsage(
     /// <summary>The other nodes to which tunnel packets of this node do not pass, or only small ones.</summary>
     public ImmutableArray<PathProblem> Paths { get; init; } = [];
 
-    /// <summary>The storages that have a disk of a running VM, by name. Null from older nodes.</summary>
+    /// <summary>The storages that have a disk of a running VM, by name.</summary>
     public ImmutableArray<StorageUsage>? Storages { get; init; }
 
     /// <summary>Null without the mesh.</summary>
@@ -24,7 +24,7 @@ public sealed record NodeUsage(
 
     /// <summary>
     /// The memory that is given to the VMs of this node that are not stopped. A guest uses less until it has touched all of it. The free memory is
-    /// <see cref="MemoryBytes"/> minus <see cref="UsedMemoryBytes"/>. Only in the report of all nodes, and null from older nodes.
+    /// <see cref="MemoryBytes"/> minus <see cref="UsedMemoryBytes"/>. Only in the report of all nodes.
     /// </summary>
     public long? VmMemoryBytes { get; init; }
 }
@@ -65,13 +65,13 @@ public sealed record UsageSeries(string Node, string? Guest, int IntervalSeconds
 /// <param name="Dropped">Packets per second that are dropped at the ports of the guest.</param>
 public sealed record GuestUsage(string Name, double? Cpu, long? MemoryBytes, double Received, double Sent, double Dropped)
 {
-    /// <summary>Number of virtual processors. Null if <see cref="Cpu"/> is null, and from older nodes.</summary>
+    /// <summary>Number of virtual processors. Null if <see cref="Cpu"/> is null.</summary>
     public int? Processors { get; init; }
 
-    /// <summary>Memory that is in use according to the guest, without its caches. Null if the guest does not report it, and from older nodes.</summary>
+    /// <summary>Memory that is in use according to the guest, without its caches. Null if the guest does not report it.</summary>
     public long? GuestMemoryBytes { get; init; }
 
-    /// <summary>The load of all its disks. Null unless QEMU runs the guest, and from older nodes.</summary>
+    /// <summary>The load of all its disks. Null unless QEMU runs the guest.</summary>
     public DiskLoad? Disk { get; init; }
 
     /// <summary>vCPUs that wait for a CPU of the host: 0.5 means one for half of the time. Null as <see cref="Disk"/>.</summary>

@@ -13,7 +13,7 @@ namespace Kcore.Contracts;
 public sealed record VmSummary(
     string Id, string Name, int Cpu, long MemoryBytes, long DiskBytes, string State, string? Reason, string Node, string? Address)
 {
-    /// <summary>IPv6 address of the first NIC. Null if it has none, and from older nodes.</summary>
+    /// <summary>IPv6 address of the first NIC. Null if it has none.</summary>
     public string? Ipv6Address { get; init; }
 
     /// <summary>True if the addresses are those that the guest was last seen to use in a LAN. Null otherwise, and in receipts.</summary>
@@ -22,7 +22,6 @@ public sealed record VmSummary(
     /// <summary>Name of the node from which <c>kctl node drain --move</c> moved the VM. Null for all other VMs.</summary>
     public string? DrainedFrom { get; init; }
 
-    /// <summary>Null from older nodes, as is <see cref="Networks"/>.</summary>
     public DateTimeOffset? CreatedAt { get; init; }
 
     /// <summary>The networks of the NICs, in the order in which the guest sees them.</summary>
@@ -31,38 +30,38 @@ public sealed record VmSummary(
     /// <summary>What the running guest has, if <c>kctl set vm</c> has changed the VM since it started. Null otherwise.</summary>
     public VmSize? UntilRestart { get; init; }
 
-    /// <summary>Null if the VM has none, and from older nodes.</summary>
+    /// <summary>Null if the VM has none.</summary>
     public string? Description { get; init; }
 
-    /// <summary>Null if the VM has none, and from older nodes.</summary>
+    /// <summary>Null if the VM has none.</summary>
     public ImmutableSortedDictionary<string, string>? Labels { get; init; }
 
     /// <summary>
     /// True if another node would start the VM if its node failed now. False if the VM should be protected, but is not at the moment. Null if no
-    /// protection was requested, in receipts, and from older nodes.
+    /// protection was requested, and in receipts.
     /// </summary>
     public bool? Protected { get; init; }
 
-    /// <summary>Null without high availability, in receipts, and from older nodes.</summary>
+    /// <summary>Null without high availability, and in receipts.</summary>
     public VmHa? Ha { get; init; }
 
     /// <summary>As <see cref="CreateVmRequest.Apart"/>.</summary>
     public string? Apart { get; init; }
 
-    /// <summary>The node with the complete replica of a protected VM. Only in lists, and null from older nodes.</summary>
+    /// <summary>The node with the complete replica of a protected VM. Only in lists.</summary>
     public string? ReplicaNode { get; init; }
 
-    /// <summary>When the guest has booted. Null if it does not run, in receipts, and from older nodes.</summary>
+    /// <summary>When the guest has booted. Null if it does not run, and in receipts.</summary>
     public DateTimeOffset? StartedAt { get; init; }
 
-    /// <summary>As <see cref="VmDetail.InstanceId"/>. It stays through renames, moves and restores. Only in lists, and null from older nodes.</summary>
+    /// <summary>As <see cref="VmDetail.InstanceId"/>. It stays through renames, moves and restores. Only in lists.</summary>
     public string? InstanceId { get; init; }
 }
 
 /// <summary>The state of a VM with high availability.</summary>
 /// <param name="State">
 /// <c>Protected</c>, <c>AtRisk</c>, <c>Paused</c>, <c>Degraded</c>, <c>Syncing</c> or <c>FailingOver</c>. <c>Unknown</c> if the VM's node
-/// does not answer, or has an older version.
+/// does not answer.
 /// </param>
 /// <param name="Cause">Why the VM has entered this state. For <c>Syncing</c>, why it was degraded. Null if it is protected.</param>
 public sealed record VmHa(string State, string? Cause);
@@ -83,7 +82,7 @@ public sealed record VmDetail
     /// <summary><c>cloud-hypervisor</c>, <c>qemu</c> or <c>qemu (no KVM)</c>, followed by the version if it is known.</summary>
     public required string Hypervisor { get; init; }
 
-    /// <summary>The processor from the next start on: <c>host</c> or a model of QEMU. Null if it is emulated, and from older nodes.</summary>
+    /// <summary>The processor from the next start on: <c>host</c> or a model of QEMU. Null if it is emulated.</summary>
     public string? CpuType { get; init; }
 
     /// <summary>The x86-64 level, such as <c>x86-64-v3</c>, if the VM gets the shared features of the nodes on top of <see cref="CpuType"/>.</summary>
@@ -109,34 +108,33 @@ public sealed record VmDetail
     /// <summary>Progress of the image transfer while the state is <c>Pulling</c> or <c>Moving</c>.</summary>
     public TransferProgress? Progress { get; init; }
 
-    /// <summary>The request that creates this VM. It contains only those addresses that the user requested. Null from older nodes.</summary>
+    /// <summary>The request that creates this VM. It contains only those addresses that the user requested.</summary>
     public CreateVmRequest? Spec { get; init; }
 
-    /// <summary>The id by which cloud-init in the guest recognises its VM. Null from older nodes.</summary>
+    /// <summary>The id by which cloud-init in the guest recognises its VM.</summary>
     public string? InstanceId { get; init; }
 
-    /// <summary>The UUID that the guest reads from its firmware. Null for a VM with the hardware of an older version, and from older nodes.</summary>
+    /// <summary>The UUID that the guest reads from its firmware. Null for a VM with the hardware of an older version.</summary>
     public string? Uuid { get; init; }
 
-    /// <summary>Null while the cluster has a node of version 0.2.0 or older.</summary>
     public VmLayout? Layout { get; init; }
 
     /// <summary>Changes when the disks go back in time. Null if <see cref="Uuid"/> is.</summary>
     public string? GenerationId { get; init; }
 
-    /// <summary>The oldest one comes first. Null from older nodes.</summary>
+    /// <summary>The oldest one comes first.</summary>
     public ImmutableArray<SnapshotInfo>? Snapshots { get; init; }
 
-    /// <summary>The copy of the disks on another node. Null if the VM is not protected, and from older nodes.</summary>
+    /// <summary>The copy of the disks on another node. Null if the VM is not protected.</summary>
     public VmCopyInfo? Copy { get; init; }
 
-    /// <summary>The groups of which the VM is a member, ordered by name. Null from older nodes.</summary>
+    /// <summary>The groups of which the VM is a member, ordered by name.</summary>
     public ImmutableArray<VmGroupInfo>? Groups { get; init; }
 
     /// <summary>Those of <see cref="CreateVmRequest.InheritedGroups"/> that exist, ordered by name. Null if there are none.</summary>
     public ImmutableArray<VmGroupInfo>? InheritedGroups { get; init; }
 
-    /// <summary>The ports of the hosts that lead to the VM. Null from older nodes.</summary>
+    /// <summary>The ports of the hosts that lead to the VM.</summary>
     public ImmutableArray<VmPortInfo>? Published { get; init; }
 }
 
@@ -144,7 +142,7 @@ public sealed record VmDetail
 /// <param name="Allow">As <see cref="CreateGroupRequest.Allow"/>: empty admits nobody, and null does not limit connections.</param>
 public sealed record VmGroupInfo(string Name, ImmutableArray<string>? Allow)
 {
-    /// <summary>As <see cref="CreateGroupRequest.Outgoing"/>. Null also from older nodes.</summary>
+    /// <summary>As <see cref="CreateGroupRequest.Outgoing"/>.</summary>
     public ImmutableArray<string>? Outgoing { get; init; }
 }
 
@@ -152,7 +150,7 @@ public sealed record VmGroupInfo(string Name, ImmutableArray<string>? Allow)
 /// <param name="Rule">As in <see cref="CreateNetworkRequest.Publish"/>, such as <c>8080:web-01:80/tcp</c>.</param>
 public sealed record VmPortInfo(string Network, string Rule)
 {
-    /// <summary>Where clients reach the port, such as <c>http://192.0.2.11:8080</c>. Null from older nodes.</summary>
+    /// <summary>Where clients reach the port, such as <c>http://192.0.2.11:8080</c>.</summary>
     public ImmutableArray<string>? Urls { get; init; }
 }
 
@@ -204,7 +202,7 @@ public sealed record VmNicInfo(string Network, string Mac, string? Address, stri
 /// <param name="Source">The URL or path that the image was read from.</param>
 public sealed record VmDiskInfo(string Path, long SizeBytes, long UsedBytes, string Image, string Sha256, string Source)
 {
-    /// <summary><c>disk0</c> is the disk from which the VM boots. Null from older nodes.</summary>
+    /// <summary><c>disk0</c> is the disk from which the VM boots.</summary>
     public string? Name { get; init; }
 
     /// <summary>Why the guest does not have the disk yet, or still has it. Null otherwise.</summary>

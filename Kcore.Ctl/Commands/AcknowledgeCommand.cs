@@ -23,20 +23,8 @@ internal static class AcknowledgeCommand
             string warning = parsed.GetValue(id)?.Trim() is { Length: > 0 } given
                 ? given
                 : throw CommandFailure.Invalid("the id of a warning is required", next: Remedy.ShowStatus);
-            try
-            {
-                session.PrintReceipt(
-                    parsed.GetValue(undo) ? session.Client.UnacknowledgeWarning(warning) : session.Client.AcknowledgeWarning(warning));
-            }
-            catch (ProblemException e) when (e.Problem.Reason == Reasons.NoSuchRoute)
-            {
-                VersionInfo older = session.Client.GetVersion().Value;
-                throw new CommandFailure(new Problem(
-                    ErrorCode.FailedPrecondition,
-                    Feature.Acknowledgements.LackOf(older.Node, older.Version),
-                    ["run the command on an upgraded node"],
-                    Remedy.ListVersions));
-            }
+            session.PrintReceipt(
+                parsed.GetValue(undo) ? session.Client.UnacknowledgeWarning(warning) : session.Client.AcknowledgeWarning(warning));
         });
     }
 }

@@ -88,8 +88,6 @@ internal static class CloneVm
             Stopped = given.DesiredState == "stopped" ? true : null,
             TargetNode = node,
             AllowSpoofing = allowSpoofing,
-
-            // Older nodes refuse this member.
             Settings = isPlain ? null : settings,
         };
         return LongRequest.Run(

@@ -11,9 +11,9 @@ namespace Kcore.Ctl.Commands;
 internal sealed class ManifestCheck(Session session, bool updates)
 {
     /// <param name="manifests">The manifests: networks, then groups, VMs and backup schedules.</param>
-    /// <returns>The receipt for each manifest, in the JSON of the daemon. Null for a VM that its node cannot check.</returns>
+    /// <returns>The receipt for each manifest, in the JSON of the daemon.</returns>
     /// <exception cref="ProblemException">An object cannot be created or changed. The message has the file and the line.</exception>
-    public ImmutableArray<byte[]?> Run(ImmutableArray<Manifest> manifests)
+    public ImmutableArray<byte[]> Run(ImmutableArray<Manifest> manifests)
     {
         ImmutableArray<Manifest> networks = [.. manifests.Where(m => m is Manifest.Network)];
         byte[][] planned = networks.IsEmpty ? [] : Plan(networks);
@@ -63,11 +63,6 @@ internal sealed class ManifestCheck(Session session, bool updates)
                 ? [.. OneOf.Each(plan, Replies.Json.ChangeReceipt).Select(r => r.Json)]
                 : throw CommandFailure.BadReply("kcored's plan does not have an answer for each network");
         }
-        catch (ProblemException failure) when (failure.Problem.Reason == Reasons.NoSuchRoute)
-        {
-            // An older daemon does not have this route.
-            return [.. requests.Select(r => session.Client.CreateNetwork(r, updates, dryRun: true).Json)];
-        }
         catch (ProblemException failure)
         {
             Manifest? meant = networks is [var only] ? only : networks.FirstOrDefault(n => failure.Problem.Object == $"network/{n.Name}");
@@ -88,7 +83,7 @@ internal sealed class ManifestCheck(Session session, bool updates)
     }
 
     /// <param name="missing">The networks that would be created before the VM.</param>
-    private byte[]? Check(Manifest.Vm vm, HashSet<string> missing)
+    private byte[] Check(Manifest.Vm vm, HashSet<string> missing)
     {
         ImmutableArray<string> planned = [.. (vm.Request.Nics ?? []).Select(n => n.Network).OfType<string>().Where(missing.Contains)];
         var dryRun = new DryRun { Update = updates, PlannedDisk = vm.From is not null, PlannedNetworks = planned };
@@ -99,12 +94,6 @@ internal sealed class ManifestCheck(Session session, bool updates)
             return LongRequest.Run(
                 session, $"VM '{vm.Name}'", ("nothing was changed", Remedy.ListVms),
                 show => session.Client.CreateVm(request, dryRun, show)).Json;
-        }
-        catch (ProblemException failure)
-            when (failure.Problem.Code == ErrorCode.NotFound && planned.Any(n => failure.Problem.Object == $"network/{n}"))
-        {
-            // A node with an older version does not know planned networks.
-            return null;
         }
         catch (ProblemException failure)
         {

@@ -41,10 +41,10 @@ internal sealed class ManifestRun(Session session)
             return InTurn(ordered, Create);
         }
 
-        Queue<byte[]?> planned;
+        Queue<byte[]> planned;
         try
         {
-            planned = new Queue<byte[]?>(new ManifestCheck(session, Updates).Run(ordered));
+            planned = new Queue<byte[]>(new ManifestCheck(session, Updates).Run(ordered));
         }
         catch (ProblemException failure) when (failure.ExitCode == ExitCode.Unavailable)
         {
@@ -52,7 +52,7 @@ internal sealed class ManifestRun(Session session)
             throw;
         }
 
-        return InTurn(ordered, IsDry ? manifest => planned.Dequeue() is { } receipt ? Changed(manifest, receipt) : NotChecked(manifest) : Create);
+        return InTurn(ordered, IsDry ? manifest => Changed(manifest, planned.Dequeue()) : Create);
     }
 
     public void Delete(ImmutableArray<Manifest> manifests, bool force) => InTurn(InOrder(manifests).Reverse(), manifest =>
@@ -138,12 +138,6 @@ internal sealed class ManifestRun(Session session)
             Manifest.Group { Request: var group } => session.Client.CreateGroup(group, Updates).Json,
             _ => throw new InvalidOperationException($"{manifest.GetType().Name} is not handled"),
         });
-    }
-
-    private Outcome? NotChecked(Manifest manifest)
-    {
-        session.Surroundings.Error.WriteLine(Printable.Of($"VM '{manifest.Name}' is not checked: its node runs an older version, and its network does not exist yet"));
-        return null;
     }
 
     /// <param name="body">The receipt in the JSON of the daemon.</param>

@@ -75,7 +75,6 @@ internal static class NicCommands
                 Ifname = parsed.GetValue(ifname),
                 Ip = parsed.GetValue(ip),
                 Mac = parsed.GetValue(mac),
-                // Omit the member if it is false, so that an older daemon accepts the request.
                 AllowSpoofing = parsed.GetValue(spoofing) ? true : null,
                 Vlans = TrunkCommands.Read(parsed, vlans),
                 TapOwner = parsed.GetValue(user),

@@ -35,7 +35,7 @@ internal sealed class RollingChange : IDisposable
     /// <summary>Returns whether kctl uses the daemon of its own host.</summary>
     public static bool IsOnNode(Surroundings around) => string.IsNullOrEmpty(around.Variable(RemoteHost.Variable));
 
-    /// <exception cref="ProblemException">A host cannot be reached, or another kctl changes the cluster.</exception>
+    /// <exception cref="ProblemException">A host cannot be reached or is too old, or another kctl changes the cluster.</exception>
     public ImmutableArray<UpgradeHost> Inspect()
     {
         if (!_settings.IsDryRun)
@@ -52,7 +52,7 @@ internal sealed class RollingChange : IDisposable
 
         // With the earlier list, a maintenance mode that has just ended would look like one that the user has begun.
         ImmutableArray<NodeSummary> now = _session.Client.Nodes();
-        return [.. hosts.Select(host => host with { Node = now.FirstOrDefault(n => n.Id == host.Node.Id) ?? host.Node })];
+        return Supported([.. hosts.Select(host => host with { Node = now.FirstOrDefault(n => n.Id == host.Node.Id) ?? host.Node })]);
     }
 
     /// <param name="hosts">The result of <see cref="Inspect"/>.</param>
@@ -87,6 +87,21 @@ internal sealed class RollingChange : IDisposable
     }
 
     public void Dispose() => _lock.Dispose();
+
+    /// <summary>A stopped daemon of any version can be replaced. A node without a version has not announced its level yet.</summary>
+    private static ImmutableArray<UpgradeHost> Supported(ImmutableArray<UpgradeHost> hosts) =>
+        hosts.FirstOrDefault(h => h is { HasDaemon: true, Node: { Version.Length: > 0, FeatureLevel: < (int)KcoreRelease.Version040 } })
+            is not { } old
+            ? hosts
+            : throw new CommandFailure(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"node {old.Name} runs version {old.Node.Version}, and this kctl needs 0.4.0 or later on all nodes",
+                [
+                    "upgrade the cluster to 0.4.0 first, with the kctl of one of its hosts",
+                    "or stop kcored on all hosts, and then install the package on each",
+                    "nothing was changed",
+                ],
+                Remedy.ListVersions));
 
     private UpgradeHost? PerformSteps(UpgradeRun run)
     {

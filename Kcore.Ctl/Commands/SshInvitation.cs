@@ -26,7 +26,7 @@ internal static class SshInvitation
         }
         catch (ProblemException)
         {
-            // The daemon is older, or only a jump host knows the name.
+            // Only a jump host may know the name.
         }
     }
 }

@@ -104,7 +104,7 @@ internal sealed class UpgradeRun(
     public void Dispose() => _tunnel?.Dispose();
 
     /// <summary>Waits until a step harms no replica and no running work.</summary>
-    /// <param name="suspects">The hosts to search for a kctl that transfers disks. Between two VMs, and in earlier builds, no daemon reports it.</param>
+    /// <param name="suspects">The hosts to search for a kctl that transfers disks. Between two VMs, no daemon reports it.</param>
     private void Prepare(int step, ImmutableArray<UpgradeHost> suspects)
     {
         (UpgradeAction action, UpgradeHost host) = plan.Steps[step];
@@ -145,12 +145,9 @@ internal sealed class UpgradeRun(
                 ErrorCode.FailedPrecondition, $"not all running VMs can migrate, so {outcome}", [.. pinned.Select(vm => vm.Reason), RestartHint], null)));
         }
 
-        if (Pinned is { IsEmpty: false } && Client.Nodes().All(node => node.FeatureLevel >= Feature.ChangeDryRuns.Level))
+        foreach (PinnedVm vm in Pinned ?? [])
         {
-            foreach (PinnedVm vm in Pinned)
-            {
-                Client.RestartVm($"{vm.Name}@{vm.Node}", new StopVmRequest(), dryRun: true);
-            }
+            Client.RestartVm($"{vm.Name}@{vm.Node}", new StopVmRequest(), dryRun: true);
         }
     }
 

@@ -200,13 +200,6 @@ internal static class VmCommands
                 return;
             }
 
-            // Released daemons ignore an unknown parameter, and would move the VM.
-            if (session.Client.Nodes().FirstOrDefault(n => n.Status == "alive" && n.FeatureLevel < Feature.MoveDryRuns.Level) is { } older)
-            {
-                throw CommandFailure.Invalid(
-                    Feature.MoveDryRuns.LackOf(older.Name, older.Version), Remedy.ListVersions);
-            }
-
             session.Print(
                 session.Client.MoveVm(vm, request, dryRun: true),
                 (output, plan) => output.WriteLine(Printable.Of($"VM '{plan.Vm.Name}' would {Outcome(plan, request)} (dry run)")),

@@ -224,7 +224,7 @@ internal static class VmText
         labels.Add("Warnings", warnings.IsEmpty ? "(none)" : $"{warnings.Length}").Indent(warnings).Write(output);
     }
 
-    /// <summary>Adds who can reach a VM. Older nodes do not say it.</summary>
+    /// <summary>Adds who can reach a VM.</summary>
     private static void AddAccess(Labels labels, VmDetail vm)
     {
         if (vm.Groups is { IsDefault: false } groups)

@@ -6,8 +6,8 @@ namespace Kcore.Ctl.Upgrades;
 /// <summary>A .deb file of Kcore on this machine.</summary>
 /// <param name="Architecture">As dpkg names it, such as <c>amd64</c>.</param>
 /// <param name="Programs">A digest of kctl and kcored.</param>
-/// <param name="FeatureLevel">Null for the builds before version 0.2.0.</param>
-internal sealed record DebianPackage(string Path, string Version, string Architecture, string? Programs, int? FeatureLevel)
+/// <param name="FeatureLevel">0 if the package states none.</param>
+internal sealed record DebianPackage(string Path, string Version, string Architecture, string? Programs, int FeatureLevel)
 {
     /// <exception cref="ProblemException">The file is not a package of Kcore.</exception>
     public static DebianPackage Read(string path, Surroundings around)
@@ -15,7 +15,7 @@ internal sealed record DebianPackage(string Path, string Version, string Archite
         Open(path).Dispose();
         return HostShell.Local(around).Ask(["package", path]) is { } fields
             && (fields["name"], fields["version"], fields["architecture"]) is ("kcore", { } version, { } architecture)
-            ? new DebianPackage(path, version, architecture, fields["programs"], fields.Number("level"))
+            ? new DebianPackage(path, version, architecture, fields["programs"], fields.Number("level") ?? 0)
             : throw CommandFailure.Invalid($"{path} is not a Debian package of Kcore");
     }
 
@@ -39,17 +39,12 @@ internal sealed record DebianPackage(string Path, string Version, string Archite
     /// <exception cref="ProblemException">The downgrade is not safe.</exception>
     public void CheckCanReplace(string subject, string version, int level)
     {
-        if (FeatureLevel is { } own ? own < level : DebianVersion.IsLower(Version, than: version))
+        if (FeatureLevel < level)
         {
             throw new CommandFailure(new Problem(
                 ErrorCode.FailedPrecondition,
                 $"version {Version} is older than version {version} of {subject}, and this downgrade is not safe",
-                [
-                    FeatureLevel is null
-                        ? "the package is an earlier build, which would drop the settings of VMs and nodes that it does not know"
-                        : $"the package has feature level {FeatureLevel}, so it cannot read all that level {level} has stored",
-                    "nothing was changed",
-                ],
+                [$"the package has feature level {FeatureLevel}, so it cannot read all that level {level} has stored", "nothing was changed"],
                 Remedy.ListVersions));
         }
     }

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Api.Requests;
@@ -42,7 +41,6 @@ internal static partial class ApiServer
         app.Use(access.IdentifyAsync);
         app.Use(new RequestJournal(logger).ServeAsync);
         app.Use((context, next) => EndAsync(context, next, app.Lifetime.ApplicationStopping));
-        app.Use(ProblemVersions.ServeAsync);
         app.Use((context, next) => AnswerAsync(context, next, logger));
         app.Use(SocketConnections.AnswerAsync);
         app.Use(access.AuthoriseAsync);
@@ -137,8 +135,7 @@ internal static partial class ApiServer
 
         context.Response.StatusCode = Problem.StatusOf(problem.Code);
         context.Response.ContentType = Problem.MediaType;
-        JsonNode body = JsonSerializer.SerializeToNode(problem, ApiJson.Default.Problem)!;
-        await context.Response.WriteAsync(ProblemVersions.Translated(body, isProblem: true, context).ToJsonString());
+        await context.Response.WriteAsync(JsonSerializer.Serialize(problem, ApiJson.Default.Problem));
     }
 
     private static partial class Log

@@ -47,10 +47,9 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
 
     /// <summary>
     /// Returns the active nodes on which an overlay is pending although they have not published that. A node publishes only the result,
-    /// because every report is work for all nodes. Older nodes expect this only in a <see cref="LargeCluster"/>.
+    /// because every report is work for all nodes.
     /// </summary>
-    public IEnumerable<NodeId> ImpliedParticipants(Network network) =>
-        network.IsOverlay && (LargeCluster.Is(Gossip.Members.Members.Length) || !this.AnyLacks(Feature.NetworkReports))
+    public IEnumerable<NodeId> ImpliedParticipants(Network network) => network.IsOverlay
         ? Gossip.Members.Members
             .Where(m => m.IsActive && network.Spec.Nodes.Contains(m.Id) && View.Nodes.GetValueOrDefault(m.Id) is { VxlanDisabled: false })
             .Select(m => m.Id)

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster;
 using Kcore.Gossip;
 
@@ -31,7 +30,6 @@ internal static class OlderNodes
         Feature?[] used =
         [
             spec.AllNodes && !software.IsWitness ? Feature.ClusterBridges : null,
-            .. NetworkSetting.FeaturesFor(spec),
             spec.PublicAccess == PublicAccess.Closed && software.HasPublicTunnels ? Feature.PublicAccess : null,
             spec.Type == NetworkType.Vxlan && !PortChecks.On(spec, node, now).IsEmpty ? Feature.OverlayPorts : null,
         ];

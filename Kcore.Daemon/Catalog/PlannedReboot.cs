@@ -37,9 +37,6 @@ internal sealed record PlannedReboot(Member Node, RebootPhase Phase, DateTimeOff
     }
 
     /// <summary>Returns the deadline for the API. Null unless the node is down for a reboot.</summary>
-    public static DateTimeOffset? DeadlineOf(Member node, CatalogSnapshot now, DateTimeOffset clock)
-    {
-        PlannedReboot? reboot = node.Status == MemberStatus.Alive ? null : Of(node, now, clock);
-        return reboot is null || now.AnyLacks(Contracts.Feature.UnknownMembers) ? null : reboot.Until;
-    }
+    public static DateTimeOffset? DeadlineOf(Member node, CatalogSnapshot now, DateTimeOffset clock) =>
+        node.Status == MemberStatus.Alive ? null : Of(node, now, clock)?.Until;
 }

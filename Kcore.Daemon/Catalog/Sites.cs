@@ -16,10 +16,7 @@ internal enum SiteDistance
     Other,
 }
 
-/// <summary>
-/// The sites of the nodes, including dead ones. While one node announces no site, as versions up to 0.3.0, all nodes count as one site.
-/// Pure.
-/// </summary>
+/// <summary>The sites of the nodes, including dead ones. While one node announces no site, all nodes count as one site. Pure.</summary>
 internal sealed class Sites
 {
     private readonly Dictionary<NodeId, NodeSite> _sites = [];

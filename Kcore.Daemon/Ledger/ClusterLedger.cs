@@ -240,14 +240,9 @@ internal sealed partial class ClusterLedger(
 
     public async Task<JoinRefusal?> AdmitAsync(NodeId node, JoinRequest request, CancellationToken token)
     {
-        int needed = _catalog?.Current.Current.View.LogLevel ?? 0;
-        if (request.Software.Level < needed)
+        if (JoinRefusal.ForVersion(request, _catalog?.Current.Current.View.LogLevel ?? 0) is { } tooOld)
         {
-            return new JoinRefusal(
-                RefusalReason.VersionTooOld,
-                $"node {request.Name} runs a version of Kcore that cannot read this Raft log "
-                    + $"(feature level {request.Software.Level}, needed: {needed}); "
-                    + $"upgrade kcored on {request.Name}, it then joins by itself");
+            return tooOld;
         }
 
         if (NameHolder(node, request.Name) is { } taken)

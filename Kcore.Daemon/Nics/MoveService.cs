@@ -60,7 +60,6 @@ internal sealed class MoveService(
     {
         CatalogSnapshot now = catalog.Current.Current;
         (string Name, string Network)[] names = [.. wanted];
-        MoveCheck.CheckLevel(names.Length, now);
 
         // Check all first. The first NIC of a network on a node starts the DHCP server there, and the network is pending meanwhile.
         Movable[] all = [.. names.Select(n => MoveCheck.Check(MoveCheck.Find(n.Name, n.Network, now, self.Id), to, leadsIntoNamespace: false, force, now))];

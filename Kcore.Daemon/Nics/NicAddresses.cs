@@ -85,7 +85,6 @@ internal sealed class NicAddresses(LocalNode self, ICatalog catalog, AttachmentT
         Network network = now.View.Find(nic.NetworkName, self.Id);
         if (next is not null)
         {
-            now.Require(Feature.AddressChanges, $"NIC '{nic.Name}' cannot get another address");
             NicService.CheckAddress(next, network, now.View);
             if (network.Spec.Excluded.Contains(next))
             {

@@ -63,7 +63,7 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
 
     /// <summary>Returns the request that would create an existing VM.</summary>
     public static CreateVmRequest SpecOf(KcoreClient client, string vm) => client.GetVm(vm).Value.Spec
-        ?? throw ProblemException.Invalid($"the node of VM '{vm}' has an older version, which cannot describe the VM", Remedy.ShowVm(vm));
+        ?? throw ProblemException.Invalid($"the node of VM '{vm}' cannot read its record of the VM", Remedy.ShowVm(vm));
 
     /// <exception cref="ProblemException">The VM was not created. Nothing of it is left.</exception>
     public Reply<VmReceipt> Run(TransferContext context)

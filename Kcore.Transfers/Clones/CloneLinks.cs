@@ -88,7 +88,7 @@ internal static class CloneLinks
         return nics.Count(n => n.Network == network) == 1 ? network : $"{network}.{nics.Take(index + 1).Count(n => n.Network == network)}";
     }
 
-    /// <summary>Cloud Hypervisor and older nodes have no links that are down.</summary>
+    /// <summary>Cloud Hypervisor has no links that are down.</summary>
     public static Problem? Refusal(Action disconnect)
     {
         try

@@ -59,7 +59,7 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
         Nics = request.Nics?.Select(nic => nic with { Ip = null, MacAddress = null }).ToImmutableArray(),
     };
 
-    /// <summary>Returns a file of a VM or of a snapshot. Empty if there is none, or if the node has an older version.</summary>
+    /// <summary>Returns a file of a VM or of a snapshot. Empty if there is none.</summary>
     public static byte[] Optional(Func<byte[]> get)
     {
         try

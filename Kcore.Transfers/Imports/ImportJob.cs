@@ -63,32 +63,14 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
         return new ImportOutcome(IsDryRun ? planned : Create(context, source, request), plan.Request, summary);
     }
 
-    /// <summary>Asks the node whether it would create the VM with these MACs and addresses. An older node checks them only at the creation.</summary>
-    private static Reply<VmReceipt> Check(TransferContext context, CreateVmRequest request, IEnumerable<long>? bytes)
-    {
-        var dryRun = new DryRun { PlannedDisk = true, PlannedBytes = bytes?.ToImmutableArray() };
-        try
-        {
-            return context.Client.CreateVm(request, dryRun with { PlannedAddresses = true });
-        }
-        catch (ProblemException failure) when (ReleasedTexts.RefusesField(failure.Problem, "plannedAddresses"))
-        {
-            return context.Client.CreateVm(request, dryRun);
-        }
-    }
+    /// <summary>Asks the node whether it would create the VM with these MACs and addresses.</summary>
+    private static Reply<VmReceipt> Check(TransferContext context, CreateVmRequest request, IEnumerable<long>? bytes) =>
+        context.Client.CreateVm(
+            request, new DryRun { PlannedDisk = true, PlannedBytes = bytes?.ToImmutableArray(), PlannedAddresses = true });
 
     /// <summary>Asks under another name, because the disks of the VM may be arriving.</summary>
-    private static void CheckTpm(TransferContext context, CreateVmRequest request, int version)
-    {
-        try
-        {
-            VmFromDisk.Check(context, VmFromDisk.StandIn(request) with { Hardware = request.Hardware! with { TpmStateVersion = version } });
-        }
-        catch (ProblemException failure) when (ReleasedTexts.RefusesField(failure.Problem, "tpmStateVersion"))
-        {
-            context.Report.Warn("the node has an older version of Kcore, which cannot tell whether its swtpm reads the state of this TPM");
-        }
-    }
+    private static void CheckTpm(TransferContext context, CreateVmRequest request, int version) =>
+        VmFromDisk.Check(context, VmFromDisk.StandIn(request) with { Hardware = request.Hardware! with { TpmStateVersion = version } });
 
     private static int? Inspect(IImportSource source)
     {

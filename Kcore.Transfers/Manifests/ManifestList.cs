@@ -30,17 +30,7 @@ public static class ManifestList
 
     /// <summary>Adds the groups to a list.</summary>
     /// <param name="name">Selects one group. Null selects all.</param>
-    public static void AddGroups(KcoreClient client, JsonArray list, string? name = null)
-    {
-        try
-        {
-            Add(client.ListGroups(), "Group", list, name);
-        }
-        catch (ProblemException failure) when (name is null && failure.Problem.Code == ErrorCode.NotFound)
-        {
-            // An older daemon has no groups.
-        }
-    }
+    public static void AddGroups(KcoreClient client, JsonArray list, string? name = null) => Add(client.ListGroups(), "Group", list, name);
 
     private static void Add<T>(Reply<ImmutableArray<T>> reply, string kind, JsonArray list, string? name)
     {

@@ -79,11 +79,6 @@ internal sealed class DiskReplacement(TransferContext context, ReceiptWarnings n
             context.Report.Warn($"disk '{disk}' was not restored, because it was left out of the backup");
         }
 
-        if (transfer.LacksTpm)
-        {
-            context.Report.Warn($"VM '{vm}' keeps its present TPM, because its node has an older version; an encrypted disk may need its recovery key");
-        }
-
         return receipt;
     }
 

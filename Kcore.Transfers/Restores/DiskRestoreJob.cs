@@ -51,12 +51,6 @@ public sealed record DiskRestoreJob(BackupOrigin Origin, string? Vm)
             return context.Client.AttachDisk(vm, request with { From = kept });
         }
 
-        NodeSummary node = context.Client.GetNode(target.Summary.Node).Value.Summary;
-        if (node.FeatureLevel < Feature.BackupsInPlace.Level)
-        {
-            throw ProblemException.Invalid(Feature.BackupsInPlace.LackOf(node.Name, node.Version), Remedy.ListVersions);
-        }
-
         // The node may have to wake the share.
         string file = backup.FileOf(disk);
         return RemoteDisk.ForDisks(context)

@@ -12,9 +12,6 @@ internal sealed class DiskTransfer(TransferContext context, StoredVm stored, str
     /// <summary>The node flushes the disks before it answers.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(15);
 
-    /// <summary>Whether the snapshot lacks the TPM of the backup, because the node has an older version.</summary>
-    public bool LacksTpm { get; private set; }
-
     /// <returns>The name of a new snapshot with all disks of the backup.</returns>
     public string ToSnapshot() => Send(stored.Disks, keepAs: null);
 
@@ -42,23 +39,14 @@ internal sealed class DiskTransfer(TransferContext context, StoredVm stored, str
                     RemoteDisk.Use(context, stream, empty => content.CopyTo(context, $"disk {disk} of {stored.Request.Name}", empty, pace))));
             }
 
-            LacksTpm = tpm.Length > 0 && !TrySend(transfer, tpm);
+            if (tpm.Length > 0)
+            {
+                context.Client.TransferTpm(transfer, tpm);
+            }
+
             made = context.Client.Within(Patience).CompleteTransfer(transfer, uefiVariables).Value.Name;
         });
         return made;
-    }
-
-    private bool TrySend(Transfer transfer, byte[] tpm)
-    {
-        try
-        {
-            context.Client.TransferTpm(transfer, tpm);
-            return true;
-        }
-        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound)
-        {
-            return false;
-        }
     }
 
     private void Use(string disk, Action<IDiskContent> use)

@@ -81,8 +81,7 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         (request, string[] unlimited) =
             new GroupLimits(context, choice.Inherited).ForNew(request, wanted => Check(wanted.WithoutStorages(), lost));
         VmFromDisk source = stored.Source(context, isClone) with { Limit = job.Limit, MakeWay = job.OwnerIsOff ? () => Abandon(lost, was.Name) : null };
-        source = source with { NeedsStorage = job.Storage is not null };
-        source = WithLayout(source, stored, nodes.Where(n => n.Name == node || n.Name == status.Node));
+        source = source with { NeedsStorage = job.Storage is not null, Origin = source.Origin with { Layout = stored.Record.Layout } };
         Reply<VmReceipt> receipt = source.Create(context, request);
         Array.ForEach([.. precautions, .. unlimited], notes.Warn);
         if (unprotected is not null)
@@ -117,18 +116,6 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
 
     private static VmNicRequest Moved(VmNicRequest nic, string network) =>
         nic.Network == network ? nic : nic with { Network = network, Ip = null, Vlans = null };
-
-    /// <param name="involved">The nodes that get the requests.</param>
-    private VmFromDisk WithLayout(VmFromDisk source, StoredVm stored, IEnumerable<NodeSummary> involved)
-    {
-        if (stored.Record.Layout is not null && involved.FirstOrDefault(n => n.FeatureLevel < Feature.VmLayouts.Level) is { } older)
-        {
-            notes.Warn($"the guest may find other hardware, because {Feature.VmLayouts.LackOf(older.Name, older.Version)}");
-            return source;
-        }
-
-        return source with { Origin = source.Origin with { Layout = stored.Record.Layout } };
-    }
 
     /// <summary>A witness can have the backups, but runs no VM.</summary>
     private string? InsteadOfWitness(string serving, ImmutableArray<NodeSummary> nodes) =>

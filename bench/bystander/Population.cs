@@ -95,7 +95,7 @@ internal sealed class Population
         List<object> facts =
         [
             node with { Level = software.Level },
-            .. Participations(software),
+            .. Participations(),
             .. _guests.Where(guest => guest.Host.Number == host.Number).Select(guest => guest.Nic),
         ];
         if (host.Number == 0)
@@ -107,11 +107,10 @@ internal sealed class Population
     }
 
     /// <summary>Returns the facts by which a node reports that all overlays work on it.</summary>
-    private IEnumerable<object> Participations(NodeSoftware software)
+    private IEnumerable<object> Participations()
     {
         ParticipationFact[] parts = [.. Overlays.Select(overlay => ReportFact.Ready(overlay.Uid))];
-        bool hasReports = software.Level >= Feature.NetworkReports.Level;
-        return hasReports ? ReportFact.Summarise(parts, Overlays.Select(overlay => overlay.Uid)) : parts;
+        return ReportFact.Summarise(parts, Overlays.Select(overlay => overlay.Uid));
     }
 
     private static ClaimFact ClaimOf(Overlay overlay, ClaimStamp stamp) => new(overlay.Name, overlay.Uid, stamp, stamp, overlay.Spec);

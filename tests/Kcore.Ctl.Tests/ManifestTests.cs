@@ -299,15 +299,11 @@ public sealed class ManifestTests : IDisposable
     {
         File.WriteAllText(_file, Both);
         using var daemon = new FakeDaemon(
-            _ => Refusal(ReleasedTexts.AboutNetwork(new Problem(ErrorCode.FailedPrecondition, "subnet overlaps", [], null), "lan")));
+            _ => Refusal(new Problem(ErrorCode.FailedPrecondition, "subnet overlaps", [], null) { Object = "network/lan" }));
         (ExitCode code, string output, string error) = Kctl.Run(daemon.Path, "apply", "-f", _file);
         Assert.Equal((ExitCode.Refused, ""), (code, output));
         Assert.Contains($"{_file}:8: network 'lan': subnet overlaps", error, StringComparison.Ordinal);
         Assert.Equal(["POST /v1/network-plan"], daemon.Requests);
-
-        // An older daemon does not know the plan.
-        using var older = new FakeDaemon(line => IsPlan(line) ? Reply("""{"code":"NotFound","message":"there is no such resource","details":[]}""", 404) : Reply(Receipt("created", "prod")));
-        Assert.Equal(ExitCode.Done, Kctl.Run(older.Path, "apply", "-f", _file).Code);
     }
 
     private static bool IsPlan(string line) => line.Contains(Routes.NetworkPlan, StringComparison.Ordinal);

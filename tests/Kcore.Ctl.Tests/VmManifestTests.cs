@@ -192,17 +192,8 @@ public sealed class VmManifestTests
     }
 
     [Fact]
-    public void A_dry_run_says_what_it_could_not_check_061()
+    public void A_dry_run_says_what_it_would_create()
     {
-        // The node of the VM has an older version, which does not know planned networks.
-        using var daemon = new FakeDaemon(line => line.Contains(Routes.NetworkPlan, StringComparison.Ordinal)
-            ? Reply(Samples.Plan("private"))
-            : Reply("""{"code":"NotFound","message":"network 'private' does not exist","details":[]}""", 404));
-        using var kctl = new Kctl { Input = Both };
-        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "apply", "-f", "-", "--dry-run"));
-        Assert.Equal("would create Network 'private' on node node-a\n", kctl.Out);
-        Assert.StartsWith("VM 'web-01' is not checked: ", kctl.Error, StringComparison.Ordinal);
-
         using var there = new FakeDaemon(_ => Chunked(Samples.VmCreated));
         using var only = new Kctl { Input = Printed };
         Assert.Equal(ExitCode.Done, only.Invoke(there.Path, "apply", "-f", "-", "--dry-run"));

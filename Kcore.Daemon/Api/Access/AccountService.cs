@@ -124,10 +124,6 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
         Account? present = Stored.FindValid(request.Name.Trim(), now);
         Account account = present is null ? Account.Of(request, kind == AccountKind.User, now) : Unchanged(present, kind, request, now);
         CheckCreation(account, caller);
-        if (present is null && UserName.HasPunctuation(account.Name))
-        {
-            catalog.Current.Current.Require(Feature.UserNames, $"user '{account.Name}' cannot be created");
-        }
 
         string secret = StoredAccounts.NewSecret(account.Name), hash = StoredAccounts.HashOf(secret);
         AccountReceipt receipt;
@@ -187,7 +183,6 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
         [
             .. Listed("the tokens of this user have at most these rights", tokens),
             .. store.StillAccepting("the former role"),
-            .. Lacking(Feature.RoleChanges),
             .. tokens is [] ? [] : Lacking(Feature.TokensOfUsers),
         ];
         return receipt with { Warnings = warnings.IsEmpty ? null : warnings };
@@ -196,15 +191,13 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
     private IEnumerable<string> Lacking(Feature feature) =>
         catalog.Current.Current.Lacking(feature).Select(node => feature.LackOf(node.Value.Name, node.Value.Version));
 
-    private void CheckCreation(Account account, ApiCaller? caller)
+    private static void CheckCreation(Account account, ApiCaller? caller)
     {
         if (account.Role == Role.Admin && caller is not { UserId: 0 })
         {
             throw Errors.Denied(
                 "only root and admins can give the role admin, because it includes the rights of root", "it works with sudo");
         }
-
-        catalog.Current.Current.Require(Feature.Roles);
     }
 
     private string LoginPage()

@@ -71,7 +71,7 @@ internal sealed class CodeChecks(
     private async Task<bool?> AskAsync(string secretId, CodeAttempt attempt, CancellationToken token)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        NodeId node = now.Gossip.Members.Members.Where(m => m.Status == MemberStatus.Alive && !now.Lacks(m.Id, Feature.SecondFactors))
+        NodeId node = now.Gossip.Members.Members.Where(m => m.Status == MemberStatus.Alive)
             .Select(m => m.Id).Append(self.Id).MinBy(id => id.Value);
         using var limit = new TimeLimit(PeerTimeout, time, token);
         try

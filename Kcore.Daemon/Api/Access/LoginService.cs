@@ -161,11 +161,6 @@ internal sealed class LoginService(
             throw Errors.Precondition($"user '{user.Name}' has {(adds ? "a second factor already" : "no second factor")}");
         }
 
-        if (adds)
-        {
-            catalog.Current.Current.Require(Feature.SecondFactors);
-        }
-
         // A node that is cut off would accept the password alone. On that node, the change could undo a deletion or a change of the role.
         string[] silent = [.. store.SilentNodes];
         if (silent is [])

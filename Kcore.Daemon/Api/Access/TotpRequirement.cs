@@ -13,7 +13,7 @@ internal sealed class TotpRequirement(LocalNode self, AccountStore store, Catalo
 
     public bool IsOn => store.Stored.RequiresTotp;
 
-    /// <exception cref="RefusedException">InvalidArgument, or FailedPrecondition if a node is too old.</exception>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
     public Task<ChangeReceipt> SetAsync(string text, CancellationToken token)
     {
         string value = text.Trim().ToLowerInvariant();
@@ -29,11 +29,6 @@ internal sealed class TotpRequirement(LocalNode self, AccountStore store, Catalo
         if (value == before)
         {
             return receipt;
-        }
-
-        if (value == On)
-        {
-            catalog.Current.Current.Require(Feature.RequiredTotp, "the second factor cannot be required");
         }
 
         await store.SetAsync(StoredAccounts.RequireTotpSetting, value == On ? On : "");

@@ -30,7 +30,7 @@ internal sealed record Account(
     private const int PatternsMax = 16, DaysMax = 3650, NoSlot = -1;
 
     /// <summary>
-    /// The second factor of a user. Versions up to 0.2.0 cannot read an account with this member, so they accept none of its logins.
+    /// The second factor of a user.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public TotpSecret? Totp { get; init; }

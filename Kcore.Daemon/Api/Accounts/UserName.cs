@@ -32,8 +32,6 @@ internal static class UserName
         return name;
     }
 
-    public static bool HasPunctuation(string name) => name.IndexOfAny(Punctuation) >= 0;
-
     public static string ToSecret(string name) => name.Replace('@', AtInSecret);
 
     public static string FromSecret(string part) => part.Replace(AtInSecret, '@');

@@ -29,7 +29,7 @@ internal static class AlertRequest
             {
                 Heartbeat = heartbeat,
 
-                // Older versions know these two formats, in this way.
+                // Stored alerts have these two formats in this way.
                 Plain = format == AlertFormat.Text ? true : null,
                 Format = format is AlertFormat.Text or AlertFormat.Json ? null : format,
             };

@@ -51,11 +51,6 @@ internal sealed class AlertService(
             throw Errors.Exhausted($"a cluster can have at most {AlertsMax} alerts", Remedy.ListAlerts);
         }
 
-        if (alert.Spec.Format is not null)
-        {
-            catalog.Current.Current.Require(Feature.AlertFormats, instead: "--format json works now");
-        }
-
         string note = await SendTestAsync(alert, token);
         if (present is null)
         {

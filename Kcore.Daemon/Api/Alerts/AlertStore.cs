@@ -33,11 +33,11 @@ internal sealed class AlertStore(LocalNode self, ClusterLoop cluster, CatalogHub
     public Member? SenderOf(Alert alert)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        Member[] capable = [.. now.Gossip.Members.Members.Where(m => now.Has(m.Id, Feature.Alerts))];
+        Member[] known = [.. now.Gossip.Members.Members.Where(m => now.View.Nodes.ContainsKey(m.Id))];
 
         // A node whose drive has failed may be unable to send the alert about it.
-        return AlertRules.SenderOf(alert, capable.Where(m => FailedDrives.Of(m.Id, now) is null))
-            ?? AlertRules.SenderOf(alert, capable);
+        return AlertRules.SenderOf(alert, known.Where(m => FailedDrives.Of(m.Id, now) is null))
+            ?? AlertRules.SenderOf(alert, known);
     }
 
     /// <summary>Whether an alert exists, or this node has facts of a deleted one.</summary>

@@ -8,7 +8,7 @@ using Kcore.Daemon.Tasks;
 namespace Kcore.Daemon.Api.Drains;
 
 /// <summary>The work of one <c>kctl node drain --move</c>: moves the VMs of a node away, or brings them back, one after the other.</summary>
-/// <param name="node">The name of the drained node. It may be another one than this, and have an older version.</param>
+/// <param name="node">The name of the drained node. It may be another one than this.</param>
 /// <param name="all">The VMs of the cluster.</param>
 /// <param name="isDrained">Returns whether the catalog shows the node as drained.</param>
 internal sealed class DrainMoves(string node, DrainRequest drain, ImmutableArray<VmSummary> all, Func<bool> isDrained, IVmMover mover, ApiCaller? caller)

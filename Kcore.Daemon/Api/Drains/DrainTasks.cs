@@ -11,7 +11,7 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Drains;
 
-/// <summary>Drains a node. The moves are a task of the serving node, because the drained one may have an older version.</summary>
+/// <summary>Drains a node. The moves are a task of the serving node.</summary>
 internal sealed class DrainTasks(
     LocalNode self, CatalogHub catalog, NodeDepartures departures, TargetNode target, NodeProxy proxy, VmReports reports, TaskBoard tasks, IVmMover mover)
 {

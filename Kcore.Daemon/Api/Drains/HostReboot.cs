@@ -178,7 +178,7 @@ internal sealed class HostReboot(
         }
     }
 
-    /// <summary>The checks are clients of the API, because kctl also makes them for older daemons. They block their thread.</summary>
+    /// <summary>The checks are clients of the API, because kctl makes them too. They block their thread.</summary>
     private async Task<T> AskAsync<T>(Func<KcoreClient, T> ask, CancellationToken token)
     {
         var client = new KcoreClient(new SocketEndpoint(options.Socket), token).Within(TimeSpan.FromMinutes(1));

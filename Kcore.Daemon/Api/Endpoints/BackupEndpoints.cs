@@ -60,8 +60,7 @@ internal sealed class BackupEndpoints(
         string name = string.IsNullOrWhiteSpace(request.Node) ? self.Name : ScheduleRequest.NodeOf(request.Node, now);
         if (name == self.Name)
         {
-            BackupDirectoryTest result = await tests.RunAsync(job, call.Token);
-            return call.Caller?.ForwardedBy is not null && now.AnyLacks(Feature.DirectoryIds) ? result with { Id = null } : result;
+            return await tests.RunAsync(job, call.Token);
         }
 
         if (now.Gossip.Members.Members.Where(m => m.Name == name && m.IsActive).Select(m => m.Id).ToArray() is not [var node, ..])
@@ -69,27 +68,15 @@ internal sealed class BackupEndpoints(
             return new BackupDirectoryTest(BackupDirectoryStates.Untested) { Reason = $"node {name} is down" };
         }
 
-        if (ShareRequest.Of(job.To) is not null)
-        {
-            now.Require(Feature.Shares, on: node);
-        }
-
-        try
-        {
-            return await proxy.SendAsync(
-                node,
-                HttpMethod.Post,
-                Routes.BackupDirectory + Routes.Test,
-                request with { Node = null },
-                ApiJson.Default.TestBackupDirectoryRequest,
-                ApiJson.Default.BackupDirectoryTest,
-                ApiCaller.Of(call.Http),
-                call.Token);
-        }
-        catch (RefusedException e) when (e.Problem.Reason == Reasons.NoSuchRoute)
-        {
-            return new BackupDirectoryTest(BackupDirectoryStates.Untested) { Reason = $"node {name} runs an older version, which lacks the test" };
-        }
+        return await proxy.SendAsync(
+            node,
+            HttpMethod.Post,
+            Routes.BackupDirectory + Routes.Test,
+            request with { Node = null },
+            ApiJson.Default.TestBackupDirectoryRequest,
+            ApiJson.Default.BackupDirectoryTest,
+            ApiCaller.Of(call.Http),
+            call.Token);
     }
 
     private async Task<ImmutableArray<SingleBackup>> ListAsync(ApiCall call)
@@ -104,7 +91,6 @@ internal sealed class BackupEndpoints(
         ScheduleState state = schedules.StateOf(call.Name);
         DeleteJob job = BackupDeletions.JobOf(state, request);
         NodeId node = await _holders.FindAsync(call.Http, state, job.Vm.Name, job.Backup);
-        catalog.Current.Current.Require(Feature.BackupDeletion, on: node);
         await (node == self.Id
             ? ProgressLines.FollowAsync(call.Http, deletions.Start(state, job))
             : proxy.ForwardAsync(call.Http, node, $"the backups of VM '{job.Vm.Name}'", request, ApiJson.Default.DeleteBackupsRequest));
@@ -122,15 +108,7 @@ internal sealed class BackupEndpoints(
             return;
         }
 
-        // The newest feature comes first. A node without roles would restore with the rights of root.
-        Feature needed = request.ReadOnly is not null ? Feature.BackupsInPlace
-            : request.StorageName is not null ? Feature.DiskMoves
-            : (request.OtherMachine ?? request.OwnerIsOff) is not null ? Feature.AbandonedVms
-            : ApiCaller.Of(context) is { UserId: ApiCaller.Nobody } ? Feature.Roles
-            : request != new RestoreBackupRequest { Vm = request.Vm, As = request.As } ? Feature.RestoreOptions
-            : Feature.BackupSchedules;
         CatalogSnapshot now = catalog.Current.Current;
-        now.Require(needed, on: node);
         if (request.As is { } clone
             && CloneGroups.For([.. now.View.Groups.Select(g => g.Spec)], new CreateVmRequest { Name = vm }, clone.Trim()) is not null)
         {

@@ -97,7 +97,6 @@ internal sealed partial class BackupFileEndpoints(
     {
         var call = new ApiCall(context);
         NodeId node = await _holders.FindAsync(context, schedules.StateOf(call.Name), VmOf(call), BackupOf(call));
-        catalog.Current.Current.Require(Feature.BackupsInPlace, on: node);
         await (node == self.Id ? serve(context) : proxy.ForwardAsync(context, node, $"the backups of VM '{VmOf(call)}'"));
     }
 

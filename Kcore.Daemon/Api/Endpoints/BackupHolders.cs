@@ -41,9 +41,7 @@ internal sealed class BackupHolders(BackupRestore restores, LocalNode self, Cata
     public async Task<NodeId> FindAsync(HttpContext context, ScheduleState state, string vm, string? backup)
     {
         BackupHolder[] nodes = CandidatesOf(context, state, vm);
-
-        // An older node cannot list, and knows only the backups that it has made itself.
-        if (nodes.Length == 1 || catalog.Current.Current.Lacks(nodes[0].Node, Feature.RestoreOptions))
+        if (nodes.Length == 1)
         {
             return nodes[0].Node;
         }
@@ -77,7 +75,6 @@ internal sealed class BackupHolders(BackupRestore restores, LocalNode self, Cata
             return restores.ListAsync(schedule.Spec.To!, vm, context.RequestAborted);
         }
 
-        catalog.Current.Current.Require(Feature.RestoreOptions, on: node);
         string path = $"{Routes.Backups}/{Uri.EscapeDataString(schedule.Name)}{Routes.BackupVms}/{Uri.EscapeDataString(vm)}";
         return proxy.SendAsync(
             node, HttpMethod.Get, path, null, ApiJson.Default.ImmutableArraySingleBackup, ApiCaller.Of(context), context.RequestAborted);

@@ -73,8 +73,6 @@ internal sealed class CloneEndpoints(
         string? named = string.IsNullOrWhiteSpace(request.TargetNode) ? null : node.ToString();
         if (node != self.Id)
         {
-            Feature needed = request is { Settings: null, AllowSpoofing: null } ? Feature.Clones : Feature.CloneSettings;
-            catalog.Current.Current.Require(needed, on: node, instead: "kctl on that node can make the clone now");
             VmSetting.CheckKnown(request.Settings ?? new CreateVmRequest { Name = name }, node, catalog.Current.Current);
             await CheckKeepsSettingsAsync(node, original, name, call.Token);
             await proxy.ForwardAsync(call.Http, node, $"VM '{name}'", request with { TargetNode = named }, ApiJson.Default.CopyVmRequest);

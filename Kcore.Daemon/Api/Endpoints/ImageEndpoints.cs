@@ -34,9 +34,7 @@ internal sealed class ImageEndpoints(
         ImageInfo[] own = [.. images.List(onlyOffered: call.Caller is { UserId: ApiCaller.Nobody })];
         if (!call.Flag("all"))
         {
-            // An older node discards an answer with a member that it does not know.
-            bool mayBeOlder = call.Caller?.ForwardedBy is not null && catalog.Current.Current.AnyLacks(Feature.ImageKinds);
-            return [.. own.Select(image => mayBeOlder ? image with { Kind = null } : image)];
+            return [.. own];
         }
 
         ImmutableArray<NodeReply<ImageInfo[]>> replies = await survey.AskAsync(
@@ -66,18 +64,9 @@ internal sealed class ImageEndpoints(
         }
 
         string[] holders = [.. await images.DeleteEverywhereAsync(call.Name, call.Text("sha256")?.ToLowerInvariant(), call.Token)];
-        CatalogSnapshot now = catalog.Current.Current;
-        string[] reached = [.. holders.Except(now.Lacking(Feature.ClusterImages).Select(old => old.Value.Name), StringComparer.Ordinal)];
-        ImmutableArray<string> warnings =
-        [
-            .. reached.Any(node => node != self.Name)
-                ? [$"the deletion covers the copies on {string.Join(", ", reached)}"]
-                : (string[])[],
-            .. from older in now.Lacking(Feature.ClusterImages)
-               where holders.Contains(older.Value.Name, StringComparer.Ordinal)
-               select $"{Feature.ClusterImages.LackOf(older.Value.Name, older.Value.Version)}: use --target-node {older.Value.Name}",
-        ];
-        return receipt with { Warnings = warnings.IsEmpty ? null : warnings };
+        return holders.Any(node => node != self.Name)
+            ? receipt with { Warnings = [$"the deletion covers the copies on {string.Join(", ", holders)}"] }
+            : receipt;
     }
 
     private Task PullAsync(ApiCall call, PullImageRequest body)

@@ -47,7 +47,7 @@ internal sealed class StatusEndpoints(
         Get<string>(ViewerOfAll, "/metrics", "getMetrics", "Returns metrics in the text format of Prometheus.")
             .Writes(call => MetricsServer.WriteAsync(call.Http, metrics.Page())).Shows(Shown.All),
         Get<UsageReport>(Viewer, "/v1/usage?all!", "getUsage", "Returns CPU, memory, disk and traffic of this node or all nodes, with guests.")
-            .Answers(call => call.Flag("all") ? usage.AllAsync(call.Caller, call.Token) : usage.OwnAsync(call.Caller, call.Token))
+            .Answers(call => call.Flag("all") ? usage.AllAsync(call.Caller, call.Token) : usage.OwnAsync(call.Token))
             .Shows(Shown.Usage),
         Get<UsageSeries>(Viewer, "/v1/usage/history?guest&range&targetNode", "getUsageHistory",
             "Returns the figures of a node or guest for the last `hour`, `day` or `week`. Points are 15 s, 10 minutes or an hour apart. Day and week "

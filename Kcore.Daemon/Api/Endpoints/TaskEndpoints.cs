@@ -43,20 +43,18 @@ internal sealed class TaskEndpoints(TaskBoard tasks, DiskTransfers transfers, Ca
 
     private async Task<TaskReport> ListAsync(ApiCall call)
     {
-        (TaskReport[] found, ImmutableArray<string> missing) =
-            await AskAsync(call, Routes.Tasks, Feature.Tasks, new TaskReport(tasks.List(), []));
+        (TaskReport[] found, ImmutableArray<string> missing) = await AskAsync(call, Routes.Tasks, new TaskReport(tasks.List(), []));
         return new TaskReport([.. found.SelectMany(r => r.Tasks).OrderBy(t => t.StartedAt)], missing);
     }
 
     private async Task<TransferReport> ListTransfersAsync(ApiCall call)
     {
         (TransferReport[] found, ImmutableArray<string> missing) =
-            await AskAsync(call, Routes.OpenTransfers, Feature.TransferLists, new TransferReport(transfers.List(), []));
+            await AskAsync(call, Routes.OpenTransfers, new TransferReport(transfers.List(), []));
         return new TransferReport([.. found.SelectMany(r => r.Transfers).OrderBy(t => t.StartedAt)], missing);
     }
 
-    /// <param name="feature">Nodes that lack it are not asked.</param>
-    private async Task<(T[] Answers, ImmutableArray<string> Missing)> AskAsync<T>(ApiCall call, string path, Feature feature, T own)
+    private async Task<(T[] Answers, ImmutableArray<string> Missing)> AskAsync<T>(ApiCall call, string path, T own)
         where T : class
     {
         if (call.Flag("local"))
@@ -64,9 +62,8 @@ internal sealed class TaskEndpoints(TaskBoard tasks, DiskTransfers transfers, Ca
             return ([own], []);
         }
 
-        CatalogSnapshot now = catalog.Current.Current;
         ImmutableArray<NodeReply<T>> replies = await survey.AskAsync(
-            now.Surveyed.Where(m => !now.Lacks(m.Id, feature)),
+            catalog.Current.Current.Surveyed,
             path + "?local=true",
             ApiMessage.JsonOf<T>(),
             _ => Task.FromResult(own),

@@ -74,18 +74,7 @@ internal sealed class VmEndpoints(
         (string name, NodeId node) = reports.Locate(ApiMessage.Value(context, "name"));
         return now.MemberOf(node)?.Status == MemberStatus.Dead
             ? ApiMessage.Reply(context, VmCheckRules.OfDeadNode(name, now.NameOf(node)), ApiJson.Default.VmDiagnosis)
-            : vmRoutes.ServeAsync(context, serve, LocateDoctor);
-    }
-
-    private (string Name, NodeId Node) LocateDoctor(string vm)
-    {
-        (string name, NodeId node) = reports.Locate(vm);
-        if (node != self.Id)
-        {
-            catalog.Current.Current.Require(Feature.VmDoctor, on: node);
-        }
-
-        return (name, node);
+            : vmRoutes.OwnerAsync(context, serve);
     }
 
     private Task CreateAsync(ApiCall call, CreateVmRequest request) => creation.ServeAsync(call, request, new ApplyOptions

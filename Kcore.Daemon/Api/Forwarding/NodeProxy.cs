@@ -247,7 +247,9 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         new(method, new Uri("http://kcored" + path, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true }))
         {
             Content = body,
-            Headers = { { ProblemVersions.Lenient, "true" } },
+
+            // Without this header, a node of 0.4.0 removes the reason and the retry from the problems in its answer.
+            Headers = { { "Kcore-Lenient", "true" } },
         };
 
     /// <summary>Returns path and query as the client sent them. Decoding and escaping them again would change some names.</summary>

@@ -13,15 +13,14 @@ using Kcore.Gossip.Wire;
 namespace Kcore.Daemon.Api.Forwarding;
 
 /// <summary>What this node needs to know about another node to send it a request.</summary>
-/// <param name="Software">Null if the node has not announced its version.</param>
-internal sealed record RemoteNode(NodeId Id, string Name, NodeSoftware? Software, IPEndPoint Endpoint)
+internal sealed record RemoteNode(NodeId Id, string Name, IPEndPoint Endpoint)
 {
     /// <summary>Whether gossip sees the node alive.</summary>
     public bool IsAlive { get; init; }
 
     /// <returns>Null if the node is not a known member.</returns>
     public static RemoteNode? Find(CatalogSnapshot now, NodeId node) => now.MemberOf(node) is { } member
-        ? new RemoteNode(node, member.Name, now.View.Nodes.TryGetValue(node, out NodeFact? fact) ? new NodeSoftware(fact.Level, fact.Version) : null, new IPEndPoint(member.Endpoint.Address, member.RaftPort))
+        ? new RemoteNode(node, member.Name, new IPEndPoint(member.Endpoint.Address, member.RaftPort))
         {
             IsAlive = member.Status == MemberStatus.Alive,
         }
@@ -141,11 +140,7 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
 
         if (answer is not { } frame)
         {
-            // A daemon with feature level 0 closes streams of a kind that it does not know. A newer one closes the stream only when it stops.
-            throw node.Software is { } old && old.Level < Feature.Vms.Level
-                ? Errors.Precondition(
-                    $"{Feature.Vms.LackOf(node.Name, old.Version)}; upgrade it", Remedy.ShowNode(node.Name), "nothing was changed")
-                : Unreachable(node, "it closed the connection");
+            throw Unreachable(node, "it closed the connection");
         }
 
         if (ForwardReply.Decode(frame.Body).Refusal is { } refusal)

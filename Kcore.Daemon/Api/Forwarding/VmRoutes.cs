@@ -1,4 +1,3 @@
-using System.Text.Json.Serialization.Metadata;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Requests;
@@ -33,17 +32,6 @@ internal sealed class VmRoutes(LocalNode self, CatalogHub catalog, VmReports rep
                 return;
             }
 
-            if (context.Request.Query.ContainsKey("dryRun") && ApiRoute.Of(context)?.Request != typeof(MoveVmRequest))
-            {
-                // An older node might make the change.
-                catalog.Current.Current.Require(Feature.ChangeDryRuns, on: node);
-            }
-
-            if (await ChangesAddressAsync(context))
-            {
-                catalog.Current.Current.Require(Feature.AddressChanges, on: node);
-            }
-
             if (await SettingsInAsync(context, name) is { } settings)
             {
                 VmSetting.CheckKnown(settings, node, catalog.Current.Current);
@@ -61,28 +49,14 @@ internal sealed class VmRoutes(LocalNode self, CatalogHub catalog, VmReports rep
     /// <summary>Leaves unknown members to the node of the VM, which may be newer.</summary>
     private static async Task<CreateVmRequest?> SettingsInAsync(HttpContext context, string name)
     {
-        var settings = new CreateVmRequest { Name = name };
-        Type? type = ApiRoute.Of(context)?.Request;
-        if (type == typeof(SetVmRequest))
+        if (ApiRoute.Of(context)?.Request != typeof(SetVmRequest))
         {
-            // Older nodes know this member, because they change the controllers of imported VMs.
-            return VmField.FillFrom(settings, await PeekAsync(context, Replies.Json.SetVmRequest) with { Controller = null });
+            return null;
         }
 
-        return type == typeof(VmDeviceRequest)
-            ? settings with { Devices = [await PeekAsync(context, Replies.Json.VmDeviceRequest)] }
-            : null;
-    }
-
-    private static async Task<bool> ChangesAddressAsync(HttpContext context) =>
-        ApiRoute.Of(context)?.Request == typeof(SetVmRequest) && await PeekAsync(context, Replies.Json.SetVmRequest) is { Ip: not null };
-
-    private static async Task<T> PeekAsync<T>(HttpContext context, JsonTypeInfo<T> type)
-        where T : class
-    {
         context.Request.Body = new MemoryStream(await ApiMessage.BytesAsync(context));
-        T request = await ApiMessage.Body(context, type);
+        SetVmRequest request = await ApiMessage.Body(context, Replies.Json.SetVmRequest);
         context.Request.Body.Position = 0;
-        return request;
+        return VmField.FillFrom(new CreateVmRequest { Name = name }, request);
     }
 }

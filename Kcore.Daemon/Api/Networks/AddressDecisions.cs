@@ -20,15 +20,13 @@ internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, Confi
     public async Task<ChangeReceipt> ReclaimAsync(string name, CancellationToken token)
     {
         Network network = Overlay(name);
-        bool isImmediate = !catalog.Current.Current.AnyLacks(Feature.ImmediateReclaims);
-        await ProposeAsync(new LedgerCommand.Reclaim(network.Uid, isImmediate), network.Name, token);
+        await ProposeAsync(new LedgerCommand.Reclaim(network.Uid, IsImmediate: true), network.Name, token);
 
         // The next request checks the pool in this node's catalog.
         await confirmed.ReadAsync(ConfirmedCatalog.Patience, token);
-        string text = $"the released addresses of network '{network.Name}' can be assigned again"
-            + (isImmediate ? "" : " after 10 minutes, because a node has an older version");
+        string text = $"the released addresses of network '{network.Name}' can be assigned again";
         events.Add(EventTypes.AddressesReclaimed, text, self.Id.ToString(), network.Name);
-        return new ChangeReceipt("reclaimed", "Network", network.Name, self.Name) { Warnings = isImmediate ? null : [text] };
+        return new ChangeReceipt("reclaimed", "Network", network.Name, self.Name);
     }
 
     /// <summary>Releases orphaned leases, whose NIC no node knows.</summary>

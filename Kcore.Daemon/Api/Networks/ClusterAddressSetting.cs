@@ -65,7 +65,6 @@ internal sealed class ClusterAddressSetting(
     private async Task<ChangeReceipt> CheckAndWriteAsync(IPAddress address, IPAddress? before, ApiCaller? caller, CancellationToken token)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        now.Require(Feature.ClusterAddress);
 
         // A host does not answer its own probes, and a host or VM that is off answers none.
         LanCard[] cards = kernel.Cards();

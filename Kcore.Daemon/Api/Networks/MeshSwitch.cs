@@ -62,11 +62,7 @@ internal sealed class MeshSwitch(LocalNode self, ICatalog catalog, Published<Und
 
         string refused = $"the mesh cannot be switched {value}";
         RequireCalm(setting, on ? MeshObstacle.ToSwitchingOn(now, self.WireguardPort) : MeshObstacle.ToChanging(now), refused);
-        if (on)
-        {
-            now.Require(Feature.Mesh, refused);
-        }
-        else
+        if (!on)
         {
             RequireHostAddresses(now, refused);
         }

@@ -44,14 +44,6 @@ internal sealed class NetworkChanges(NetworkService networks, CatalogHub catalog
     }
 
     /// <summary>An older node would refuse the settings that it does not know, or would drop them from its claim.</summary>
-    private bool CanChange(NodeId keeper, Network network, ChangeNetworkRequest request)
-    {
-        CatalogSnapshot now = catalog.Current.Current;
-        bool needsAccess = request.PublicAccess is not null || network.Spec.PublicAccess != PublicAccess.Unset;
-        bool needsChoice = request.Encryption is not null || network.Spec.IsClearTextChosen;
-        IEnumerable<Feature> needed = NetworkSetting.FeaturesFor(network.Spec).Concat(NetworkSetting.FeaturesFor(request));
-        return needed.All(feature => now.Has(keeper, feature))
-            && (!needsAccess || now.Has(keeper, Feature.PublicAccess))
-            && (!needsChoice || now.Has(keeper, Feature.AutomaticMesh));
-    }
+    private bool CanChange(NodeId keeper, Network network, ChangeNetworkRequest request) =>
+        (request.Encryption is null && !network.Spec.IsClearTextChosen) || catalog.Current.Current.Has(keeper, Feature.AutomaticMesh);
 }

@@ -241,8 +241,7 @@ internal sealed class NetworkReports(
         fact.Reason,
         now.StatusOf(node),
         network.Home is not null && network.Spec.Type == NetworkType.Nat ? LocalNetworkChecks.ExternalOf(network.Spec, node, now.View)?.ToString() : null,
-        now.View.Nodes.TryGetValue(node, out NodeFact? software) && OlderNodes.MissingOn(node, software, network.Spec, now) is { } missing ? missing
-            : node == self.Id ? FirewallWarning(network)
+        node == self.Id ? FirewallWarning(network)
             : network.IsOverlay && (IntentBuilder.IsEncrypted(network) ? paths.Mesh : paths.Direct).Current.Of(node) is { } sight
                 ? PathFinding.Of(now.NameOf(node), sight, underlay.Current)?.What
             : null)

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
@@ -15,7 +14,7 @@ namespace Kcore.Daemon.Api.Peers;
 /// <summary>
 /// Writes copies of disks on other nodes, by calling <see cref="ReplicaEndpoints"/> and <see cref="ReplicaStreams"/> there.
 /// </summary>
-internal sealed class ReplicaHost(LocalNode self, ICatalog catalog, NodeProxy proxy) : IReplicaHost
+internal sealed class ReplicaHost(LocalNode self, NodeProxy proxy) : IReplicaHost
 {
     /// <summary>Requests for single VMs to one node at a time. The other connections are for users (<see cref="ForwardedRequests.MaxPerNode"/>).</summary>
     private const int RequestsMax = 8;
@@ -29,28 +28,18 @@ internal sealed class ReplicaHost(LocalNode self, ICatalog catalog, NodeProxy pr
     public async Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token)
     {
         using Turn turn = await TakeTurnAsync(node, token);
-        if (IsOlder(node) && !isComparison)
-        {
-            NodeAnswer answer = await proxy.UpgradeAsync(node, ReplicaEndpoints.PathOf(vm, disk), Routes.DiskProtocol, token);
-            return new PeerConnection(answer.Body, answer);
-        }
-
         byte[] request = JsonSerializer.SerializeToUtf8Bytes(
             ReplicaRequest.Of(self.Id, vm, disk, isComparison), ReplicaJson.Default.ReplicaRequest);
         NodeStream stream = await proxy.Streams.OpenReplicaAsync(node, request, token);
         return new PeerConnection(stream.Stream, stream);
     }
 
-    public Task<ReplicaAnswer> ReportAsync(NodeId node, VmRecord vm, ReplicaReport report, CancellationToken token) =>
-        ReportAsync(node, new ConfirmationRequest(vm.Id, vm.Protection!.Copy, report), token);
+    public Task<ReplicaAnswer> ReportAsync(NodeId node, VmRecord vm, ReplicaReport report, CancellationToken token) => PostAsync(
+        node, ReplicaEndpoints.PathOf(vm.Id, vm.Protection!.Copy) + ReplicaEndpoints.Report, report, ReplicaJson.Default.ReplicaReport,
+        ReplicaJson.Default.ReplicaAnswer, token);
 
     public async Task<ConfirmationResult[]> ConfirmAsync(NodeId node, ConfirmationRequest[] reports, CancellationToken token)
     {
-        if (IsOlder(node))
-        {
-            return await Task.WhenAll(reports.Select(report => ConfirmAsync(node, report, token)));
-        }
-
         // The other node has the earlier epochs already.
         ConfirmationRequest[] shortened =
             [.. reports.Select(r => r.Report.History is { } history ? r with { Report = r.Report with { History = new DiskHistory([history.Last]) } } : r)];
@@ -73,24 +62,6 @@ internal sealed class ReplicaHost(LocalNode self, ICatalog catalog, NodeProxy pr
         proxy.SendAsync(
             node, HttpMethod.Post, ReplicaEndpoints.PathOf(self.Id) + ReplicaEndpoints.Stop, null, ReplicaJson.Default.ReplicaAnswer, null,
             token);
-
-    private bool IsOlder(NodeId node) => catalog.Current.Current.Lacks(node, Feature.ReplicaFlushes);
-
-    private Task<ReplicaAnswer> ReportAsync(NodeId node, ConfirmationRequest report, CancellationToken token) => PostAsync(
-        node, ReplicaEndpoints.PathOf(report.Vm, report.Copy) + ReplicaEndpoints.Report, report.Report, ReplicaJson.Default.ReplicaReport,
-        ReplicaJson.Default.ReplicaAnswer, token);
-
-    private async Task<ConfirmationResult> ConfirmAsync(NodeId node, ConfirmationRequest report, CancellationToken token)
-    {
-        try
-        {
-            return new ConfirmationResult(await ReportAsync(node, report, token), null);
-        }
-        catch (RefusedException e)
-        {
-            return new ConfirmationResult(null, new ReplicaRefusal(e.Problem.Code, e.Message));
-        }
-    }
 
     private async Task<TAnswer> PostAsync<TRequest, TAnswer>(
         NodeId node, string path, TRequest body, JsonTypeInfo<TRequest> requestType, JsonTypeInfo<TAnswer> answerType, CancellationToken token)

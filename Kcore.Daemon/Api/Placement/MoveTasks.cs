@@ -42,9 +42,6 @@ internal sealed class MoveTasks(
                 : await moves.TryAsync(locals.Find(name), to, request, token);
         }
 
-        // An older node would move the VM.
-        catalog.Current.Current.Require(Feature.MoveDryRuns, on: node);
-
         string path = $"{Routes.Vms}/{Uri.EscapeDataString(vm)}{Routes.Move}?dryRun=true";
         return (
             await proxy.SendAsync(
@@ -101,11 +98,6 @@ internal sealed class MoveTasks(
 
     private async Task AskAsync(NodeId node, string vm, MoveVmRequest request, ApiCaller? caller, Func<VmProgress, Task> report, CancellationToken token)
     {
-        if (request is not { To.Length: > 0, Offline: null, Draining: null })
-        {
-            choice.CheckVersion(node);
-        }
-
         using var body = JsonContent.Create(request, ApiJson.Default.MoveVmRequest);
         string path = $"{Routes.Vms}/{Uri.EscapeDataString(vm)}{Routes.Move}";
         await using NodeAnswer answer = await proxy.RequestAsync(node, HttpMethod.Post, path, body, caller, token);

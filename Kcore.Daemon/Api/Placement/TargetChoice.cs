@@ -116,10 +116,6 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
                 ]);
     }
 
-    /// <summary>Refuses if the present node of a VM has an older version, which moves only stopped VMs, and only to a node that the request names.</summary>
-    /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public void CheckVersion(NodeId present) => catalog.Current.Current.Require(Feature.LiveMigration, on: present);
-
     private static bool IsPassingObstacle(NodeId node, CatalogSnapshot now) =>
         now.View.Nodes.GetValueOrDefault(node) is { Drained: true } || now.MemberOf(node) is { Status: MemberStatus.Suspect };
 

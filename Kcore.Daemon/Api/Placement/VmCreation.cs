@@ -27,11 +27,6 @@ internal sealed class VmCreation(
         VmSetting.CheckKnown(body, wanted ?? self.Id, catalog.Current.Current);
         if ((present ?? wanted ?? self.Id) is var node && node != self.Id)
         {
-            if (wanted is not null && node != wanted)
-            {
-                choice.CheckVersion(node);
-            }
-
             await proxy.ForwardAsync(call.Http, node, $"VM '{body.Name}'", body, ApiJson.Default.CreateVmRequest);
             return;
         }

@@ -15,11 +15,7 @@ internal sealed class DiskLists(DiskService disks, VmReports reports, CatalogHub
     /// <param name="isLocal">Asks no other node.</param>
     public async Task<DiskReport> ListAsync(string? vm, bool isLocal, ApiCaller? caller, CancellationToken token)
     {
-        // An older node discards an answer with a member that it does not know.
-        bool mayBeOlder = caller?.ForwardedBy is not null && catalog.Current.Current.AnyLacks(Feature.FormerVms);
-        DiskReport Own() => new([.. disks.List().Select(d => mayBeOlder ? d with { FormerVm = null } : d)], []);
-
-        (string? name, DiskReport[] found, ImmutableArray<string> missing) = await AskAsync(vm, isLocal, Own, caller, token);
+        (string? name, DiskReport[] found, ImmutableArray<string> missing) = await AskAsync(vm, isLocal, caller, token);
         IEnumerable<DiskInfo> shown = found.SelectMany(r => r.Disks).Where(d => name is null || d.Vm == name);
         return new DiskReport(
             [.. shown.OrderBy(d => d.Vm is null).ThenBy(d => d.Vm, StringComparer.Ordinal).ThenBy(d => d.Name, StringComparer.Ordinal)], missing);
@@ -29,20 +25,22 @@ internal sealed class DiskLists(DiskService disks, VmReports reports, CatalogHub
     public async Task<DiskInfo[]> KeptAsync(string name, ApiCaller? caller, CancellationToken token) =>
         [.. (await ListAsync(vm: null, isLocal: false, caller, token)).Disks.Where(d => d.Vm is null && d.Name == name.Trim())];
 
+    private DiskReport Own() => new([.. disks.List()], []);
+
     private async Task<(string? Vm, DiskReport[] Answers, ImmutableArray<string> Missing)> AskAsync(
-        string? vm, bool isLocal, Func<DiskReport> own, ApiCaller? caller, CancellationToken token)
+        string? vm, bool isLocal, ApiCaller? caller, CancellationToken token)
     {
         (string Name, NodeId Node)? place = vm is null ? null : reports.Locate(vm);
         if (isLocal)
         {
-            return (place?.Name, [own()], []);
+            return (place?.Name, [Own()], []);
         }
 
         ImmutableArray<NodeReply<DiskReport>> replies = await survey.AskAsync(
             catalog.Current.Current.Surveyed.Where(m => place is null || m.Id == place.Value.Node),
             Routes.Disks + "?local=true",
             ApiMessage.JsonOf<DiskReport>(),
-            _ => Task.FromResult(own()),
+            _ => Task.FromResult(Own()),
             caller,
             token);
         DiskReport[] answers = [.. replies.Select(r => r.Answer).OfType<DiskReport>()];

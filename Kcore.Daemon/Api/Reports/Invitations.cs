@@ -14,7 +14,7 @@ namespace Kcore.Daemon.Api.Reports;
 /// <summary>Helps a new host and this cluster to reach each other: the token names members, or a member calls the host.</summary>
 internal sealed class Invitations(LocalNode self, ICatalog catalog, Published<Underlay> underlay, MeshSeeds seeds, MeshPathLoop paths)
 {
-    /// <summary>Returns the endpoints for a token. A cluster in one LAN has none, and its token stays as older versions read it.</summary>
+    /// <summary>Returns the endpoints for a token. A cluster in one LAN has none.</summary>
     public ValueList<IPEndPoint> Endpoints()
     {
         CatalogSnapshot now = catalog.Current.Current;

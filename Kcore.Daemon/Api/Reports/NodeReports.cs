@@ -25,7 +25,7 @@ internal sealed class NodeReports(
     public ImmutableArray<NodeSummary> List()
     {
         CatalogSnapshot now = catalog.Current.Current;
-        Sites? sites = ShownSites(now);
+        var sites = new Sites(now);
         Dictionary<NodeId, MeshPath> inMesh = MeshPathReports.Of(meshPaths.Sights(), now);
         return [.. now.Members.Select(m => Summary(m, sites, inMesh, now)).OrderBy(n => n.Name, StringComparer.Ordinal)];
     }
@@ -46,7 +46,7 @@ internal sealed class NodeReports(
         MeshEndsFact? ends = MeshMembers.FactOf<MeshEndsFact>(member.Id, now.View);
         return new NodeDetail
         {
-            Summary = Summary(member, ShownSites(now), MeshPathReports.Of(meshPaths.Sights(), now), now),
+            Summary = Summary(member, new Sites(now), MeshPathReports.Of(meshPaths.Sights(), now), now),
             AddressReason = isSelf ? underlay.Current.Advertised.Reason : null,
             UnderlayInterface = fact?.UnderlayInterface,
             PublicInterfaces = fact is { Exposure.PublicNics.Count: > 0 } ? [.. fact.Exposure.PublicNics] : null,
@@ -117,9 +117,7 @@ internal sealed class NodeReports(
         }
     }
 
-    private static Sites? ShownSites(CatalogSnapshot now) => now.AnyLacks(Feature.UnknownMembers) ? null : new Sites(now);
-
-    private NodeSummary Summary(Member member, Sites? sites, Dictionary<NodeId, MeshPath> inMesh, CatalogSnapshot now)
+    private NodeSummary Summary(Member member, Sites sites, Dictionary<NodeId, MeshPath> inMesh, CatalogSnapshot now)
     {
         now.View.Nodes.TryGetValue(member.Id, out NodeFact? fact);
         return new NodeSummary(
@@ -136,7 +134,7 @@ internal sealed class NodeReports(
         {
             Witness = fact is { IsWitness: true } ? true : null,
             RebootingUntil = PlannedReboot.DeadlineOf(member, now, time.GetUtcNow()),
-            Site = sites?.NameOf(member.Id),
+            Site = sites.NameOf(member.Id),
             Links = LinkReports.OfNode(member.Id, now),
             HostAddress = fact is { IsInMesh: true } && !IPAddress.IsLoopback(fact.HostAddress) ? fact.HostAddress.ToString() : null,
             MeshPath = inMesh.GetValueOrDefault(member.Id),

@@ -36,13 +36,12 @@ internal sealed class StorageLists(
         }
 
         CatalogSnapshot now = catalog.Current.Current;
-        ILookup<bool, Member> servers = now.Surveyed.Where(m => !now.IsWitness(m.Id)).ToLookup(m => now.Lacks(m.Id, Feature.StorageSpace));
+        IEnumerable<Member> servers = now.Surveyed.Where(m => !now.IsWitness(m.Id));
         ImmutableArray<NodeReply<StorageReport>> replies = await survey.AskAsync(
-            servers[false], Routes.Storages + "?local=true", ApiMessage.JsonOf<StorageReport>(), OwnAsync, caller, token);
-        IEnumerable<string> older = servers[true].Select(m => Feature.StorageSpace.LackOf(m.Name, now.View.Nodes[m.Id].Version));
+            servers, Routes.Storages + "?local=true", ApiMessage.JsonOf<StorageReport>(), OwnAsync, caller, token);
         return new StorageReport(
             [.. replies.SelectMany(reply => reply.Answer?.Storages ?? [])],
-            [.. replies.Select(r => r.Failure).OfType<string>(), .. older]);
+            [.. replies.Select(r => r.Failure).OfType<string>()]);
     }
 
     private async Task<StorageReport> OwnAsync(CancellationToken token) =>

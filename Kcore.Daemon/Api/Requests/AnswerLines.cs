@@ -7,8 +7,7 @@ namespace Kcore.Daemon.Api.Requests;
 
 /// <summary>Stands for the body of an answer, and passes on each line of JSON that a handler writes. An ordinary answer is a single line.</summary>
 /// <param name="flushed">The stream that is flushed together with this one.</param>
-/// <param name="isBypassed">While it returns true, the bytes go to <paramref name="flushed"/> without being parsed.</param>
-internal sealed class AnswerLines(Func<JsonNode, CancellationToken, ValueTask> take, Stream flushed, Func<bool>? isBypassed = null) : Stream
+internal sealed class AnswerLines(Func<JsonNode, CancellationToken, ValueTask> take, Stream flushed) : Stream
 {
     private readonly ArrayBufferWriter<byte> _line = new();
 
@@ -33,11 +32,11 @@ internal sealed class AnswerLines(Func<JsonNode, CancellationToken, ValueTask> t
 
     /// <summary>Serves a request, and passes each line of its answer to a function instead of the client.</summary>
     public static async Task ServeAsync(
-        HttpContext context, RequestDelegate serve, Stream flushed, Func<JsonNode, CancellationToken, ValueTask> take, Func<bool>? isBypassed = null)
+        HttpContext context, RequestDelegate serve, Stream flushed, Func<JsonNode, CancellationToken, ValueTask> take)
     {
         HttpResponse response = context.Response;
         Stream client = response.Body;
-        await using var body = new AnswerLines(take, flushed, isBypassed);
+        await using var body = new AnswerLines(take, flushed);
         response.Body = body;
         response.OnStarting(() =>
         {
@@ -61,12 +60,6 @@ internal sealed class AnswerLines(Func<JsonNode, CancellationToken, ValueTask> t
 
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        if (isBypassed?.Invoke() == true)
-        {
-            await flushed.WriteAsync(buffer, cancellationToken);
-            return;
-        }
-
         while (buffer.Span.IndexOf((byte)'\n') is >= 0 and var end)
         {
             _line.Write(buffer.Span[..end]);

@@ -33,7 +33,7 @@ internal sealed record ApiCaller(uint UserId, uint GroupId)
     /// <summary>Name of the node that forwarded the request; null for a process of this host.</summary>
     public string? ForwardedBy { get; init; }
 
-    /// <summary>The user as the node that forwarded the request knows it. Null for requests of daemons themselves, and from older nodes.</summary>
+    /// <summary>The user as the node that forwarded the request knows it. Null for requests of daemons themselves.</summary>
     public EventActor? Actor { get; init; }
 
     /// <summary>

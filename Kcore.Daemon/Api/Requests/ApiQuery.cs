@@ -65,7 +65,7 @@ internal static class ApiQuery
         return serve(context);
     }
 
-    /// <summary>The request may be forwarded to an older node, which takes every spelling but <c>true</c> for false.</summary>
+    /// <summary>Handlers, and the node to which the request is forwarded, get each parameter in one spelling.</summary>
     private static void Replace(HttpContext context, QueryString query)
     {
         IHttpRequestFeature request = context.Features.GetRequiredFeature<IHttpRequestFeature>();

@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Api.Requests;
 
 /// <summary>
 /// Turns <see cref="ProgressLines"/> into one object with the true status, for a client that asks for JSON. Tools such as <c>curl --fail</c> look only at the
-/// status. It works on the lines, so it also covers the answers of other nodes, of any version.
+/// status. It works on the lines, so it also covers the answers of other nodes.
 /// </summary>
 internal static class SingleAnswer
 {
@@ -15,11 +15,9 @@ internal static class SingleAnswer
     public static Task ServeAsync(HttpContext context, RequestDelegate serve) =>
         ApiRoute.Of(context)?.Answer == typeof(VmProgress) && IsWanted(context.Request.Headers) ? CollectAsync(context, serve) : serve(context);
 
-    /// <summary>The released versions of kctl and of its web UI ask for JSON, but read lines.</summary>
     private static bool IsWanted(IHeaderDictionary headers) => headers.Accept.ToString() is var accepted
         && accepted.Contains(Json, StringComparison.OrdinalIgnoreCase)
-        && !accepted.Contains(ProgressLines.MediaType, StringComparison.OrdinalIgnoreCase)
-        && headers.UserAgent.ToString() is not ("kctl" or "kctl-ui");
+        && !accepted.Contains(ProgressLines.MediaType, StringComparison.OrdinalIgnoreCase);
 
     private static async Task CollectAsync(HttpContext context, RequestDelegate serve)
     {

@@ -1,4 +1,3 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Gossip;
 
@@ -14,7 +13,7 @@ internal static class TimelineKeepers
     /// </summary>
     public static ValueList<NodeId> Of(CatalogSnapshot now) =>
     [
-        .. now.Gossip.Members.Members.Where(member => member.IsActive && now.Has(member.Id, Feature.Timeline))
+        .. now.Gossip.Members.Members.Where(member => member.IsActive && now.View.Nodes.ContainsKey(member.Id))
             .Select(member => member.Id)
             .OrderBy(node => (!now.View.Voters.Contains(node), node))
             .Take(Count),

@@ -28,7 +28,6 @@ internal sealed class Tracer(LocalNode self, CatalogHub catalog, ProbeStation st
         ImmutableArray<TraceStep> steps = plan.Steps;
         if (plan.Path is not null)
         {
-            now.Require(Feature.Trace, on: plan.Path.Sender);
             uint id = (uint)RandomNumberGenerator.GetInt32(1, int.MaxValue);
             TraceEvidence found = await CollectAsync(new Run(id, plan.Path, now, new()), token);
             steps = [.. steps, .. new PathSteps(plan.Path, found, now).All()];
@@ -106,9 +105,9 @@ internal sealed class Tracer(LocalNode self, CatalogHub catalog, ProbeStation st
             return await call.Run(station, run.Id, order, token);
         }
 
-        if (run.Now.MemberOf(node)?.IsActive != true || run.Now.Lacks(node, Feature.Trace))
+        if (run.Now.MemberOf(node)?.IsActive != true)
         {
-            run.Absent[node] = run.Now.MemberOf(node)?.IsActive == true ? "runs an older version" : "is dead";
+            run.Absent[node] = "is dead";
             return null;
         }
 

@@ -7,9 +7,7 @@ namespace Kcore.Daemon.Api.Usage;
 /// <summary>Completes the figures that <see cref="NodeCapacity"/> needs. Pure.</summary>
 internal static class NodeRoom
 {
-    /// <summary>
-    /// Adds the memory that is given to VMs. It comes from the catalog instead of the node, because an older node refuses a report with an unknown member.
-    /// </summary>
+    /// <summary>Adds the memory that is given to VMs, from the catalog.</summary>
     public static NodeUsage WithVms(NodeUsage node, CatalogSnapshot now) => node with
     {
         VmMemoryBytes = now.View.Vms

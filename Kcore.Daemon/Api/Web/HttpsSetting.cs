@@ -118,8 +118,6 @@ internal sealed class HttpsSetting(
 
     private void Check(int port)
     {
-        catalog.Current.Current.Require(Feature.Https);
-
         PortChecks.CheckUnpublished(TransportProtocol.Tcp, port, catalog.Current.Current);
         if (new HostPorts().HolderOf(TransportProtocol.Tcp, IPAddress.Any, port) is { } holder)
         {

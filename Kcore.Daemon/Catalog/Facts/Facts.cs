@@ -74,7 +74,7 @@ internal sealed record NodeFact(
     /// </summary>
     public bool InMaintenance { get; init; }
 
-    /// <summary>As <see cref="LocalNode.IsWitness"/>. Older versions see only that VXLAN is disabled.</summary>
+    /// <summary>As <see cref="LocalNode.IsWitness"/>.</summary>
     public bool IsWitness { get; init; }
 
     /// <summary>The IPv4 addresses of the node's other cards, at which it publishes ports as well. Empty for versions that do not.</summary>
@@ -119,7 +119,7 @@ internal enum ObjectState
 /// <summary>The participation of a node in a network.</summary>
 internal sealed record ParticipationFact(NetworkUid Network, ObjectState State, string? Reason)
 {
-    /// <summary>Null for a network without an uplink, and from nodes without <see cref="Feature.UplinkChanges"/>.</summary>
+    /// <summary>Null for a network without an uplink.</summary>
     public LanConnection? Connection { get; init; }
 }
 
@@ -155,7 +155,7 @@ internal sealed record NicFact(
     /// <summary>The guest was configured with its IPv6 address. False for guests that have not started again since their network has IPv6.</summary>
     public bool HasIpv6 { get; init; }
 
-    /// <summary>The node has never seen the guest use its IPv6 address. False also for nodes with an older version, which do not look.</summary>
+    /// <summary>The node has never seen the guest use its IPv6 address.</summary>
     public bool NeverUsedIpv6 { get; init; }
 
     /// <summary>True if names can lead to the IPv6 address of the guest.</summary>
@@ -169,7 +169,7 @@ internal sealed record NicFact(
     /// <summary>Further names of the guest in the DNS, separated by spaces.</summary>
     public string? Aliases { get; init; }
 
-    /// <summary>The move for which the node prepares the NIC. Null if it owns the NIC, and from nodes with an older version.</summary>
+    /// <summary>The move for which the node prepares the NIC. Null if it owns the NIC.</summary>
     public MoveId? PreparedFor { get; init; }
 }
 

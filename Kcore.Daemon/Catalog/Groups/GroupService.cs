@@ -63,8 +63,6 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
                 Remedy.ListGroups, "db-* stands for all names that begin with db-");
         }
 
-        now.Require(Feature.FirewallGroups);
-
         Group? present = now.View.Groups.FirstOrDefault(g => g.Name == wanted.Name);
         if (present == wanted)
         {

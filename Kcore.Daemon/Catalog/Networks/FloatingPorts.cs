@@ -32,9 +32,6 @@ internal static class FloatingPorts
                     $"{address} is the address of NIC '{nic}', not a floating address",
                     Remedy.Run($"kctl publish {rule with { Nic = nic }} --network {name}"), $"publish: {rule}");
             }
-
-            // Any node can change a network, and an older one would take the address for the name of a NIC.
-            now.Require(Feature.FloatingAddresses);
         }
     }
 

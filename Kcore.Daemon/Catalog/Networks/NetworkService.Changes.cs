@@ -27,9 +27,7 @@ internal sealed partial class NetworkService
         Network network = copies.FirstOrDefault(n => target is null || n.Home is null || n.Home == target)
             ?? throw Errors.NotFound($"network '{name}' is not on node {now.NameOf(target!.Value)}", Remedy.ShowNetwork(name));
         NodeId keeper = network.Home ?? network.Creator;
-        bool isAble = keeper != self.Id
-            && now.Gossip.Members.Find(keeper) is { Status: MemberStatus.Alive }
-            && now.Has(keeper, Feature.NetworkChanges);
+        bool isAble = keeper != self.Id && now.Gossip.Members.Find(keeper) is { Status: MemberStatus.Alive };
         return (network, isAble ? keeper : null);
     }
 

@@ -96,8 +96,8 @@ internal sealed partial class NetworkService
             }
             catch (RefusedException e) when (requests.Length > 1)
             {
-                // The caller must know which of the requests is meant. Released clients read it from the message.
-                throw new RefusedException(ReleasedTexts.AboutNetwork(e.Problem, request.Name));
+                // The caller must know which of the requests is meant.
+                throw new RefusedException(e.Problem with { Object = $"network/{request.Name}" });
             }
 
             if (cluster.State.Current.Phase != ClusterPhase.Member)

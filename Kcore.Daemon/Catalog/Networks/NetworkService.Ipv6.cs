@@ -34,14 +34,12 @@ internal sealed partial class NetworkService
     }
 
     /// <summary>
-    /// Names the hosts whose version ignores a part of the change, a way out that avoids the VLAN, and the guests that have no IPv6 address yet. Null if
-    /// there is nothing to say.
+    /// Names public networks, a way out that avoids the VLAN, and the guests that have no IPv6 address yet. Null if there is none.
     /// </summary>
     private static ImmutableArray<string>? WarningsOf(Decision decision, CatalogSnapshot now)
     {
         bool isRelevant = decision.Existing is null
-            || decision.Changes.Any(c => c is "publish" or "externalIp" or "nodes" or "publicAccess" or "encryption")
-            || NetworkSetting.All.Any(row => row.Needs is not null && decision.Changes.Contains(row.Member));
+            || decision.Changes.Any(c => c is "publish" or "externalIp" or "nodes" or "publicAccess" or "encryption" or "vlanRouter" or "ipv6");
         if (decision.Spec is not { } spec || !isRelevant)
         {
             return null;
@@ -49,7 +47,6 @@ internal sealed partial class NetworkService
 
         ImmutableArray<string> warnings =
         [
-            .. OlderNodes.Ignoring(spec, decision.Home, now),
             .. decision.Existing is null
                 ? PublicNetworks.WarningsForNew(decision.Name, spec, decision.IsEncryptionLeftOpen, now)
                 : PublicNetworks.WarningsForChange(decision.Name, decision.Existing.Spec, spec, now),

@@ -73,8 +73,6 @@ internal sealed partial class NetworkService
     /// <param name="before">Null for a new network.</param>
     private void CheckUplinks(string name, NodeId? home, NetworkSpec spec, NetworkSpec? before, CatalogSnapshot now)
     {
-        now.Require(home is null ? Feature.ClusterBridges : Feature.UplinkChanges, on: home);
-
         if (home is not null)
         {
             if (home == self.Id)

@@ -156,20 +156,6 @@ internal sealed partial class NetworkService(
             throw VxlanDisabled(self.Name, self.Id);
         }
 
-        if (spec.IsRouted)
-        {
-            now.Require(Feature.RoutedNetworks);
-        }
-
-        if (spec.Isolated && now.Lacking(Feature.Routing).FirstOrDefault().Value is { } older)
-        {
-            throw new NetworkConflictException(
-                ErrorCode.FailedPrecondition,
-                Feature.Routing.LackOf(older.Name, older.Version),
-                [$"after an upgrade of kcored on {older.Name} the network can be isolated"],
-                [r => r with { Isolated = null }]);
-        }
-
         if (now.View.Networks.Count >= MaxOverlays)
         {
             throw Errors.Exhausted($"a cluster has at most {MaxOverlays} vxlan and routed networks", Remedy.ListNetworks);

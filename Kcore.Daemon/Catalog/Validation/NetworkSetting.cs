@@ -46,8 +46,7 @@ internal sealed record NetworkSetting(
             (s, r) => r with { VlanId = s.VlanId }),
         new("vlanRouter", s => s.VlanRouter?.ToString(),
             (s, r) => s with { VlanRouter = VlanRequest.RouterOf(r, s) },
-            (s, r) => r with { VlanRouter = s.VlanRouter?.ToString() })
-        { Needs = (Feature.VlanRouters, s => s.VlanRouter is not null) },
+            (s, r) => r with { VlanRouter = s.VlanRouter?.ToString() }),
         new("enableOutboundNat", s => Text(s.OutboundNat),
             (s, r) => s with { OutboundNat = s.Type == NetworkType.Bridge ? r.EnableOutboundNat : !r.NoOutboundNat },
             (s, r) => r with { EnableOutboundNat = s.OutboundNat, NoOutboundNat = !s.OutboundNat }),
@@ -100,14 +99,10 @@ internal sealed record NetworkSetting(
         { Report = (s, d) => d with { Adopt = NetworkSpec.NameOf(s.Adoption) } },
         new("ipv6", s => Ipv6Request.TextOf(s.Prefix6) ?? Text(s.Prefix6 is not null),
             (s, r) => s with { Prefix6 = Ipv6Request.PrefixOf(r, s.Type) },
-            (s, r) => r with { Ipv6 = TrueOrNull(s.Prefix6 is not null), Ipv6Prefix = Ipv6Request.TextOf(s.Prefix6) })
-        { Needs = (Feature.Ipv6, s => s.Prefix6 is not null) },
+            (s, r) => r with { Ipv6 = TrueOrNull(s.Prefix6 is not null), Ipv6Prefix = Ipv6Request.TextOf(s.Prefix6) }),
     ];
 
     public NetworkField Field { get; } = NetworkField.Named(Member);
-
-    /// <summary>A node without the feature ignores the setting in a network that uses it.</summary>
-    public (Feature Feature, Func<NetworkSpec, bool> IsUsed)? Needs { get; private init; }
 
     /// <summary>Adds the value to the description of a network.</summary>
     private Func<NetworkSpec, NetworkDetail, NetworkDetail>? Report { get; init; }
@@ -124,13 +119,6 @@ internal sealed record NetworkSetting(
     public static NetworkDetail AddTo(NetworkDetail detail, NetworkSpec spec) => All
         .Where(row => row.Field.Types.HasFlag(TypeOf(spec)) || (spec.IsRouted && row.Field.Types.HasFlag(NetworkTypes.Vxlan)))
         .Aggregate(detail, (described, row) => row.Report?.Invoke(spec, described) ?? described);
-
-    public static IEnumerable<Feature> FeaturesFor(NetworkSpec spec) =>
-        All.Where(row => row.Needs?.IsUsed(spec) == true).Select(row => row.Needs!.Value.Feature);
-
-    /// <summary>Returns the features without which a node cannot read a change.</summary>
-    public static IEnumerable<Feature> FeaturesFor(ChangeNetworkRequest change) =>
-        All.Where(row => row.Needs is not null && row.Field.ValueIn(change) is not null).Select(row => row.Needs!.Value.Feature);
 
     public static NetworkTypes TypeOf(NetworkType type) => type switch
     {

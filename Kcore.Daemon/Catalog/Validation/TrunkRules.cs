@@ -22,20 +22,13 @@ internal static class TrunkRules
         spec is { Type: NetworkType.Bridge, IsTranslated: false, Uplink: not NetworkSpec.NoUplink };
 
     /// <summary>Checks VLANs that a NIC does not have yet.</summary>
-    /// <exception cref="RefusedException">FailedPrecondition: the network carries no trunks, or a node is too old.</exception>
+    /// <exception cref="RefusedException">FailedPrecondition: the network carries no trunks.</exception>
     public static void Check(string nic, VlanList vlans, Network network, CatalogSnapshot now)
     {
-        if (vlans.IsEmpty)
-        {
-            return;
-        }
-
-        if (!CarriesTrunks(network.Spec))
+        if (!vlans.IsEmpty && !CarriesTrunks(network.Spec))
         {
             throw WrongNetwork(nic, network, now.View);
         }
-
-        now.Require(Feature.Trunks, $"NIC '{nic}' cannot have VLANs");
     }
 
     private static RefusedException WrongNetwork(string nic, Network network, CatalogView view)

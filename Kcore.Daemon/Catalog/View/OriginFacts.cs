@@ -45,7 +45,7 @@ internal sealed class OriginFacts
 
     public KeyedTable<string, CatalogEntry> Entries { get; }
 
-    /// <summary>Null while the cluster has older nodes.</summary>
+    /// <summary>Null until the node has published one.</summary>
     public ReportFact? Report { get; }
 
     /// <summary>The parts of the node in networks that <see cref="Report"/> does not list, such as all failed ones.</summary>

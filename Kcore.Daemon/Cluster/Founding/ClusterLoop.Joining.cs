@@ -61,7 +61,8 @@ internal sealed partial class ClusterLoop
         bool isInMesh = parts.Underlay.Current.IsInMesh;
         if (request.IsInMesh != isInMesh)
         {
-            return JoinReply.Refused(JoinRefusal.ForOtherMesh(request, isInMesh));
+            return JoinReply.Refused(
+                JoinRefusal.ForVersion(request, logLevel: 0) ?? JoinRefusal.Other("the cluster is changing to or from the mesh"));
         }
 
         JoinRefusal? refusal = await _paths.CheckNewNodeAsync(origin, request, token);

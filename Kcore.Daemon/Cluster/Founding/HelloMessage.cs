@@ -52,13 +52,13 @@ internal sealed record HelloMessage(string Name, ClusterRef? Cluster, bool Virgi
     /// <summary>In an answer to an earlier epoch: the ids of the receiver's VMs that were abandoned, or have failed over.</summary>
     public ImmutableArray<UInt128> GivenUp { get; init; }
 
-    /// <summary>The number of voters in the sender's cluster. 0 from older versions.</summary>
+    /// <summary>The number of voters in the sender's cluster.</summary>
     public int Voters { get; init; }
 
-    /// <summary>The cluster that the token of the sender names. Null from older versions.</summary>
+    /// <summary>The cluster that the token of the sender names. Null if it has none.</summary>
     public UInt128? Target { get; init; }
 
-    /// <summary>The sender's end of the connection. If the receiver sees another address, NAT is between them. Null up to 0.3.0.</summary>
+    /// <summary>The sender's end of the connection. If the receiver sees another address, NAT is between them.</summary>
     public IPAddress? LocalAddress { get; init; }
 
     /// <summary>True if <see cref="Endpoint"/> is an address in the mesh.</summary>

@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Cluster.Founding;
 internal sealed record JoinRequest(string Name, UInt128 Store, NodeSoftware Software)
 {
     /// <summary>
-    /// The advertised address, to which the member connects back. Null up to 0.3.0, and from a member that follows a recovery.
+    /// The advertised address, to which the member connects back. Null from a member that follows a recovery.
     /// </summary>
     public IPEndPoint? Endpoint { get; init; }
 
@@ -62,7 +62,6 @@ internal sealed record JoinReply(ClusterRef? Cluster, ImmutableArray<string> Con
         MeshAddress = f.OptionalAddress(8, v?.MeshAddress),
     };
 
-    /// <summary>Versions up to 0.3.0 write and read only the text.</summary>
     private static JoinRefusal? RefusalFields(ref MapFields f, JoinRefusal? v)
     {
         string? text = f.OptionalText(4, v?.Text);

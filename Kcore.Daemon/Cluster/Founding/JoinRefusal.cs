@@ -1,5 +1,4 @@
 using System.Net;
-using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Addressing;
 
 namespace Kcore.Daemon.Cluster.Founding;
@@ -7,12 +6,12 @@ namespace Kcore.Daemon.Cluster.Founding;
 /// <summary>The numbers are part of the wire format.</summary>
 internal enum RefusalReason
 {
-    /// <summary>A cause that may end by itself, or one that an older or newer member gives only as text.</summary>
+    /// <summary>A cause that may end by itself, or one that only a newer member knows.</summary>
     Other = 0,
 
     NameTaken = 1,
 
-    /// <summary>The new node cannot read the Raft log of the cluster.</summary>
+    /// <summary>The new node is older than the last release, or cannot read the Raft log of the cluster.</summary>
     VersionTooOld = 2,
 
     /// <summary>The connections of the new node arrive from the address of a NAT router.</summary>
@@ -49,10 +48,17 @@ internal sealed record JoinRefusal(RefusalReason Reason, string Text)
 
     public static JoinRefusal Other(string text) => new(RefusalReason.Other, text);
 
-    /// <summary>Refuses a node that is outside of the cluster's mesh, or in one that the cluster has just left.</summary>
-    public static JoinRefusal ForOtherMesh(JoinRequest request, bool isInMesh) => isInMesh && request.Software.Level < Feature.Mesh.Level
-        ? new(RefusalReason.VersionTooOld, $"the cluster uses the mesh, and node {request.Name} {Feature.Mesh.Lack}; upgrade kcored there")
-        : Other("the cluster is changing to or from the mesh");
+    /// <summary>Returns null if the version of the new node suffices.</summary>
+    /// <param name="logLevel">The feature level that a node needs to read the Raft log.</param>
+    public static JoinRefusal? ForVersion(JoinRequest request, int logLevel)
+    {
+        int needed = Math.Max(FeatureLevel.Oldest, logLevel);
+        return request.Software.Level >= needed ? null : new(
+            RefusalReason.VersionTooOld,
+            $"node {request.Name} runs a version of Kcore that is too old for this cluster "
+                + $"(feature level {request.Software.Level}, needed: {needed}); "
+                + $"upgrade kcored on {request.Name}, it then joins by itself");
+    }
 
     public static JoinRefusal BehindNat(string node, IPAddress advertised, IPAddress translated) => new(
         RefusalReason.BehindNat,

@@ -31,7 +31,7 @@ internal sealed class PeerCalls(PeerConnector connector) : IDisposable
             }
             catch (IOException e) when (e.InnerException is not OperationCanceledException)
             {
-                // Versions up to 0.2.0 close the stream after one answer.
+                // The other node may have closed the idle stream.
             }
         }
 

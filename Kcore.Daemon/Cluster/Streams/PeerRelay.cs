@@ -23,7 +23,7 @@ internal sealed record RelayRequest(NodeId Target, TimeSpan SilenceLimit)
 
 /// <summary>
 /// Connects a node with the Raft port of a member that it cannot reach. The two nodes make their own TLS handshake, so the target serves
-/// the stream like any other. The relay never uses another relay, which rules out loops. It refuses by closing, as older versions do.
+/// the stream like any other. The relay never uses another relay, which rules out loops. It refuses by closing.
 /// </summary>
 internal sealed class PeerRelay(Func<NodeId, Member?> find, TimeProvider time)
 {

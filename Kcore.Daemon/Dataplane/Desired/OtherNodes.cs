@@ -143,7 +143,7 @@ internal sealed class OtherNodes
         foreach ((NodeId node, NodeFact fact) in view.Nodes)
         {
             bool isPeer = node != _self && !fact.VxlanDisabled && HasNotLeft(node, _catalog) && !hosts.IsGone(node);
-            IPAddress? slot = fact.Has(Feature.Routing) ? view.Mesh.GetValueOrDefault(node) : null;
+            IPAddress? slot = view.Mesh.GetValueOrDefault(node);
             ways = ways.With(node, isPeer ? new HostWay(node, fact.Name, fact.Vtep, MeshIntents.AddressOf(node, view), slot) : null);
         }
 

@@ -110,8 +110,7 @@ internal static class OwnFacts
             }
         }
 
-        bool needsEachPart = catalog.AnyLacks(Feature.NetworkReports);
-        foreach (object fact in needsEachPart ? parts : ReportFact.Summarise(parts, catalog.View.NetworksByUid.Keys))
+        foreach (object fact in ReportFact.Summarise(parts, catalog.View.NetworksByUid.Keys))
         {
             Add(fact);
         }

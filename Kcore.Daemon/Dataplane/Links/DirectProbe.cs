@@ -11,7 +11,7 @@ internal interface IDirectProbe
     Task<bool> ReachesAsync(Member node, CancellationToken token);
 }
 
-/// <summary>Connects to the Raft port. The kernel of the other host answers, also for a busy daemon or an older version.</summary>
+/// <summary>Connects to the Raft port. The kernel of the other host answers, also for a busy daemon.</summary>
 internal sealed class DirectProbe : IDirectProbe
 {
     public async Task<bool> ReachesAsync(Member node, CancellationToken token)

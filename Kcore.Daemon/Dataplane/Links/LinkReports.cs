@@ -48,8 +48,7 @@ internal static class LinkReports
         node.Links.Any(end => end.Subnet == link) || node.CardAddresses.All.Any(link.Contains);
 
     private static string? ProblemOf(NodeId id, NodeFact node, IPNetwork link, CatalogSnapshot now) =>
-        node.Level < Feature.Links.Level ? Feature.Links.LackOf(node.Name, node.Version)
-        : node.Links.FirstOrDefault(end => end.Subnet == link)?.Problem is { } problem ? $"on node {node.Name}, {problem}"
+        node.Links.FirstOrDefault(end => end.Subnet == link)?.Problem is { } problem ? $"on node {node.Name}, {problem}"
         : UseOf(id, link, now) switch
         {
             null => $"node {node.Name} reports no probes",

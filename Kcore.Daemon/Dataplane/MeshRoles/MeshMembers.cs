@@ -63,5 +63,5 @@ internal static class MeshMembers
     };
 
     private static bool MayChangeForNode(CatalogSnapshot now, ushort port) =>
-        !HasGuests(now.View) && !now.AnyLacks(Feature.Mesh) && MeshObstacle.ToSwitchingOn(now, port) is null;
+        !HasGuests(now.View) && MeshObstacle.ToSwitchingOn(now, port) is null;
 }

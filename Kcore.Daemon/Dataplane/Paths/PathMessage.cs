@@ -9,7 +9,7 @@ internal enum PathMessageKind : byte
     Question = 1,
     Answer = 2,
 
-    /// <summary>A probe of the receiver has arrived from the IPv4 address in the nonce instead of its own. Older versions ignore this kind.</summary>
+    /// <summary>A probe of the receiver has arrived from the IPv4 address in the nonce instead of its own.</summary>
     Translated = 3,
 }
 

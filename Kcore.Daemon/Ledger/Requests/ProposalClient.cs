@@ -30,11 +30,6 @@ internal sealed class ProposalClient(ClusterLedger ledger, LeaderRoute route, Qu
             while (true)
             {
                 (LedgerResult? result, last) = await TryOnceAsync(bytes, limit.Token);
-                if (result is LedgerResult.Refused { IsUpgradeNeeded: true } && command.ForOlderNodes is { } older)
-                {
-                    return await ProposeAsync(older, patience, token);
-                }
-
                 if (result is not null)
                 {
                     sight.Answered();

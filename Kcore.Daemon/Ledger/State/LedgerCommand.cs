@@ -14,9 +14,6 @@ public abstract record LedgerCommand
     {
     }
 
-    /// <summary>The command to use instead while a node of the cluster cannot execute this one, or null if there is none.</summary>
-    internal virtual LedgerCommand? ForOlderNodes => null;
-
     /// <summary>Creates the cluster. This is entry 1 of every log.</summary>
     /// <param name="ClusterId">128 random bits.</param>
     /// <param name="Epoch">1. Each recovery after the loss of a majority increases it by one.</param>
@@ -29,10 +26,7 @@ public abstract record LedgerCommand
     /// <param name="NodeUid">The node.</param>
     /// <param name="ReleaseLeases">Also ends the node's leases. If false, the removal is refused while the node has any.</param>
     /// <param name="Holder">Who can get the addresses of these leases. <see cref="NextHolder.Anyone"/> is not allowed, because the guests may still run.</param>
-    public sealed record NodeRemove(NodeId NodeUid, bool ReleaseLeases, NextHolder Holder = NextHolder.ByNetwork) : LedgerCommand
-    {
-        internal override LedgerCommand? ForOlderNodes => Holder == NextHolder.SameName ? this with { Holder = NextHolder.ByNetwork } : null;
-    }
+    public sealed record NodeRemove(NodeId NodeUid, bool ReleaseLeases, NextHolder Holder = NextHolder.ByNetwork) : LedgerCommand;
 
     /// <summary>
     /// Dissolves a cluster that never had an address pool, so that its members can join <paramref name="Target"/>. The cluster allocates nothing afterwards.
@@ -121,11 +115,7 @@ public abstract record LedgerCommand
     /// <param name="NodeUid">The node that hosts the NIC.</param>
     /// <param name="Network">The network on which the address was requested.</param>
     /// <param name="Holder">Who can get the address next.</param>
-    public sealed record Release(AttachmentId Attachment, NodeId NodeUid, NetworkUid Network, NextHolder Holder = NextHolder.ByNetwork) : LedgerCommand
-    {
-        /// <summary>While there are older nodes, no short-lived guest has an address, and its release only ends a request for one.</summary>
-        internal override LedgerCommand? ForOlderNodes => Holder != NextHolder.ByNetwork ? this with { Holder = NextHolder.ByNetwork } : null;
-    }
+    public sealed record Release(AttachmentId Attachment, NodeId NodeUid, NetworkUid Network, NextHolder Holder = NextHolder.ByNetwork) : LedgerCommand;
 
     /// <summary>
     /// Like <see cref="Release"/>, but the address stays reserved for the name and the MAC of the NIC, as if it had been allocated without a node. Idempotent.
@@ -287,7 +277,7 @@ public abstract record LedgerCommand
     public sealed record PutProtection(ProtectionFact Row, ulong Seen) : LedgerCommand;
 
     /// <summary>
-    /// Removes the row of a protected VM. Only older versions propose this. Refused if the row has changed since the proposer read it. If there is no row,
+    /// Removes the row of a protected VM. No node proposes this, but stored logs contain it. Refused if the row has changed since the proposer read it. If there is no row,
     /// the command succeeds, and a
     /// <see cref="PutProtection"/> from before it no longer adds one.
     /// </summary>

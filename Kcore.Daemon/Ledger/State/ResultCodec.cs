@@ -12,14 +12,8 @@ public static class ResultCodec
 
     private const byte Version = 1;
 
-    /// <summary>Stands for a refusal that an upgrade resolves. Older versions never receive it.</summary>
+    /// <summary>Stands for a refusal that an upgrade resolves.</summary>
     private const byte UpgradeNeeded = 7;
-
-    /// <summary>
-    /// The first release (6859027) has no number for such a refusal. Its leaders send <see cref="ErrorCode.FailedPrecondition"/> with a text that begins like
-    /// this. If a node took it for a decision of the log, it would for example consider a lease released that the log still has.
-    /// </summary>
-    private const string FirstReleaseUpgradeText = "The leader runs an older version of Kcore that does not know this command";
 
     /// <summary>The codes of refusals. Their numbers, from 1, are part of the format.</summary>
     private static readonly ErrorCode[] Codes =
@@ -77,8 +71,7 @@ public static class ResultCodec
     {
         byte number = f.U8(r is null ? null : r.IsUpgradeNeeded ? UpgradeNeeded : (byte)(Array.IndexOf(Codes, r.Code) + 1));
         string text = f.Text(r?.Text, TextBytesMax);
-        bool isUpgradeNeeded = number == UpgradeNeeded || text.StartsWith(FirstReleaseUpgradeText, StringComparison.Ordinal);
-        return isUpgradeNeeded ? LedgerResult.Refused.UpgradeNeeded(text)
+        return number == UpgradeNeeded ? LedgerResult.Refused.UpgradeNeeded(text)
             : number > 0 && number <= Codes.Length ? new LedgerResult.Refused(Codes[number - 1], text)
             : null;
     }

@@ -25,7 +25,7 @@ internal sealed class ObservedVm(VmDetail detail)
     public CreateVmRequest Spec => detail.Spec ?? throw new ProblemException(new Problem(
         ErrorCode.FailedPrecondition,
         $"node {Summary.Node} does not report the settings of VM '{Summary.Name}'",
-        ["the node runs an older version, or cannot read its record of the VM"],
+        ["the node cannot read its record of the VM"],
         Remedy.ShowVm(Summary.Name)));
 
     /// <summary>Returns the name by which port rules know a NIC, also one that the VM does not have yet.</summary>

@@ -104,7 +104,7 @@ internal static class VmRequests
         CreateVmRequest request = JsonValues.ToContract(Vm, value, ApiJson.Default.CreateVmRequest);
         if (request.Disks is { } disks)
         {
-            // Older nodes refuse this member.
+            // Omit the default.
             request = request with { Disks = [.. disks.Select(disk => disk.Backup == true ? disk with { Backup = null } : disk)] };
         }
 

@@ -297,14 +297,7 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
     /// <returns>The node that would take the successor. Null if it cannot be checked.</returns>
     private string? CheckSuccessor(VmSummary vm, Succession succession, bool isFinal, Warn warn)
     {
-        NodeSummary? older = Client.ListNodes().Value.FirstOrDefault(node => !(node.FeatureLevel >= Feature.Successors.Level));
         string[] kept = [.. succession.KeptDisks];
-        if (kept.Length > 0 && older is not null)
-        {
-            throw ProblemException.Invalid(
-                $"VM '{vm.Name}' cannot be replaced: {Feature.Successors.LackOf(older.Name, older.Version)}", Remedy.ListVersions);
-        }
-
         succession.CheckDisks();
         _handover.CheckFree(vm.Name, kept);
         IEnumerable<string> names = Client.ListVms().Value.Select(other => other.Name);
@@ -313,7 +306,7 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
         var options = new DryRun
         {
             PlannedNetworks = [.. NetworksOf(standIn).Where(n => isFinal || n == Succession.Placeholder || plannedNetworks.Contains(n))],
-            Replaces = older is null ? vm.Name : null,
+            Replaces = vm.Name,
             PlannedDisk = lacksImage,
             PlannedAddresses = lacksImage,
         };
@@ -328,7 +321,7 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
                 _ = cluster.Forwarded(client => client.MoveVm(vm.Name, new MoveVmRequest { To = node, Offline = true }, dryRun: true));
             }
 
-            if (isFinal && older is null)
+            if (isFinal)
             {
                 _ = DryRun(Beside(node, standIn), options with { Pull = true });
             }

@@ -53,11 +53,7 @@ export const STAY_OPEN = Symbol("stay open");
 /** `request` is what `send` checks. A question ends when it changes. */
 interface DryRun { request: object; send: () => Promise<{ warnings?: string[] }> }
 
-/** A node that is too old for the dry run can still make the change, so the user decides. */
-const warningsOf = ({ send }: DryRun) => send().then(answer => answer.warnings ?? [], (error: unknown) => {
-  if (!(error instanceof Refusal && error.problem.reason === "older-node")) throw error;
-  return [`the sizes cannot be checked, and a disk cannot shrink again: ${error.message}`];
-});
+const warningsOf = async ({ send }: DryRun) => (await send()).warnings ?? [];
 
 export interface DialogProps {
   title: string;

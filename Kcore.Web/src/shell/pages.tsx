@@ -58,9 +58,6 @@ export const PAGES: Record<string, Page | undefined> = {
   tokens: { list: Tokens },
   alerts: { list: Alerts },
   cluster: { list: Cluster },
-
-  // Bookmarks of released versions have this name.
-  hosts: { list: Nodes, one: Node },
 };
 
 export const ENTRIES: (Section & { icon: LucideIcon })[] = [

@@ -111,12 +111,11 @@ public sealed class IrreversibleStepTests
         Assert.Empty(writers);
     }
 
-    /// <summary>The answers are those of a released daemon, which sends no condition.</summary>
     [Theory]
     [InlineData("stop vm db", 412, $$"""{"code":"FailedPrecondition","message":"no","details":[],"next":"{{Removal}}"}""", $"\nIf {Gone}")]
     [InlineData("describe node n3", 200, DeadNode, $"\nIf {Gone}")]
     [InlineData("doctor", 200, $$"""{"checks":[{"name":"a","result":"failed","findings":[],"next":"{{Removal}}"}]}""", $"-> if {Gone}")]
-    public void The_advice_of_an_older_node_gets_its_condition(string typed, int status, string answer, string end)
+    public void Advice_that_is_only_a_command_gets_its_condition(string typed, int status, string answer, string end)
     {
         (_, string output, string error) = Kctl.Against(_ => Reply(answer, status), typed.Split(' '));
         Assert.EndsWith(end, output + error, StringComparison.Ordinal);

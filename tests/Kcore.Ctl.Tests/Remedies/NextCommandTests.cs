@@ -50,8 +50,12 @@ public sealed partial class NextCommandTests
                select ContentOf(call.ArgumentList.Arguments[0].Expression) ?? "",
         ];
 
-        Assert.All(texts.Distinct(), text => Assert.Null(FaultOf(text) ?? ReleasedTexts.RemedyOf(text.Replace(Hole, 'x')).Label));
+        Regex[] buttons = [.. KnownRemedies.WithNames(Sample).Where(known => known.Label is not null).Select(PatternOf)];
+        Assert.All(texts.Distinct(), text => Assert.Null(FaultOf(text) ?? Array.Find(buttons, button => button.IsMatch(text))?.ToString()));
         Assert.True(texts.Length > 200, $"only {texts.Length} texts were found");
+
+        static Regex PatternOf(Remedy known) =>
+            new($"^{Regex.Escape(known.Command).Replace(Sample, @"[^-\s]\S*", StringComparison.Ordinal)}$");
     }
 
     [Theory]

@@ -56,7 +56,9 @@ internal sealed class FakeCluster : IDisposable
 
     /// <summary>Writes a package file, and returns its path.</summary>
     /// <inheritdoc cref="FakeHost.Package"/>
-    public string Package(string version, string programs = "good", string level = "18")
+    public bool CanRestart { get; set; } = true;
+
+    public string Package(string version, string programs = "good", string level = "20")
     {
         string path = Path.Combine(_directory, $"{version}-{programs}.deb");
         File.WriteAllText(path, FakeHost.Package(version, programs, level));
@@ -103,10 +105,8 @@ internal sealed class FakeCluster : IDisposable
 
     private byte[] Answer(string path) => path.Split('/', '?', '=')[2..] switch
     {
-        ["vms", _, "move", "dryRun", _] when Hosts.Any(h => h.Level < 16) => throw new InvalidOperationException("an earlier build would move the VM"),
         ["vms", _, "move", "dryRun", _] when Refusal is not null => FakeDaemon.Reply(Refused(Refusal), 409),
-        ["vms", _, "restart", "dryRun", _] => FakeDaemon.Reply(Refused("it could not start again"), 409),
-        ["transfers"] when A.Level < 18 => FakeDaemon.Reply("""{"code":"NotFound","message":"no such resource","details":[]}""", 404),
+        ["vms", _, "restart", "dryRun", _] when !CanRestart => FakeDaemon.Reply(Refused("it could not start again"), 409),
         var words => FakeDaemon.Reply(BodyOf(words)),
     };
 

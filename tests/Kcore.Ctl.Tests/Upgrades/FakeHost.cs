@@ -22,7 +22,7 @@ internal sealed class FakeHost(string name, Action<string> log)
     /// <summary>A daemon with the programs <c>bad</c> ends after each start.</summary>
     public string Programs { get; private set; } = "good";
 
-    public int Level { get; set; } = 18;
+    public int Level { get; set; } = 20;
 
     public string Mark { get; private set; } = "";
 
@@ -58,7 +58,7 @@ internal sealed class FakeHost(string name, Action<string> log)
     private string Health => $"node={(HasDaemon ? name : "")}\nActiveState=active\nNRestarts={(HasDaemon ? 0 : _restarts++)}\n";
 
     /// <summary>Returns the content of a package file, which is also the answer to the verb <c>package</c>.</summary>
-    public static string Package(string version, string programs = "good", string level = "18", string architecture = "amd64") =>
+    public static string Package(string version, string programs = "good", string level = "20", string architecture = "amd64") =>
         $"name=kcore\nversion={version}\narchitecture={architecture}\nlevel={level}\nprograms={programs}\n";
 
     public void Put(string version, string programs)

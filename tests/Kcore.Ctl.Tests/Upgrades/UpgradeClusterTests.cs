@@ -172,20 +172,31 @@ public sealed class UpgradeClusterTests : IDisposable
     [Fact]
     public void No_host_reboots_if_a_VM_that_stays_could_not_start_again()
     {
-        Array.ForEach(_cluster.Hosts, host => host.Level = Contracts.Feature.ChangeDryRuns.Level);
+        _cluster.CanRestart = false;
         _cluster.Refusal = "it has a device of its host";
 
         Assert.Matches("could not start again", _cluster.Expect(ExitCode.Refused, "", "reboot", "--restart-vms"));
     }
 
     [Fact]
-    public void An_earlier_build_gets_no_dry_run_and_its_VMs_are_checked_before_the_first_drain()
+    public void The_VMs_of_a_cluster_with_two_feature_levels_are_checked_before_the_first_drain()
     {
-        Array.ForEach(_cluster.Hosts, host => host.Level = 13);
+        _cluster.C.Level = 21;
         _cluster.Refusal = "its network 'default' is of type nat";
+        string[] words = ["upgrade", "--package", _cluster.Package("2.0", level: "21"), "--reboot"];
 
-        Assert.Contains("would check before the first reboot", Upgrade(ExitCode.Done, "", "--reboot", "--dry-run"), StringComparison.Ordinal);
-        Assert.Contains("--restart-vms", Upgrade(ExitCode.Refused, Installs, "--reboot"), StringComparison.Ordinal);
+        Assert.Contains(
+            "would check before the first reboot", _cluster.Expect(ExitCode.Done, "", [.. words, "--dry-run"]), StringComparison.Ordinal);
+        Assert.Contains("--restart-vms", _cluster.Expect(ExitCode.Refused, Installs, words), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_daemon_before_the_last_release_is_refused_with_both_ways_before_anything_changes()
+    {
+        _cluster.C.Level = 19;
+
+        Assert.All([Upgrade(ExitCode.Refused, ""), _cluster.Expect(ExitCode.Refused, "", "reboot")], said =>
+            Assert.Matches("(?s)node c runs version 1.0, .*to 0.4.0 first.*or stop kcored on all hosts", said));
     }
 
     [Fact]
@@ -259,9 +270,9 @@ public sealed class UpgradeClusterTests : IDisposable
     }
 
     [Theory]
-    [InlineData("18", Installs, "which is a downgrade from 1.0")]
-    [InlineData("17", "", "the package has feature level 17")]
-    [InlineData("", "", "the package is an earlier build")]
+    [InlineData("20", Installs, "which is a downgrade from 1.0")]
+    [InlineData("19", "", "the package has feature level 19")]
+    [InlineData("", "", "the package has feature level 0")]
     public void A_downgrade_is_done_only_within_a_feature_level(string level, string done, string text)
     {
         ExitCode code = done.Length > 0 ? ExitCode.Done : ExitCode.Refused;

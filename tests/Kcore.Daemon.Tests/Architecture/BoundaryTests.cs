@@ -31,7 +31,7 @@ public sealed class BoundaryTests
     // These files have the name as a User-Agent, or in a command that an error suggests.
     [Fact]
     public void The_daemon_does_not_start_kctl() => Assert.Equal(
-        ["DaemonProxy.cs", "KctlCommand.cs", "ProblemVersions.cs", "RequestActors.cs", "SingleAnswer.cs"],
+        ["DaemonProxy.cs", "KctlCommand.cs", "RequestActors.cs"],
         Repository.Sources("Kcore.Daemon").Concat(Repository.Sources("Kcore.Transfers"))
             .Where(path => Repository.Read(path).Replace('/', '"').Contains("\"kctl\"", StringComparison.Ordinal))
             .Select(Path.GetFileName)

@@ -10,10 +10,28 @@ using Kcore.Raft;
 
 namespace Kcore.Daemon.Tests.Ledger;
 
-/// <summary>Nodes whose version is too old for the log of the cluster.</summary>
+/// <summary>Nodes whose version is too old for the cluster.</summary>
 public sealed class AdmissionTests
 {
     private static readonly UInt128 Store = Commands.Id(70);
+    private static readonly NodeSoftware Present = new(FeatureLevel.Current, "0.5.0");
+
+    [Fact]
+    public async Task A_node_before_the_last_release_is_not_admitted_even_if_it_could_read_the_log()
+    {
+        await using var node = new LoneNode();
+        await node.StartAsync();
+        var request = new JoinRequest("node-b", Store, new NodeSoftware(FeatureLevel.Oldest - 1, "0.3.0"));
+        Assert.InRange(node.Catalog.Current.Current.View.LogLevel, 0, request.Software.Level);
+
+        JoinRefusal? refusal = await node.Ledger.AdmitAsync(TestFacts.B, request, default);
+
+        Assert.Equal(RefusalReason.VersionTooOld, refusal?.Reason);
+        Assert.EndsWith(
+            $"needed: {FeatureLevel.Oldest}); upgrade kcored on node-b, it then joins by itself", refusal?.Text, StringComparison.Ordinal);
+        Assert.Null(
+            await node.Ledger.AdmitAsync(TestFacts.B, request with { Software = new NodeSoftware(FeatureLevel.Oldest, "0.4.0") }, default));
+    }
 
     [Fact]
     public async Task A_node_that_cannot_read_the_log_is_not_admitted_and_joins_after_its_upgrade()
@@ -22,17 +40,17 @@ public sealed class AdmissionTests
         await node.StartAsync();
         ulong index = node.Ledger.Status!.AppliedIndex;
         await node.Cluster.PutClusterAsync(
-            new GossipInput.PutCluster(index, index + 1, 1, [new LocalWrite(FactKeys.LogLevel, (ushort)FactKind.LogLevel, FactCodec.Encode(new LogLevelFact(5)), Version: index + 1)]), default);
-        await node.Catalog.Current.WhenAsync(s => s.View.LogLevel == 5, default).WaitAsync(TimeSpan.FromSeconds(30));
+            new GossipInput.PutCluster(index, index + 1, 1, [new LocalWrite(FactKeys.LogLevel, (ushort)FactKind.LogLevel, FactCodec.Encode(new LogLevelFact(FeatureLevel.Current)), Version: index + 1)]), default);
+        await node.Catalog.Current.WhenAsync(s => s.View.LogLevel == FeatureLevel.Current, default).WaitAsync(TimeSpan.FromSeconds(30));
 
         JoinRefusal? refusal = await node.Ledger.AdmitAsync(
-            TestFacts.B, new JoinRequest("node-b", Store, new NodeSoftware(4, "0.4.0")), default);
+            TestFacts.B, new JoinRequest("node-b", Store, new NodeSoftware(FeatureLevel.Oldest, "0.4.0")), default);
         Assert.Contains("upgrade kcored on node-b", refusal?.Text, StringComparison.Ordinal);
-        Assert.Contains("(feature level 4, needed: 5)", refusal?.Text, StringComparison.Ordinal);
+        Assert.Contains($"(feature level {FeatureLevel.Oldest}, needed: {FeatureLevel.Current})", refusal?.Text, StringComparison.Ordinal);
         Assert.Equal(RefusalReason.VersionTooOld, refusal?.Reason);
         Assert.Single(node.Catalog.Current.Current.View.Admissions);
 
-        Assert.Null(await node.Ledger.AdmitAsync(TestFacts.B, new JoinRequest("node-b", Store, new NodeSoftware(5, "0.5.0")), default));
+        Assert.Null(await node.Ledger.AdmitAsync(TestFacts.B, new JoinRequest("node-b", Store, Present), default));
     }
 
     [Fact]
@@ -40,17 +58,17 @@ public sealed class AdmissionTests
     {
         await using var node = new LoneNode();
         await node.StartAsync();
-        Assert.Null(await node.Ledger.AdmitAsync(TestFacts.B, new JoinRequest("h5", Store, new NodeSoftware(5, "0.5.0")), default));
+        Assert.Null(await node.Ledger.AdmitAsync(TestFacts.B, new JoinRequest("h5", Store, Present), default));
         await node.Catalog.Current.WhenAsync(s => s.View.Admissions.Length == 2, default).WaitAsync(TimeSpan.FromSeconds(30));
         ulong before = node.Ledger.Status!.AppliedIndex;
 
         JoinRefusal? refusal = await node.Ledger.AdmitAsync(
-            TestFacts.C, new JoinRequest("h5", Commands.Id(71), new NodeSoftware(5, "0.5.0")), default);
+            TestFacts.C, new JoinRequest("h5", Commands.Id(71), Present), default);
 
         Assert.Contains("kctl node remove h5", refusal?.Text, StringComparison.Ordinal);
         Assert.Equal(RefusalReason.NameTaken, refusal?.Reason);
         Assert.Equal(before, node.Ledger.Status!.AppliedIndex);
-        Assert.Null(await node.Ledger.AdmitAsync(TestFacts.B, new JoinRequest("h5", Store, new NodeSoftware(5, "0.5.0")), default));
+        Assert.Null(await node.Ledger.AdmitAsync(TestFacts.B, new JoinRequest("h5", Store, Present), default));
     }
 
     [Fact]

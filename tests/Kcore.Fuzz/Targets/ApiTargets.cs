@@ -14,7 +14,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>API requests of users: the JSON and the validation of its content.</summary>
 internal static class ApiTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Network, Nic, ReleasedProblem, Trace];
+    public static readonly Func<FuzzTarget>[] All = [Network, Nic, Refusal, Trace];
 
     public static readonly string[] NetworkSamples =
     [
@@ -30,8 +30,8 @@ internal static class ApiTargets
         "\"uplink\":\"eth0\"", "\"publish\":[\"1:a:1\"]", "\"8080:web:80/udp\"", "\"allowedTcpPorts\":[22]",
     ];
 
-    private static FuzzTarget ReleasedProblem() => Request(
-        "api-released-problem",
+    private static FuzzTarget Refusal() => Request(
+        "api-problem",
         ["""{"code":"Unavailable","message":"node b no longer has VM 'db'","details":["x"],"next":"kctl move vm db --to c"}"""],
         bytes => JsonSerializer.Serialize(JsonSerializer.Deserialize(bytes, ApiJson.Default.Problem)?.Shown()!, ApiJson.Default.Problem));
 

@@ -68,21 +68,6 @@ public sealed class PreselectionTests : PageTest
     }
 
     [Fact]
-    public async Task A_size_that_an_older_node_cannot_check_is_changed_after_a_question()
-    {
-        await OpenAsync("vms/web-01/hardware");
-        Cluster.Refusal = new Problem(ErrorCode.FailedPrecondition, "node node-a has no dry run", [], null) { Reason = Reasons.OlderNode };
-        await Page.PressAsync("Change the hardware");
-        await Page.FillAsync(("memory", "8"));
-        await Page.PressAsync("Change");
-        await Page.SeesAsync("cannot be checked", ".question");
-        Assert.Empty(Cluster.Changes);
-        Cluster.Refusal = null;
-        await Page.FinishAsync("Change anyway");
-        await Cluster.ChangedAsync("PATCH /v1/vms/web-01", """{"memoryBytes":8589934592}""");
-    }
-
-    [Fact]
     public async Task Backups_fit_the_zone_and_the_VMs_of_the_user()
     {
         await OpenAsync("backups");

@@ -66,7 +66,7 @@ function DownloadImage() {
 
 const upload = () => openDialog(<UploadImage />);
 
-/** The deletion in the cluster does not reach older nodes, or an image that a node does not offer. */
+/** The deletion in the cluster does not reach an image that a node does not offer. */
 async function deleteEverywhere({ name, sha256, state, nodes }: Image) {
   for (const where of [...sha256 ? [{ sha256 }] : [], ...state === "Unavailable" ? [] : nodes.map(targetNode => ({ targetNode }))]) {
     await call("deleteImage", { name, ...where }).catch((error: unknown) => {

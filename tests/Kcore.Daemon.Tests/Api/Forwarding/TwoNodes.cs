@@ -138,7 +138,7 @@ internal sealed class TwoNodes : IAsyncDisposable
 
     private NodeProxy ProxyOf(NodeId self, string name, CancellationToken stopping) => new(
         name,
-        new NodeStreams(node => node == B ? new RemoteNode(B, "node-b", Target, _endpoint) : null, new PeerConnector(Tls(self), TimeProvider.System), TimeProvider.System),
+        new NodeStreams(node => node == B ? new RemoteNode(B, "node-b", _endpoint) : null, new PeerConnector(Tls(self), TimeProvider.System), TimeProvider.System),
         stopping);
 
     private ClusterTls Tls(NodeId node)

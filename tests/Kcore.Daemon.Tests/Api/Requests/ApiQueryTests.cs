@@ -71,7 +71,7 @@ public sealed partial class ApiQueryTests
     }
 
     [Fact]
-    public async Task An_older_node_gets_flags_in_the_spelling_that_it_knows()
+    public async Task Flags_are_passed_on_in_one_spelling()
     {
         var context = new DefaultHttpContext();
         IHttpRequestFeature request = context.Features.GetRequiredFeature<IHttpRequestFeature>();

@@ -191,23 +191,4 @@ public sealed class GroupTests
 
         Assert.Equal(needsAdmin ? ErrorCode.PermissionDenied : null, (ErrorCode?)((RefusedException?)refusal)?.Problem.Code);
     }
-
-    [Fact]
-    public async Task A_node_that_would_not_apply_the_rules_is_named()
-    {
-        await using var node = new LoneNode();
-        await node.StartAsync();
-        var old = new NodeFact("node-old", IPAddress.Loopback, false, "0.0.9", 1500, "lo", false) { Level = (int)KcoreRelease.Build2 };
-        await node.Cluster.PutAsync([FactCodec.Publish(old)], default);
-        await node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count == 1, default).WaitAsync(TimeSpan.FromSeconds(30));
-
-        Problem problem = (await Assert.ThrowsAsync<RefusedException>(
-            () => node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default))).Problem;
-        Assert.Equal((ErrorCode.FailedPrecondition, "node node-old runs version 0.0.9, which does not know firewall groups"), (problem.Code, problem.Message));
-
-        await node.Cluster.PutAsync([FactCodec.Publish(old with { Level = (int)KcoreRelease.Build3 })], default);
-        await node.Catalog.Current.WhenAsync(s => !s.AnyLacks(Feature.FirewallGroups), default).WaitAsync(TimeSpan.FromSeconds(30));
-        Assert.Equal(
-            "created", (await node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default)).Verb);
-    }
 }

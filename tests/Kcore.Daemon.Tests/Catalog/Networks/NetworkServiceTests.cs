@@ -379,7 +379,7 @@ public sealed class NetworkServiceTests : IAsyncLifetime
     {
         await _node.Cluster.PutAsync(
             [new LocalWrite(FactKeys.Node, (ushort)FactKind.Node, FactCodec.Encode(
-                new NodeFact("node-a", IPAddress.Loopback, false, "0.1.0", 1500, "lo", true) { Level = Feature.OverlayPorts.Level }))],
+                new NodeFact("node-a", IPAddress.Loopback, false, "0.1.0", 1500, "lo", true)))],
             default);
         await _node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count > 0, default).WaitAsync(Until.Patience);
         await _service.CreateAsync(new CreateNetworkRequest { Name = "lan", GatewayIp = "10.99.0.1", Publish = ["8080:web:80"] }, updates: false, default);
@@ -408,11 +408,6 @@ public sealed class NetworkServiceTests : IAsyncLifetime
         await RefusedAsync(
             ErrorCode.AlreadyExists, "port 443/tcp is forwarded twice", () => PublishAsync("node-a:443:web-01:443", $"{_node.Self.Id}:443:web-02:443"));
         await RefusedAsync(ErrorCode.AlreadyExists, "'prod'", () => _service.CreateAsync(new CreateNetworkRequest { Name = "b", GatewayIp = "10.98.0.1", Publish = ["443:web:80"] }, updates: false, default), "kctl create network b");
-
-        // A node with an older version does not publish the port.
-        await _node.Cluster.PutAsync([FactCodec.Publish(new NodeFact("node-a", IPAddress.Loopback, false, "0.0.9", 1500, "lo", true))], default);
-        await _node.Catalog.Current.WhenAsync(s => s.View.Nodes.Values.Any(n => n.Level == 0), default).WaitAsync(Until.Patience);
-        Assert.Contains("node node-a runs version 0.0.9", Assert.Single((await PublishAsync("444:web-01:443")).Warnings!.Value), StringComparison.Ordinal);
 
         Task<ChangeReceipt> PublishAsync(params string[] rules) => _service.CreateAsync(Prod with { Publish = [.. rules] }, updates: true, default);
     }

@@ -13,7 +13,7 @@ using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
 namespace Kcore.Daemon.Tests.Dataplane.Facts;
 
-/// <summary>A node states its networks in one report, unless a node of 0.3.0 needs a fact for each.</summary>
+/// <summary>A node states its networks in one report.</summary>
 public sealed class ReportTests
 {
     private static readonly LocalNode Self = new(A, "node-a", false, "0.1.0");
@@ -22,18 +22,12 @@ public sealed class ReportTests
     private readonly Dictionary<string, CatalogEntry> _own = [];
 
     [Fact]
-    public void Only_the_exceptions_have_facts_of_their_own_until_an_older_node_joins()
+    public void Only_the_exceptions_have_facts_of_their_own()
     {
         UInt128[] networks = [1, 2, 3];
         ParticipationFact[] parts = [Ready(1), new(new NetworkUid(2), ObjectState.Failed, "no device"), Ready(3)];
 
         Assert.Equal(parts, PartsIn(State(networks, CurrentNode(B)), networks));
-        Assert.Equal([FactKind.Node, FactKind.Participation, FactKind.Report], Kinds());
-
-        Assert.Equal(parts, PartsIn(State(networks, CurrentNode(B), Node(C)), networks));
-        Assert.Equal([FactKind.Node, FactKind.Participation, FactKind.Participation, FactKind.Participation], Kinds());
-
-        Assert.Equal(parts, PartsIn(State(networks, CurrentNode(B), CurrentNode(C)), networks));
         Assert.Equal([FactKind.Node, FactKind.Participation, FactKind.Report], Kinds());
     }
 

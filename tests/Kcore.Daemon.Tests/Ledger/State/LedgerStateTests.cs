@@ -303,17 +303,6 @@ public sealed class LedgerStateTests
     }
 
     [Fact]
-    public void A_leader_of_the_first_release_that_does_not_know_a_command_has_not_decided_about_it()
-    {
-        // As ReplicatedState.TryRefuse of commit 6859027 writes it, for the release of an address that belongs to a name.
-        const string Text = "The leader runs an older version of Kcore that does not know this command (encoding 1, kind 55): upgrade every node.";
-        byte[] answer = [1, 3, 4, (byte)Text.Length, 0, 0, 0, .. Encoding.UTF8.GetBytes(Text)];
-
-        Assert.True(ResultCodec.TryDecode(answer, out LedgerResult? result));
-        Assert.True(Assert.IsType<LedgerResult.Refused>(result).IsUpgradeNeeded);
-    }
-
-    [Fact]
     public void Any_bytes_are_survived_as_a_command()
     {
         LedgerState state = Commands.Founded();

@@ -65,30 +65,6 @@ public sealed class ReleasedNameTests
         Refused(Web(3));
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void Older_nodes_get_a_command_that_they_know(bool isRemoval)
-    {
-        LedgerCommand newer = isRemoval
-            ? new LedgerCommand.NodeRemove(new NodeId(Commands.Id(9)), ReleaseLeases: true, NextHolder.SameName)
-            : Commands.Release(1) with { Holder = NextHolder.SameName };
-        LedgerCommand older = newer.ForOlderNodes!;
-
-        Assert.Equal((3, 0), (LevelOf(newer), LevelOf(older)));
-        Assert.Null(older.ForOlderNodes);
-    }
-
-    [Fact]
-    public void Older_nodes_let_a_short_lived_guest_go_that_they_gave_no_address() =>
-        Assert.Equal(Commands.Release(1), (Commands.Release(1) with { Holder = NextHolder.Anyone }).ForOlderNodes);
-
-    private static int LevelOf(LedgerCommand command)
-    {
-        Assert.True(CommandLevels.Present.TryFind(CommandCodec.Encode(command), out CommandLevel? row));
-        return row.Level;
-    }
-
     private static LedgerCommand.Allocate Web(uint attachment) => Commands.Allocate(attachment, wanted: "10.250.0.50") with { NicName = "web" };
 
     private Daemon.Ledger.Replication.ApplyOutcome<LedgerResult, LedgerChange> Do(LedgerCommand command) => _state.Do(command, ++_index);
