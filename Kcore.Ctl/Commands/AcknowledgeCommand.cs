@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Kcore.Client;
 using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;

@@ -44,7 +44,10 @@ internal sealed record DebianPackage(string Path, string Version, string Archite
             throw new CommandFailure(new Problem(
                 ErrorCode.FailedPrecondition,
                 $"version {Version} is older than version {version} of {subject}, and this downgrade is not safe",
-                [$"the package has feature level {FeatureLevel}, so it cannot read all that level {level} has stored", "nothing was changed"],
+                [
+                    $"the package has feature level {FeatureLevel}, so it cannot read all that level {level} has stored",
+                    "nothing was changed",
+                ],
                 Remedy.ListVersions));
         }
     }

@@ -1,10 +1,8 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Reconciliation;

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.NetworkInformation;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Cluster;

@@ -7,7 +7,7 @@ using Kcore.Daemon.Storage.Events;
 namespace Kcore.Daemon.Api.Access;
 
 /// <summary>The setting that requires a second factor of all users. <see cref="AccessGate"/> enforces it.</summary>
-internal sealed class TotpRequirement(LocalNode self, AccountStore store, CatalogHub catalog, EventLog events)
+internal sealed class TotpRequirement(LocalNode self, AccountStore store, EventLog events)
 {
     private const string On = "on", Off = "off";
 

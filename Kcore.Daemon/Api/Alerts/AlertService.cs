@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Api.Alerts;
 
 /// <summary>Creates, lists, tests and deletes alerts.</summary>
 internal sealed class AlertService(
-    LocalNode self, ICatalog catalog, AlertStore store, AlertDelivery delivery, Webhook webhook, EventLog events, TimeProvider time)
+    LocalNode self, AlertStore store, AlertDelivery delivery, Webhook webhook, EventLog events, TimeProvider time)
 {
     /// <summary>Each alert has an outbox in the catalog, which all nodes keep in memory.</summary>
     private const int AlertsMax = 8;

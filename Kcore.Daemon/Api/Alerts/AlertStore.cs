@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Founding;

@@ -18,7 +18,7 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// <summary>The routes that create, show, change and delete VMs.</summary>
 internal sealed class VmEndpoints(
     VmRoutes vmRoutes, VmCreation creation, VmService vms, LocalVms locals, VmReports reports, VmChanges settings, VmRename rename,
-    VmNicService nics, VmDoctor doctor, LocalNode self, CatalogHub catalog) : IApiEndpoints
+    VmNicService nics, VmDoctor doctor, CatalogHub catalog) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [

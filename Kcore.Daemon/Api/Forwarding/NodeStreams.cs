@@ -2,8 +2,6 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;

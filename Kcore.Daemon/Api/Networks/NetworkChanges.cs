@@ -2,9 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Gossip;
 

@@ -39,7 +39,8 @@ internal sealed partial class NetworkService
     private static ImmutableArray<string>? WarningsOf(Decision decision, CatalogSnapshot now)
     {
         bool isRelevant = decision.Existing is null
-            || decision.Changes.Any(c => c is "publish" or "externalIp" or "nodes" or "publicAccess" or "encryption" or "vlanRouter" or "ipv6");
+            || decision.Changes.Any(
+                c => c is "publish" or "externalIp" or "nodes" or "publicAccess" or "encryption" or "vlanRouter" or "ipv6");
         if (decision.Spec is not { } spec || !isRelevant)
         {
             return null;

@@ -1,7 +1,6 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Net;
-using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;

@@ -1,5 +1,4 @@
 using System.Net;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;

@@ -115,7 +115,8 @@ public abstract record LedgerCommand
     /// <param name="NodeUid">The node that hosts the NIC.</param>
     /// <param name="Network">The network on which the address was requested.</param>
     /// <param name="Holder">Who can get the address next.</param>
-    public sealed record Release(AttachmentId Attachment, NodeId NodeUid, NetworkUid Network, NextHolder Holder = NextHolder.ByNetwork) : LedgerCommand;
+    public sealed record Release(AttachmentId Attachment, NodeId NodeUid, NetworkUid Network, NextHolder Holder = NextHolder.ByNetwork)
+        : LedgerCommand;
 
     /// <summary>
     /// Like <see cref="Release"/>, but the address stays reserved for the name and the MAC of the NIC, as if it had been allocated without a node. Idempotent.
@@ -277,7 +278,8 @@ public abstract record LedgerCommand
     public sealed record PutProtection(ProtectionFact Row, ulong Seen) : LedgerCommand;
 
     /// <summary>
-    /// Removes the row of a protected VM. No node proposes this, but stored logs contain it. Refused if the row has changed since the proposer read it. If there is no row,
+    /// Removes the row of a protected VM. No node proposes this, but stored logs contain it.
+    /// Refused if the row has changed since the proposer read it. If there is no row,
     /// the command succeeds, and a
     /// <see cref="PutProtection"/> from before it no longer adds one.
     /// </summary>

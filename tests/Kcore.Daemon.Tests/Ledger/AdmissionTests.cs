@@ -39,8 +39,9 @@ public sealed class AdmissionTests
         await using var node = new LoneNode();
         await node.StartAsync();
         ulong index = node.Ledger.Status!.AppliedIndex;
-        await node.Cluster.PutClusterAsync(
-            new GossipInput.PutCluster(index, index + 1, 1, [new LocalWrite(FactKeys.LogLevel, (ushort)FactKind.LogLevel, FactCodec.Encode(new LogLevelFact(FeatureLevel.Current)), Version: index + 1)]), default);
+        ReadOnlyMemory<byte> level = FactCodec.Encode(new LogLevelFact(FeatureLevel.Current));
+        var write = new LocalWrite(FactKeys.LogLevel, (ushort)FactKind.LogLevel, level, Version: index + 1);
+        await node.Cluster.PutClusterAsync(new GossipInput.PutCluster(index, index + 1, 1, [write]), default);
         await node.Catalog.Current.WhenAsync(s => s.View.LogLevel == FeatureLevel.Current, default).WaitAsync(TimeSpan.FromSeconds(30));
 
         JoinRefusal? refusal = await node.Ledger.AdmitAsync(

@@ -81,7 +81,6 @@ public sealed class NetworkPageTests : PageTest
     [Fact]
     public async Task A_dead_node_is_removed_after_a_question_unless_it_has_returned()
     {
-        // This is the address in the bookmarks of released versions.
         await OpenAsync("nodes/node-b", MadeUpData.Outage);
         await Page.PressAsync("More actions", "Remove…");
         await Page.SeesAsync("wiki and ci-runner, with their addresses", "dialog");

@@ -5,7 +5,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Http;
@@ -225,18 +224,16 @@ public sealed class ForwardingTests : IAsyncLifetime
         Assert.Equal((ErrorCode.Unavailable, "node node-b cannot be reached; nothing was changed"), (problem.Code, problem.Message));
     }
 
-    [Theory]
-    [InlineData(0, nameof(ErrorCode.FailedPrecondition), "node node-b runs version 0.0.9, which has no virtual machines; upgrade it")]
-    [InlineData(2, nameof(ErrorCode.Unavailable), "node node-b cannot be reached; nothing was changed")]
-    public async Task A_node_that_closes_the_stream_is_too_old_only_if_its_version_is(int level, string code, string message)
+    [Fact]
+    public async Task A_node_that_closes_the_stream_is_unavailable()
     {
         await _nodes.StopTargetAsync();
-        _nodes.Target = new NodeSoftware(level, "0.0.9");
         _nodes.ListenAsTarget(new Dictionary<StreamKind, SessionHandler>());
 
         Problem problem = await _nodes.RefusalAsync("/v1/vms").WaitAsync(Patience);
 
-        Assert.Equal((code, message), (problem.Code.ToString(), problem.Message));
+        Assert.Equal(ErrorCode.Unavailable, problem.Code);
+        Assert.Equal("node node-b cannot be reached; nothing was changed", problem.Message);
     }
 
     [Fact]

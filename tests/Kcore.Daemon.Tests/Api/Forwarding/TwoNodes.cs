@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
-using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Gossip;
@@ -59,9 +58,6 @@ internal sealed class TwoNodes : IAsyncDisposable
             MaxResponseDrainSize = 0,
         });
     }
-
-    /// <summary>The software that node-b has announced.</summary>
-    public NodeSoftware Target { get; set; } = new(FeatureLevel.Current, "0.0.9");
 
     /// <summary>Handles the requests on node-b.</summary>
     public RequestDelegate Answer { get; set; } = _ => Task.CompletedTask;

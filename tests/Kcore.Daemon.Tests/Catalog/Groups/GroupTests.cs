@@ -1,4 +1,3 @@
-using System.Net;
 using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;

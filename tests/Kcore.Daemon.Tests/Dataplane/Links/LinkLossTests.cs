@@ -126,15 +126,6 @@ public sealed class LinkLossTests
     }
 
     [Fact]
-    public void A_node_leaves_the_link_also_if_its_peer_has_no_such_rule()
-    {
-        var cluster = new LinkedCluster(2) { Drops = Losing(3, 1, First) };
-        cluster.MakeOlder(1);
-        RunUntil(cluster, 120, () => cluster.InUse(0, 1) == Second);
-        Holds(cluster, 300, () => (cluster.InUse(0, 1), cluster.InUse(1, 0)) == (Second, First));
-    }
-
-    [Fact]
     public void In_a_large_cluster_only_the_paths_through_the_lossy_NIC_change()
     {
         const int Nodes = 20;

@@ -36,9 +36,6 @@ internal sealed class LinkedCluster
 
     public int Questions { get; set; }
 
-    /// <summary>A node that finds no link lossy, and neither sends nor reads the fields for this, like version 0.3.0.</summary>
-    public int? OlderNode { get; private set; }
-
     public static LinkPeer PeerOf(int self, int other) => new(
         IdOf(other),
         7946,
@@ -50,9 +47,6 @@ internal sealed class LinkedCluster
 
     public LinkState StateOf(int from, int to, IPNetwork link) =>
         Watches[from].Sights.Single(s => s.Peer == IdOf(to) && s.Path.Link == link).State;
-
-    /// <summary>A node whose devices are always busy counts no losses.</summary>
-    public void MakeOlder(int node) => (OlderNode, Watches[node].BusyDevices) = (node, ["eth1", "eth2"]);
 
     /// <summary>Changes the catalog of one node.</summary>
     public void SetFirstLink(int node, bool exists) => Watches[node].Observe(
@@ -88,11 +82,6 @@ internal sealed class LinkedCluster
     {
         int to = (int)question.Peer.Value - 1;
         Questions++;
-        if (from == OlderNode || to == OlderNode)
-        {
-            question = question with { LossPercent = 0, IsBusy = false };
-        }
-
         if (!Drops(from, to, question.Link))
         {
             Watches[to].Receive(LinkProbe.Of(IdOf(from), question.Nonce), isAnswer: false);

@@ -1,4 +1,3 @@
-using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Ledger.State;
