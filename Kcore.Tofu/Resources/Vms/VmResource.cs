@@ -228,7 +228,7 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
         {
             throw ProblemException.Invalid(
                 $"disk '{disk}' of VM '{vm.Name}' cannot move, because node {vm.Node} lists no storage '{storage}'",
-                Remedy.Run("kctl get storage"));
+                Remedy.ListStorages);
         }
     }
 

@@ -120,6 +120,7 @@ internal sealed class FakeCluster : IDisposable
         ["vms"] => $"[{string.Join(',', Enumerable.Range(1, VmCount).Select(n => $"{{\"protected\":true,{Samples.Vm($"web-{n:00}", VmNode)[1..]}"))}]",
         ["vms", _] => $$"""{"copy":{"isComplete":{{(IsProtected ? "true" : "false")}}},""" + Samples.VmDetail[1..],
         ["vms", _, "move", "dryRun", _] => $$$"""{"vm":{"verb":"moved","vm":{{{Samples.Vm("web-01", "a")}}}}}""" + "\n",
+        ["vms", _, "restart", "dryRun", _] => Samples.VmReceipt("would restart"),
         ["tasks"] => $$"""
             {"tasks":[{"id":"b-1","kind":"backup","subject":"nightly","text":"back up","node":"b","state":"{{(HasTask ? "running" : "done")}}"}],"missing":[]}
             """,
