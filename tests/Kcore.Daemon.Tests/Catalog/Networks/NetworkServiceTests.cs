@@ -363,13 +363,9 @@ public sealed class NetworkServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_isolated_network_waits_until_every_node_knows_what_that_is()
+    public async Task A_second_creation_does_not_isolate_a_network()
     {
         CreateNetworkRequest isolated = Prod with { Isolated = true };
-        await _node.Cluster.PutAsync([new LocalWrite(FactKeys.Node, (ushort)FactKind.Node, FactCodec.Encode(new NodeFact("node-a", IPAddress.Parse("192.0.2.10"), false, "0.1.0", 1500, "eth0", true)))], default);
-        await _node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count > 0, default).WaitAsync(Until.Patience);
-        await RefusedAsync(ErrorCode.FailedPrecondition, "does not know isolated networks", () => _service.CreateAsync(isolated, updates: false, default));
-
         Assert.Equal("created", (await _service.CreateAsync(Prod, updates: false, default)).Verb);
         await RefusedAsync(ErrorCode.InvalidArgument, "isolated: false -> true", () => _service.CreateAsync(isolated, updates: false, default));
     }

@@ -100,25 +100,22 @@ public sealed class OwnFactsTests
             OwnFacts.Difference(Self, At("192.0.2.10"), Snapshot([Claim(Prod)]), Set([nic]), Kernel(null, null), NoRefusals, false, 0, nics: nics).Any(w => w.Key == FactKeys.Nic(nic.Id));
     }
 
-    [Theory]
-    [InlineData(16, false)]
-    [InlineData(17, true)]
-    public void In_a_large_cluster_a_new_overlay_is_pending_on_all_active_nodes_without_a_fact(int count, bool isImplied)
+    [Fact]
+    public void A_new_overlay_is_pending_on_all_active_nodes_without_a_fact()
     {
-        Member[] members = [.. Enumerable.Range(1, count).Select(i => new NodeId((UInt128)i))
-            .Select(id => Member(id, id == C ? MemberStatus.Dead : MemberStatus.Alive))];
+        Member[] members = [Member(A, MemberStatus.Alive), Member(B, MemberStatus.Alive), Member(C, MemberStatus.Dead)];
         CatalogEntry[] entries = [Claim(Prod), Node(A), Node(B), Node(C), Participation(B, 1)];
         CatalogSnapshot fresh = Snapshot(entries, members);
 
-        Assert.Equal(isImplied ? [A] : [], fresh.ImpliedParticipants(fresh.View.Networks["prod"]));
-        Assert.Equal(!isImplied, Reports(fresh, ReconcileStatus.None));
+        Assert.Equal([A], fresh.ImpliedParticipants(fresh.View.Networks["prod"]));
+        Assert.False(Reports(fresh, ReconcileStatus.None));
         Assert.True(Reports(fresh, Kernel(null, null)));
         Assert.True(Reports(fresh, Kernel("no device", null)));
         Assert.True(Reports(Snapshot([.. entries, Participation(A, 1)], members), ReconcileStatus.None));
 
         static bool Reports(CatalogSnapshot now, ReconcileStatus kernel) =>
             OwnFacts.Difference(Self, At("192.0.2.10"), now, Set([]), kernel, NoRefusals, false, 0)
-                .Any(w => w is { Kind: (ushort)FactKind.Participation, Tombstone: false });
+                .Any(w => w is { Kind: (ushort)FactKind.Participation or (ushort)FactKind.Report, Tombstone: false });
     }
 
     [Fact]
