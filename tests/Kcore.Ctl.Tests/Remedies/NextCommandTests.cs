@@ -55,7 +55,7 @@ public sealed partial class NextCommandTests
         Assert.True(texts.Length > 200, $"only {texts.Length} texts were found");
 
         static Regex PatternOf(Remedy known) =>
-            new($"^{Regex.Escape(known.Command).Replace(Sample, @"[^-\s]\S*", StringComparison.Ordinal)}$");
+            new($"^{Regex.Escape(known.Command).Replace(Sample, @"[^-\s]\S*", StringComparison.Ordinal)}$", RegexOptions.NonBacktracking);
     }
 
     [Theory]
