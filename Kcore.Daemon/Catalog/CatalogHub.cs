@@ -1,10 +1,8 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Reconciliation;
@@ -47,10 +45,9 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
 
     /// <summary>
     /// Returns the active nodes on which an overlay is pending although they have not published that. A node publishes only the result,
-    /// because every report is work for all nodes. Older nodes expect this only in a <see cref="LargeCluster"/>.
+    /// because every report is work for all nodes.
     /// </summary>
-    public IEnumerable<NodeId> ImpliedParticipants(Network network) =>
-        network.IsOverlay && (LargeCluster.Is(Gossip.Members.Members.Length) || !this.AnyLacks(Feature.NetworkReports))
+    public IEnumerable<NodeId> ImpliedParticipants(Network network) => network.IsOverlay
         ? Gossip.Members.Members
             .Where(m => m.IsActive && network.Spec.Nodes.Contains(m.Id) && View.Nodes.GetValueOrDefault(m.Id) is { VxlanDisabled: false })
             .Select(m => m.Id)

@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Api.Alerts;
 
 /// <summary>Creates, lists, tests and deletes alerts.</summary>
 internal sealed class AlertService(
-    LocalNode self, ICatalog catalog, AlertStore store, AlertDelivery delivery, Webhook webhook, EventLog events, TimeProvider time)
+    LocalNode self, AlertStore store, AlertDelivery delivery, Webhook webhook, EventLog events, TimeProvider time)
 {
     /// <summary>Each alert has an outbox in the catalog, which all nodes keep in memory.</summary>
     private const int AlertsMax = 8;
@@ -49,11 +49,6 @@ internal sealed class AlertService(
         if (present is null && store.Current.Alerts.Length >= AlertsMax)
         {
             throw Errors.Exhausted($"a cluster can have at most {AlertsMax} alerts", Remedy.ListAlerts);
-        }
-
-        if (alert.Spec.Format is not null)
-        {
-            catalog.Current.Current.Require(Feature.AlertFormats, instead: "--format json works now");
         }
 
         string note = await SendTestAsync(alert, token);

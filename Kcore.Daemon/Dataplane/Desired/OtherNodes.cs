@@ -1,7 +1,6 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Net;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
@@ -143,7 +142,7 @@ internal sealed class OtherNodes
         foreach ((NodeId node, NodeFact fact) in view.Nodes)
         {
             bool isPeer = node != _self && !fact.VxlanDisabled && HasNotLeft(node, _catalog) && !hosts.IsGone(node);
-            IPAddress? slot = fact.Has(Feature.Routing) ? view.Mesh.GetValueOrDefault(node) : null;
+            IPAddress? slot = view.Mesh.GetValueOrDefault(node);
             ways = ways.With(node, isPeer ? new HostWay(node, fact.Name, fact.Vtep, MeshIntents.AddressOf(node, view), slot) : null);
         }
 

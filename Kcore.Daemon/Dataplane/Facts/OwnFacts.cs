@@ -1,7 +1,6 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Net;
-using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -110,8 +109,7 @@ internal static class OwnFacts
             }
         }
 
-        bool needsEachPart = catalog.AnyLacks(Feature.NetworkReports);
-        foreach (object fact in needsEachPart ? parts : ReportFact.Summarise(parts, catalog.View.NetworksByUid.Keys))
+        foreach (object fact in ReportFact.Summarise(parts, catalog.View.NetworksByUid.Keys))
         {
             Add(fact);
         }

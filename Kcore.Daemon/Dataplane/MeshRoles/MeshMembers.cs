@@ -1,5 +1,4 @@
 using System.Net;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
@@ -63,5 +62,5 @@ internal static class MeshMembers
     };
 
     private static bool MayChangeForNode(CatalogSnapshot now, ushort port) =>
-        !HasGuests(now.View) && !now.AnyLacks(Feature.Mesh) && MeshObstacle.ToSwitchingOn(now, port) is null;
+        !HasGuests(now.View) && MeshObstacle.ToSwitchingOn(now, port) is null;
 }
