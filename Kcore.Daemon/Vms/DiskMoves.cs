@@ -16,7 +16,7 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Moves a data disk to another storage of this node, also while its VM runs (docs/decisions/disk-moves.md).</summary>
 internal sealed class DiskMoves(
     LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, VmRunner runner, VmDisks disks, DiskService service,
-    ProtectionService protection, VmDirectories directories, CopyLimit limit, ICatalog catalog, TimeProvider time)
+    ProtectionService protection, VmDirectories directories, CopyLimit limit, TimeProvider time)
 {
     private readonly DiskStore _store = new(directories);
     private readonly MovingDisks _moving = new(directories);
@@ -75,12 +75,6 @@ internal sealed class DiskMoves(
     private void Check(Move move, string subject)
     {
         (VmRecord vm, LocalVm local, Disk from, Disk to) = move;
-        if (vm.Protection is not null)
-        {
-            // An older node would delete its replica of the disk, and get a new one.
-            catalog.Current.Current.Require(Feature.DiskMoves);
-        }
-
         if (from.Spec.IsReadOnly || service.Describe(vm, from.Name).State != "Attached")
         {
             throw Errors.Precondition($"{subject} cannot move unless it is attached and writable", Remedy.ListDisksOf(vm.Name));

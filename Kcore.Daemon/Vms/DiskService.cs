@@ -75,7 +75,6 @@ internal sealed class DiskService(
         VmDisk.CheckPossible(vm);
         FormerSettings? former = kept is null ? null : FormerSettings.Read(kept);
         AttachDiskRequest wanted = Reattachment.Completed(request, former, vm);
-        CheckOmission(wanted.Backup == false);
         var planned = VmDisk.New(name, vm.Disks, wanted.Name, bytes, storage, vm.OtherPorts);
         ImmutableArray<string> growth =
             request.BackupFile is null ? WarningsOf(vm with { Disks = [planned with { Bytes = length }] }, planned) ?? [] : [];
@@ -180,7 +179,6 @@ internal sealed class DiskService(
         }
 
         SparseFile.CheckGrowth(found.Bytes, asked ?? found.Bytes);
-        CheckOmission(request.Backup == false);
         ImmutableArray<string>? warnings = asked is null ? null : WarningsOf(vm, found with { Bytes = asked.Value });
         if (dryRun)
         {
@@ -335,15 +333,6 @@ internal sealed class DiskService(
         await ChangeAsync(vm, v => v.WithDisk(disk, d => d with { IsOmitted = isOmitted }), token);
         string effect = isOmitted ? "leave it out" : "have it again";
         locals.Of(vm).Event(EventTypes.VmDiskChanged, $" has changed its disk {disk}: backups and snapshots {effect}");
-    }
-
-    /// <summary>An older node would forget the choice when it gets the VM or its replica.</summary>
-    private void CheckOmission(bool isRequested)
-    {
-        if (isRequested)
-        {
-            catalog.Current.Current.Require(Feature.OmittedDisks);
-        }
     }
 
     private ImmutableArray<string>? WarningsOf(VmRecord vm, params VmDisk[] wanted) =>

@@ -1,4 +1,3 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
@@ -23,31 +22,23 @@ internal sealed class ProcessorFacts(LocalNode self, IOwnFacts cluster, ICatalog
     {
         read.Within(Interval);
         ProcessorFact? published = Published(read.Read(catalog.Current, Published));
-        bool hasOlderNodes = _last is { Models.Reduced.IsEmpty: false } && HasOlderNodes(read.Read(catalog.Current, HasOlderNodes));
-        bool isCurrent = _last is { } last && Now - last.At < Interval && FactOf(last.Models, hasOlderNodes) == published;
+        bool isCurrent = _last is { } last && Now - last.At < Interval && last.Fact == published;
         return isCurrent || read.Read(cluster.State).Phase != ClusterPhase.Member ? [] : [FactKind.Processor];
     }
 
     protected override async Task<StepFailure?> DoAsync(FactKind step, CancellationToken token)
     {
-        ProcessorModels? models = await probe.ProcessorsAsync(token);
-        ProcessorFact? fact = FactOf(models, HasOlderNodes(catalog.Current.Current));
+        ProcessorFact? fact = (await probe.ProcessorsAsync(token))?.ToFact();
         if (fact != Published(catalog.Current.Current))
         {
             await cluster.PutAsync([fact is null ? LocalWrite.Remove(FactKeys.Processor, (ushort)step) : FactCodec.Publish(fact)], token);
         }
 
-        _last = new Reading(models, Now);
+        _last = new Reading(fact, Now);
         return null;
     }
 
-    /// <summary>An older node would start a reduced model with all its features, and the guest could not move here.</summary>
-    internal static ProcessorFact? FactOf(ProcessorModels? models, bool hasOlderNodes) =>
-        (hasOlderNodes ? models?.WithoutReduced() : models)?.ToFact();
-
-    private static bool HasOlderNodes(CatalogSnapshot now) => now.AnyLacks(Feature.ReducedCpuModels);
-
     private ProcessorFact? Published(CatalogSnapshot now) => now.View.Origins.GetValueOrDefault(self.Id)?.Others.OfType<ProcessorFact>().FirstOrDefault();
 
-    private sealed record Reading(ProcessorModels? Models, TimeSpan At);
+    private sealed record Reading(ProcessorFact? Fact, TimeSpan At);
 }

@@ -21,9 +21,6 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
         string name = AbandonRules.Find(text, catalog.Current.Current).Fact.Name;
         CatalogSnapshot now = await ReadAsync(name, token);
         HostedVm vm = AbandonRules.Find(text, now);
-        now.Require(
-            Feature.DiskLabels, $"VM '{name}' cannot be abandoned",
-            instead: "the VM can also be restored after its dead node was removed");
         await CheckHoldersAsync(vm, now, token);
         string node = now.NameOf(vm.Node);
         while (!dryRun && AbandonRules.Next(vm, self.Id, now) is { } command)
@@ -42,12 +39,7 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
             vm = now.View.Protections.GetValueOrDefault(vm.Fact.Id) is { IsDeleted: true } ? vm : AbandonRules.Find($"{name}@{vm.Node}", now);
         }
 
-        return new ChangeReceipt(dryRun ? "would abandon" : "abandoned", "VM", name, node)
-        {
-            Warnings = now.View.Nodes.GetValueOrDefault(vm.Node) is { } older && !older.Has(Feature.AbandonedVms)
-                ? [$"node {node} has version {older.Version}: if it returns, it runs VM '{name}' for some seconds, and its NICs must be detached by hand"]
-                : null,
-        };
+        return new ChangeReceipt(dryRun ? "would abandon" : "abandoned", "VM", name, node);
     }
 
     /// <summary>Refuses while a live node has the VM or a usable replica. A node that does not answer may have one.</summary>

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
@@ -52,60 +51,23 @@ internal sealed class VmAdmission(
             CheckNic(request.Name, nic, "created");
         }
 
-        CheckPermissions(request.Name, request.Nics, []);
+        CheckVlans(request.Name, request.Nics, []);
     }
 
-    /// <summary>
-    /// Refuses VLANs that a NIC cannot have. Refuses a new permission to spoof, a further NIC on a network and a link that is down while the cluster has an
-    /// older node, which would drop them from the record of the VM.
-    /// </summary>
+    /// <summary>Refuses VLANs that a NIC cannot have.</summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public void CheckPermissions(string vm, IEnumerable<VmNic> wanted, IEnumerable<VmNic> present)
-    {
+    public void CheckVlans(string vm, IEnumerable<VmNic> wanted, IEnumerable<VmNic> present) =>
         VmTrunks.Check(vm, wanted, present, self.Id, catalog.Current.Current);
-        if (wanted.Any(nic => nic.AllowSpoofing && !present.Any(n => n.AllowSpoofing && n.Key == nic.Key)))
-        {
-            catalog.Current.Current.Require(Feature.VmSpoofing, $"VM '{vm}' cannot use other addresses");
-        }
 
-        string? added = wanted.Any(nic => nic.Number > 0 && present.All(n => n.Key != nic.Key)) ? "several NICs on one network"
-            : wanted.Any(nic => nic.IsLinkDown == true && !present.Any(n => n.IsLinkDown == true && n.Key == nic.Key)) ? "a link that is down"
-            : null;
-        CheckKnown(vm, added, Feature.NicWiring);
-    }
-
-    /// <summary>Refuses what an older node of the cluster would drop from the record of the VM when the VM moves there.</summary>
+    /// <summary>Refuses models with which the VM could not start, and settings that an older node would drop from its record.</summary>
     /// <param name="present">Null for a new VM.</param>
-    /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public void CheckVersions(VmRecord wanted, VmRecord? present)
+    /// <exception cref="RefusedException">InvalidArgument or FailedPrecondition.</exception>
+    public void CheckSettings(VmRecord wanted, VmRecord? present)
     {
-        bool hasOtherBootDisk = wanted.Hardware?.BootDisk is { } boot && boot != present?.Hardware?.BootDisk;
-        CheckKnown(wanted.Name, hasOtherBootDisk ? "another boot disk" : null, Feature.BootDisks);
-        CheckKnown(wanted.Name, wanted.Hardware is not null && present is null ? "imported hardware" : null, Feature.ImportedHardware);
-        bool isKeyless = wanted.Firmware == VmFirmware.KeylessUefi && present is null;
-        CheckKnown(wanted.Name, isKeyless ? "this firmware" : null, Feature.KeylessFirmware);
-        CheckModels(wanted, present);
-        bool hasSha512 = present is null && wanted.Isos.Add(wanted.Image).Any(image => image.Sha512 is not null);
-        CheckKnown(wanted.Name, hasSha512 ? "an image with a SHA-512" : null, Feature.Sha512);
+        ChosenModels.Check(wanted, RuntimeInformation.OSArchitecture);
         foreach (Feature feature in VmSetting.FeaturesFor(wanted.Spec, present?.Spec))
         {
             catalog.Current.Current.Require(feature, $"VM '{wanted.Name}' was not {(present is null ? "created" : "changed")}");
-        }
-    }
-
-    private void CheckModels(VmRecord wanted, VmRecord? present)
-    {
-        ChosenModels.Check(wanted, RuntimeInformation.OSArchitecture);
-        bool isFirst = ChosenModels.AreIn(wanted) && (present is null || !ChosenModels.AreIn(present));
-        CheckKnown(wanted.Name, isFirst ? "another controller or NIC model" : null, Feature.ChosenModels);
-    }
-
-    /// <param name="added">What the VM would get. Null if nothing needs the feature.</param>
-    private void CheckKnown(string vm, string? added, Feature feature)
-    {
-        if (added is not null)
-        {
-            catalog.Current.Current.Require(feature, $"VM '{vm}' cannot get {added}");
         }
     }
 
@@ -125,8 +87,6 @@ internal sealed class VmAdmission(
     public void CheckRename(VmRecord vm, string name)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        now.Require(Feature.VmRenames, $"VM '{vm.Name}' cannot be renamed");
-
         CheckName(name, vm.Id);
         CheckOrder(vm with { Name = name }, present: null);
         if (!quorum.Current.HasQuorum && vm.Nics.Any(nic => now.View.Find(nic.Network, self.Id).IsOverlay))
@@ -139,24 +99,6 @@ internal sealed class VmAdmission(
             CheckNic(name, nic, "renamed");
         }
     }
-
-    /// <summary>Returns null while the cluster has an older node, because the VM could not move there.</summary>
-    public MachineIdentity? NewIdentity() => catalog.Current.Current.AnyLacks(Feature.MachineIdentity) ? null : MachineIdentity.New();
-
-    /// <summary>Whether new hardware is <see cref="VmRecord.IsTunedForWindows"/>. Such a VM could not move to an older node.</summary>
-    public bool Tunes(GuestSystem? system) => system == GuestSystem.Windows && !catalog.Current.Current.AnyLacks(Feature.WindowsTuning);
-
-    /// <summary>Whether new hardware is <see cref="VmRecord.IsTunedForLinux"/>. An older node would drop that from the record.</summary>
-    public bool TunesForLinux(VmRecord vm) =>
-        vm is { Os: null or GuestSystem.Linux, Hardware: null, Hypervisor: not HypervisorKind.CloudHypervisor }
-        && !catalog.Current.Current.AnyLacks(Feature.LinuxTuning);
-
-    /// <summary>Returns a warning if <see cref="NewIdentity"/> has none for the VM.</summary>
-    public ImmutableArray<string> OlderHardware(VmRecord vm) =>
-        vm.Identity is null && catalog.Current.Current.Lacking(Feature.MachineIdentity).FirstOrDefault().Value is { } older
-            ? [$"VM '{vm.Name}' has no UUID and no balloon device, because node {older.Name} runs version {older.Version}; "
-                + $"after its upgrade: kctl set vm {vm.Name} --machine {HardwareChoice.Newest}"]
-            : [];
 
     public static void CheckProtected(VmRecord vm)
     {
@@ -174,7 +116,7 @@ internal sealed class VmAdmission(
     {
         string network = nic.Network;
         CheckNic(vm.Name, nic, "changed");
-        CheckModels(vm with { Nics = vm.Nics.Add(nic) }, vm);
+        ChosenModels.Check(vm with { Nics = vm.Nics.Add(nic) }, RuntimeInformation.OSArchitecture);
         if (vm.Protection is not { } protection)
         {
             return;

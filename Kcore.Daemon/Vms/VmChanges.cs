@@ -59,8 +59,8 @@ internal sealed class VmChanges(
                 Remedy.Run($"kctl get vm {vm.Name} -o yaml"), "another name creates another VM");
         }
 
-        admission.CheckPermissions(vm.Name, request.Nics, vm.Nics);
-        admission.CheckVersions(difference.Apply(vm), vm);
+        admission.CheckVlans(vm.Name, request.Nics, vm.Nics);
+        admission.CheckSettings(difference.Apply(vm), vm);
         if (difference.Changed.Contains("isos") && !dryRun)
         {
             difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) })
@@ -91,7 +91,7 @@ internal sealed class VmChanges(
         ImmutableArray<VmImage>? isos = VmRequest.CheckIsos(request.Isos, caller);
         bool? bootsFromIso = VmRequest.CheckBoot(request.Boot, vm.Os is not null || isos is { IsEmpty: false });
         bool asksNewest = HardwareChoice.Newest.Equals(request.Machine?.Trim(), StringComparison.OrdinalIgnoreCase);
-        MachineIdentity? identity = asksNewest ? admission.NewIdentity() : null;
+        MachineIdentity? identity = asksNewest ? MachineIdentity.New() : null;
         ImmutableArray<VmNic> spoofing = VmRequest.CheckSpoofing(vm, request);
         ImmutableArray<VmNic> trunks = VmTrunks.Requested(vm, request, catalog.Current.Current.View);
         ImmutableArray<VmNic> links = VmRequest.CheckLink(request.Link) is { } isDown
@@ -102,20 +102,19 @@ internal sealed class VmChanges(
         ImmutableArray<VmNic> models = model is null ? [] : [.. NicChoice.WithKey(vm, request.Network).Select(n => n with { Model = model })];
         VmProcessor? processor = await ProcessorAsync(vm, request.CpuType, token);
         VmComparison Compare() => VmComparison.Of(vm, request).AndProcessor(processor)
-            .AndMachine(machine, identity, asksNewest && admission.Tunes(vm.Os), asksNewest && admission.TunesForLinux(vm))
+            .AndMachine(machine, identity, asksNewest && vm.Os == GuestSystem.Windows, asksNewest && HardwareChoice.TunesForLinux(vm))
             .AndDrives(isos, bootsFromIso).AndNics(spoofing, trunks, links).AndAddresses(NicChoice.WithAddress(vm, request))
             .AndHardware(hardware, models, HardwareChanges.AsksNewTpm(request));
         VmComparison difference = Compare();
-        admission.CheckPermissions(name, difference.Apply(vm).Nics, vm.Nics);
-        admission.CheckVersions(difference.Apply(vm), vm);
+        admission.CheckVlans(name, difference.Apply(vm).Nics, vm.Nics);
+        admission.CheckSettings(difference.Apply(vm), vm);
         if (difference.Changed.Contains("isos") && !dryRun)
         {
             isos = await FetchAsync(vm, isos!.Value, token);
             difference = Compare();
         }
 
-        VmReceipt receipt = await ApplyAsync(vm, difference, request.Protect, request.CopyOn, dryRun, token);
-        return asksNewest ? receipt with { Warnings = [.. receipt.Warnings, .. admission.OlderHardware(vm)] } : receipt;
+        return await ApplyAsync(vm, difference, request.Protect, request.CopyOn, dryRun, token);
     }
 
     /// <param name="asked">Null keeps the processor.</param>

@@ -125,11 +125,6 @@ internal sealed class VmMoves(
         VmPlacement.Check(vm, self.Id, to, now);
         departure.CheckDisks(vm);
         string? storage = string.IsNullOrWhiteSpace(request.StorageName) ? null : request.StorageName;
-        if (storage is not null)
-        {
-            now.Require(Feature.DiskMoves, on: to);
-        }
-
         return new VmMove(Uid.NewRandom(), to, MoveStage.Copying)
         {
             IsLive = isLive,
@@ -153,18 +148,12 @@ internal sealed class VmMoves(
     /// <summary>Refuses what only stopped VMs can do.</summary>
     private static void CheckLive(VmRecord vm, NodeId to, CatalogSnapshot now)
     {
-        string? obstacle =
-            vm.Hypervisor == HypervisorKind.CloudHypervisor ? "it runs with Cloud Hypervisor"
-            : now.Lacks(to, Feature.LiveMigration) ? $"node {now.NameOf(to)} runs the older version {now.View.Nodes[to].Version}"
-            : null;
-        if (obstacle is not null)
+        if (vm.Hypervisor == HypervisorKind.CloudHypervisor)
         {
             throw Errors.Precondition(
-                $"VM '{vm.Name}' cannot be live-migrated: {obstacle}",
+                $"VM '{vm.Name}' cannot be live-migrated: it runs with Cloud Hypervisor",
                 Remedy.MigrateOffline(vm.Name, now.NameOf(to)), "--offline stops the VM first and starts it there");
         }
-
-        MoveCheck.CheckLevel(vm.Nics.Length, now);
     }
 
     private async Task StayAsync(VmRecord vm, LocalVm local, VmMove? begun, CancellationToken token)

@@ -111,7 +111,7 @@ internal sealed class VmNicService(
             admission.CheckNic(vm, asked);
         }
 
-        admission.CheckPermissions(name, [asked], vm.Nics);
+        admission.CheckVlans(name, [asked], vm.Nics);
         locals.Edit(vm, v => v.Nics.FirstOrDefault(n => n.Key == asked.Key) is not { } present ? VmNicRules.Add(v, asked)
             : VmNicRules.IsSame(present with { Model = present.Model ?? GuestHardware.Nic(v.Os) }, asked)
                 && (request.AllowSpoofing ?? present.AllowSpoofing) == present.AllowSpoofing

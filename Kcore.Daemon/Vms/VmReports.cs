@@ -72,7 +72,7 @@ internal sealed class VmReports(
         });
     }
 
-    /// <summary>Leaves out the protection and the start time, because an older node refuses the receipt of a move that has an unknown member.</summary>
+    /// <summary>Leaves out the protection and the start time, which only lists and descriptions show.</summary>
     public VmSummary Summarise(VmRecord vm)
     {
         VmStatus status = locals.Of(vm).Status.Current;
@@ -100,16 +100,15 @@ internal sealed class VmReports(
         string disk = Path.GetFullPath(directories.Of(vm).Disk);
         VmCopyInfo? copyInfo = protection.Describe(vm);
         CatalogSnapshot now = catalog.Current.Current;
-        bool marksLearnt = !now.AnyLacks(Feature.LearntAddresses);
         Group[] inherited = [.. now.View.Groups.IntersectBy(GroupList.Read(vm.Spec.InheritedGroups), g => g.Name, StringComparer.Ordinal)];
         return new VmDetail
         {
             Summary = Summarise(vm) with
             {
                 Protected = copyInfo?.IsComplete,
-                Ha = now.AnyLacks(Feature.UnknownMembers) ? null : HaOf(protection.StatusOf(vm)),
+                Ha = HaOf(protection.StatusOf(vm)),
                 StartedAt = status.StartedAt,
-                AddressLearnt = marksLearnt ? IsLearnt(vm) : null,
+                AddressLearnt = IsLearnt(vm),
             },
             DesiredState = vm.IsWanted ? "running" : "stopped",
             Restart = VmRequest.NameOf(vm.Spec.Restart),
@@ -126,12 +125,12 @@ internal sealed class VmReports(
                     : new VmNicInfo(nic.Network, info.Mac, info.Address, info.Device, nics.AssignmentOf(info), info.State, info.Reason)
                     {
                         Name = nic.Number == 0 ? null : info.Name,
-                        NextAddress = now.AnyLacks(Feature.AddressChanges) ? null : addresses.NextOf(vm, nic)?.ToString(),
+                        NextAddress = addresses.NextOf(vm, nic)?.ToString(),
                         Link = nic.IsLinkDown == true ? "down" : null,
                         Ipv6Address = info.Ipv6Address,
-                        LearntAddress = marksLearnt ? info.LearntAddress : null,
-                        LearntIpv6Address = marksLearnt ? info.LearntIpv6Address : null,
-                        LearntByDhcp = marksLearnt ? info.LearntByDhcp : null,
+                        LearntAddress = info.LearntAddress,
+                        LearntIpv6Address = info.LearntIpv6Address,
+                        LearntByDhcp = info.LearntByDhcp,
                         AllowSpoofing = nic.AllowSpoofing ? true : null,
                         Vlans = nic.Vlans.Text,
                     }),
@@ -153,7 +152,7 @@ internal sealed class VmReports(
                 : VmRequest.Of(vm, self.Name, vm.Protection?.Chosen is { } copy ? catalog.Current.Current.NameOf(copy) : null),
             InstanceId = nics.InstanceOf(vm),
             Uuid = vm.Identity?.Uuid.ToString(),
-            Layout = now.AnyLacks(Feature.VmLayouts) ? null : VmLayouts.Of(vm),
+            Layout = VmLayouts.Of(vm),
             GenerationId = vm.Identity?.Generation.ToString(),
             Copy = copyInfo,
             Groups = [.. now.View.Groups.Where(g => g.Includes(vm.Name)).Select(InfoOf)],

@@ -47,17 +47,17 @@ internal sealed class VmService(
         VmRecord asked = request.ToRecord(Uid.NewRandom(), choice.Kind, time.GetUtcNow()) with
         {
             Spec = request.TakesKeysOfNode ? request.Spec with { SshKeys = SshKeys.OfNode() } : request.Spec,
-            Identity = request.Hardware?.IdentityOr(MachineIdentity.New()) ?? admission.NewIdentity(),
+            Identity = request.Hardware?.IdentityOr(MachineIdentity.New()) ?? MachineIdentity.New(),
             Machine = request.Hardware is null && machine is null ? null : host.Machines?.Nearest(machine),
-            IsTunedForWindows = admission.Tunes(request.Os),
+            IsTunedForWindows = request.Os == GuestSystem.Windows,
             Protection = protection.Begin(
                 request.Name, request.Nics.Select(n => n.Network), request.Disks, request.Protect, request.CopyOn),
         };
         VmProcessor? processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host);
-        asked = asked with { Spec = asked.Spec with { Processor = processor }, IsTunedForLinux = admission.TunesForLinux(asked) };
+        asked = asked with { Spec = asked.Spec with { Processor = processor }, IsTunedForLinux = HardwareChoice.TunesForLinux(asked) };
         admission.CheckOrder(asked, present: null);
         ImportedVmRules.Check(NicChoice.CheckLinks(asked));
-        admission.CheckVersions(asked, present: null);
+        admission.CheckSettings(asked, present: null);
         VmAdmission.CheckProtected(asked);
         if (!asked.Disks.IsEmpty)
         {
@@ -91,7 +91,7 @@ internal sealed class VmService(
         VmRecord vm = locals.TryAdd(request.Name, () =>
         {
             (settled, kept) = disks.Settle(asked);
-            VmRecord placed = VmNicRules.WithPorts(settled with { InstanceId = settled.InstanceId ?? NewInstance(settled) });
+            VmRecord placed = VmNicRules.WithPorts(settled with { InstanceId = settled.InstanceId ?? DhcpIdentity.NewInstance(settled.Id) });
             return withDevices(layout is null ? placed : VmLayouts.WithPorts(placed, layout));
         }) ?? throw VmAdmission.Exists(request.Name, self.Name);
         ImmutableArray<string> warnings = [.. kept, .. WarningsOf(machine, vm, choice, hasUsers: settled.InstanceId is not null)];
@@ -187,7 +187,7 @@ internal sealed class VmService(
     private ImmutableArray<string> WarningsOf(
         string? machine, VmRecord created, HypervisorChoice choice, bool hasUsers, VmRecord? former = null) =>
         [
-            .. choice.Warnings, .. VmReports.WarningsOf(created, hasUsers), .. admission.OlderHardware(created),
+            .. choice.Warnings, .. VmReports.WarningsOf(created, hasUsers),
             .. reports.OrderWarning(created) is { } order ? [order] : Array.Empty<string>(),
             .. machine is { } asked && created.Machine is { } nearest && asked != nearest
                 ? [$"VM '{created.Name}' has the machine type {nearest}, because QEMU on node {self.Name} does not provide {asked}"]
@@ -199,9 +199,4 @@ internal sealed class VmService(
             .. AddressWarnings.Of(created, created.Nics, catalog.Current.Current.View),
             .. LocalNetworks.WarningOf(created, self.Id, catalog.Current.Current) is { } tied ? [tied] : Array.Empty<string>(),
         ];
-
-    private string? NewInstance(VmRecord vm) => DhcpIdentity.NewInstance(
-        vm.Id,
-        isClone: DiskLabel.Read(directories.Of(vm).Label)?.IsRestored == true,
-        hasOlderNodes: catalog.Current.Current.AnyLacks(Feature.DhcpIdentity));
 }

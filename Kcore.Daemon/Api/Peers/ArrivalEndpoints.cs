@@ -91,21 +91,23 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
         return context.Request.Body;
     }
 
-    /// <summary>Reads the description of a snapshot. Older nodes send no list of data disks.</summary>
     private static MovingSnapshot SnapshotOf(HttpContext context) => new(
         ObjectName.Check(ApiMessage.Value(context, "snapshot"), "snapshot"),
         NumberOf(context, "bytes"),
         DateTimeOffset.FromUnixTimeMilliseconds(NumberOf(context, "createdAt")),
-        context.Request.Query["disks"] is [{ } disks]
-            ? [.. SnapshotList.Parse(disks)?.Disks ?? throw Errors.Invalid("'disks' is not a list of disks")]
-            : []);
+        DisksOf(context));
+
+    private static ImmutableArray<VmDisk> DisksOf(HttpContext context) =>
+        [.. SnapshotList.Parse(context.Request.Query["disks"].ToString())?.Disks ?? throw Errors.Invalid("'disks' is no list of disks")];
 
     private static long NumberOf(HttpContext context, string name) => long.TryParse(context.Request.Query[name], NumberStyles.None, CultureInfo.InvariantCulture, out long number)
         ? number
         : throw Errors.Invalid($"'{name}' is not a number");
 
-    private static UInt128? AttemptOf(HttpContext context) =>
-        UInt128.TryParse(context.Request.Query["attempt"], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 attempt) ? attempt : null;
+    private static UInt128 AttemptOf(HttpContext context) =>
+        UInt128.TryParse(context.Request.Query["attempt"], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 id)
+            ? id
+            : throw Errors.Invalid("'attempt' is not a number");
 
     private static CopyBases? CopyOf(HttpContext context)
     {

@@ -11,7 +11,10 @@ using Microsoft.AspNetCore.Routing;
 
 namespace Kcore.Daemon.Api.Peers;
 
-/// <summary>Routes on which the node of a protected VM writes the copy of its disk on this node (<see cref="IReplicaHost"/>).</summary>
+/// <summary>
+/// Routes on which the owner of a protected VM maintains its replica on this node (<see cref="IReplicaHost"/>). The data of the disks
+/// uses <see cref="ReplicaStreams"/>.
+/// </summary>
 internal sealed class ReplicaEndpoints(
     LocalNode self, ReplicaIntake intake, ReplicaStore store, ReplicaConfirmations confirmations, ProtectionEnd end,
     VmOwnership ownership) : INodeEndpoints
@@ -68,8 +71,6 @@ internal sealed class ReplicaEndpoints(
             (context, id) => ApiMessage.Reply(context, ownership.Answer(id), ReplicaJson.Default.VmHolding));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Announcement, MaxRecord, AnnounceAsync);
         NodeRoutes.Map(routes.MapPost, Root, Copy + Firmware, MaxRecord, StoreFirmwareAsync);
-        NodeRoutes.Map(routes.MapGet, Root, Copy, 0, (context, id) => ServeAsync(context, id, VmDisk.Boot));
-        NodeRoutes.Map(routes.MapGet, Root, Copy + DataDisks + "{disk}", 0, (context, id) => ServeAsync(context, id, ApiMessage.Value(context, "disk")));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Report, MaxReport, async (context, id) =>
         {
             var report = new ConfirmationRequest(
@@ -77,16 +78,7 @@ internal sealed class ReplicaEndpoints(
             await ApiMessage.Reply(
                 context, await confirmations.AcceptAsync(report, context.RequestAborted), ReplicaJson.Default.ReplicaAnswer);
         });
-
-        // The announcement of older versions. They send no history, so nothing here may be overwritten for them.
-        NodeRoutes.Map(routes.MapPost, Root, Copy, MaxRecord, (_, _) => throw Errors.Unavailable(
-            $"node {self.Name} keeps the replica only after an upgrade of kcored on the node of the VM", Remedy.ListVersions));
     }
-
-    /// <summary>For older nodes, which do not know <see cref="ReplicaStreams"/>.</summary>
-    private Task ServeAsync(HttpContext context, UInt128 id, string disk) => store.ServeAsync(
-        new ReplicaRequest(id, NodeRoutes.NumberOf(context, "copy"), disk),
-        () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol), context.RequestAborted);
 
     private async Task StoreFirmwareAsync(HttpContext context, UInt128 id)
     {

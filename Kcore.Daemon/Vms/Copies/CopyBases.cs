@@ -21,10 +21,10 @@ internal enum BlockSaving
 /// <param name="Bases">As <see cref="DiskLabel.Bases"/>. A disk without a base must be compared completely.</param>
 internal sealed record CopyBases(SortedDictionary<string, string> Bases)
 {
-    /// <summary>The id of the epoch in which the copy was last complete. Null if it is new or damaged, and from older versions.</summary>
+    /// <summary>The id of the epoch in which the copy was last complete. Null if it is new or damaged.</summary>
     public long? Epoch { get; init; }
 
-    /// <summary>Whether the copy may have the right data of a block that is damaged in the disk. False from older versions.</summary>
+    /// <summary>Whether the copy may have the right data of a block that is damaged in the disk.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool HasEarlierState { get; init; }
 

@@ -27,20 +27,17 @@ internal sealed class CopyClient
     private ulong _sent;
     private ulong _answered;
 
-    private CopyClient(Stream server, (long Bytes, bool HasSums) offer) => (_server, (Bytes, HasSums)) = (server, offer);
+    private CopyClient(Stream server, long bytes) => (_server, Bytes) = (server, bytes);
 
     /// <summary>The size of the copy.</summary>
     public long Bytes { get; }
-
-    /// <summary>False if the other node has an older version, which cannot answer <see cref="AskSumsAsync"/>.</summary>
-    public bool HasSums { get; }
 
     /// <exception cref="IOException">The connection has ended, or the other node does not serve a copy.</exception>
     public static async Task<CopyClient> ConnectAsync(Stream server, CancellationToken token)
     {
         try
         {
-            return new CopyClient(server, await CopyProtocol.ChooseAsync(server, CopyProtocol.Synchronized, token));
+            return new CopyClient(server, (await CopyProtocol.ChooseAsync(server, CopyProtocol.Synchronized, token)).Bytes);
         }
         catch (InvalidDataException e)
         {

@@ -77,7 +77,7 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
             for (long at = part.At; !part.IsZero && at < part.At + part.Length; at += NbdClient.PieceMax)
             {
                 int length = (int)Math.Min(NbdClient.PieceMax, part.At + part.Length - at);
-                ahead.Enqueue((new DiskPart(at, length, IsZero: false), compares && to.HasSums ? await to.AskSumsAsync(key, at, length, token) : null));
+                ahead.Enqueue((new DiskPart(at, length, IsZero: false), compares ? await to.AskSumsAsync(key, at, length, token) : null));
                 await ScanAllButAsync(PiecesAhead);
             }
         }

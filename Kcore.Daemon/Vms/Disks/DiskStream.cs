@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
-using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Transfers.Formats;
@@ -31,12 +30,11 @@ internal static class DiskStream
     private const byte DataDisks = 64;
     private const byte Checksum = 255;
 
-    /// <param name="disks">Nodes without <see cref="Feature.DataDisks"/> accept only a boot disk.</param>
     /// <param name="variables">Path of the UEFI variables. The file may be missing.</param>
     /// <param name="to">Not closed by this method.</param>
     /// <param name="report">Receives the number of bytes of all disks that were sent so far.</param>
     /// <param name="token">Cancels the transfer.</param>
-    /// <param name="others">Paths of further files, of which each may be missing. Nodes without live migration accept none.</param>
+    /// <param name="others">Paths of further files, of which each may be missing.</param>
     /// <param name="isEmpty">Whether to send the disks without their data, because QEMU copies it.</param>
     /// <param name="pace">Limits the rate of the disks.</param>
     /// <param name="growing">One of the further files, of which only so many bytes are sent, because the rest follows later.</param>

@@ -15,13 +15,16 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
 {
     public const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
 
+    /// <summary>Begins the names of empty files that 0.4.0 may have left in a crash. Names of disks have no dots.</summary>
+    private const string ProbePrefix = ".probe-";
+
     /// <summary>Returns the disks that belong to no VM.</summary>
     public ImmutableArray<DiskFile> All() =>
     [
         .. from storage in store.Storages
            from file in Host.Files.FilesIn(KeptIn(storage))
            where file.EndsWith(DiskStore.Extension, StringComparison.Ordinal)
-               && !Path.GetFileName(file).StartsWith(RootProbe.Prefix, StringComparison.Ordinal)
+               && !Path.GetFileName(file).StartsWith(ProbePrefix, StringComparison.Ordinal)
            select new DiskFile(Path.GetFileNameWithoutExtension(file), storage, file),
     ];
 

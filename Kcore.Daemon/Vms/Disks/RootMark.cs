@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Files;
@@ -54,11 +53,8 @@ internal sealed record RootMark(NodeId Node, uint Epoch)
         }
     }
 
-    /// <summary>
-    /// Whether the mark is from an earlier start. It then proves nothing, because a cloned host has a copy of it. The mark of an older
-    /// node is never stale, because only a probe can renew it.
-    /// </summary>
-    public bool IsStale(CatalogSnapshot now) => Epoch < now.MemberOf(Node)?.Epoch && !now.Lacks(Node, Feature.RootMarks);
+    /// <summary>Whether the mark is from an earlier start. It then proves nothing, because a cloned host has a copy of it.</summary>
+    public bool IsStale(CatalogSnapshot now) => Epoch < now.MemberOf(Node)?.Epoch;
 
     /// <summary>Whether the node still uses the root. A dead node counts until it is removed, because its VMs may still run.</summary>
     public bool Counts(CatalogSnapshot now)

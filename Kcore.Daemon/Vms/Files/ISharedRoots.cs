@@ -1,5 +1,4 @@
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Files;
@@ -22,16 +21,8 @@ internal interface ISharedRoots
     void CheckOwn(string? storage);
 
     /// <summary>Call this before a node is asked to receive disks from these roots.</summary>
-    /// <exception cref="RefusedException">That node uses one of the roots, or as for <see cref="ProbeAsync"/>.</exception>
+    /// <exception cref="RefusedException">FailedPrecondition: that node uses one of the roots, or a root cannot be read.</exception>
     Task CheckApartAsync(NodeId peer, IEnumerable<string?> storages, CancellationToken token);
-
-    /// <summary>Call this before a node gets an answer after which it may remove its replica of a VM.</summary>
-    /// <exception cref="RefusedException">FailedPrecondition: an older node would take the disks of the VM for its replica.</exception>
-    void ClaimDisks(VmRecord vm);
-
-    /// <summary>Finds out which roots an older node uses, so that the other methods know it. Does nothing for a current node.</summary>
-    /// <exception cref="RefusedException">Unavailable: the node does not answer, or a share cannot be written.</exception>
-    Task ProbeAsync(NodeId peer, CancellationToken token);
 }
 
 /// <summary>For programs that know no cluster, such as the commands of the units.</summary>
@@ -50,10 +41,4 @@ internal sealed class NoSharedRoots : ISharedRoots
     }
 
     public Task CheckApartAsync(NodeId peer, IEnumerable<string?> storages, CancellationToken token) => Task.CompletedTask;
-
-    public void ClaimDisks(VmRecord vm)
-    {
-    }
-
-    public Task ProbeAsync(NodeId peer, CancellationToken token) => Task.CompletedTask;
 }

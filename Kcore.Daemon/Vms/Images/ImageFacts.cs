@@ -1,4 +1,3 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
@@ -49,9 +48,9 @@ internal sealed class ImageFacts(
     private ValueList<ImageFact> Published(CatalogSnapshot now) =>
         [.. now.View.Origins.GetValueOrDefault(self.Id)?.Others.OfType<ImageFact>() ?? []];
 
-    /// <summary>Older and absent nodes can have images that the catalog lacks.</summary>
+    /// <summary>Absent nodes can have images that the catalog lacks.</summary>
     private IEnumerable<string> Finished(CatalogSnapshot now) =>
-        now.AnyLacks(Feature.ClusterImages) || now.Members.Any(m => m.Status is not (MemberStatus.Alive or MemberStatus.Left))
+        now.Members.Any(m => m.Status is not (MemberStatus.Alive or MemberStatus.Left))
             ? []
             : ClusterImages.Of(now).FinishedBefore(Time.GetUtcNow() - _deletionLife)
                 .Where(name => now.View.Settings[name].Stamp.Node == self.Id);

@@ -21,7 +21,7 @@ internal sealed partial class ImageStore
         where own.Name.IsOffered
         select own.Image.FactOf(own.Name) with { IsIso = KindOf(Folder().ToCached(own.Image, own.Name).Path) == UploadKinds.Iso };
 
-    /// <summary>Returns the other nodes that have an image, also dead ones and those of older versions.</summary>
+    /// <summary>Returns the other nodes that have an image, also dead ones.</summary>
     public async Task<IEnumerable<HeldImage>> HoldersAsync(string name, CancellationToken token) =>
         [.. (await OffersAsync(name, token)).Select(offer => offer.ToHeld()), .. Cluster.Held.Where(held => held.Image.HasName(name))];
 

@@ -10,7 +10,7 @@ internal interface IOwnerRows
     bool MayHaveRow(VmRecord vm);
 
     /// <inheritdoc cref="Protection.VmOwnership.CheckMoveAsync"/>
-    Task CheckMoveAsync(VmRecord vm, NodeId to, CancellationToken token);
+    Task CheckMoveAsync(VmRecord vm, CancellationToken token);
 
     /// <inheritdoc cref="Protection.VmOwnership.HandOverAsync"/>
     Task HandOverAsync(VmRecord vm, NodeId from, NodeId to, CancellationToken token);

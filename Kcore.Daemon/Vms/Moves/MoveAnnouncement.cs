@@ -22,16 +22,9 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
     public async Task<ImmutableArray<string>> SendAsync(VmRecord vm, VmMove move, CancellationToken token)
     {
         VmFiles files = directories.Of(vm);
-        MovingSnapshot[] snapshots = [.. SnapshotFiles.Of(files).Select(_snapshots.Describe)];
-        if (snapshots.Length > 0)
+        foreach (SnapshotFiles snapshot in SnapshotFiles.Of(files))
         {
-            catalog.Current.Current.Require(Feature.Snapshots, $"VM '{vm.Name}' cannot move", move.Peer, "--to can name another node");
-        }
-
-        // Older nodes take only the TPM of a VM that is off. They would leave it out of a copy.
-        if ((files.Firmware.HasTpm && (move.IsLive || vm.Protection is not null)) || SnapshotFiles.Of(files).Any(s => s.Firmware.HasTpm))
-        {
-            VmPlacement.CheckTakesTpm(vm, move.Peer, catalog.Current.Current);
+            _snapshots.CheckComplete(snapshot);
         }
 
         IEnumerable<string?> ofSnapshots = SnapshotFiles.Of(files).SelectMany(_snapshots.DisksOf).Select(disk => disk.Spec.Storage);

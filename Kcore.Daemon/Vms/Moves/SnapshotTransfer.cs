@@ -35,14 +35,23 @@ internal sealed class SnapshotTransfer(VmDirectories directories)
     private readonly DiskStore _store = new(directories);
 
     /// <exception cref="RefusedException">A disk of the snapshot is missing. The move would lose it.</exception>
+    public void CheckComplete(SnapshotFiles snapshot)
+    {
+        string? missing = SnapshotDisks.Of(snapshot).Select(d => _copies.PathOf(snapshot, d)).FirstOrDefault(p => !Host.Files.Exists(p));
+        if (missing is not null)
+        {
+            throw Errors.Precondition(
+                $"a disk of snapshot '{snapshot.Vm.Name}/{snapshot.Name}' is missing: {missing}",
+                Remedy.ListSnapshots(snapshot.Vm.Name), "its file system may not be mounted", "without this snapshot, the VM can move");
+        }
+    }
+
+    /// <inheritdoc cref="CheckComplete"/>
     public MovingSnapshot Describe(SnapshotFiles snapshot)
     {
-        ImmutableArray<VmDisk> disks = SnapshotDisks.Of(snapshot);
-        return disks.Select(d => _copies.PathOf(snapshot, d)).FirstOrDefault(path => !Host.Files.Exists(path)) is { } missing
-            ? throw Errors.Precondition(
-                $"a disk of snapshot '{snapshot.Vm.Name}/{snapshot.Name}' is missing: {missing}",
-                Remedy.ListSnapshots(snapshot.Vm.Name), "its file system may not be mounted", "without this snapshot, the VM can move")
-            : new MovingSnapshot(snapshot.Name, Host.Files.LengthOf(snapshot.Disk), new DateTimeOffset(Host.Files.LastWriteOf(snapshot.Disk)), disks);
+        CheckComplete(snapshot);
+        var createdAt = new DateTimeOffset(Host.Files.LastWriteOf(snapshot.Disk));
+        return new MovingSnapshot(snapshot.Name, Host.Files.LengthOf(snapshot.Disk), createdAt, SnapshotDisks.Of(snapshot));
     }
 
     /// <inheritdoc cref="SnapshotDisks.SetOf(SnapshotFiles)"/>

@@ -1,5 +1,4 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -9,14 +8,13 @@ using Kcore.Daemon.Vms.Running;
 namespace Kcore.Daemon.Vms.Moves;
 
 /// <summary>The copy of a protected VM on the target node of its move, as the source node sees it. <see cref="ReusedCopy"/> is the other side.</summary>
-internal sealed class TargetCopy(ICatalog catalog, VmDirectories directories, IVmDestination destination, TimeProvider time)
+internal sealed class TargetCopy(VmDirectories directories, IVmDestination destination, TimeProvider time)
 {
     private readonly DiskStore _store = new(directories);
 
     /// <returns>Null if all data must be sent.</returns>
     public async Task<CopyBases?> FindAsync(VmRecord vm, VmMove move, CancellationToken token) =>
-        vm.Protection?.Peer == move.Peer && catalog.Current.Current.Has(move.Peer, Feature.MovesOntoReplicas)
-        && !vm.Disks.Any(d => d.IsLeaving)
+        vm.Protection?.Peer == move.Peer && !vm.Disks.Any(d => d.IsLeaving)
             ? await destination.OfferCopyAsync(move.Peer, vm.Id, token)
             : null;
 

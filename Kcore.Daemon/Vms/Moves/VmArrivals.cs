@@ -107,7 +107,6 @@ internal sealed class VmArrivals(
     /// <exception cref="RefusedException">This node cannot take the VM.</exception>
     public async Task<ImmutableArray<string>> AnnounceAsync(NodeId from, VmRecord vm, ImmutableArray<long> dataBytes, Architecture architecture, CancellationToken token)
     {
-        await directories.Sharing.ProbeAsync(from, token);
         if (table.Current.Current.Find(vm.Id) is { Phase: VmPhase.Arriving, Move: { IsLive: true, IsBegun: true } earlier }
             && vm.Move is { IsBegun: true } later && later.Attempt != earlier.Attempt)
         {
@@ -295,7 +294,7 @@ internal sealed class VmArrivals(
             await sender.FlushAsync(token);
 
             await sender.ReadExactlyAsync(new byte[1], token);
-            await TakeOverAsync(id, vm.Move?.Attempt, token);
+            await TakeOverAsync(id, vm.Move!.Attempt, token);
             await sender.WriteAsync(new byte[1], token);
             await sender.FlushAsync(token);
         }
@@ -306,10 +305,10 @@ internal sealed class VmArrivals(
     }
 
     /// <summary>Makes the VM usable on this node. The other node deletes its copy after this method has returned.</summary>
-    /// <param name="attempt">The move that the log has decided. Null from older nodes, which move only stopped VMs.</param>
+    /// <param name="attempt">The move that the log has decided.</param>
     /// <returns>The current record of the VM.</returns>
     /// <exception cref="RefusedException">NotFound: the VM or its disk is not on this node.</exception>
-    public async Task<VmRecord> TakeOverAsync(UInt128 id, UInt128? attempt, CancellationToken token)
+    public async Task<VmRecord> TakeOverAsync(UInt128 id, UInt128 attempt, CancellationToken token)
     {
         VmRecord vm = Announced(id);
         if (vm.Phase != VmPhase.Arriving)
@@ -317,7 +316,7 @@ internal sealed class VmArrivals(
             return vm;
         }
 
-        if (attempt is not null && attempt != vm.Move?.Attempt)
+        if (attempt != vm.Move?.Attempt)
         {
             throw Errors.Precondition($"a later move of VM '{vm.Name}' to node {self.Name} has begun", Remedy.ShowState(vm.Name));
         }

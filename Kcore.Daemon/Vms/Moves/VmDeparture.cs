@@ -37,7 +37,7 @@ internal sealed class VmDeparture(
 
     private readonly DiskStore _store = new(directories);
     private readonly SnapshotTransfer _snapshots = new(directories);
-    private readonly TargetCopy _target = new(catalog, directories, destination, time);
+    private readonly TargetCopy _target = new(directories, destination, time);
     private readonly MoveAnnouncement _announcement = new(catalog, directories, runner, own, destination, time);
     private readonly LeftDisks _left = new(directories, disks);
 
@@ -116,7 +116,7 @@ internal sealed class VmDeparture(
     private async Task BeginAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
         CheckDisks(vm);
-        await ownership.CheckMoveAsync(vm, move.Peer, token);
+        await ownership.CheckMoveAsync(vm, token);
         DiskHistory history = disks.Claim(vm);
         table.Change(vm, v => v.Move is { } m ? v with { Move = m with { History = history } } : v);
         ImmutableArray<string> warnings = await AnnounceAsync(vm, move with { History = history }, token);
@@ -209,14 +209,13 @@ internal sealed class VmDeparture(
         await runner.ShutDownAsync(vm, files, token);
         DiskSet set = _store.AllOf(vm);
         long total = set.Sum(d => d.DataBytes());
-        ImmutableArray<string> others = catalog.Current.Current.Has(move.Peer, Feature.LiveMigration) ? files.Others : [];
         CopyBases? copy = await _target.UpdateAsync(vm, move, p => Report(local, p), token);
         await destination.SendDiskAsync(
             move.Peer,
             vm.Id,
             copy,
             (to, t) => ReadingAsync(vm, "its disks", Remedy.ShowStatus, DiskStream.SendAsync(
-                set, files.FirmwareVariables, to, sent => Report(local, GuestTransfer.ProgressOf(vm, sent, total)), t, others,
+                set, files.FirmwareVariables, to, sent => Report(local, GuestTransfer.ProgressOf(vm, sent, total)), t, files.Others,
                 isEmpty: copy is not null, move.Limits?.Pace(time))),
             token);
 

@@ -80,21 +80,9 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         AdvertisedNetwork.Exclude(to, now);
         MoveCheck.CheckPresence(to, now);
         FailedDrives.Exclude(to, vm.ChosenStorages(), now);
-        foreach (Feature feature in FeaturesOf(vm).OfType<Feature>())
-        {
-            now.Require(feature, $"VM '{vm.Name}' cannot move", to);
-        }
-
         foreach (Feature feature in VmSetting.FeaturesFor(vm.Spec))
         {
             now.Require(feature, $"VM '{vm.Name}' would lose a setting", to);
-        }
-
-        if (!vm.Isos.IsEmpty && now.Lacks(to, Feature.IsoTransfers))
-        {
-            throw Errors.Precondition(
-                $"VM '{vm.Name}' cannot move, because {Feature.IsoTransfers.LackOf(now.NameOf(to), now.View.Nodes[to].Version)}",
-                Remedy.Eject(vm.Name));
         }
 
         foreach (VmNic nic in vm.Nics)
@@ -119,10 +107,6 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         }
     }
 
-    /// <exception cref="RefusedException">The node lacks <see cref="Feature.FirmwareTransfers"/>.</exception>
-    public static void CheckTakesTpm(VmRecord vm, NodeId to, CatalogSnapshot now) =>
-        now.Require(Feature.FirmwareTransfers, $"the TPM of VM '{vm.Name}' cannot be sent", to);
-
     /// <summary>
     /// Returns the node that a VM remembers when a drain moves it away from its present node. While the node of an earlier drain is still drained, the VM belongs to that
     /// node.
@@ -143,18 +127,4 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
 
     /// <summary>Adds the name of the node to a message that lacks it.</summary>
     private static string ReasonOf(RefusingNode node) => node.Problem.Message.Contains(node.Name, StringComparison.Ordinal) ? node.Problem.Message : $"node {node.Name}: {node.Problem.Message}";
-
-    /// <summary>A node that lacks one of these would drop a part of the VM.</summary>
-    private static Feature?[] FeaturesOf(VmRecord vm) =>
-    [
-        vm.Disks.IsEmpty ? null : Feature.DataDisks,
-        vm.Identity is null ? null : Feature.MachineIdentity,
-        vm.Spec.Processor?.Features is null ? null : Feature.CpuFeatures,
-        vm.Nics.Any(n => n.Number > 0 || n.IsLinkDown == true) ? Feature.NicWiring : null,
-        ChosenModels.AreIn(vm) ? Feature.ChosenModels : null,
-        vm.Firmware == VmFirmware.KeylessUefi ? Feature.KeylessFirmware : null,
-        vm.IsTunedForWindows ? Feature.WindowsTuning : null,
-        vm.Hardware?.BootDisk is null ? null : Feature.BootDisks,
-        vm.Os is null ? null : vm.Hardware is null ? Feature.GuestSystems : Feature.ImportedHardware,
-    ];
 }

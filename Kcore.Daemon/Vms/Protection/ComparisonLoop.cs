@@ -33,7 +33,6 @@ internal sealed class ComparisonLoop(
             && vms.Of(vm) is { Loss: null, DiskFault: null } known && Host.Uptime - known.Confirmation.At < ProtectionVerdict.Recent
             && locals.Of(vm) is { DiskMark.Error: null, Status.Current.State: not VmState.Paused }
             && known.SinceComparison(Time.GetUtcNow(), Host.Uptime) >= rules.Interval
-            && catalog.Current.Current.Has(vm.Protection.Peer.Value, Feature.KeptBlocks)
             && !ReplicaSuccession.IsWanted(vm, catalog.Current.Current));
     }
 

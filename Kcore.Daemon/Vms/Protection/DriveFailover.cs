@@ -40,9 +40,7 @@ internal sealed class DriveFailover(
     {
         NodeId? owner = now.View.Protections.GetValueOrDefault(replica.Id)?.Owner;
         VmFact? fact = now.View.Vms.FirstOrDefault(v => v.Node == owner && v.Fact.Id == replica.Id)?.Fact;
-
-        // An owner of 0.3.0 names the cause only for its whole node.
-        return fact is { SeeksFailover: true } ? fact.FailoverCause ?? FailedDrives.Of(owner!.Value, now)?.Fault : null;
+        return fact is { SeeksFailover: true } ? fact.FailoverCause : null;
     }
 
     /// <summary>
@@ -173,7 +171,7 @@ internal sealed class DriveFailover(
         ProtectedVm known = vms.Of(vm);
         NodeId? peer = vm.Protection!.Peer;
         bool isCounting = now.View.Protections.GetValueOrDefault(vm.Id) is { IsComplete: true } && known.Loss is null;
-        if (peer is null || !isCounting || now.Lacks(peer.Value, Feature.FailoverCauses))
+        if (peer is null || !isCounting)
         {
             return false;
         }

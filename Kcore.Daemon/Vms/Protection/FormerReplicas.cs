@@ -48,7 +48,6 @@ internal sealed class FormerReplicas(
         VmHolding there = await ownership.AskAsync(row.Copy, vm.Id, token)
             ?? throw new IOException($"node {catalog.Current.Current.NameOf(row.Copy)} does not answer, so the former replica stays");
 
-        // A node of an older version names no disks.
         IEnumerable<Disk> common = _store.Of(vm).Where(disk => disk.Exists && there.Replica?.Disks.Contains(disk.Name) == true);
         foreach (Disk disk in common)
         {

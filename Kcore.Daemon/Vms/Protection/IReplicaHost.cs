@@ -22,7 +22,7 @@ internal interface IReplicaHost
 
     /// <summary>Opens a connection on which the replica of a disk can be written (<see cref="CopyServer"/>).</summary>
     /// <param name="disk">As <see cref="Disks.Disk.Name"/>.</param>
-    /// <param name="isComparison">As <see cref="ReplicaRequest.IsComparison"/>. Needs <see cref="Feature.ReplicaFlushes"/>.</param>
+    /// <param name="isComparison">As <see cref="ReplicaRequest.IsComparison"/>.</param>
     Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token);
 
     /// <summary>Tells the node what its replica is. It flushes the replica if necessary, and stores this in the labels.</summary>
@@ -33,13 +33,10 @@ internal interface IReplicaHost
     /// </summary>
     Task<ConfirmationResult[]> ConfirmAsync(NodeId node, ConfirmationRequest[] reports, CancellationToken token);
 
-    /// <summary>
-    /// Tells a node that this daemon is about to stop. Returns when the guests of that node do not depend on it any more. The node must have
-    /// <see cref="Feature.ReplicaFlushes"/>.
-    /// </summary>
+    /// <summary>Tells a node that this daemon is about to stop. Returns when the guests of that node no longer depend on it.</summary>
     Task NoteStopAsync(NodeId node, CancellationToken token);
 
-    /// <summary>Replaces <see cref="FirmwareFiles"/> of the replica durably. Needs <see cref="Feature.FirmwareTransfers"/>.</summary>
+    /// <summary>Replaces <see cref="FirmwareFiles"/> of the replica durably.</summary>
     Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token);
 
     /// <summary>Asks any node what it has of a VM.</summary>
@@ -48,11 +45,14 @@ internal interface IReplicaHost
 
 /// <param name="Record">As from <see cref="VmJson.Write"/>.</param>
 /// <param name="DataBytes">How much of each disk has data. The VM boots from the first one.</param>
-/// <param name="UefiVariables">As from <see cref="FirmwareContent.Pack"/>. Empty if both nodes know <see cref="FirmwareUpdate"/>.</param>
 /// <param name="History">That of the disks, which are about to be copied. Null if only the configuration has changed.</param>
 internal sealed record ReplicaAnnouncement(
-    byte[] Record, long[] DataBytes, byte[] UefiVariables, Architecture Architecture, DiskHistory? History = null,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool HasTpm = false);
+    byte[] Record, long[] DataBytes, Architecture Architecture, DiskHistory? History = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool HasTpm = false)
+{
+    /// <summary>Always empty. A node of 0.4.0 refuses an announcement without this member.</summary>
+    public byte[] UefiVariables { get; } = [];
+}
 
 /// <summary>
 /// New <see cref="FirmwareFiles"/> for a replica, as from <see cref="FirmwareContent.Pack"/>. A file whose content is empty stays as it
@@ -88,7 +88,7 @@ internal sealed record ReplicaReport(
     ReplicaNews News, [property: JsonPropertyName("Further")] string[] DataDisks, DiskHistory? History = null,
     SortedDictionary<string, string>? Stamps = null)
 {
-    /// <summary>As <see cref="DiskLabel.HasFlushes"/>. Older versions do not send it.</summary>
+    /// <summary>As <see cref="DiskLabel.HasFlushes"/>. A node of 0.4.0 needs it in every report.</summary>
     public bool HasFlushes { get; init; }
 
     /// <summary>Whether the daemon has missed the end of the guest, so that somebody may have changed the disks before it read the stamps.</summary>
@@ -120,19 +120,19 @@ internal sealed record ReplicaRequest(UInt128 Vm, UInt128 Copy, string Disk, boo
 internal sealed record HeldReplica(UInt128 Copy, string[] Disks);
 
 /// <param name="Obstacle">Why the node could not start the VM now, although its replica is good. Null if it could.</param>
-/// <param name="ComparedAt">As <see cref="DiskLabel.ComparedAt"/>. Null from older versions, which cannot compare.</param>
-/// <param name="FitsAlone">Whether the obstacle exists only if all VMs of the owner fail over. False from older versions.</param>
+/// <param name="ComparedAt">As <see cref="DiskLabel.ComparedAt"/>.</param>
+/// <param name="FitsAlone">Whether the obstacle exists only if all VMs of the owner fail over.</param>
 internal sealed record ReplicaAnswer(string? Obstacle, DateTimeOffset? ComparedAt = null, bool FitsAlone = false)
 {
-    /// <summary>The NAS of the replica, as from <see cref="DiskServers.Of"/>. Null from older versions.</summary>
+    /// <summary>The NAS of the replica, as from <see cref="DiskServers.Of"/>.</summary>
     public string[]? Servers { get; init; }
 
-    /// <summary>As from <see cref="FailoverRisks.LackOfQuorum"/>. Null from older versions, as is <see cref="LackOfSpace"/>.</summary>
+    /// <summary>As from <see cref="FailoverRisks.LackOfQuorum"/>.</summary>
     public string? LackOfQuorum { get; init; }
 
     public string? LackOfSpace { get; init; }
 
-    /// <summary>As <see cref="OwnerAbsences.AreFrequent"/>. False from older versions.</summary>
+    /// <summary>As <see cref="OwnerAbsences.AreFrequent"/>.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsOwnerUnsteady { get; init; }
 }
@@ -146,7 +146,7 @@ internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? 
 {
     public static VmHolding Nothing { get; } = new(null, false, null, null);
 
-    /// <summary>Null if the node has no replica of the VM, and from older versions.</summary>
+    /// <summary>Null if the node has no replica of the VM.</summary>
     public HeldReplica? Replica { get; init; }
 
     /// <summary>The histories of its other files of the VM: a replica, or a disk that it has given up or has detached.</summary>

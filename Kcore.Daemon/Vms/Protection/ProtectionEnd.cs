@@ -1,4 +1,3 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Ledger;
@@ -65,8 +64,7 @@ internal sealed class ProtectionEnd(
             .Where(row => row.Ending == Catalog.Facts.CopyEnding.None && (row.Owner == self.Id || row.Copy == self.Id || votes))
             .Select(row => row.Owner == self.Id ? row.Copy : row.Owner)
             .Distinct()
-            .Where(node => now.Has(node, Feature.ReplicaFlushes)
-                && now.Gossip.Members.Find(node) is { Status: MemberStatus.Alive or MemberStatus.Suspect })
+            .Where(node => now.Gossip.Members.Find(node) is { Status: MemberStatus.Alive or MemberStatus.Suspect })
             .Order();
     }
 

@@ -148,14 +148,7 @@ internal sealed partial class ProtectionLoop(
             return [new ProtectionStep.Act(vm, new OwnerDecision(OwnerStep.GiveUp, HaCause.Replaced), row)];
         }
 
-        if (row.Ending != CopyEnding.None)
-        {
-            return [];
-        }
-
-        // An upgrade of the last node sends no notification here.
-        read.Within(ProtectionVerdict.Interval);
-        return VmOwnership.CanEnd(now) ? [new ProtectionStep.End(row)] : [];
+        return row.Ending == CopyEnding.None ? [new ProtectionStep.End(row)] : [];
     }
 
     private IEnumerable<ProtectionStep> DueOfProtected(VmRecord vm, CatalogSnapshot now, Watch read)

@@ -25,9 +25,6 @@ internal sealed class ReplicaIntake(
     /// <summary>How many disks of one node can have their replicas here. Each needs a stream and a thread.</summary>
     public const int DisksOfOneNode = 512;
 
-    /// <summary>An older node uses a forwarded request for each disk. This node accepts 24 of them, and commands need some.</summary>
-    private const int DisksOfOlderNode = 20;
-
     private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
 
@@ -50,11 +47,10 @@ internal sealed class ReplicaIntake(
         VmRecord copy = _store.Place(vm, table.Current.Current.Find(vm.Name)).AsReplica(protection);
         if (announcement.History is not { } history)
         {
-            table.Change(now => Reconfigure(now.Find(vm.Name), copy, announcement.UefiVariables));
+            table.Change(now => Reconfigure(now.Find(vm.Name), copy));
             return new CopyBases([]);
         }
 
-        await directories.Sharing.ProbeAsync(from, token);
         HypervisorKind kind = await arrivals.CheckAsync(vm, announcement.HasTpm, announcement.Architecture, token, isReplica: true);
         Array.ForEach([.. _store.StoragesOf(copy).OfType<string>()], s => _store.CheckStorage(s, table.Current.Current));
         await (store.IsOpen(vm.Id) ? store.DisconnectAsync(vm.Id) : Task.CompletedTask);
@@ -78,14 +74,13 @@ internal sealed class ReplicaIntake(
         : isTransfer && catalog.Current.Current.View.NextReplicaOf(row) == self.Id;
 
     /// <summary>Stores another configuration of the VM. The disks stay as they are.</summary>
-    private VmRecord Reconfigure(VmRecord? present, VmRecord copy, byte[] uefiVariables)
+    private VmRecord Reconfigure(VmRecord? present, VmRecord copy)
     {
         if (present is not { Phase: VmPhase.Standby } || present.Id != copy.Id || !HasSameDisks(present, copy))
         {
             throw Errors.NotFound($"node {self.Name} does not have this replica of VM '{copy.Name}'", Remedy.ShowVm(copy.Name));
         }
 
-        FirmwareContent.Unpack(uefiVariables, directories.Of(copy).FirmwareVariables);
         return copy with { Hypervisor = present.Hypervisor, Protection = ProtectionOf(present, copy) };
     }
 
@@ -155,7 +150,6 @@ internal sealed class ReplicaIntake(
         // The file system may be full by the time of a failover.
         SeedImage.Reserve(files.Seed);
         VmStart.Reserve(files.Start);
-        FirmwareContent.Unpack(announcement.UefiVariables, files.FirmwareVariables);
         return (isUnchanged ? copy with { Protection = ProtectionOf(present!, copy) } : copy, bases);
     }
 
@@ -166,12 +160,12 @@ internal sealed class ReplicaIntake(
 
         // A replica that is here already can always be updated.
         int had = present?.Protection?.Copy == copy.Protection.Copy ? present.AllDisks.Length : 0;
-        int limit = catalog.Current.Current.Lacks(from, Feature.ReplicaFlushes) ? DisksOfOlderNode : DisksOfOneNode;
-        if (copy.AllDisks.Length > Math.Max(had, limit - others))
+        if (copy.AllDisks.Length > Math.Max(had, DisksOfOneNode - others))
         {
             throw Errors.Exhausted(
                 $"node {self.Name} cannot replicate the {copy.AllDisks.Length} disks of VM '{copy.Name}': "
-                    + $"it has replicas of {others} other disks of node {catalog.Current.Current.NameOf(from)}, and the limit is {limit}",
+                    + $"it has replicas of {others} other disks of node {catalog.Current.Current.NameOf(from)}, "
+                    + $"and the limit is {DisksOfOneNode}",
                 Remedy.ShowVm(copy.Name), "--replica-on can name another node");
         }
     }

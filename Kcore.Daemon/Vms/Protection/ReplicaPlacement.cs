@@ -43,7 +43,6 @@ internal static class ReplicaPlacement
                 $"VM '{vm}' cannot be protected: all other nodes are witnesses, which keep no replicas", Remedy.ListNodes);
         }
 
-        CheckVersions(vm, now);
         foreach (Network network in networks.Select(n => now.View.Find(n, self)))
         {
             bool isElsewhere = network.Home is null || now.View.LocalNetworks.Any(n => n.Name == network.Name && n.Home != self && n.Spec.Type == NetworkType.Bridge);
@@ -74,13 +73,6 @@ internal static class ReplicaPlacement
         }
     }
 
-    /// <summary>
-    /// Refuses to make a replica while a node of the cluster is too old for it. Such a node deletes or overwrites its disk of the VM
-    /// because of the row in the log, without a proof that a newer one exists.
-    /// </summary>
-    /// <exception cref="RefusedException">The error names the node.</exception>
-    private static void CheckVersions(string vm, CatalogSnapshot now) => now.Require(Feature.DiskLabels, $"VM '{vm}' cannot be protected");
-
     /// <summary>Returns the node that a user has named for the replica.</summary>
     /// <exception cref="RefusedException">The node does not exist, or takes no replicas.</exception>
     public static NodeId Named(string name, string vm, IEnumerable<VmDisk> disks, NodeId self, CatalogSnapshot now)
@@ -108,7 +100,6 @@ internal static class ReplicaPlacement
     public static NodeId Choose(
         VmRecord vm, NodeId self, ISet<NodeId> refused, CatalogSnapshot now, Func<NodeId, bool>? isExcluded = null)
     {
-        CheckVersions(vm.Name, now);
         if (vm.Protection?.Chosen is { } chosen)
         {
             if (now.MemberOf(chosen) is not { Status: MemberStatus.Alive })

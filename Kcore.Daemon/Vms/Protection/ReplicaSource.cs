@@ -11,7 +11,6 @@ using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
@@ -247,7 +246,7 @@ internal sealed class ReplicaSource(
     public Task SendFirmwareAsync(VmRecord vm, CancellationToken token)
     {
         (ProtectedVm known, NodeId peer) = (vms.Of(vm), PeerOf(vm));
-        return IsOlder(peer) || (known.DiskFault is not null && disks.FaultOf(vm) is not null)
+        return known.DiskFault is not null && disks.FaultOf(vm) is not null
             ? Task.CompletedTask
             : known.Firmware.UpdateAsync(
                 directories.Of(vm).Firmware, (update, t) => replicas.SendFirmwareAsync(peer, vm, update, t), time, token);
@@ -418,22 +417,16 @@ internal sealed class ReplicaSource(
     {
         ProtectedVm known = vms.Of(vm);
         long[] dataBytes = history is null ? [] : [.. _store.Of(vm.Replicated()).Reachable.Select(d => d.DataBytes())];
-        FirmwareFiles firmware = directories.Of(vm).Firmware;
-        byte[] variables = IsOlder(peer) ? (await FirmwareContent.CaptureAsync(firmware.Variables, time, token)).Pack() : [];
+        bool hasTpm = directories.Of(vm).Firmware.HasTpm;
         try
         {
-            if (firmware.HasTpm)
-            {
-                VmPlacement.CheckTakesTpm(vm, peer, catalog.Current.Current);
-            }
-
             if (history is not null)
             {
                 await directories.Sharing.CheckApartAsync(peer, _store.StoragesOf(vm.Replicated()), token);
             }
 
             var announcement = new ReplicaAnnouncement(
-                VmJson.Write(vm.Replicated()), dataBytes, variables, RuntimeInformation.OSArchitecture, history, firmware.HasTpm);
+                VmJson.Write(vm.Replicated()), dataBytes, RuntimeInformation.OSArchitecture, history, hasTpm);
             CopyBases present = await replicas.AnnounceAsync(peer, vm, announcement, token);
             known.NoteAnnounced(vm);
             return present;
@@ -472,9 +465,6 @@ internal sealed class ReplicaSource(
 
         return disk;
     }
-
-    /// <summary>Whether a node gets UEFI variables only with announcements.</summary>
-    private bool IsOlder(NodeId peer) => catalog.Current.Current.Lacks(peer, Feature.FirmwareTransfers);
 
     private NodeId PeerOf(VmRecord vm) => table.Current.Current.Find(vm.Name)?.Protection?.Peer ?? throw new IOException("no node has the replica");
 }

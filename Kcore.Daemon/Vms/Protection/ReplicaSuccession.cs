@@ -197,7 +197,7 @@ internal sealed class ReplicaSuccession(
         {
             await directories.Sharing.CheckApartAsync(node, _store.StoragesOf(vm.Replicated()), token);
             var announcement = new ReplicaAnnouncement(
-                VmJson.Write(vm.Replicated()), [.. all.Select(disk => disk.DataBytes())], UefiVariables: [],
+                VmJson.Write(vm.Replicated()), [.. all.Select(disk => disk.DataBytes())],
                 RuntimeInformation.OSArchitecture, disks.Claim(vm), directories.Of(vm).Firmware.HasTpm);
             return await replicas.AnnounceAsync(node, vm, announcement, token);
         }

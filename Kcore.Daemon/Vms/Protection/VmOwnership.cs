@@ -45,14 +45,13 @@ internal sealed class VmOwnership(
         }
     }
 
-    /// <summary>Serves <see cref="IReplicaHost.AskAsync"/>. Without an answer, the other node leaves its files as they are.</summary>
-    /// <inheritdoc cref="ISharedRoots.ClaimDisks" path="/exception"/>
+    /// <summary>Serves <see cref="IReplicaHost.AskAsync"/>.</summary>
     public VmHolding Answer(UInt128 id)
     {
         VmRecord? vm = table.Current.Current.Find(id);
         if (vm is { IsHere: true })
         {
-            directories.Sharing.ClaimDisks(vm);
+            MarkRoots(vm);
         }
 
         // Only RecoveryCheck needs these, and the search for detached disks reads every storage.
@@ -78,16 +77,13 @@ internal sealed class VmOwnership(
         };
     }
 
-    /// <summary>Returns what another node has of a VM. Null if it does not answer, or is too old to know.</summary>
+    /// <summary>Returns what another node has of a VM. Null if it does not answer.</summary>
     public async Task<VmHolding?> AskAsync(NodeId node, UInt128 vm, CancellationToken token)
     {
         VmHolding? answer = null;
         try
         {
-            if (catalog.Current.Current.Has(node, Feature.DiskLabels))
-            {
-                await TimeLimit.TryAsync(async t => answer = await replicas.AskAsync(node, vm, t), Timeout, time, token);
-            }
+            await TimeLimit.TryAsync(async t => answer = await replicas.AskAsync(node, vm, t), Timeout, time, token);
         }
         catch (Exception e) when (e is RefusedException or IOException)
         {
@@ -119,18 +115,14 @@ internal sealed class VmOwnership(
         return peer;
     }
 
-    /// <summary>
-    /// Refuses to move a VM while the log does not name this node, or to a node that would take the row for that of a failover.
-    /// </summary>
+    /// <summary>Refuses to move a VM while the log does not name this node.</summary>
     /// <exception cref="RefusedException">The error names the cause.</exception>
-    public async Task CheckMoveAsync(VmRecord vm, NodeId to, CancellationToken token)
+    public async Task CheckMoveAsync(VmRecord vm, CancellationToken token)
     {
         if (!MayHaveRow(vm))
         {
             return;
         }
-
-        catalog.Current.Current.Require(Feature.DiskLabels, $"VM '{vm.Name}' is or was protected and cannot move", to);
 
         await SucceedAsync(vm, token);
         CatalogSnapshot now = await ReadAsync(token);
@@ -179,7 +171,7 @@ internal sealed class VmOwnership(
     /// <inheritdoc cref="HandOverAsync"/>
     public async Task RecordDeletionAsync(VmRecord vm, CancellationToken token)
     {
-        if (MayHaveRow(vm) && CanEnd(catalog.Current.Current))
+        if (MayHaveRow(vm))
         {
             await SucceedAsync(vm, token);
             if ((await ReadAsync(token)).View.Protections.GetValueOrDefault(vm.Id) is { IsDeleted: false } row && row.Owner == self.Id)
@@ -240,6 +232,22 @@ internal sealed class VmOwnership(
         {
             local.Status.Current.Process?.EndAtOnce();
             local.Event(EventTypes.VmGivenUp, $" {cause}, so node {self.Name} has ended it");
+        }
+    }
+
+    /// <summary>The other node may remove its replica after the answer. The marks protect the disks in a shared root.</summary>
+    private void MarkRoots(VmRecord vm)
+    {
+        foreach (string? storage in new DiskStore(directories).StoragesOf(vm))
+        {
+            try
+            {
+                directories.Sharing.Mark(storage);
+            }
+            catch (RefusedException)
+            {
+                // The answer says that the disks cannot be read, and a failover needs it.
+            }
         }
     }
 

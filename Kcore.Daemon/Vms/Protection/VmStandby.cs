@@ -400,13 +400,6 @@ internal sealed class VmStandby(
         // The record is all that tells of the files that a later mount shows.
         CheckMounted(vm);
         DiskState? judged = StateOf(vm);
-        NodeId? owner = vm.Protection?.Peer;
-        if (owner is not null && catalog.Current.Current.MemberOf(owner.Value) is { IsActive: true })
-        {
-            // An older version may have put the replica in place of the disk itself. The probe has its own timeout.
-            await directories.Sharing.ProbeAsync(owner.Value, CancellationToken.None);
-        }
-
         await store.CloseAsync(vm.Id);
         if (StateOf(vm) != judged)
         {

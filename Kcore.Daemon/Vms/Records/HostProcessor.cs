@@ -27,7 +27,7 @@ internal sealed record HostProcessor(string Model, ImmutableArray<string> Flags,
     /// <summary>The beginnings of further such words.</summary>
     private static readonly string[] _guestFamilies = ["amx_", "avx", "sse", "xsave"];
 
-    /// <summary>What a running hypervisor gives to its guest, with the names of QEMU. Null if none was asked, on arm64, and from older nodes.</summary>
+    /// <summary>What a running hypervisor gives to its guest, with the names of QEMU. Null if none was asked, and on arm64.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ImmutableArray<string>? GuestFeatures { get; init; }
 
@@ -53,7 +53,7 @@ internal sealed record HostProcessor(string Model, ImmutableArray<string> Flags,
 
     public string Vendor() => Model.Split(' ')[0];
 
-    /// <summary>Removes the words that do not concern a guest. Older nodes require every word that they receive.</summary>
+    /// <summary>Removes the words that do not concern a guest.</summary>
     public HostProcessor ForGuest() => IsArm() ? this : this with
     {
         Flags = [.. Flags.Where(f => _guestWords.Contains(f, StringComparer.Ordinal) || _guestFamilies.Any(g => f.StartsWith(g, StringComparison.Ordinal)))],

@@ -23,17 +23,10 @@ internal static class VmJson
         "DrainedFrom", "Continued", "RollbackSnapshot", "Protection", "Disks", "HasPorts", "Os", "Isos", "BootsFromIso",
     ];
 
-    /// <summary>The order of version 0.2.0. Newer members follow, and need no entry.</summary>
-    private static readonly string[] Order =
-    [
-        .. Always, "IsFirmwareRequested", "Predecessor", "Identity", "Description", "Labels", "SshKeysRevision", "PasswordHash", "NewName",
-        "Hardware", "Processor", "After", "Devices",
-    ];
-
-    private static readonly JsonPropertyInfo[] Members =
+    private static readonly (JsonPropertyInfo Member, bool IsAlways)[] Members =
     [
         .. VmRowContext.Default.Row.Properties.Concat(VmRowContext.Default.VmSpec.Properties)
-            .OrderBy(member => Array.IndexOf(Order, member.Name) is >= 0 and var place ? place : Order.Length),
+            .Select(member => (member, Always.Contains(member.Name, StringComparer.Ordinal))),
     ];
 
     public static byte[] WriteSpec(VmSpec spec) => JsonSerializer.SerializeToUtf8Bytes(spec, VmRowContext.Default.VmSpec);
@@ -45,11 +38,11 @@ internal static class VmJson
         var bytes = new ArrayBufferWriter<byte>();
         using var json = new Utf8JsonWriter(bytes);
         json.WriteStartObject();
-        foreach ((int place, JsonPropertyInfo member) in Members.Index())
+        foreach ((JsonPropertyInfo member, bool isAlways) in Members)
         {
             object? value = member.Get!(member.DeclaringType == typeof(Row) ? row : vm.Spec);
             bool isDefault = value is null || (value is false or 0 && Nullable.GetUnderlyingType(member.PropertyType) is null);
-            if (place < Always.Length || !isDefault)
+            if (isAlways || !isDefault)
             {
                 json.WritePropertyName(member.Name);
                 JsonSerializer.Serialize(json, value, member.PropertyType, VmRowContext.Default);

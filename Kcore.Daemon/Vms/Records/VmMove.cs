@@ -53,7 +53,7 @@ internal sealed record VmMove(UInt128 Attempt, NodeId Peer, MoveStage Stage)
     /// <summary>Whether the VM has a TPM, so that only a node with swtpm can run it. Used on the target node only.</summary>
     public bool HasTpm { get; init; }
 
-    /// <summary>The history of the disks that are sent. Null before the transfer begins, and from older nodes.</summary>
+    /// <summary>The history of the disks that are sent. Null before the transfer begins, and in old records.</summary>
     public DiskHistory? History { get; init; }
 
     /// <summary>

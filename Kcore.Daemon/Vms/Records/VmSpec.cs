@@ -45,7 +45,7 @@ internal sealed record VmSpec
     /// <summary>As from <see cref="GroupList.Write"/>. The attachments of all NICs follow this value.</summary>
     public string? InheritedGroups { get; init; }
 
-    /// <summary>Null for the default, which older nodes have too.</summary>
+    /// <summary>Null for the default.</summary>
     public int? ShutdownSeconds { get; init; }
 
     /// <summary>How long the guest may take to shut down, unless a command sets another limit.</summary>

@@ -16,7 +16,7 @@ internal static class ChosenModels
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static string CheckController(string text) => HardwareRequest.CheckModel(text, "controller", _controllers).Name;
 
-    /// <summary>Returns the value for <see cref="VmNic.Model"/>. Older nodes take a NIC with a model for that of an imported VM.</summary>
+    /// <summary>Returns the value for <see cref="VmNic.Model"/>. Only an imported VM stores the usual model.</summary>
     public static string? Stored(VmRecord vm, string? model) =>
         vm.Hardware is not null ? model ?? GuestHardware.Nic(vm.Os) : model == GuestHardware.Nic(vm.Os) ? null : model;
 

@@ -153,4 +153,8 @@ internal static class HardwareChoice
                 next, "with another type, the guest finds other hardware at its next start");
         }
     }
+
+    /// <summary>Whether the newest hardware for a VM is <see cref="VmRecord.IsTunedForLinux"/>.</summary>
+    public static bool TunesForLinux(VmRecord vm) =>
+        vm is { Os: null or GuestSystem.Linux, Hardware: null, Hypervisor: not HypervisorKind.CloudHypervisor };
 }

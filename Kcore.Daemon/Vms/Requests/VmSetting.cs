@@ -41,14 +41,14 @@ internal sealed record VmSetting(
             {
                 After = s.After?.Vm,
                 AfterTimeoutSeconds = s.After?.Seconds is StartOrder.UsualSeconds ? null : s.After?.Seconds,
-            }) { Needs = Feature.StartOrders },
+            }),
         new("shutdownTimeoutSeconds", "shutdown timeout", s => s.ShutdownSeconds,
             (s, r) => r.ShutdownTimeoutSeconds is { } seconds ? s with { ShutdownSeconds = CheckShutdown(seconds) } : s,
             (s, r) => r with { ShutdownTimeoutSeconds = s.ShutdownSeconds })
-        { Needs = Feature.ShutdownTimeout, Text = s => $"{s.ShutdownTimeout().TotalSeconds:0} s" },
+        { Text = s => $"{s.ShutdownTimeout().TotalSeconds:0} s" },
         new("apart", "apart", s => s.Apart,
             (s, r) => r.Apart is null ? s : s with { Apart = CheckApart(r.Apart) },
-            (s, r) => r with { Apart = s.Apart }) { Needs = Feature.Apart },
+            (s, r) => r with { Apart = s.Apart }),
         new(InheritedGroups.Field, "inherited groups", s => s.InheritedGroups,
             (s, r) => r.InheritedGroups is null ? s : s with { InheritedGroups = InheritedGroups.Check(r.InheritedGroups) },
             (s, r) => r with { InheritedGroups = s.InheritedGroups }) { Needs = Feature.InheritedGroups },
@@ -57,26 +57,25 @@ internal sealed record VmSetting(
         new("cpuType", "CPU type", s => s.Processor is { Model: not VmProcessor.OfHost } named ? named.Describe() : null,
             (s, _) => s,
             (s, r) => r with { CpuType = s.Processor is { IsRequested: true } ? s.Processor.Model : null })
-        { Needs = Feature.CpuTypes, Text = s => s.Processor?.Describe() ?? VmProcessor.OfHost },
+        { Text = s => s.Processor?.Describe() ?? VmProcessor.OfHost },
         new(HardwareChanges.Controller, "controller", s => s.Controller,
             (s, r) => r.Controller is null ? s : s with { Controller = ChosenModels.CheckController(r.Controller) },
-            (s, r) => r with { Controller = s.Controller }) { Needs = Feature.ChosenModels, Text = s => s.Controller ?? "default" },
+            (s, r) => r with { Controller = s.Controller }) { Text = s => s.Controller ?? "default" },
         new("description", "description", s => s.Description is null ? null : $"\"{s.Description}\"",
             (s, r) => r.Description is null ? s : s with { Description = VmNotes.CheckDescription(r.Description) },
-            (s, r) => r with { Description = s.Description }) { Needs = Feature.VmLabels },
+            (s, r) => r with { Description = s.Description }),
         new("labels", "labels", s => s.Labels,
             (s, r) => r.Labels is null ? s : s with { Labels = VmNotes.CheckLabels(r.Labels) },
-            (s, r) => r with { Labels = VmNotes.LabelsIn(s.Labels) }) { Needs = Feature.VmLabels },
+            (s, r) => r with { Labels = VmNotes.LabelsIn(s.Labels) }),
         new("sshKeys", "SSH keys", s => RevisionOf(s),
             (s, r) => SshKeys.Parse(string.Join('\n', r.SshKeys ?? []), "sshKeys") is { IsEmpty: false } keys
                 && !keys.SequenceEqual(s.SshKeys, StringComparer.Ordinal) ? s.WithKeys(keys) : s,
             (s, r) => r with { SshKeys = s.SshKeys.IsEmpty ? null : s.SshKeys, SshKeysRevision = RevisionOf(s) })
-        { Needs = Feature.VmCredentials, Text = KeysOf },
+        { Text = KeysOf },
         new("password", "password", s => s.PasswordHash,
             (s, r) => s with { PasswordHash = GuestPassword.CheckHash(r.PasswordHash) ?? s.PasswordHash },
             (s, r) => r with { PasswordHash = s.PasswordHash })
         {
-            Needs = Feature.VmCredentials,
             OldText = s => s.PasswordHash is null or GuestPassword.Removed ? null : "old",
             Text = s => s.PasswordHash == GuestPassword.Removed ? "removed" : "new",
         },
@@ -116,11 +115,6 @@ internal sealed record VmSetting(
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public static void CheckKnown(CreateVmRequest request, NodeId node, CatalogSnapshot now)
     {
-        if (request.Devices is { IsDefault: false } devices && devices.Any(d => d is { Rom: not null } or { IgdOpregion: true }))
-        {
-            now.Require(Feature.CardOptions, on: node);
-        }
-
         foreach (VmSetting row in All)
         {
             if (row.Needs is { } feature && VmField.Find(row.Field)?.TextIn(request) is not null)

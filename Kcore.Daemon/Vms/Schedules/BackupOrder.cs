@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Vms.Schedules;
 
 /// <summary>
 /// Orders backups, requests and cancellations by serial numbers, which are Lamport timestamps, because the clocks of their nodes may be
-/// wrong. Dates decide only about facts without a number, such as those of older nodes. Pure.
+/// wrong. Dates decide only about facts without a number, which older versions have stored. Pure.
 /// </summary>
 internal static class BackupOrder
 {

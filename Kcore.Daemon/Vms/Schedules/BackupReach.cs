@@ -59,7 +59,7 @@ internal sealed record BackupReach(ulong Revision, ImmutableArray<BackupReader> 
 
         BackupFact? LatestOf(string node, BackupSight? sight, BackupFact last)
         {
-            // Until a node has looked, it counts as having the backup, unless its directory is another one. Older versions never look.
+            // Until a node has looked, it counts as having the backup, unless its directory is another one.
             bool mayShare = node == last.Node || (sight?.Directory is { } own && own == (SightOf(last.Node)?.Directory ?? own));
             if (sight is null || (sight.Revision != revision && mayShare))
             {

@@ -10,7 +10,7 @@ using Kcore.Daemon.Catalog.View;
 
 namespace Kcore.Daemon.Vms.Schedules;
 
-/// <summary>A schedule for backups. It is stored as JSON in a setting of the cluster, so older versions keep it too.</summary>
+/// <summary>A schedule for backups. It is stored as JSON in a setting of the cluster.</summary>
 /// <param name="Spec">The request, with all values that it left out.</param>
 /// <param name="Since">When it was created or changed. Earlier times of the day are not made up.</param>
 internal sealed record BackupSchedule(CreateBackupRequest Spec, DateTimeOffset Since)

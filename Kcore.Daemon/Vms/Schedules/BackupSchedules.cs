@@ -27,9 +27,9 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
     /// <summary>The time zone of this host.</summary>
     public TimeZoneInfo Zone => _zone.Current;
 
-    /// <summary>Returns the names of the nodes that are up and know schedules.</summary>
+    /// <summary>Returns the names of the nodes that are up, and whose facts have arrived.</summary>
     public static HashSet<string> Live(CatalogSnapshot now) =>
-        [.. now.Gossip.Members.Members.Where(m => m.IsActive && now.Has(m.Id, Feature.BackupSchedules)).Select(m => m.Name)];
+        [.. now.Gossip.Members.Members.Where(m => m.IsActive && now.View.Nodes.ContainsKey(m.Id)).Select(m => m.Name)];
 
     public ImmutableArray<ScheduleState> StatesOf(CatalogSnapshot now)
     {

@@ -23,7 +23,7 @@ internal sealed class Machines(CatalogView view)
 
     /// <summary>Returns the present name of a machine. A deleted one keeps its name, unless another machine has taken it.</summary>
     /// <param name="name">The name that it had.</param>
-    /// <param name="instance">Null if an older node has recorded the name.</param>
+    /// <param name="instance">Null if an older version has recorded the name.</param>
     /// <returns>Null if the machine is deleted, and its name is taken.</returns>
     public string? NameOf(string name, string? instance) => instance is null || Find(name)?.Instance == instance ? name
         : _byInstance[instance].FirstOrDefault() ?? (Find(name)?.Instance is null ? name : null);

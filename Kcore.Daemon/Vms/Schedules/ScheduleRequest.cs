@@ -8,7 +8,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
-using Kcore.Gossip;
 using Kcore.Transfers.Offsite;
 
 namespace Kcore.Daemon.Vms.Schedules;
@@ -69,8 +68,8 @@ internal static class ScheduleRequest
             CopySecret = null,
             CopyKeepDays = request.CopyKeepDays is 0 ? null : request.CopyKeepDays,
         };
-        CheckNodes(spec, isShare, now);
-        return spec with { TimeZone = spec.TimeZone ?? (Lacking(Feature.ScheduleOptions, nodes, now).Any() ? null : zone) };
+        CheckNodes(spec, now);
+        return spec with { TimeZone = spec.TimeZone ?? zone };
     }
 
     /// <summary>Replaces the members that are given. A setting ends with the one that it depends on.</summary>
@@ -110,20 +109,9 @@ internal static class ScheduleRequest
             : throw Errors.NotFound($"VM '{vm}' does not exist", Remedy.ListVms);
     }
 
-    private static IEnumerable<NodeId> Lacking(Feature feature, ImmutableArray<string> nodes, CatalogSnapshot now) =>
-        now.Lacking(feature).Where(n => nodes.Contains(n.Value.Name)).Select(n => n.Key);
-
-    private static void CheckNodes(CreateBackupRequest spec, bool isShare, CatalogSnapshot now)
+    private static void CheckNodes(CreateBackupRequest spec, CatalogSnapshot now)
     {
         ImmutableArray<string> nodes = spec.Nodes!.Value;
-        bool isPlain = spec is { TimeZone: null, KeepLast: null, CopyTo: null } && !spec.At!.Contains(',', StringComparison.Ordinal);
-        Feature? needed = isShare ? Feature.Shares
-            : !isPlain ? Feature.ScheduleOptions : spec is { Limit: null, Check: null } ? null : Feature.BackupChecks;
-        if (needed is not null && Lacking(needed, nodes, now).ToArray() is [var older, ..])
-        {
-            now.Require(needed, on: older);
-        }
-
         if (spec.Boot == true && now.View.Nodes.Values.FirstOrDefault(n => n.IsWitness && nodes.Contains(n.Name)) is { } witness)
         {
             throw Errors.Precondition(

@@ -1,10 +1,11 @@
 using System.Collections;
 using System.Text;
+using System.Text.Json;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms;
 
-/// <summary>The records are written as in version 0.2.0, because released nodes receive them in migrations and for replicas.</summary>
+/// <summary>Databases have the records of all releases. Nodes of 0.4.0 also receive them, in migrations and for replicas.</summary>
 public sealed class VmJsonTests
 {
     private const string Least = """
@@ -44,8 +45,13 @@ public sealed class VmJsonTests
     [Theory]
     [InlineData(Least)]
     [InlineData(Most)]
-    public void A_released_record_keeps_its_bytes(string json) =>
-        Assert.Equal(json.ReplaceLineEndings(""), Encoding.UTF8.GetString(VmJson.Write(Read(json))));
+    public void A_released_record_keeps_its_members_and_their_values(string json)
+    {
+        Assert.Equal(MembersOf(Encoding.UTF8.GetBytes(json.ReplaceLineEndings(""))), MembersOf(VmJson.Write(Read(json))));
+
+        static string[] MembersOf(byte[] record) =>
+            [.. JsonElement.Parse(record).EnumerateObject().Select(member => member.ToString()).Order(StringComparer.Ordinal)];
+    }
 
     /// <summary>Records are compared by their JSON, so a member that is not stored would not count as a change either.</summary>
     [Fact]

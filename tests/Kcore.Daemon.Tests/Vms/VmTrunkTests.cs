@@ -81,16 +81,6 @@ public sealed class VmTrunkTests
     }
 
     [Fact]
-    public void An_older_node_prevents_only_new_VLANs()
-    {
-        CatalogSnapshot mixed = Snapshot([Lan("lan", 4), Node(B)]);
-
-        Assert.Contains("node node-b runs version 0.1.0", Refusal("lan", mixed).Message, StringComparison.Ordinal);
-        VmTrunks.Check("gw", [Nic("lan", "10")], [Nic("lan", "10")], A, mixed);
-        VmTrunks.Check("gw", [Nic("lan", "none")], [Nic("lan", "10")], A, mixed);
-    }
-
-    [Fact]
     public void A_change_without_a_network_is_for_the_only_NIC_that_can_be_a_trunk()
     {
         VmRecord one = VmSample.Record with { Nics = [Nic("private", ""), Nic("lan", "5")] }, two = one with { Nics = one.Nics.Add(Nic("wan", "7")) };

@@ -149,7 +149,6 @@ public sealed class SetCommandTests
         await bench.RunAsync("clone vm db twin --stopped");
         Assert.Equal(1, (await bench.DescribeAsync("twin")).Spec!.ShutdownTimeoutSeconds);
 
-        // Older nodes refuse the member, so the default must remove it.
         await bench.RunAsync("set vm db --shutdown-timeout 90s");
         Assert.Null((await bench.DescribeAsync("db")).Spec!.ShutdownTimeoutSeconds);
     }

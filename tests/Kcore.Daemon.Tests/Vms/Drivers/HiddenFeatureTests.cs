@@ -1,4 +1,3 @@
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
@@ -43,11 +42,8 @@ public sealed class HiddenFeatureTests
     }
 
     [Fact]
-    public void Neither_older_nodes_nor_users_can_choose_a_model_that_lacks_a_feature()
-    {
-        Assert.Equal("Westmere-v1", ProcessorFacts.FactOf(Hiding, hasOlderNodes: true)!.Models);
+    public void Users_cannot_choose_a_model_that_lacks_a_feature() =>
         Assert.NotNull(Record.Exception(() => ClusterOf(Hiding).For(Vm, "EPYC-Milan-v1", "a", HostOf(Hiding))));
-    }
 
     [Fact]
     public void A_new_VM_gets_the_features_of_KVM_unless_a_node_does_not_publish_them()

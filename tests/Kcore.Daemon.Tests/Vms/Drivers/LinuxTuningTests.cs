@@ -1,10 +1,8 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Tests.Vms.Commands;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
-using Microsoft.Extensions.DependencyInjection;
 using Cpus = System.Runtime.InteropServices.Architecture;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
@@ -61,7 +59,7 @@ public sealed class LinuxTuningTests
             vm with { Os = GuestSystem.Windows }, vm with { Os = GuestSystem.Other }, vm with { Hardware = new VmHardware() },
             vm with { Hypervisor = HypervisorKind.CloudHypervisor },
         ];
-        Assert.DoesNotContain(others, bench.Services.GetRequiredService<VmAdmission>().TunesForLinux);
+        Assert.DoesNotContain(others, HardwareChoice.TunesForLinux);
     }
 
     private static string LineOf(VmLaunch launch, HostCapabilities host) => string.Join(' ', QemuCommand.For(launch, host).Arguments);

@@ -33,7 +33,6 @@ public sealed class ProcessorChoiceTests
         Assert.Equal(new VmProcessor("Haswell-v4", false), Cluster.For(Vm, null, "new", With(New)));
         Assert.Equal("EPYC-Rome-v2", Cluster.For(Vm, " Common", "amd", With(Amd))?.Model);
         Assert.Equal("Icelake-Server-v10", new ProcessorChoice([]).For(Vm, null, "new", With(New))?.Model);
-        Assert.Null((Cluster with { HasOlderNodes = true }).For(Vm, null, "new", With(New)));
         Assert.Null(Cluster.For(Vm.With(s => s with { MemoryBytes = 1L << 40 }), null, "new", With(New)));
     }
 

@@ -1,4 +1,3 @@
-using System.Text;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Drivers;
@@ -59,17 +58,11 @@ public sealed class SharedFeaturesTests
     }
 
     [Fact]
-    public void A_cluster_with_a_node_of_an_older_version_gets_records_that_this_node_understands()
+    public void A_new_VM_gets_no_features_while_the_fact_of_a_node_has_none()
     {
-        ProcessorChoice[] clusters =
-            [ClusterOf(Mini) with { HasNodesWithoutFeatures = true }, new([("older", Server.Probe().ToFact()! with { Features = null })])];
+        var cluster = new ProcessorChoice([("server", Server.Probe().ToFact()! with { Features = null })]);
 
-        Assert.All(clusters, cluster =>
-        {
-            VmRecord vm = Vm.With(s => s with { Processor = cluster.For(Vm, null, "mini", HostOf(Mini)) });
-            Assert.Equal(new VmProcessor("IvyBridge-v2", false), vm.Spec.Processor);
-            Assert.DoesNotContain("Features", Encoding.UTF8.GetString(VmJson.Write(vm)), StringComparison.Ordinal);
-        });
+        Assert.Equal(new VmProcessor("IvyBridge-v2", false), cluster.For(Vm, null, "mini", HostOf(Mini)));
     }
 
     [Fact]

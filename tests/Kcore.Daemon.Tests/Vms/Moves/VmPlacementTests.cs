@@ -34,26 +34,12 @@ public sealed class VmPlacementTests
     }
 
     [Fact]
-    public void A_node_that_would_drop_a_link_or_CPU_features_does_not_get_the_VM()
-    {
-        NodeFact newer = Now([]).View.Nodes[C] with { Level = Feature.NicWiring.Level };
-        CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
-        VmRecord[] vms =
-        [
-            Vm with { Nics = [Vm.Nics[0].WithLink(isDown: true)] },
-            Vm.With(s => s with { Processor = new("Nehalem-v2", false) { Features = "avx2" } }),
-        ];
-
-        Assert.All(vms, vm => Assert.Equal([C], VmPlacement.Of(vm, A, UsageOf(Free), now).Nodes.ToArray()));
-    }
-
-    [Fact]
     public void A_node_that_would_drop_a_setting_does_not_get_the_VM()
     {
-        CatalogSnapshot now = Now([At(B, KcoreRelease.Version020), At(C, KcoreRelease.Version040)]);
+        CatalogSnapshot now = Now([At(B, KcoreRelease.Version040), At(C, KcoreRelease.Unreleased)]);
 
         Assert.Equal(2, VmPlacement.Of(Vm, A, UsageOf(Free), now).Nodes.Length);
-        Assert.Equal([C], VmPlacement.Of(Vm.With(s => s with { ShutdownSeconds = 600 }), A, UsageOf(Free), now).Nodes.ToArray());
+        Assert.Equal([C], VmPlacement.Of(Vm.With(s => s with { InheritedGroups = "db" }), A, UsageOf(Free), now).Nodes.ToArray());
 
         static CatalogEntry At(NodeId id, KcoreRelease release) =>
             Entry(id, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now([]).View.Nodes[id] with { Level = (int)release }), version: 2);
@@ -103,51 +89,6 @@ public sealed class VmPlacementTests
         CatalogView view = Now([]).View;
         Assert.Equal("kctl attach nic --vm web-01 --network private", view.OverlayFor("default", "web-01", ["default"])?.Command);
         Assert.Equal("kctl detach nic --vm web-01 default", view.OverlayFor("default", "web-01", ["default", "private"])?.Command);
-    }
-
-    [Fact]
-    public void A_VM_with_data_disks_moves_only_to_a_node_whose_version_takes_them()
-    {
-        VmRecord vm = Vm with { Disks = [new VmDisk("data", 1 << 20, 0)] };
-        NodeFact newer = Now([]).View.Nodes[C] with { Level = Feature.DataDisks.Level };
-        CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
-
-        VmPlacement placement = VmPlacement.Of(vm, A, UsageOf(Free), now);
-
-        Assert.Equal([C], placement.Nodes.ToArray());
-        Problem refusal = Assert.Single(placement.Refusing).Problem;
-        Assert.Equal("VM 'web-01' cannot move, because node node-b runs version 0.1.0, which does not know data disks", refusal.Message);
-        Assert.Contains("it is possible after an upgrade of kcored on node-b", refusal.Details);
-    }
-
-    [Fact]
-    public void A_VM_with_a_UUID_moves_only_to_a_node_whose_version_keeps_it()
-    {
-        NodeFact newer = Now([]).View.Nodes[C] with { Level = Feature.MachineIdentity.Level };
-        CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
-
-        VmPlacement placement = VmPlacement.Of(Vm with { Identity = MachineIdentity.New() }, A, UsageOf(Free), now);
-
-        Assert.Equal([C], placement.Nodes.ToArray());
-        Assert.Equal(
-            "VM 'web-01' cannot move, because node node-b runs version 0.1.0, which would start a VM without its UUID",
-            Assert.Single(placement.Refusing).Problem.Message);
-    }
-
-    [Fact]
-    public void A_VM_does_not_move_to_a_node_that_would_give_it_other_hardware()
-    {
-        (VmRecord Vm, Feature Needs)[] cases =
-        [
-            (Vm.With(s => s with { Controller = "ahci" }), Feature.ChosenModels),
-            (Vm with { Nics = [Vm.Nics[0] with { Model = "e1000" }] }, Feature.ChosenModels),
-            (Vm with { Firmware = VmFirmware.KeylessUefi }, Feature.KeylessFirmware),
-            (Vm with { IsTunedForWindows = true }, Feature.WindowsTuning),
-        ];
-
-        Assert.All(cases, c => Assert.EndsWith(
-            c.Needs.Lack,
-            Assert.Throws<RefusedException>(() => VmPlacement.Check(c.Vm, A, B, Now([]))).Message, StringComparison.Ordinal));
     }
 
     [Fact]

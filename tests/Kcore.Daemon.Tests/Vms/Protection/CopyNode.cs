@@ -132,7 +132,7 @@ internal sealed class CopyNode : IAsyncDisposable
     public async Task<string[]> AnnounceAsync(VmRecord vm)
     {
         var announcement =
-            new ReplicaAnnouncement([], [.. Enumerable.Repeat(1L, vm.Disks.Length + 1)], [], RuntimeInformation.OSArchitecture, History);
+            new ReplicaAnnouncement([], [.. Enumerable.Repeat(1L, vm.Disks.Length + 1)], RuntimeInformation.OSArchitecture, History);
         return [.. (await _intake.ReceiveAsync(TestFacts.B, vm, announcement, default)).Bases.Keys];
     }
 
@@ -150,7 +150,7 @@ internal sealed class CopyNode : IAsyncDisposable
     }
 
     /// <summary>Makes a complete copy of <see cref="Vm"/> while it runs, and then ends the connections.</summary>
-    /// <param name="hasFlushes">False if node B has an older version.</param>
+    /// <param name="hasFlushes">False leaves a label as older versions have stored it.</param>
     public async Task MirrorAsync(bool hasFlushes)
     {
         await AnnounceAsync(Vm);

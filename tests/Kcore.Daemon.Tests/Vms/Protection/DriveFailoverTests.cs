@@ -178,13 +178,12 @@ public sealed class DriveFailoverTests : ICatalog, IDisposable
     }
 
     [Fact]
-    public void The_cause_is_that_of_the_VM_or_else_that_of_an_older_node()
+    public void Only_a_VM_that_seeks_a_failover_has_a_cause_and_it_is_not_that_of_the_node()
     {
         VmFact seeking = VmFact(Protected.Id, Protected.Name) with { SeeksFailover = true };
         CatalogEntry drive = Failed(A, new DriveFact("a drive fails"));
 
-        Assert.Equal(Error, DriveFailover.CauseOf(Protected, Snapshot([Complete, Vm(A, seeking with { FailoverCause = Error })])));
-        Assert.Equal("a drive fails", DriveFailover.CauseOf(Protected, Snapshot([Complete, Vm(A, seeking), drive])));
+        Assert.Equal(Error, DriveFailover.CauseOf(Protected, Snapshot([Complete, Vm(A, seeking with { FailoverCause = Error }), drive])));
         Assert.Null(DriveFailover.CauseOf(Protected, Snapshot([Complete, Vm(A, seeking with { SeeksFailover = false }), drive])));
     }
 

@@ -2,7 +2,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Nics;
-using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
@@ -118,29 +117,6 @@ public sealed class ReplicaPlacementTests
     {
         HashSet<NodeId> refused = [];
         Assert.Equal(B, ReplicaPlacement.Choose(Vm with { Isos = [new VmImage("/srv/cd.iso", null, null)] }, A, refused, Now()));
-    }
-
-    [Theory]
-    [InlineData(2)]
-    [InlineData(9)]
-    public void No_copy_is_made_anywhere_while_a_node_is_too_old_for_labels(int level)
-    {
-        CatalogSnapshot now = Now(Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now().View.Nodes[C] with { Level = level }), version: 2));
-        Assert.Equal(
-            "VM 'web-01' cannot be protected, because node node-c runs version 0.1.0, which keeps replicas without labels",
-            Assert.Throws<RefusedException>(() => ReplicaPlacement.Choose(Vm, A, new HashSet<NodeId>(), now)).Message);
-    }
-
-    [Fact]
-    public void A_node_that_would_lose_a_TPM_is_refused()
-    {
-        CatalogSnapshot now =
-            Now(Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now().View.Nodes[C] with { Level = 9 }), version: 2));
-        VmPlacement.CheckTakesTpm(Vm, B, now);
-        Assert.Equal(
-            "the TPM of VM 'web-01' cannot be sent, because node node-c runs version 0.1.0, "
-                + "which takes no TPM in a live migration, a replica or a snapshot",
-            Assert.Throws<RefusedException>(() => VmPlacement.CheckTakesTpm(Vm, C, now)).Message);
     }
 
     [Fact]

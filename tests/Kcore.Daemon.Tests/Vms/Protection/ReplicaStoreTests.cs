@@ -1,4 +1,3 @@
-using System.Net;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
@@ -226,23 +225,19 @@ public sealed class ReplicaStoreTests : IAsyncLifetime
         Assert.DoesNotContain(_node.Files.FoldersOf(Vm.Name + ".copy"), Directory.Exists);
     }
 
-    [Theory]
-    [InlineData((int)KcoreRelease.Build4, 20)]
-    [InlineData((int)KcoreRelease.Version020, 512)]
-    public async Task One_node_has_no_more_replicas_than_connections_for_them(int level, int limit)
+    [Fact]
+    public async Task One_node_has_no_more_replicas_than_connections_for_them()
     {
-        var owner = new NodeFact("node-b", IPAddress.Loopback, false, "", 1500, "", Votes: true) { Level = level };
-        _node.Know(TestFacts.Entry(TestFacts.B, FactKeys.Node, FactKind.Node, FactCodec.Encode(owner)));
         Directory.CreateDirectory(_node.Directories.Of("db-01").Directory);
 
-        HaveOtherDisks(limit);
+        HaveOtherDisks(ReplicaIntake.DisksOfOneNode);
         await RefusedAsync(Vm with { Disks = [] });
-        HaveOtherDisks(limit - 3);
+        HaveOtherDisks(ReplicaIntake.DisksOfOneNode - 3);
         await RefusedAsync(Vm with { Disks = Vm.Disks.Add(new VmDisk("more", 2, 2)) });
         await _node.CopyAsync(Content);
 
         // A present replica can still be updated.
-        HaveOtherDisks(limit);
+        HaveOtherDisks(ReplicaIntake.DisksOfOneNode);
         Assert.Equal(["data", "disk0", "log"], await _node.AnnounceAsync(Vm));
 
         void HaveOtherDisks(int count) => _node.Table.Change(_ => Vm with

@@ -10,12 +10,8 @@ public sealed class SeedTextTests
     private static readonly SeedNic Overlay = Static("10.250.0.3", "10.250.0.1", "prod");
     private static readonly SeedNic Lan = new(Mac, 1500, null);
 
-    [Theory]
-    [InlineData(false, false, true)]
-    [InlineData(false, true, false)]
-    [InlineData(true, true, true)]
-    public void Beside_older_nodes_only_a_clone_uses_its_MAC_as_client_id(bool isClone, bool hasOlderNodes, bool usesMac) =>
-        Assert.Equal(usesMac, DhcpIdentity.NewInstance(7, isClone, hasOlderNodes) is { } instance && DhcpIdentity.IsMac(instance));
+    [Fact]
+    public void A_new_guest_uses_its_MAC_as_client_id() => Assert.True(DhcpIdentity.IsMac(DhcpIdentity.NewInstance(7)));
 
     [Fact]
     public void A_VM_with_a_fixed_address_gets_these_files()
