@@ -112,6 +112,7 @@ internal static class VmRoom
                 writer.DeleteAbandoned();
                 return writer;
             })
+            .AddSingleton<VmPlanner>()
             .AddSingleton<VmService>()
             .AddSingleton<VmApply>()
             .AddSingleton<VmChanges>()

@@ -37,8 +37,8 @@ internal sealed record ApplyOptions
 
 /// <summary>Creates a VM on this node, or makes one match a request, as for <c>kctl apply</c>.</summary>
 internal sealed class VmApply(
-    LocalNode self, LocalVms locals, VmService vms, VmChanges settings, VmPrechecks prechecks, DiskService disks, VmNicService nics, DeviceService devices,
-    EventLog events)
+    LocalNode self, LocalVms locals, VmPlanner planner, VmService vms, VmReports reports, VmChanges settings, VmPrechecks prechecks,
+    DiskService disks, VmNicService nics, DeviceService devices, EventLog events)
 {
     /// <param name="request">The checked <paramref name="body"/>.</param>
     /// <returns>Null if this node has no such VM.</returns>
@@ -73,9 +73,16 @@ internal sealed class VmApply(
         }
 
         await prechecks.CheckNewAsync(body, request, options, token);
-        using IDisposable onBehalf = events.Actors.Begin(
-            EventActors.Current, request.Name, options.IsDryRun ? [] : [EventTypes.VmCreated, EventTypes.VmStarted]);
-        await vms.CreateAsync(request, options.IsDryRun, report, token, options.Replaces);
+        VmPlan plan = await planner.PlanAsync(request, options.IsDryRun ? options.Replaces : null, token);
+        if (options.IsDryRun)
+        {
+            var expected = new VmReceipt("created", reports.Summarise(plan.Record), [], [.. plan.DiskWarnings, .. plan.Warnings]);
+            await report(new VmProgress { Vm = expected });
+            return;
+        }
+
+        using IDisposable onBehalf = events.Actors.Begin(EventActors.Current, request.Name, [EventTypes.VmCreated, EventTypes.VmStarted]);
+        await report(new VmProgress { Vm = await vms.CommitAsync(plan, report, token) });
     }
 
     private static ImmutableArray<VmNic> Checkable(VmRequest request, ApplyOptions options) =>

@@ -2,99 +2,34 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
-using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
-using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Running;
-using Kcore.Daemon.Vms.Seed;
 
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Creates and deletes the VMs of this node at the request of users.</summary>
 internal sealed class VmService(
-    LocalNode self, ICatalog catalog, VmAdmission admission, VmTable table, LocalVms locals, VmReports reports, VmDisks disks, VmDirectories directories,
-    VmRunner runner, HypervisorHost hypervisors, ProtectionService protection, VmHealth health, DeviceService devices,
-    SizeWarnings sizes, NextStart start, TimeProvider time)
+    LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmReports reports, VmDisks disks, VmDirectories directories,
+    VmRunner runner, TimeProvider time)
 {
     private static readonly TimeSpan LongestRemoval = TimeSpan.FromSeconds(30);
 
     private readonly DiskStore _store = new(directories);
 
-    /// <summary>Creates a VM and reports the progress. The last report has the result. The creation continues if the caller disconnects.</summary>
-    /// <param name="replaces">See <see cref="ApplyOptions.Replaces"/>.</param>
-    public async Task CreateAsync(
-        VmRequest request, bool dryRun, Func<VmProgress, Task> report, CancellationToken token, string? replaces = null)
+    /// <summary>Stores a planned VM, and waits until it is created. The creation continues if the caller disconnects.</summary>
+    /// <param name="report">Gets the progress.</param>
+    /// <exception cref="RefusedException">The name or a device was taken since the plan, or a step of the creation was refused.</exception>
+    public async Task<VmReceipt> CommitAsync(VmPlan plan, Func<VmProgress, Task> report, CancellationToken token)
     {
-        request = request.WithStoragesOf(directories);
-        FailedDrives.Exclude(self.Id, VmDisk.StoragesOf(request.AllDisks), catalog.Current.Current);
-        HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(request.Hardware?.Fixed);
-        HypervisorChoice choice = HypervisorChoice.Choose(host, request.Hypervisor);
-        HardwareChoice.Check(request, choice.Kind, host);
-        await TpmVersions.CheckAsync(request.Name, request.Hardware?.TpmStateVersion, host, time, token);
-        await admission.AwaitElectionAsync(token);
-        await admission.RefreshAsync(request.Name, token);
-        admission.Check(request);
-        AdvertisedNetwork.Exclude(self.Id, catalog.Current.Current);
-        disks.CheckMounted(table.Current.Current);
-        _store.CheckStorage(request.Storage, table.Current.Current);
-        VmLayout? layout = choice.Kind == HypervisorKind.CloudHypervisor ? null : RestoredLayout(request);
-        string? machine = request.Hardware?.Machine ?? layout?.Machine;
-        VmRecord asked = request.ToRecord(Uid.NewRandom(), choice.Kind, time.GetUtcNow()) with
-        {
-            Spec = request.TakesKeysOfNode ? request.Spec with { SshKeys = SshKeys.OfNode() } : request.Spec,
-            Identity = request.Hardware?.IdentityOr(MachineIdentity.New()) ?? MachineIdentity.New(),
-            Machine = request.Hardware is null && machine is null ? null : host.Machines?.Nearest(machine),
-            IsTunedForWindows = request.Os == GuestSystem.Windows,
-            Protection = protection.Begin(
-                request.Name, request.Nics.Select(n => n.Network), request.Disks, request.Protect, request.CopyOn),
-        };
-        VmProcessor? processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host);
-        asked = asked with { Spec = asked.Spec with { Processor = processor }, IsTunedForLinux = HardwareChoice.TunesForLinux(asked) };
-        admission.CheckOrder(asked, present: null);
-        ImportedVmRules.Check(NicChoice.CheckLinks(asked));
-        admission.CheckSettings(asked, present: null);
-        VmAdmission.CheckProtected(asked);
-        if (!asked.Disks.IsEmpty)
-        {
-            VmDisk.CheckPossible(asked);
-            Array.ForEach([.. asked.Disks], d => _store.CheckStorageFor(asked, d.Storage, table.Current.Current));
-        }
-
-        choice = choice with { Warnings = [.. choice.Warnings, .. WindowsRequirements.Check(asked, self.Name, host)] };
-        Func<VmRecord, VmRecord> withDevices = devices.Assignment(request.Devices);
-        _ = withDevices(asked);
-        await runner.CheckUnusedAsync(asked, directories.Of(asked), token);
         ImmutableArray<string> kept = [];
-        if (dryRun)
+        VmRecord vm = locals.TryAdd(plan.Record.Name, () =>
         {
-            (VmRecord planned, kept) = disks.Settle(asked, dryRun);
-            VmRecord? former = replaces is not null && table.Current.Current.Find(replaces) is { IsHere: true } own ? own : null;
-            if (replaces is not null && planned.IsWanted
-                && start.LackOfMemory(former is null ? [] : [former], planned.Spec.MemoryBytes) is { } lack)
-            {
-                throw Errors.Precondition($"the successor of VM '{replaces}' could not start: {lack}", Remedy.ShowUsage);
-            }
-
-            // The predecessor must not count as another VM.
-            VmRecord shown = planned with { Id = former?.Id ?? planned.Id, Name = replaces ?? planned.Name };
-            ImmutableArray<string> expected = [.. kept, .. WarningsOf(machine, shown, choice, planned.InstanceId is not null, former)];
-            await report(new VmProgress { Vm = new VmReceipt("created", reports.Summarise(planned), [], expected) });
-            return;
-        }
-
-        VmRecord settled = asked;
-        VmRecord vm = locals.TryAdd(request.Name, () =>
-        {
-            (settled, kept) = disks.Settle(asked);
-            VmRecord placed = VmNicRules.WithPorts(settled with { InstanceId = settled.InstanceId ?? DhcpIdentity.NewInstance(settled.Id) });
-            return withDevices(layout is null ? placed : VmLayouts.WithPorts(placed, layout));
-        }) ?? throw VmAdmission.Exists(request.Name, self.Name);
-        ImmutableArray<string> warnings = [.. kept, .. WarningsOf(machine, vm, choice, hasUsers: settled.InstanceId is not null)];
+            (VmRecord settled, kept) = disks.Settle(plan.Requested);
+            return plan.Complete(settled);
+        }) ?? throw VmAdmission.Exists(plan.Record.Name, self.Name);
         LocalVm local = locals.Of(vm);
         VmStatus status = await local.FollowAsync(IsSettled, report, token);
         if (status.Refusal is { } refusal)
@@ -105,8 +40,7 @@ internal sealed class VmService(
                 refusal.Remedy);
         }
 
-        VmRecord made = locals.Find(vm.Name);
-        await report(new VmProgress { Vm = new VmReceipt("created", reports.Summarise(made), [], warnings) });
+        return new VmReceipt("created", reports.Summarise(locals.Find(vm.Name)), [], [.. kept, .. plan.Warnings]);
     }
 
     public async Task<VmReceipt> DeleteAsync(string name, bool force, bool keepDisk, CancellationToken token)
@@ -180,23 +114,4 @@ internal sealed class VmService(
 
     private static bool IsSettled(VmStatus s) =>
         s.Refusal is not null || s.IsDelayed || s.State is VmState.Running or VmState.Stopped or VmState.Paused or VmState.Failed;
-
-    /// <summary>Returns the layout that a restore has sent with the disks for this VM.</summary>
-    private VmLayout? RestoredLayout(VmRequest request) => DiskLabel.Read(directories.Of(request.Name).Label)?.Origin?.Layout;
-
-    private ImmutableArray<string> WarningsOf(
-        string? machine, VmRecord created, HypervisorChoice choice, bool hasUsers, VmRecord? former = null) =>
-        [
-            .. choice.Warnings, .. VmReports.WarningsOf(created, hasUsers),
-            .. reports.OrderWarning(created) is { } order ? [order] : Array.Empty<string>(),
-            .. machine is { } asked && created.Machine is { } nearest && asked != nearest
-                ? [$"VM '{created.Name}' has the machine type {nearest}, because QEMU on node {self.Name} does not provide {asked}"]
-                : Array.Empty<string>(),
-            .. health.Memory(created) is { } memory ? [memory] : Array.Empty<string>(),
-            .. sizes.Of(created, former is null ? null : former with { DiskBytes = null, Disks = [] }),
-            .. ApartFindings.Warnings(created, present: null, self.Id, catalog.Current.Current),
-            .. InheritedGroups.WarningsOf(created, catalog.Current.Current.View),
-            .. AddressWarnings.Of(created, created.Nics, catalog.Current.Current.View),
-            .. LocalNetworks.WarningOf(created, self.Id, catalog.Current.Current) is { } tied ? [tied] : Array.Empty<string>(),
-        ];
 }
