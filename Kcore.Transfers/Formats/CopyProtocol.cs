@@ -124,7 +124,7 @@ public static class CopyProtocol
     /// <summary>NBD_FLAG_HAS_FLAGS and READ_ONLY.</summary>
     private const ushort ReadOnly = 1 | 2;
 
-    /// <summary>Not part of NBD. The export <see cref="Synchronized"/> has this flag if the server knows <see cref="CopyCommand.Sums"/>.</summary>
+    /// <summary>Not part of NBD. A node of 0.4.0 sends <see cref="CopyCommand.Sums"/> only if the export has this flag.</summary>
     private const ushort SendsSums = 0x8000;
 
     /// <summary>A client needs fewer options than this, and shorter ones.</summary>
@@ -196,10 +196,10 @@ public static class CopyProtocol
 
     /// <summary>Chooses the copy of a server.</summary>
     /// <param name="export"><see cref="Synchronized"/> or <see cref="Continued"/>.</param>
-    /// <returns>The size of the copy, and whether the server knows <see cref="CopyCommand.Sums"/>.</returns>
+    /// <returns>The size of the copy.</returns>
     /// <exception cref="InvalidDataException">The server does not speak the protocol, or does not have this export.</exception>
     /// <exception cref="IOException">The connection has ended.</exception>
-    public static async Task<(long Bytes, bool HasSums)> ChooseAsync(Stream server, string export, CancellationToken token)
+    public static async Task<long> ChooseAsync(Stream server, string export, CancellationToken token)
     {
         if (BinaryPrimitives.ReadUInt64BigEndian(await TakeAsync(server, 18, token)) != Greeting)
         {
@@ -215,7 +215,7 @@ public static class CopyProtocol
         BinaryPrimitives.WriteInt32BigEndian(choice.AsSpan(20), name.Length);
         name.CopyTo(choice, 24);
         await SendAsync(server, choice, token);
-        (long, bool)? offer = null;
+        long? size = null;
         for (int i = 0; i < OptionsMax; i++)
         {
             byte[] header = await TakeAsync(server, 20, token);
@@ -226,7 +226,7 @@ public static class CopyProtocol
             }
 
             byte[] data = await TakeAsync(server, (int)length, token);
-            if (type == Acknowledged && offer is { } chosen)
+            if (type == Acknowledged && size is { } chosen)
             {
                 return chosen;
             }
@@ -237,9 +237,7 @@ public static class CopyProtocol
             }
 
             // The information about the size has the type 0.
-            offer = data is [0, 0, _, _, _, _, _, _, _, _, _, _]
-                ? (BinaryPrimitives.ReadInt64BigEndian(data.AsSpan(2)), (BinaryPrimitives.ReadUInt16BigEndian(data.AsSpan(10)) & SendsSums) != 0)
-                : offer;
+            size = data is [0, 0, _, _, _, _, _, _, _, _, _, _] ? BinaryPrimitives.ReadInt64BigEndian(data.AsSpan(2)) : size;
         }
 
         throw new InvalidDataException("the NBD server does not offer the disk");

@@ -37,7 +37,7 @@ internal sealed class CopyClient
     {
         try
         {
-            return new CopyClient(server, (await CopyProtocol.ChooseAsync(server, CopyProtocol.Synchronized, token)).Bytes);
+            return new CopyClient(server, await CopyProtocol.ChooseAsync(server, CopyProtocol.Synchronized, token));
         }
         catch (InvalidDataException e)
         {

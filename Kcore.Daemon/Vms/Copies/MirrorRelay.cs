@@ -285,7 +285,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
         PeerConnection connection = await _target.Reconnect!(limit.Token);
         try
         {
-            if ((await CopyProtocol.ChooseAsync(connection.Stream, CopyProtocol.Continued, limit.Token)).Bytes != _bytes)
+            if (await CopyProtocol.ChooseAsync(connection.Stream, CopyProtocol.Continued, limit.Token) != _bytes)
             {
                 throw new InvalidDataException("the replica has another size");
             }

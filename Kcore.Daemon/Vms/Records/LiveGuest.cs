@@ -27,7 +27,7 @@ internal sealed partial record LiveGuest(string Qemu, string Machine, ImmutableA
            select Mac().Match(pair.Second).Groups["mac"].Value,
     ];
 
-    /// <summary>Whether the guest runs with KVM. Older nodes name their processor also for an emulated guest that has moved to them.</summary>
+    /// <summary>Whether the guest runs with KVM. A record of an older version can name a processor also for an emulated guest.</summary>
     [JsonIgnore]
     public bool HasKvm => Processor is not null && KindOf(Arguments) == HypervisorKind.QemuKvm;
 

@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Vms.Requests;
 /// <summary>The rules for one setting of <see cref="VmSpec"/>, which <c>create</c>, <c>set</c> and <c>apply</c> share. Pure.</summary>
 /// <param name="Field">The name in <see cref="VmReceipt.Fields"/>.</param>
 /// <param name="Title">The name in events.</param>
-/// <param name="Value">Null if the VM does not use the setting, so that an older node would lose nothing.</param>
+/// <param name="Value">Null if the VM does not use the setting, so that it needs no feature.</param>
 /// <param name="Read">Validates the value of a request, and applies it. A missing value changes nothing.</param>
 /// <param name="Write">The reverse of <paramref name="Read"/>.</param>
 internal sealed record VmSetting(

@@ -44,7 +44,7 @@ internal sealed class NbdTarget(SimulatedProcess qemu, string socket, string exp
         Stream server = await qemu.ConnectAsync(socket, CancellationToken.None);
         try
         {
-            Bytes = (await CopyProtocol.ChooseAsync(server, export, CancellationToken.None)).Bytes;
+            Bytes = await CopyProtocol.ChooseAsync(server, export, CancellationToken.None);
         }
         catch
         {

@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Microsoft.Extensions.DependencyInjection;
@@ -22,6 +23,7 @@ public sealed class CreatePlanTests
         string disk = bench.Directories.Of("web").Disk;
         Directory.CreateDirectory(Path.GetDirectoryName(disk)!);
         await File.WriteAllTextAsync(disk, "of an earlier VM");
+        DiskLabel.Of(VmSample.Record).Write(bench.Directories.Of("web").Label);
         string[] before = Files();
         CreateVmRequest body = RequestFor(bench, "web") with { After = "db" };
 

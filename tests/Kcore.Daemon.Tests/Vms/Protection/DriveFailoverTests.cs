@@ -107,7 +107,6 @@ public sealed class DriveFailoverTests : ICatalog, IDisposable
     [InlineData("is silent")]
     [InlineData("has a failed drive")]
     [InlineData("has refused its replica")]
-    [InlineData("is older")]
     public async Task The_guest_of_a_marked_disk_does_not_wait_for_a_node_that(string what)
     {
         switch (what)
@@ -121,11 +120,8 @@ public sealed class DriveFailoverTests : ICatalog, IDisposable
             case "has a failed drive":
                 _catalog.Replace(Snapshot([Complete, CurrentNode(B), Failed(B, new DriveFact("a drive fails"))]));
                 break;
-            case "has refused its replica":
-                _vms.Of(Protected).Lose("its replica is damaged");
-                break;
             default:
-                _catalog.Replace(Snapshot([Complete, Node(B)]));
+                _vms.Of(Protected).Lose("its replica is damaged");
                 break;
         }
 
