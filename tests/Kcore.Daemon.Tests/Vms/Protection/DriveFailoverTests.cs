@@ -107,7 +107,6 @@ public sealed class DriveFailoverTests : ICatalog, IDisposable
     [InlineData("is silent")]
     [InlineData("has a failed drive")]
     [InlineData("has refused its replica")]
-    [InlineData("is older")]
     public async Task The_guest_of_a_marked_disk_does_not_wait_for_a_node_that(string what)
     {
         switch (what)
@@ -121,11 +120,8 @@ public sealed class DriveFailoverTests : ICatalog, IDisposable
             case "has a failed drive":
                 _catalog.Replace(Snapshot([Complete, CurrentNode(B), Failed(B, new DriveFact("a drive fails"))]));
                 break;
-            case "has refused its replica":
-                _vms.Of(Protected).Lose("its replica is damaged");
-                break;
             default:
-                _catalog.Replace(Snapshot([Complete, Node(B)]));
+                _vms.Of(Protected).Lose("its replica is damaged");
                 break;
         }
 
@@ -178,13 +174,12 @@ public sealed class DriveFailoverTests : ICatalog, IDisposable
     }
 
     [Fact]
-    public void The_cause_is_that_of_the_VM_or_else_that_of_an_older_node()
+    public void Only_a_VM_that_seeks_a_failover_has_a_cause_and_it_is_not_that_of_the_node()
     {
         VmFact seeking = VmFact(Protected.Id, Protected.Name) with { SeeksFailover = true };
         CatalogEntry drive = Failed(A, new DriveFact("a drive fails"));
 
-        Assert.Equal(Error, DriveFailover.CauseOf(Protected, Snapshot([Complete, Vm(A, seeking with { FailoverCause = Error })])));
-        Assert.Equal("a drive fails", DriveFailover.CauseOf(Protected, Snapshot([Complete, Vm(A, seeking), drive])));
+        Assert.Equal(Error, DriveFailover.CauseOf(Protected, Snapshot([Complete, Vm(A, seeking with { FailoverCause = Error }), drive])));
         Assert.Null(DriveFailover.CauseOf(Protected, Snapshot([Complete, Vm(A, seeking with { SeeksFailover = false }), drive])));
     }
 
