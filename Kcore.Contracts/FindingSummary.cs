@@ -14,6 +14,9 @@ public sealed record FindingSummary(string Id, string Category, string Title, Im
     /// <summary>What the finding and its consequences concern, such as <c>node/node-a</c> and <c>network/lan</c>.</summary>
     public ImmutableArray<string>? Objects { get; init; }
 
+    /// <summary>As <see cref="FindingInfo.Involves"/>, for the finding and all its consequences.</summary>
+    public ImmutableArray<string>? Involves { get; init; }
+
     /// <summary>The affected VMs, with the most urgent one first. Null if there are none.</summary>
     public ImmutableArray<AffectedVm>? Vms { get; init; }
 

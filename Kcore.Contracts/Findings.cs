@@ -5,7 +5,7 @@ namespace Kcore.Contracts;
 /// <summary>One cause of trouble. Its check, kind, object and node identify it while it lasts.</summary>
 /// <param name="Check">The check of <c>kctl doctor</c>, such as <c>vms</c>.</param>
 /// <param name="Severity"><c>failure</c> or <c>warning</c>.</param>
-/// <param name="Text">The cause.</param>
+/// <param name="Text">The cause and the advice.</param>
 /// <param name="Next">One complete command that repairs the problem or shows more about it.</param>
 public sealed record FindingInfo(string Check, string Severity, string Text, string? Next = null)
 {
@@ -18,7 +18,19 @@ public sealed record FindingInfo(string Check, string Severity, string Text, str
     /// <summary>For a finding of another node, <see cref="Text"/> as that node has it.</summary>
     public string? OwnText { get; init; }
 
-    /// <summary>What is wrong, such as <c>dead</c>. Null for the findings of older nodes.</summary>
+    /// <summary>The part of <see cref="Text"/> that says what is wrong. Null from version 0.4.0.</summary>
+    public string? Cause { get; init; }
+
+    /// <summary>The part of <see cref="Text"/> that says what to do. Null if there is none, or if the cause includes it.</summary>
+    public string? Advice { get; init; }
+
+    /// <summary>
+    /// The objects that it is about, such as <c>node/node-a</c> and <c>guest/db-01</c>. It has each guest that the text names. Null if these
+    /// are unknown, because the text quotes another error or comes from version 0.4.0.
+    /// </summary>
+    public ImmutableArray<string>? Involves { get; init; }
+
+    /// <summary>What is wrong, such as <c>dead</c>.</summary>
     public string? Kind { get; init; }
 
     /// <summary>What it is about, such as <c>vm/db-01</c> or <c>node/node-a</c>. Null if check, kind and node say enough.</summary>

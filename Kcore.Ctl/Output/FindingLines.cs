@@ -11,11 +11,6 @@ internal static class FindingLines
     /// <param name="isWide">Folds and shortens nothing.</param>
     public static IEnumerable<string> Of(StatusReport status, bool isWide)
     {
-        if (status.Summary is null)
-        {
-            return OfOlder(status);
-        }
-
         FindingSummary[] all = SummaryOf(status);
         ILookup<bool, FindingSummary> isFolded =
             all.ToLookup(f => !isWide && f.Category is FindingSummary.Over or FindingSummary.Acknowledged);
@@ -72,17 +67,4 @@ internal static class FindingLines
 
     private static string[] Limited(string[] items, int most) =>
         items.Length <= most + 1 ? items : [.. items[..most], $"and {items.Length - most} more"];
-
-    private static IEnumerable<string> OfOlder(StatusReport status)
-    {
-        ILookup<bool, FindingInfo> isWarning = (status.Findings ?? []).Where(f => f is not null).ToLookup(f => f.Severity == "warning");
-        IEnumerable<string> failures =
-            isWarning[false].Any(f => f.Details is not null)
-                ? isWarning[false].SelectMany(f => LinesOf(f, ""))
-                : status.Degraded.OrEmpty();
-        return failures.Concat(isWarning[true].SelectMany(f => LinesOf(f, "warning: ")));
-
-        static IEnumerable<string> LinesOf(FindingInfo finding, string prefix) =>
-            (finding.Details ?? []).Select(line => $"  {line}").Prepend(prefix + finding.Text);
-    }
 }

@@ -25,7 +25,7 @@ internal static class AdvertisedNetwork
     public static bool WorksWithout(NodeId node, CatalogSnapshot now) => now.Gossip.Members.Members.Any(other =>
         other.Id != node && other.Status == MemberStatus.Alive
         && now.View.Nodes.GetValueOrDefault(other.Id) is { Links: not [] }
-        && !now.Lacks(other.Id, Feature.IsolationReports) && !IsIsolated(other.Id, now));
+        && !IsIsolated(other.Id, now));
 
     /// <exception cref="RefusedException">FailedPrecondition: the node has lost the advertised network.</exception>
     public static void Exclude(NodeId node, CatalogSnapshot now)
@@ -41,8 +41,6 @@ internal static class AdvertisedNetwork
         from node in now.Gossip.Members.Members
         let fault = FaultOf(node.Id, now)
         where node.IsActive && fault is not null
-        select FindingKinds.AdvertisedLost.For(
-            node.Name,
-            $"{fault}, and only a link connects it: check its NIC, its cable and its port of the switch",
-            Remedy.ShowNode(node.Name)));
+        select FindingKinds.AdvertisedLost.For(node.Name, $"{fault}, and only a link connects it", Remedy.ShowNode(node.Name))
+            .WithAdvice("check its NIC, its cable and its port of the switch", ':'));
 }

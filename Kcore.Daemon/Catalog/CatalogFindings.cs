@@ -17,17 +17,11 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
     private readonly Derived<CatalogSnapshot, IEnumerable<Finding>> _ofFacts = new(now => Of(now, self.Id, self.Name));
 
     /// <summary>The members whose catalog differs from this node's, and for how long.</summary>
-    public ImmutableArray<string> Differing =>
-    [
-        .. gossip.Differing.Select(d => $"{catalog.Current.Current.NameOf(d.Key)} since {(time.GetUtcNow() - d.Value).TotalSeconds:0.0} s").Order(StringComparer.Ordinal),
-    ];
+    public ImmutableArray<string> Differing => [.. gossip.Differing.Select(d => Lasting(d.Key, d.Value)).Order(StringComparer.Ordinal)];
 
     public IEnumerable<Finding> Findings =>
     [
-        .. Finding.ClusterWide(Differing.Select(member =>
-            FindingKinds.CatalogDiffers.For(
-                member.Split(' ')[0],
-                $"the catalog differs from that of {member}") with { TextInCheck = $"it differs from that of {member}" })),
+        .. Finding.ClusterWide(gossip.Differing.Select(d => Difference(d.Key, d.Value)).OrderBy(f => f.Cause, StringComparer.Ordinal)),
         .. gossip.StorageFault is { } storage ? [FindingKinds.CatalogNotStored.For(storage)] : Array.Empty<Finding>(),
         .. (options.DisableVxlan || File.Exists(options.DisableMarker)) && !self.VxlanDisabled
             ?
@@ -75,16 +69,10 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
             }
         }
 
-        foreach (string older in OlderNodes.Of(now))
+        int newest = now.View.Nodes.Values.Select(n => n.Level).DefaultIfEmpty().Max();
+        foreach ((NodeId node, NodeFact fact) in now.View.Nodes.Where(n => n.Value.Level < newest).OrderBy(n => now.NameOf(n.Key)))
         {
-            yield return FindingKinds.OlderVersion.For(FindingText.SubjectOf(older), $"node {older}");
-        }
-
-        // Many networks can have the same consequence.
-        bool isMixed = OlderNodes.All(now).Any();
-        foreach (string missing in (isMixed ? now.View.AllNetworks : []).SelectMany(n => OlderNodes.Ignoring(n.Spec, n.Home, now)).Distinct(StringComparer.Ordinal))
-        {
-            yield return FindingKinds.NetworkSettingIgnored.ForSubject(missing, Remedy.ListVersions);
+            yield return Older(now.NameOf(node), fact, newest);
         }
 
         foreach ((NodeId node, NodeFact fact) in now.View.Nodes.Where(n => n.Value.DivergedAt != 0).OrderBy(n => n.Key))
@@ -92,9 +80,15 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
             yield return FindingKinds.LogDiverged.For(
                 now.NameOf(node),
                 $"the state of node {now.NameOf(node)} was not the leader's at log index {fact.DivergedAt}: "
-                    + "addresses it gives out as leader may be wrong; stop kcored there and report this");
+                    + "addresses it gives out as leader may be wrong")
+                .WithAdvice("stop kcored there and report this");
         }
     }
+
+    /// <summary>The key is that of version 0.4.0, so that an acknowledgement counts on all nodes during an upgrade.</summary>
+    private static Finding Older(string name, NodeFact fact, int newest) => FindingKinds.OlderVersion.For(
+        $"{name} runs version {fact.Version} with feature level #; the newest in the cluster is #",
+        $"node {name} runs version {fact.Version} with feature level {fact.Level}; the newest in the cluster is {newest}").WithNodes(name);
 
     /// <summary>Warns if this node is drained, but its reboot would still interrupt VMs.</summary>
     private static IEnumerable<Finding> Undrained(CatalogView view, NodeId self, string name)
@@ -102,11 +96,12 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         if (view.Nodes.GetValueOrDefault(self) is { Drained: true }
             && view.Vms.Where(v => v.Node == self && v.Fact.State is not (VmState.Stopped or VmState.Failed)).ToArray() is [_, ..] running)
         {
-            string vms = string.Join(", ", running.Select(v => v.Fact.Name));
+            string[] names = [.. running.Select(v => v.Fact.Name)];
+            string vms = string.Join(", ", names);
             yield return FindingKinds.DrainedWithVms.For(
-                $"node {name} is in maintenance mode, but VMs still run on it: {vms}", Remedy.MigrateAway(name)) with
+                $"node {name} is in maintenance mode, but VMs still run on it: {vms}", Remedy.MigrateAway(name)).WithGuests(names) with
             {
-                Vms = [.. running.Select(v => v.Fact.Name)],
+                Vms = names,
             };
         }
     }
@@ -125,5 +120,15 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
                 IsClusterWide = network.Home is null,
             };
         }
+    }
+
+    private string Lasting(NodeId node, DateTimeOffset since) =>
+        $"{catalog.Current.Current.NameOf(node)} since {(time.GetUtcNow() - since).TotalSeconds:0.0} s";
+
+    private Finding Difference(NodeId node, DateTimeOffset since)
+    {
+        string difference = $"differs from that of {Lasting(node, since)}";
+        Finding finding = FindingKinds.CatalogDiffers.For(catalog.Current.Current.NameOf(node), $"the catalog {difference}");
+        return finding with { TextInCheck = $"it {difference}" };
     }
 }

@@ -28,15 +28,15 @@ internal static class CatalogSpace
     }
 
     public static IEnumerable<Finding> FindingsOf(CatalogSnapshot now) =>
-        now.Gossip.IsFull ? [FindingKinds.CatalogFull.For($"{Cause}: {Advice}", Remedy.ListNodes)] : [];
+        now.Gossip.IsFull ? [FindingKinds.CatalogFull.For(Cause, Remedy.ListNodes).WithAdvice(Advice, ':')] : [];
 
     public static IEnumerable<Finding> FindingsOfLog(CatalogSnapshot now)
     {
         int facts = now.Gossip.Facts.From(NodeId.Raft).Count;
         if (facts >= CommittedMax)
         {
-            string text = $"the Raft log has {facts} facts, and refuses new ones from {CommittedMax}: {CommittedAdvice}";
-            yield return FindingKinds.LogFull.For(text, Remedy.ListNetworks);
+            string text = $"the Raft log has {facts} facts, and refuses new ones from {CommittedMax}";
+            yield return FindingKinds.LogFull.For(text, Remedy.ListNetworks).WithAdvice(CommittedAdvice, ':');
         }
     }
 }

@@ -25,9 +25,11 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
             {
                 yield return FindingKinds.FloatingTaken.For(
                     $"{twice.Address}",
-                    $"network {network.Name}: '{twice.Holder}' uses {twice.Address} as a floating address, but NIC '{twice.AssignedTo}' has got it; "
-                    + "give one of them another address",
-                    Remedy.ListAddresses(network.Name));
+                    $"network {network.Name}: '{twice.Holder}' uses {twice.Address} as a floating address, "
+                        + $"but NIC '{twice.AssignedTo}' has got it",
+                    Remedy.ListAddresses(network.Name))
+                    .WithAdvice("give one of them another address")
+                    .WithGuests(twice.Holder, twice.AssignedTo!);
             }
 
             if (addresses.Where(f => f.AssignedTo is null && IsAssignable(f.Address, network, now.View)).ToArray() is [var first, .. var more])
@@ -35,25 +37,11 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
                 string text = $"network {network.Name}: a new NIC can get the floating address {first.Address} of '{first.Holder}'"
                     + (more.Length == 0 ? "" : $", and {more.Length} more");
                 string nic = $"floating-{first.Address}".Replace('.', '-');
-                yield return network.Spec.IsTranslated && GuestRange.Of(network.Spec) is var range
-                    ? FindingKinds.FloatingUnreserved.For(
-                        network.Name,
-                        $"{text}; choose one outside of {range.First} - {range.Last}",
-                        Remedy.ShowNetwork(network.Name))
-                    : FindingKinds.FloatingUnreserved.For(
-                        network.Name,
-                        $"{text}; reserve it, or choose another one if it was assigned before",
+                (string advice, Remedy next) = network.Spec.IsTranslated && GuestRange.Of(network.Spec) is var range
+                    ? ($"choose one outside of {range.First} - {range.Last}", Remedy.ShowNetwork(network.Name))
+                    : ("reserve it, or choose another one if it was assigned before",
                         Remedy.Run($"kctl reserve nic {nic} --network {network.Name} --ip {first.Address}"));
-            }
-
-            NodeFact? older = now.Lacking(Feature.FloatingAddresses)
-                .FirstOrDefault(n => !n.Value.VxlanDisabled && network.Spec.Nodes.Contains(n.Key)).Value;
-            if (older is not null && network is { Home: null, Spec.Isolated: false })
-            {
-                yield return FindingKinds.FloatingNotRouted.For(
-                    network.Name,
-                    $"network {network.Name}: {Feature.FloatingAddresses.LackOf(older.Name, older.Version)}; upgrade kcored there",
-                    Remedy.ListNodes);
+                yield return FindingKinds.FloatingUnreserved.For(network.Name, text, next).WithAdvice(advice).WithGuests(first.Holder);
             }
         }
     }

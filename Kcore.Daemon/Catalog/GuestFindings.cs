@@ -51,7 +51,7 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
                 yield return FindingKinds.SameButCase.For(
                     $"{network.Name}/{names[0]}",
                     $"the names of the guests {string.Join(" and ", names)} of network '{network.Name}' differ only in case: clients that use the name reach any of them",
-                    Remedy.ShowNic(names[^1], network.Name));
+                    Remedy.ShowNic(names[^1], network.Name)).WithGuests(names);
             }
         }
 
@@ -64,7 +64,7 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
             yield return FindingKinds.SameMac.For(
                 same.Key,
                 $"{string.Join(" and ", same.Select(n => $"NIC '{n.Fact.Name}' on node {(view.Nodes.TryGetValue(n.Node, out NodeFact? node) ? node.Name : n.Node.Short)}"))} have the same MAC {same.Key} in bridge networks: in one LAN, they disturb each other",
-                Remedy.ShowNic(last.Fact.Name, view.NetworksByUid[last.Fact.Network].Name));
+                Remedy.ShowNic(last.Fact.Name, view.NetworksByUid[last.Fact.Network].Name)).WithGuests(same.Select(n => n.Fact.Name));
         }
     }
 }

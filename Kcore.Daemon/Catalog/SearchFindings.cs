@@ -15,7 +15,7 @@ internal sealed class SearchFindings(ClusterLoop cluster, NodeIdentity identity,
     public IEnumerable<Finding> Findings =>
         cluster.State.Current is not { Phase: ClusterPhase.Joining, Refused: not null }
         && Sought(cluster.State.Current.Phase, cluster.IsMoving, identity.TokenCluster, catalog.Current.Current) is { } sought
-            ? [Of(sought, cluster.Tried)]
+            ? [Of(sought, cluster.Tried).WithNodes(catalog.Current.Current.Missing.Select(m => m.Name))]
             : [];
 
     /// <returns>Null if the node looks for nobody, or has only just begun.</returns>
@@ -29,8 +29,8 @@ internal sealed class SearchFindings(ClusterLoop cluster, NodeIdentity identity,
     };
 
     internal static Finding Of(string sought, IReadOnlyList<IPAddress> tried) => FindingKinds.MembersNotFound.For(
-        $"this node has not found {sought}, and {(tried is [] ? "knows no address" : $"tries {Listed(tried.Select(a => $"{a}"))}")}; "
-            + "if a member runs at another address, add it to join under cluster in /etc/kcore/kcored.yaml, and restart kcored") with
+        $"this node has not found {sought}, and {(tried is [] ? "knows no address" : $"tries {Listed(tried.Select(a => $"{a}"))}")}")
+        .WithAdvice("if a member runs at another address, add it to join under cluster in /etc/kcore/kcored.yaml, and restart kcored") with
     {
         IsClusterWide = true,
     };

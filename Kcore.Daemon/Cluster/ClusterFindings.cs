@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Cluster;
 /// <summary>Finds problems of this node's membership and of the other members.</summary>
 internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip, Published<Underlay> underlay) : IFindingSource
 {
-    private readonly Derived<MembershipView, string[]> _sharedAddresses = new(members => [.. SharedAddresses.Of(members)]);
+    private readonly Derived<MembershipView, Finding[]> _sharedAddresses = new(members => [.. SharedAddresses.Of(members)]);
 
     public IEnumerable<Finding> Findings
     {
@@ -20,7 +20,7 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
             MembershipView members = cluster.View.Current.Members;
             return Finding.ClusterWide(
             [
-                .. _sharedAddresses.Of(members).Select(text => FindingKinds.AddressShared.ForSubject(text)),
+                .. _sharedAddresses.Of(members),
                 .. Membership(state),
                 .. state.Phase == ClusterPhase.Member ? Others(members) : [],
             ]);
@@ -59,7 +59,7 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
 
         foreach (string conflict in state.Conflicts)
         {
-            yield return FindingKinds.ClusterConflict.For($"ClusterConflict: {conflict}") with { TextInCheck = conflict };
+            yield return FindingKinds.ClusterConflict.For(conflict) with { TextInCheck = conflict };
         }
     }
 

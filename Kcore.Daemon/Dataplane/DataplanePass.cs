@@ -24,7 +24,7 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
     private bool _nftKnown;
     private NftTables? _nft;
     private ForeignRuleset _foreign = ForeignRuleset.Empty;
-    private string? _foreignError;
+    private Advisory? _foreignError;
     private ChangeFilter _filter = ChangeFilter.Everything;
     private ImmutableArray<StepResult> _failed = [];
 
@@ -213,12 +213,19 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
         {
             _foreign = await rulesets.ReadForeignAsync(cancellationToken);
             _foreignError = rulesets.ReadLegacyTables() is { Length: > 0 } legacy
-                ? $"iptables-legacy has rules ({legacy}), which kcored does not check: iptables-legacy -S shows them"
+                ? LegacyRules(legacy)
                 : null;
         }
         catch (DataplaneException e)
         {
-            _foreignError = $"other people's firewall rules cannot be read: {e.Message}";
+            const string Key = "other people's firewall rules cannot be read";
+            _foreignError = new Advisory(Key, $"{Key}: {e.Message}");
+        }
+
+        static Advisory LegacyRules(string tables)
+        {
+            string key = $"iptables-legacy has rules ({tables}), which kcored does not check";
+            return new Advisory(key, key, "iptables-legacy -S shows them");
         }
     }
 
@@ -245,7 +252,7 @@ internal sealed partial class DataplanePass(KernelReader reader, StepExecutor ex
 
         // Only a complete pass withdraws an advisory about a bridge.
         Overlays = Renewed(_filter.Overlays, ChangeFilter.DevicesOf(
-            desired.Networks.Where(n => n.Of is { } of && !plan.Advisories.Any(a => a.StartsWith(of.Bridge, StringComparison.Ordinal))),
+            desired.Networks.Where(n => n.Of is { } of && !plan.Advisories.Any(a => a.Bridge == of.Bridge)),
             observed)),
         Subnets = [.. ChangeFilter.SubnetsOf(desired.Addresses.Select(a => a.Value))],
         Networks = AddressRoutes.Destinations(observed.Owned.Addresses).ToHashSet(),

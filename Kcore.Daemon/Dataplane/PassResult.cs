@@ -27,7 +27,7 @@ internal sealed record PassResult(
     /// <inheritdoc cref="ReconcileStatus.Firewall"/>
     public FirewallReview Firewall { get; init; } = FirewallReview.None;
 
-    public string? ForeignError { get; init; }
+    public Advisory? ForeignError { get; init; }
 
     /// <inheritdoc cref="UplinkCarrier.Outages"/>
     public IReadOnlyDictionary<string, string> Outages { get; init; } = FrozenDictionary<string, string>.Empty;

@@ -22,7 +22,7 @@ internal sealed record ReconcileStatus(
     string? Error,
     int HeldBack,
     string? HeldBackReason,
-    ImmutableArray<string> Advisories)
+    ImmutableArray<Advisory> Advisories)
 {
     /// <summary>Foreign firewall rules that drop packets that Kcore needs.</summary>
     public ImmutableArray<FirewallBlock> Blocks => Firewall.Blocks;

@@ -50,8 +50,9 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
 
     /// <summary>Suggests the last step only when no node is missing, because the guests of a missing node may have the blocked addresses.</summary>
     internal static Finding Recovered(CatalogSnapshot now) => FindingKinds.RecoveryUnfinished.For(
-        "the cluster was recovered, and addresses are blocked: when all remaining nodes have joined, finalize the recovery",
-        now.Members.All(m => m.Status is MemberStatus.Alive or MemberStatus.Left) ? Remedy.FinalizeRecovery : Remedy.ListNodes) with
+        "the cluster was recovered, and addresses are blocked",
+        now.Members.All(m => m.Status is MemberStatus.Alive or MemberStatus.Left) ? Remedy.FinalizeRecovery : Remedy.ListNodes)
+        .WithAdvice("when all remaining nodes have joined, finalize the recovery", ':') with
     {
         IsClusterWide = true,
     };
@@ -61,11 +62,11 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
     {
         string voters = view.Voters.IsEmpty ? "unknown" : string.Join(", ", view.Voters.Select(v => v.Name));
         string missing = view.Voters.All(v => v.IsSeen) ? "none" : string.Join(", ", view.Voters.Where(v => !v.IsSeen).Select(v => v.Name));
-        string wayOut = recovery is null ? "" : $"; start the missing voters, or recover the cluster {recovery.Condition}";
+        string? wayOut = recovery is null ? null : $"start the missing voters, or recover the cluster {recovery.Condition}";
         string wayOutInCheck = recovery is null ? "" : $"; start the missing voters, or {recovery.Text}";
-        string text = $"no quorum (voters: {voters}; missing: {missing}): no new addresses; what exists keeps working{wayOut}";
+        string text = $"no quorum (voters: {voters}; missing: {missing}): no new addresses; what exists keeps working";
         Remedy? next = recovery is null || (recovery.HasSuspects && !isIsolated) ? null : recovery.Next;
-        return FindingKinds.QuorumLost.For(text, next) with
+        return FindingKinds.QuorumLost.For(text, next).WithAdvice(wayOut).WithNodes(view.Voters.Select(v => v.Name)) with
         {
             TextInCheck = $"no quorum; missing: {missing}{wayOutInCheck}",
             IsClusterWide = true,

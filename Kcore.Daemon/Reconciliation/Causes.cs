@@ -21,12 +21,9 @@ internal enum Causes
     /// <summary>The data directory of its node is full.</summary>
     FullDisk = 16,
 
-    /// <summary>A node has an older version.</summary>
-    Upgrade = 32,
-
     /// <summary>A drive has failed on its node, on the node that it is about, or on the node with the replica of its VM.</summary>
-    Drive = 64,
+    Drive = 32,
 
     /// <summary>Its node has no direct connection with the node that it is about, or with the replica of its VM.</summary>
-    Cut = 128,
+    Cut = 64,
 }

@@ -18,26 +18,17 @@ internal readonly record struct FindingKey(string Check, string Kind, string Obj
 
     public static string ObjectOfNode(string node) => NodePrefix + node;
 
-    /// <summary>Older versions have no keys. For their findings, a text that differs only in its numbers is the same problem.</summary>
-    public static FindingKey OfOlder(string check, string text) => new(check, "", FindingText.WithoutNumbers(text));
+    /// <summary>A guest is a VM or a container. A NIC has the name of its guest.</summary>
+    public static string ObjectOfGuest(string guest) => "guest/" + guest;
 }
 
+/// <summary>Compares texts whose numbers change while their cause lasts.</summary>
 internal static partial class FindingText
 {
     public static string WithoutNumbers(string text) => Numbers().Replace(text, "#");
 
-    /// <summary>Returns the subject of a text of the form "subject: cause", without its numbers.</summary>
-    public static string SubjectOf(string text) => WithoutNumbers(text.Split(": ")[0]);
-
     /// <summary>Also removes the word after each number, because a unit or a plural changes with it.</summary>
     public static string WithoutQuantities(string text) => Units().Replace(WithoutNumbers(text), "#");
-
-    /// <summary>Splits a text so that each name of a node or guest is one of the words.</summary>
-    public static string[] Words(string text) =>
-    [
-        .. text.Split([' ', ',', ':', ';', '(', ')', '\'', '/', '@', '='], StringSplitOptions.RemoveEmptyEntries)
-            .Select(word => word.TrimEnd('.')),
-    ];
 
     /// <summary>Matches numbers that are words, but not digits in names and addresses.</summary>
     [GeneratedRegex(@"(?<![\w.:/-])\d+(\.\d+)?(?![\w:/-]|\.\d)", RegexOptions.ExplicitCapture, Timeout.Infinite)]

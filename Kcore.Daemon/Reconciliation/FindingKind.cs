@@ -37,6 +37,24 @@ internal sealed class FindingKind(string check, string name, Severity severity)
     /// <summary>The text of such a finding begins with its node.</summary>
     public bool NamesItsNode { get; init; }
 
+    /// <summary>
+    /// <see cref="Finding.Involves"/> has each guest that such a finding names. Leave it false if the text quotes an error or a reason of
+    /// another component, which may name any guest.
+    /// </summary>
+    public bool ListsAllGuests { get; init; }
+
+    /// <summary>The cause may begin with the name of a device or a file, whose case must stay.</summary>
+    public bool MayBeginWithName { get; init; }
+
+    /// <summary>The text quotes a cause that may end with a command. A full stop would be copied with it.</summary>
+    public bool MayEndWithCommand { get; init; }
+
+    /// <summary>A released word that precedes the cause in <see cref="Finding.Text"/>. Scripts search for it.</summary>
+    public string? Code { get; init; }
+
+    /// <summary>The part of <see cref="Finding.Text"/> before the cause.</summary>
+    public string Prefix => Code is null ? "" : $"{Code}: ";
+
     public required FindingTopic Topic { get; init; }
 
     /// <summary>For the manual: when a finding has which severity. Null if all have the same.</summary>
@@ -54,14 +72,17 @@ internal sealed class FindingKind(string check, string name, Severity severity)
         : new FindingKey(Check, Name, $"{ObjectType}/{objectName}");
 
     /// <summary>Creates a finding about the node or the cluster.</summary>
-    public Finding For(string text, Remedy? next = null) => For(objectName: null, text, next);
+    public Finding For(string cause, Remedy? next = null) => For(objectName: null, cause, next);
 
     /// <summary>Creates a finding about one object. Its name must not change while the cause lasts.</summary>
-    public Finding For(string? objectName, string text, Remedy? next = null) =>
-        new(KeyOf(objectName), Severity, text, next) { Nature = Nature };
+    public Finding For(string? objectName, string cause, Remedy? next = null)
+    {
+        FindingKey key = KeyOf(objectName);
+        string[] own = objectName is null || ObjectType is null ? [] : [key.Object];
+        return new Finding(key, Severity, cause, next) { Nature = Nature, Involves = ListsAllGuests ? own : null };
+    }
 
-    /// <summary>Creates a finding from a text of the form "subject: cause". The subject without its numbers is the object.</summary>
-    public Finding ForSubject(string text, Remedy? next = null) => For(FindingText.SubjectOf(text), text, next);
+    public string WithoutCode(string text) => text.StartsWith(Prefix, StringComparison.Ordinal) ? text[Prefix.Length..] : text;
 
     public override string ToString() => $"{Check}/{Name}";
 }

@@ -6,6 +6,7 @@ internal static partial class FindingKinds
     {
         Title = "{nodes} is in no cluster",
         Rank = 60,
+        MayEndWithCommand = true,
         Topic = FindingTopic.Cluster,
         Meaning = "The node is in no cluster yet",
         Advice = "The finding names the obstacle, if there is one",
@@ -15,6 +16,7 @@ internal static partial class FindingKinds
     {
         Title = "{nodes} sees another cluster with the same key",
         Rank = 70,
+        Code = "ClusterConflict",
         Topic = FindingTopic.Cluster,
         Meaning = "Two clusters have the same key, and cannot merge",
         Advice = "See [When two clusters meet](cluster.md#when-two-clusters-meet)",
@@ -25,6 +27,7 @@ internal static partial class FindingKinds
         Title = "no quorum on {nodes}",
         Rank = 30,
         Follows = Causes.Link,
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "The node has no quorum",
         Advice = "Start the missing voters, or see [disaster recovery](../guide/disaster-recovery.md)",
@@ -34,6 +37,7 @@ internal static partial class FindingKinds
     {
         Title = "{nodes} reports that the quorum depends on the line of a site",
         Rank = 595,
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "If the line of one [site](cluster.md#sites) fails, the side with more nodes has no quorum. "
             + "No node there can take a vote",
@@ -44,6 +48,7 @@ internal static partial class FindingKinds
     {
         Title = "the recovery of the cluster is not finished",
         Rank = 160,
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "After a recovery, addresses are blocked",
         Advice = "`kctl cluster recover-finalize`, when all remaining nodes have joined",
@@ -54,6 +59,7 @@ internal static partial class FindingKinds
         Title = "a directory of disks is shared with another node",
         Rank = 720,
         ObjectType = "storage",
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "Another node [uses the same directory](vms.md#a-directory-on-a-nas) for a storage or for VMs",
         Advice = "Give each host its own subdirectory",
@@ -63,6 +69,7 @@ internal static partial class FindingKinds
     {
         Title = "a RAID is degraded or has errors",
         Rank = 590,
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "A [RAID of md, btrfs or ZFS](high-availability.md#a-degraded-raid) below a directory of Kcore has lost a drive, "
             + "or btrfs has counted errors",
@@ -95,6 +102,7 @@ internal static partial class FindingKinds
         Title = "the disk of the Raft log hangs",
         Rank = 150,
         Follows = Causes.Drive,
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "The disk of the Raft log does not finish a write",
         Advice = "Check that disk",
@@ -105,6 +113,7 @@ internal static partial class FindingKinds
         Title = "the disk of the Raft log is nearly full",
         Rank = 510,
         Follows = Causes.FullDisk,
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "The disk of the Raft log is nearly full, so the node does not lead",
         Advice = "Free space",
@@ -125,6 +134,7 @@ internal static partial class FindingKinds
         Title = "the Raft log has diverged on {peers}",
         Rank = 140,
         ObjectType = "node",
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "The state of a node differs from the leader's",
         Advice = "Stop the daemon there, and report the bug",
@@ -136,6 +146,7 @@ internal static partial class FindingKinds
         Rank = 540,
         ObjectType = "node",
         Follows = Causes.Link | Causes.Cut | Causes.Drive,
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "The catalog differs from that of another node",
         Advice = "Compare `kctl status` on both",
@@ -145,6 +156,7 @@ internal static partial class FindingKinds
     {
         Title = "the catalog is full",
         Rank = 550,
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "The node has too many entries in the catalog, and refuses new names",
         Advice = "Delete objects, and start or remove dead nodes, so that [deleted names](cluster.md#deleted-names) expire",
@@ -154,6 +166,7 @@ internal static partial class FindingKinds
     {
         Title = "the Raft log is full",
         Rank = 560,
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "The Raft log has [too many facts](../limits.md#the-catalog-and-the-raft-log), and refuses new ones",
         Advice = "Release addresses, detach NICs, or delete networks",
@@ -164,6 +177,7 @@ internal static partial class FindingKinds
         Title = "the catalog cannot be stored",
         Rank = 520,
         Follows = Causes.FullDisk | Causes.Drive,
+        MayBeginWithName = true,
         Topic = FindingTopic.Cluster,
         Meaning = "The node cannot store the catalog",
         Advice = "Check the disk of the data directory",
@@ -193,6 +207,7 @@ internal static partial class FindingKinds
     {
         Title = "{nodes} found another machine at the address of the cluster",
         Rank = 320,
+        ListsAllGuests = true,
         Topic = FindingTopic.Cluster,
         Meaning = "Another machine uses the address of the cluster",
         Advice = "Change one of the two",

@@ -6,6 +6,7 @@ internal static partial class FindingKinds
     {
         Title = "the host's firewall blocks traffic",
         Rank = 220,
+        Code = "HostFirewallBlocks",
         Topic = FindingTopic.Firewall,
         Meaning = "A rule of the host's firewall drops traffic that Kcore needs",
         Advice = "Run the commands that `kctl doctor` lists, or [set](settings.md#node) `firewall: manage`",
@@ -33,6 +34,7 @@ internal static partial class FindingKinds
     {
         Title = "a reload of the host's firewall would do harm",
         Rank = 950,
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         Meaning = "A file of nftables has a copy of Kcore's rules, or removes them",
         Advice = "Change the named line",
@@ -84,6 +86,7 @@ internal static partial class FindingKinds
         Rank = 1206,
         ObjectType = "network",
         Nature = FindingNature.Note,
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         Meaning = "A machine of a private subnet routes packets to a network that admits only forwarded ports",
         Advice = "Forward the port. If the whole LAN should reach the guests, set `--public-access`",
@@ -110,20 +113,12 @@ internal static partial class FindingKinds
         Advice = "Correct the guest. A router, and a guest that is a node itself, need `--allow-spoofing`",
     });
 
-    public static readonly FindingKind GroupsNotApplied = Declare(new("groups", "older-node", Severity.Failure)
-    {
-        Title = "an older node does not apply firewall groups",
-        Rank = 490,
-        Topic = FindingTopic.Firewall,
-        Meaning = "The version of a node does not apply the rules",
-        Advice = "Upgrade that node",
-    });
-
     public static readonly FindingKind DroppedMac = Declare(new("spoofing", "dropped-mac", Severity.Failure)
     {
         Title = "NIC {name} uses a foreign MAC",
         Rank = 870,
         ObjectType = "nic",
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         VaryingSeverity = "failure while it goes on, then warning",
         Meaning = "A guest sends with another MAC than its own",
@@ -135,6 +130,7 @@ internal static partial class FindingKinds
         Title = "NIC {name} uses a foreign address",
         Rank = 880,
         ObjectType = "nic",
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         VaryingSeverity = "failure while it goes on, then warning",
         Meaning = "A guest sends with another IPv4 address than its own",
@@ -146,6 +142,7 @@ internal static partial class FindingKinds
         Title = "NIC {name} uses a foreign IPv6 address",
         Rank = 890,
         ObjectType = "nic",
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         VaryingSeverity = "failure while it goes on, then warning",
         Meaning = "A guest sends with another IPv6 address than its own",
@@ -157,6 +154,7 @@ internal static partial class FindingKinds
         Title = "NIC {name} claims a foreign address",
         Rank = 900,
         ObjectType = "nic",
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         VaryingSeverity = "failure while it goes on, then warning",
         Meaning = "A guest claims another address by ARP",
@@ -168,6 +166,7 @@ internal static partial class FindingKinds
         Title = "NIC {name} claims a foreign IPv6 address",
         Rank = 910,
         ObjectType = "nic",
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         VaryingSeverity = "failure while it goes on, then warning",
         Meaning = "A guest claims another address by IPv6 neighbour discovery",
@@ -179,6 +178,7 @@ internal static partial class FindingKinds
         Title = "NIC {name} acts as a DHCP server",
         Rank = 920,
         ObjectType = "nic",
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         VaryingSeverity = "failure while it goes on, then warning",
         Meaning = "A guest answers as a DHCP server",
@@ -190,6 +190,7 @@ internal static partial class FindingKinds
         Title = "NIC {name} acts as an IPv6 router",
         Rank = 930,
         ObjectType = "nic",
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         VaryingSeverity = "failure while it goes on, then warning",
         Meaning = "A guest sends IPv6 router advertisements or redirects",
@@ -201,6 +202,7 @@ internal static partial class FindingKinds
         Title = "the names of two guests differ only in case",
         Rank = 1030,
         ObjectType = "nic",
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         Meaning = "The names of two guests of a network differ only in case",
         Advice = "Rename one",
@@ -211,6 +213,7 @@ internal static partial class FindingKinds
         Title = "two NICs have the MAC {name}",
         Rank = 1010,
         ObjectType = "mac",
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         Meaning = "Two NICs of `bridge` networks have the same MAC",
         Advice = "Give one another MAC",
@@ -221,6 +224,7 @@ internal static partial class FindingKinds
         Title = "two guests have the address {name}",
         Rank = 1020,
         ObjectType = "address",
+        ListsAllGuests = true,
         Topic = FindingTopic.Firewall,
         Meaning = "Two guests in a LAN [use one IPv4 address](lan.md#addresses-of-guests)",
         Advice = "Change it in one guest, or in the DHCP server",

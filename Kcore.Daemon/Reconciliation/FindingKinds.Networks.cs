@@ -7,6 +7,7 @@ internal static partial class FindingKinds
         Title = "a network does not work",
         Rank = 270,
         Follows = Causes.Uplink,
+        MayEndWithCommand = true,
         Topic = FindingTopic.Networks,
         Meaning = "A network, a NIC, DHCP, DNS or the encryption does not work on the node",
         Advice = "The finding has the reason. `kctl plan` shows what is missing",
@@ -17,6 +18,7 @@ internal static partial class FindingKinds
         Title = "network {name} is running out of addresses",
         Rank = 700,
         ObjectType = "network",
+        ListsAllGuests = true,
         Topic = FindingTopic.Networks,
         Meaning = "Less than a fifth of the addresses of a `vxlan` network are left",
         Advice = "`kctl network reclaim`, if deleted guests had some",
@@ -67,6 +69,7 @@ internal static partial class FindingKinds
         Title = "network {name} crosses a public network unencrypted",
         Rank = 460,
         ObjectType = "network",
+        ListsAllGuests = true,
         Topic = FindingTopic.Networks,
         Meaning = "You have chosen no encryption, and the nodes of the network reach each other on public addresses",
         Advice = "`kctl set network NAME --encryption wireguard`, or the mesh for a `routed` network",
@@ -88,6 +91,7 @@ internal static partial class FindingKinds
         Rank = 420,
         ObjectType = "network",
         Follows = Causes.Link,
+        ListsAllGuests = true,
         Topic = FindingTopic.Networks,
         VaryingSeverity = "failure if a router is set, otherwise warning",
         Meaning = "Nothing answers in the VLAN of a network",
@@ -109,19 +113,10 @@ internal static partial class FindingKinds
     {
         Title = "another cluster uses the transit range",
         Rank = 430,
+        ListsAllGuests = true,
         Topic = FindingTopic.Networks,
         Meaning = "The host is a VM of another cluster that uses the same transit range",
         Advice = "`kctl cluster set transit-range`",
-    });
-
-    public static readonly FindingKind NetworkSettingIgnored = Declare(new("networks", "older-node", Severity.Warning)
-    {
-        Title = "an older node ignores a setting of a network",
-        Rank = 1100,
-        Follows = Causes.Upgrade,
-        Topic = FindingTopic.Networks,
-        Meaning = "The version of a node ignores a setting of a network",
-        Advice = "Upgrade that node",
     });
 
     public static readonly FindingKind LinkDead = Declare(new("links", "link-dead", Severity.Warning)
@@ -150,6 +145,7 @@ internal static partial class FindingKinds
         Rank = 170,
         ObjectType = "node",
         Follows = Causes.Link,
+        ListsAllGuests = true,
         Topic = FindingTopic.Networks,
         Meaning = "A node [has lost the advertised network](links.md#a-host-that-has-lost-the-advertised-network), and only a link "
             + "connects it",
@@ -161,6 +157,7 @@ internal static partial class FindingKinds
         Title = "link {name} loses packets",
         Rank = 400,
         ObjectType = "link",
+        ListsAllGuests = true,
         Topic = FindingTopic.Networks,
         Meaning = "A link [loses clearly more packets](links.md#lossy-links) than the advertised network, or did so until recently",
         Advice = "Check its cables, its NICs and their error counters",
@@ -170,6 +167,7 @@ internal static partial class FindingKinds
     {
         Title = "the routes through links cannot be set",
         Rank = 410,
+        MayBeginWithName = true,
         Topic = FindingTopic.Networks,
         Meaning = "The kernel refuses a route or a socket for a link",
         Advice = "The finding has the error",
@@ -181,6 +179,7 @@ internal static partial class FindingKinds
         Rank = 370,
         ObjectType = "node",
         Follows = Causes.Link | Causes.Cut,
+        ListsAllGuests = true,
         Topic = FindingTopic.Networks,
         Meaning = "The tunnel to a node loses packets, or passes only small ones",
         Advice = "Open the named UDP port, or `kctl cluster set path-mtu`",
@@ -190,6 +189,7 @@ internal static partial class FindingKinds
     {
         Title = "the mesh is down on {nodes}",
         Rank = 43,
+        MayEndWithCommand = true,
         Topic = FindingTopic.Nodes,
         Meaning = "The node cannot set up the WireGuard device through which it reaches the others",
         Advice = "The finding names the cause, such as a port that another WireGuard has",
@@ -200,6 +200,7 @@ internal static partial class FindingKinds
         Title = "{nodes} reaches no member",
         Rank = 46,
         Follows = Causes.Link,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "No member answers at its WireGuard port",
         Advice = "Open the named UDP port on one host",
@@ -247,6 +248,8 @@ internal static partial class FindingKinds
     {
         Title = "another program keeps changing the network",
         Rank = 470,
+        MayBeginWithName = true,
+        Code = "DriftFight",
         Topic = FindingTopic.Networks,
         Meaning = "Another program keeps changing a device, route or rule of Kcore",
         Advice = "Make that program leave it alone",
@@ -257,6 +260,7 @@ internal static partial class FindingKinds
         Title = "two guests use the address {name}",
         Rank = 500,
         ObjectType = "address",
+        ListsAllGuests = true,
         Topic = FindingTopic.Networks,
         Meaning = "A guest uses a floating address that was assigned to a NIC",
         Advice = "Give one of them another address",
@@ -267,6 +271,7 @@ internal static partial class FindingKinds
         Title = "a floating address of network {name} is not reserved",
         Rank = 970,
         ObjectType = "network",
+        ListsAllGuests = true,
         Topic = FindingTopic.Networks,
         Meaning = "A floating address may be assigned to a NIC",
         Advice = "`kctl reserve nic`, or choose another address",
@@ -277,20 +282,10 @@ internal static partial class FindingKinds
         Title = "NIC {name} makes too many claims of floating addresses",
         Rank = 980,
         ObjectType = "nic",
+        ListsAllGuests = true,
         Topic = FindingTopic.Networks,
         Meaning = "A guest claims a floating address again and again, so its claims are delayed; or it claims more addresses than "
             + "Kcore routes",
         Advice = "`kctl describe network`. Correct the guest",
-    });
-
-    public static readonly FindingKind FloatingNotRouted = Declare(new("floating", "floating-not-routed", Severity.Warning)
-    {
-        Title = "an older node does not route floating addresses",
-        Rank = 1110,
-        ObjectType = "network",
-        Follows = Causes.Upgrade,
-        Topic = FindingTopic.Networks,
-        Meaning = "The version of a node does not route floating addresses",
-        Advice = "Upgrade that node",
     });
 }

@@ -8,6 +8,7 @@ internal static partial class FindingKinds
         Rank = 80,
         ObjectType = "node",
         Follows = Causes.Link,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "A node is considered dead. The finding says what has become of its VMs",
         Advice = "Start it, or see [disaster recovery](../guide/disaster-recovery.md)",
@@ -20,6 +21,7 @@ internal static partial class FindingKinds
         ObjectType = "node",
         Nature = FindingNature.Note,
         Follows = Causes.Link,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "A node has just stopped answering",
         Advice = "Wait. It returns, or becomes dead",
@@ -31,6 +33,7 @@ internal static partial class FindingKinds
         Rank = 95,
         ObjectType = "node",
         Nature = FindingNature.Note,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "A node [reboots on request](events.md#planned-reboots). The findings that follow from this are notes, too",
         Advice = "Wait. If the node is not back after ten minutes, it counts as dead",
@@ -42,6 +45,7 @@ internal static partial class FindingKinds
         Rank = 360,
         ObjectType = "node",
         Follows = Causes.Link,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "Two nodes reach each other only [through a third one](../decisions/relays.md). Commands and the Raft log work, "
             + "but no replica or overlay between the two",
@@ -53,6 +57,7 @@ internal static partial class FindingKinds
         Title = "no other node answers {nodes}",
         Rank = 340,
         Follows = Causes.Link | Causes.Quorum,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "No other member answers this node",
         Advice = "Check its link, and UDP and TCP port 7946",
@@ -63,6 +68,7 @@ internal static partial class FindingKinds
         Title = "{nodes} finds no other node: it may need the setting join",
         Rank = 350,
         Follows = Causes.Link | Causes.Quorum,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "The node has met no other member since its start, or has not reached the cluster of its token. The finding names "
             + "the addresses that it tries",
@@ -73,6 +79,7 @@ internal static partial class FindingKinds
     {
         Title = "{nodes} sees a node with another cluster key",
         Rank = 100,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "A node has another cluster key",
         Advice = "Join it again with `kctl cluster token` and `kctl cluster join`",
@@ -92,6 +99,7 @@ internal static partial class FindingKinds
     {
         Title = "several nodes have the same address",
         Rank = 50,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "Several nodes advertise the same address",
         Advice = "Set `advertise` on each",
@@ -101,6 +109,7 @@ internal static partial class FindingKinds
     {
         Title = "another machine has the address of {nodes}",
         Rank = 40,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "Another machine has the address of the node",
         Advice = "Change one of the two. `arping -D` shows whether that machine still answers",
@@ -110,6 +119,7 @@ internal static partial class FindingKinds
     {
         Title = "no link on {nodes}: check the cable and the switch",
         Rank = 10,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "The NIC that leads to the other nodes is down or has no carrier",
         Advice = "Check the cable and the switch",
@@ -120,6 +130,7 @@ internal static partial class FindingKinds
         Title = "the default gateway does not answer",
         Rank = 330,
         Follows = Causes.Link,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "The default gateway does not answer ARP",
         Advice = "Check that router",
@@ -129,6 +140,7 @@ internal static partial class FindingKinds
     {
         Title = "the MTU is too small",
         Rank = 230,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "The NIC of the node has a smaller MTU than the tunnels need",
         Advice = "Raise it, or `kctl cluster set path-mtu`",
@@ -139,6 +151,7 @@ internal static partial class FindingKinds
         Title = "another node has the name of {peers}",
         Rank = 1000,
         ObjectType = "node",
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "Several nodes have the same name",
         Advice = "Set another `name`, or remove a node that is gone by its id",
@@ -148,6 +161,7 @@ internal static partial class FindingKinds
     {
         Title = "the nodes run different versions",
         Rank = 1090,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "The nodes run different versions",
         Advice = "[Upgrade](../guide/upgrade.md) the named node",
@@ -157,6 +171,7 @@ internal static partial class FindingKinds
     {
         Title = "the clock of {nodes} is wrong",
         Rank = 570,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "The [clock](cluster.md#clocks) of the node differs from most others by more than five minutes, or was set back",
         Advice = "`timedatectl set-ntp true` on that node",
@@ -167,6 +182,7 @@ internal static partial class FindingKinds
         Title = "the clock of {nodes} differs from that of other nodes",
         Rank = 580,
         ObjectType = "node",
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "The clocks of two nodes differ, and no majority decides",
         Advice = "`timedatectl set-ntp true` on each node without a time server",
@@ -180,6 +196,7 @@ internal static partial class FindingKinds
         Nature = FindingNature.Event,
         IsOver = true,
         NamesItsNode = true,
+        ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "The host has started after a power cut or a crash",
         Advice = "Check its VMs",
@@ -189,6 +206,7 @@ internal static partial class FindingKinds
     {
         Title = "a setting of the host can disturb guests",
         Rank = 1160,
+        MayBeginWithName = true,
         Topic = FindingTopic.Nodes,
         Meaning = "A setting of the host can disturb guests, such as spanning tree on a bridge of Kcore",
         Advice = "Change the named setting",

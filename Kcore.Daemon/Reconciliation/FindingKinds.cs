@@ -19,7 +19,7 @@ internal static partial class FindingKinds
 
     private static OrderedDictionary<(string Check, string? Name), FindingKind> Declared => _declared ??= [];
 
-    /// <returns>Null for a finding of a newer node, or of one that has no kinds.</returns>
+    /// <returns>Null for a finding of a newer node.</returns>
     public static FindingKind? Find(string check, string? name) =>
         Declared.GetValueOrDefault((check, name)) ?? Declared.GetValueOrDefault((AnyCheck, name));
 

@@ -43,9 +43,9 @@ internal sealed class ApartFindings(LocalNode self, VmTable table, ICatalog cata
         vm.Protection is { IsChosen: false, Peer: { } peer } && BetterThan(peer, vm, self, now) is { } target
             ? FindingKinds.ReplicaNotApart.For(
                 vm.Name,
-                $"after a failover, {SharingOf(vm, peer, now)}; "
-                    + "turning its high availability off and on moves the replica to a better node",
+                $"after a failover, {SharingOf(vm, peer, now)}",
                 Remedy.Run($"kctl set vm {vm.Name} --replica-on {target}").Anywhere())
+                .WithAdvice("turning its high availability off and on moves the replica to a better node")
             : null;
 
     private static string? BetterThan(NodeId node, VmRecord vm, NodeId self, CatalogSnapshot now)

@@ -11,7 +11,7 @@ using Kcore.Daemon.Vms.Running;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Lists the devices of this host, and assigns them to its VMs. <see cref="GuestHostDevices"/> and the units of the VMs do the work.</summary>
-internal sealed class DeviceService(LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, HostDevices host, TimeProvider time) : IFindingSource
+internal sealed class DeviceService(LocalNode self, VmTable table, LocalVms locals, HostDevices host, TimeProvider time) : IFindingSource
 {
     /// <summary>How long a command waits for the guest, and for the files of the next start.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(12);
@@ -121,15 +121,9 @@ internal sealed class DeviceService(LocalNode self, ICatalog catalog, VmTable ta
 
     private VmRecord Check(VmRecord before, VmRecord after)
     {
-        if (after.Devices.Length > before.Devices.Length)
-        {
-            catalog.Current.Current.Require(Feature.HostDevices, $"VM '{after.Name}' cannot get a device");
-        }
-
         foreach (VmDevice card in after.Devices.Where(d => d.HasOptions).Except(before.Devices))
         {
             string refusal = $"VM '{after.Name}' cannot get device {card.Title}";
-            catalog.Current.Current.Require(Feature.CardOptions, refusal);
             if (host.RomObstacle(card) is { } obstacle)
             {
                 throw Errors.Precondition($"{refusal}: {obstacle}", $"the file must be on node {self.Name}");

@@ -47,12 +47,14 @@ internal sealed class LostVms(VmTable table, VmDirectories directories) : IFindi
     private static Finding Describe(string vm, VmFiles files) => Host.Files.Exists(files.Control)
         ? FindingKinds.VmUnknown.For(
             vm,
-            $"a VM '{vm}' runs without its networks, because this node does not know it; after it was stopped, creating it again with its old image continues with the disk",
+            $"a VM '{vm}' runs without its networks, because this node does not know it",
             Remedy.Run($"systemctl stop {VmUnits.NameOf(vm)}"))
+            .WithAdvice("after it was stopped, creating it again with its old image continues with the disk")
         : FindingKinds.VmUnknown.For(
             vm,
-            $"this node has the disk of a VM '{vm}', but does not know the VM; creating it again with its old image continues with the disk",
-            Remedy.Run($"ls -l {files.Directory}")) with
+            $"this node has the disk of a VM '{vm}', but does not know the VM",
+            Remedy.Run($"ls -l {files.Directory}"))
+            .WithAdvice("creating it again with its old image continues with the disk") with
         {
             Severity = Severity.Warning,
         };

@@ -123,7 +123,7 @@ internal sealed class VmHealth(
         CatalogSnapshot now = catalog.Current.Current;
         bool isOnlyCopy = fault is null && vm.Protection is not { IsAlone: false };
         (string advice, Remedy? next) = isOnlyCopy ? DiskAdvice.AfterError(now) : DiskAdvice.Of(vm, _files, table.Current.Current, now);
-        return FindingKinds.DiskFailing.For(vm.Name, $"VM {vm.Name}: {fault ?? error}; {advice}", next);
+        return FindingKinds.DiskFailing.For(vm.Name, $"VM {vm.Name}: {fault ?? error}", next).WithAdvice(advice);
     }
 
     /// <summary>Warns if the disks of the VMs may soon fill a disk of the host.</summary>

@@ -210,12 +210,15 @@ public sealed class OutputTests
     [Fact]
     public void Status_is_compact_and_names_what_is_degraded()
     {
-        (ExitCode code, string output, _) = Kctl.Against(_ => Reply(Samples.Status("\"node-bb is dead\"")), "status");
+        string report = Samples.Status("\"node-bb is dead\"")
+            .Insert(1, """ "summary":[{"id":"a","category":"failure","title":"node-bb is dead","details":[]}],""");
+        (ExitCode code, string output, _) = Kctl.Against(_ => Reply(report), "status");
         Assert.Equal(ExitCode.Degraded, code);
         Assert.Equal(
             """
             Health:    degraded
-              node-bb is dead
+              1 failure, 0 warnings
+              failure: node-bb is dead
             Node:      node-a (aaaaaaaa11111111), kcored 0.1.0
             Members:   2, 1 alive
               node-a   10.0.0.1         alive

@@ -1,12 +1,13 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Api.Accounts;
 
 /// <summary>Tells which guests an account may know of.</summary>
 internal sealed class Sight(Account account, CatalogView view)
 {
+    private static readonly char[] Separators = [' ', ',', ':', ';', '(', ')', '\'', '/', '@', '='];
+
     private readonly Lazy<HashSet<string>> _others = new(() => new(
         view.Vms.Select(v => v.Fact.Name).Concat(view.Nics.Select(n => n.Fact.Name)).Concat(view.Backups.Select(b => b.Vm)).Where(n => !account.Covers(n)),
         StringComparer.OrdinalIgnoreCase));
@@ -24,7 +25,23 @@ internal sealed class Sight(Account account, CatalogView view)
         || account.Covers(pattern.TrimEnd(GuestPattern.Wildcard))
         || own.Any(p => GuestPattern.Matches(pattern, p.TrimEnd(GuestPattern.Wildcard)));
 
-    /// <summary>Whether a text names a guest that the account does not cover, or the token of somebody else.</summary>
-    public bool NamesOthers(string text) => FindingText.Words(text) is var words
-        && (words.Any(_others.Value.Contains) || words.Zip(words.Skip(1)).Any(pair => pair.First == "token" && _otherAccounts.Value.Contains(pair.Second)));
+    /// <summary>Whether the account may know of an object of a finding, such as <c>vm/db-01</c>. False for a type of a newer node.</summary>
+    public bool MayKnow(string subject) => subject.Split('/') switch
+    {
+        ["vm" or "guest" or "nic", .., var guest] => account.Covers(guest),
+        ["token", var token] => token == account.Name,
+        ["node" or "network" or "schedule" or "storage" or "link" or "mac" or "address" or "alert", ..] => true,
+        _ => false,
+    };
+
+    /// <summary>
+    /// Whether a text may name a guest that the account does not cover, or the token of somebody else. This is the last resort for texts
+    /// without a list of their objects: it also hides a text in which such a name is only a word.
+    /// </summary>
+    public bool NamesOthers(string text)
+    {
+        string[] words = [.. text.Split(Separators, StringSplitOptions.RemoveEmptyEntries).Select(word => word.TrimEnd('.'))];
+        return words.Any(_others.Value.Contains)
+            || words.Zip(words.Skip(1)).Any(pair => pair.First == "token" && _otherAccounts.Value.Contains(pair.Second));
+    }
 }

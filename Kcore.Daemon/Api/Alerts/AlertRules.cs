@@ -175,8 +175,7 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
         };
         bool hasMoreVms = (group.Summary.Vms ?? []).CountBy(vm => vm.State)
             .Any(s => s.Key != VmFates.FailingOver && s.Value > (incident.States?.GetValueOrDefault(s.Key) ?? 0));
-        bool matters = incident.Finding.Kind is not null
-            && group.Summary.Category is not (FindingSummary.Note or FindingSummary.Acknowledged);
+        bool matters = group.Summary.Category is not (FindingSummary.Note or FindingSummary.Acknowledged);
         return matters && hasSpread ? Change.Spread
             : matters && !IsWarning(group.Own[0]) && (IsWarning(incident.Finding) || hasMoreVms) ? Change.Worse
             : incident.Parts is { } parts && parts != PartsOf(group) ? Change.Shrunk
@@ -187,11 +186,8 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
         incident.Finding.Is(FindingKinds.NodeDead) && !incident.IsFromMinority
         && (incident.Finding.Object == node || HasPart(incident, incident.Finding with { Object = node }));
 
-    /// <summary>Older versions have stored no key.</summary>
     private static bool IsDeathOf(string node, FindingInfo finding) =>
-        finding.Kind is null
-            ? ReleasedTexts.IsDeathOf(node, finding)
-            : finding.Is(FindingKinds.NodeDead) && finding.Object == FindingKey.ObjectOfNode(node);
+        finding.Is(FindingKinds.NodeDead) && finding.Object == FindingKey.ObjectOfNode(node);
 
     private static bool IsWarning(FindingInfo finding) => finding.Severity == FindingInfos.Warning;
 

@@ -31,5 +31,5 @@ internal sealed class AcknowledgementExpiry
     }
 
     private static NodeId? KeeperOf(Acknowledgement given, CatalogSnapshot now) =>
-        now.Members.Where(m => m.IsActive && now.Has(m.Id, Feature.Acknowledgements)).MinBy(m => (m.Name != given.Node, m.Id))?.Id;
+        now.Members.Where(m => m.IsActive).MinBy(m => (m.Name != given.Node, m.Id))?.Id;
 }

@@ -49,11 +49,7 @@ internal sealed class AcknowledgementService(
             $"at most {Acknowledgements.Capacity} warnings can be acknowledged", Remedy.ShowStatus);
         await ClusterSetting.SetAsync(self, cluster, catalog, setting, value, token);
         events.Add(EventTypes.WarningAcknowledged, $"acknowledged: {group.Summary.Title}", details: [("id", id)]);
-        string[] older = [.. catalog.Current.Current.Lacking(Feature.Acknowledgements).Select(node => node.Value.Name)];
-        return new ChangeReceipt("acknowledged", Kind, id, self.Name)
-        {
-            Warnings = older is [] ? [] : [$"the status and the alerts of {FindingTitles.Listed(older)} still have it, until an upgrade"],
-        };
+        return new ChangeReceipt("acknowledged", Kind, id, self.Name);
     }
 
     public async Task<ChangeReceipt> UndoAsync(string id, CancellationToken token)

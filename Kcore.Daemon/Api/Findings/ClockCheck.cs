@@ -122,7 +122,7 @@ internal sealed class ClockCheck(LocalNode self, CatalogHub catalog, NodeProxy p
 
     private DateTimeOffset? TimeOf(PeerClock peer) => peer.Time + time.GetElapsedTime(peer.Timestamp);
 
-    /// <summary>Each answer has the time of its host in the header <c>Date</c>, also that of an older version.</summary>
+    /// <summary>Each answer has the time of its host in the header <c>Date</c>.</summary>
     private async Task<PeerClock> AskAsync(Member node, CancellationToken token)
     {
         using var limit = new TimeLimit(AnswerLimit, time, token);

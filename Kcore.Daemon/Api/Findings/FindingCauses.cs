@@ -44,7 +44,6 @@ internal sealed class FindingCauses(ImmutableArray<FindingInfo> all, CatalogSnap
         yield return follows.HasFlag(Causes.Gateway) ? Find(FindingKinds.GatewaySilent, node) : null;
         yield return follows.HasFlag(Causes.Drive) ? FailedDriveOf(finding, node) : null;
         yield return follows.HasFlag(Causes.FullDisk) ? Find(FindingKinds.DataDiskFull, node) : null;
-        yield return follows.HasFlag(Causes.Upgrade) ? Find(FindingKinds.OlderVersion) : null;
         yield return _lost.FirstOrDefault(lost => lost.Explains(finding))?.Finding;
 
         // Lost voters and the lost quorum are one incident. The quorum leads, because all other remedies need it.

@@ -48,7 +48,7 @@ internal sealed class FindingChanges
         {
             FindingKey key = item.Details.GetValueOrDefault("kind") is { Length: > 0 } kind
                 ? new FindingKey(item.Details["check"], kind, item.Details.GetValueOrDefault("object", ""))
-                : FindingKey.OfOlder(item.Details["check"], item.Message);
+                : StoredKeyOf(item.Details["check"], item.Message);
             if (item.Type == nameof(EventTypes.ProblemFound))
             {
                 _reported[key] = item.Message;
@@ -56,7 +56,7 @@ internal sealed class FindingChanges
             else
             {
                 _reported.Remove(key);
-                _reported.Remove(FindingKey.OfOlder(key.Check, item.Message));
+                _reported.Remove(StoredKeyOf(key.Check, item.Message));
             }
         }
     }
@@ -68,7 +68,7 @@ internal sealed class FindingChanges
         foreach ((FindingKey key, string text) in present)
         {
             // An older version may have reported it.
-            if (_reported.Remove(FindingKey.OfOlder(key.Check, text), out string? reported))
+            if (_reported.Remove(StoredKeyOf(key.Check, text), out string? reported))
             {
                 _reported[key] = reported;
             }
@@ -91,4 +91,7 @@ internal sealed class FindingChanges
 
         return changes;
     }
+
+    /// <summary>The stored events of early versions have no kind. A text that differs only in its numbers is then the same problem.</summary>
+    private static FindingKey StoredKeyOf(string check, string text) => new(check, "", FindingText.WithoutNumbers(text));
 }

@@ -57,19 +57,21 @@ internal static class FindingGroups
                 .OrderBy(VmFates.UrgencyOf).DistinctBy(vm => vm.Name),
         ];
 
-        // Without a link, the remedy of a consequence can do harm, such as a recovery beside a working cluster.
+        // Without a link, the advice of a consequence can do harm, such as a recovery beside a working cluster.
+        bool hasAdvice = !FindingCauses.IsDisconnection(lead);
         ImmutableArray<Consequence> consequences =
         [
             .. from finding in following.Except(voters)
                where CategoryOf(finding) != FindingSummary.Over
                group finding by FindingTitles.IdOf(finding) into same
                let text = FindingTitles.TitleOf([.. same], self)
-               let action = FindingCauses.IsDisconnection(lead) ? null : same.First().Action
-               select new Consequence(text, DetailsOf([.. same], text)) { Action = action },
+               let action = hasAdvice ? same.First().Action : null
+               select new Consequence(text, DetailsOf([.. same], text, hasAdvice)) { Action = action },
         ];
-        var summary = new FindingSummary(FindingTitles.IdOf(lead), CategoryOf(lead), title, DetailsOf(own, title))
+        var summary = new FindingSummary(FindingTitles.IdOf(lead), CategoryOf(lead), title, DetailsOf(own, title, hasAdvice: true))
         {
             Objects = [.. own.Concat(following).SelectMany(ObjectsOf).OfType<string>().Distinct(StringComparer.Ordinal)],
+            Involves = InvolvedIn([.. own, .. following]),
             Vms = vms.IsEmpty ? null : vms,
             Consequences = consequences.IsEmpty ? null : consequences,
             Action = lead.Action,
@@ -80,6 +82,11 @@ internal static class FindingGroups
     private static string?[] ObjectsOf(FindingInfo finding) =>
         [finding.Object, finding.Node is { } node ? FindingKey.ObjectOfNode(node) : null];
 
+    /// <returns>Null unless the objects of all findings are known.</returns>
+    private static ImmutableArray<string>? InvolvedIn(FindingInfo[] findings) => findings.Any(f => f.Involves is null)
+        ? null
+        : [.. findings.SelectMany(f => f.Involves!.Value).Distinct(StringComparer.Ordinal)];
+
     private static string CategoryOf(FindingInfo finding) => finding switch
     {
         { Severity: FindingInfos.Failure } => FindingSummary.Failure,
@@ -88,10 +95,10 @@ internal static class FindingGroups
     };
 
     /// <summary>Empty if the title says it all.</summary>
-    private static ImmutableArray<string> DetailsOf(FindingInfo[] same, string title) =>
+    private static ImmutableArray<string> DetailsOf(FindingInfo[] same, string title, bool hasAdvice) =>
         same[0].Text == title || (same[0].Is(FindingKinds.NodeDead, FindingKinds.NodeSuspect) && same.Length <= FindingTitles.NamesMax)
             ? []
-            : Limited([.. FindingTitles.DetailsOf(same)]);
+            : Limited([.. FindingTitles.DetailsOf(same, hasAdvice)]);
 
     private static ImmutableArray<string> Limited(string[] lines) =>
         lines.Length <= LinesMax ? [.. lines] : [.. lines[..LinesMax], $"and {lines.Length - LinesMax} more"];

@@ -13,14 +13,17 @@ internal static class FindingInfos
         new(finding.Check, finding.Severity == Severity.Failure ? Failure : Warning, finding.Text, finding.Next?.Command)
         {
             Node = node,
-            Kind = finding.Key.Kind is "" ? null : finding.Key.Kind,
-            Object = finding.Key is { Kind: "" } or { Object: "" } ? null : finding.Key.Object,
+            Kind = finding.Key.Kind,
+            Object = finding.Key.Object is "" ? null : finding.Key.Object,
+            Cause = finding.Cause,
+            Advice = finding.Advice,
+            Involves = finding.Involves is null ? null : [.. finding.Involves],
             Nature = finding.Nature switch { FindingNature.Note => Note, FindingNature.Event => Event, _ => null },
             Vms = finding.Vms.Count == 0 ? null : [.. finding.Vms.Select(vm => new AffectedVm(vm, finding.Key.Kind))],
             Action = finding.Next,
         };
 
-    /// <returns>Null for a finding of a newer node, or of one that has no kinds.</returns>
+    /// <returns>Null for a finding of a newer node.</returns>
     public static FindingKind? KnownKind(this FindingInfo finding) => FindingKinds.Find(finding.Check, finding.Kind);
 
     /// <summary>Whether the finding has one of these kinds.</summary>
@@ -38,11 +41,15 @@ internal static class FindingInfos
     }
 
     /// <summary>Whether two reports are about the same problem.</summary>
-    public static bool AreSame(FindingInfo one, FindingInfo other) => one.Check == other.Check && one.Node == other.Node
-        && (one.Kind is null || other.Kind is null
-            ? FindingText.WithoutNumbers(one.Text) == FindingText.WithoutNumbers(other.Text)
-            : one.Kind == other.Kind && one.Object == other.Object);
+    public static bool AreSame(FindingInfo one, FindingInfo other) => KeyOf(one) == KeyOf(other);
 
     public static (string? Node, FindingKey Key) KeyOf(FindingInfo finding) =>
-        (finding.Node, finding.Kind is { } kind ? new FindingKey(finding.Check, kind, finding.Object ?? "") : FindingKey.OfOlder(finding.Check, finding.Text));
+        (finding.Node, new FindingKey(finding.Check, finding.Kind ?? "", finding.Object ?? ""));
+
+    /// <summary>Whether a node has the finding, or is among its objects.</summary>
+    public static bool Concerns(this FindingInfo finding, string node)
+    {
+        string wanted = FindingKey.ObjectOfNode(node);
+        return finding.Node == node || finding.Object == wanted || finding.Involves?.Contains(wanted) == true;
+    }
 }

@@ -61,9 +61,10 @@ internal sealed class FindingSlots
             : [.. facts[..Shown], Rest(facts[Shown], facts.Length - Shown)];
 
         static FindingFact Rest(FindingFact first, int count) =>
-            new(0, first.Check, first.Severity, $"{count} more findings are shown only on that node", "kctl doctor")
+            new(0, first.Check, first.Severity, $"{count} more findings are shown only on that node", Remedy.RunChecks.Command)
             {
                 Kind = FindingKinds.TooMany.Name,
+                Action = FindingFact.ActionOf(Remedy.RunChecks),
             };
     }
 
@@ -76,14 +77,25 @@ internal sealed class FindingSlots
         string? subject = finding.Key.Object is "" ? null : FactText.Shortened(finding.Key.Object, FindingFact.PartBytes);
         string? vms = finding.Key.Vm is null ? NamesOf(finding.Vms) : null;
         int room = FindingFact.TextBytes - Encoding.UTF8.GetByteCount(finding.Key.Kind + subject + vms + action);
-        return new FindingFact(0, finding.Check, finding.Severity, FactText.Shortened(finding.Text, room)!, next?.Command)
+        string text = FactText.Shortened(finding.Text, room)!;
+        int adviceStart = finding.Text.Length - (finding.Advice?.Length ?? 0);
+        return new FindingFact(0, finding.Check, finding.Severity, text, next?.Command)
         {
             Kind = finding.Key.Kind,
             Object = subject,
             Vms = vms,
             Action = action,
             Nature = finding.Nature,
+            AdviceStart = adviceStart < text.Length ? adviceStart : 0,
+            Involves = ObjectsOf(finding, room - Encoding.UTF8.GetByteCount(text)),
         };
+    }
+
+    /// <returns>Null unless all fit, because a part of the list would hide that the text names further guests.</returns>
+    private static string? ObjectsOf(Finding finding, int freeBytes)
+    {
+        string? objects = finding.Involves is null ? null : string.Join(' ', finding.Involves);
+        return Encoding.UTF8.GetByteCount(objects ?? "") <= Math.Min(freeBytes, FindingFact.PartBytes) ? objects : null;
     }
 
     private static string? NamesOf(IReadOnlyList<string> vms)
@@ -92,7 +104,8 @@ internal sealed class FindingSlots
         return vms.Count == 0 ? null : string.Join(' ', vms.TakeWhile(vm => (bytes += Encoding.UTF8.GetByteCount(vm) + 1) <= FindingFact.PartBytes));
     }
 
-    private static FindingFact Essence(FindingFact fact) => fact with { Slot = 0, Text = FindingText.WithoutNumbers(fact.Text) };
+    private static FindingFact Essence(FindingFact fact) =>
+        fact with { Slot = 0, AdviceStart = 0, Text = FindingText.WithoutNumbers(fact.Text) };
 
     private static FindingKey KeyOf(FindingFact fact) => fact.Key();
 }

@@ -38,20 +38,18 @@ internal static class FindingTitles
             .Replace("{name}", NameOf(same[0]), StringComparison.Ordinal);
     }
 
-    /// <summary>
-    /// Returns each text once, as a sentence. It names its nodes unless all nodes of the title have it. It keeps a command only if the
-    /// finding has no other one.
-    /// </summary>
-    public static IEnumerable<string> DetailsOf(IReadOnlyList<FindingInfo> same)
+    /// <summary>Returns each text once, as a sentence. It names its nodes unless all nodes of the title have it.</summary>
+    /// <param name="hasAdvice">False leaves only the causes.</param>
+    public static IEnumerable<string> DetailsOf(IReadOnlyList<FindingInfo> same, bool hasAdvice = true)
     {
         int all = same.DistinctBy(f => f.Node).Count();
+        FindingKind? kind = same[0].KnownKind();
         return from finding in same
-               group finding by finding.OwnText ?? finding.Text into text
+               let whole = finding.OwnText ?? finding.Text
+               group finding by hasAdvice ? whole : finding.Cause ?? whole into text
                let nodes = text.Select(f => f.Node).OfType<string>().Distinct(StringComparer.Ordinal).ToArray()
-               let isClear = nodes.Length == 0 || (nodes.Length == all && all <= NamesMax)
-                   || same[0].KnownKind() is { NamesItsNode: true }
-               let clause = text.Any(f => f.Next is not null) ? FindingSentence.WithoutCommands(text.Key) : text.Key
-               select FindingSentence.Of(clause, isClear ? null : Listed(nodes, most: 10 * NamesMax));
+               let isClear = nodes.Length == 0 || (nodes.Length == all && all <= NamesMax) || kind is { NamesItsNode: true }
+               select FindingSentence.Of(kind, text.Key, isClear ? null : Listed(nodes, most: 10 * NamesMax));
     }
 
     /// <summary>The node that a finding is about, such as the other end of a tunnel.</summary>

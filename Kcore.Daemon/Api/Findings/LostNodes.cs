@@ -21,9 +21,7 @@ internal sealed record LostNode(Member Member, FindingInfo Finding, HashSet<stri
         { Vms: [var vm] } when other.Is(FindingKinds.VmUnprotected, FindingKinds.VmStranded, FindingKinds.ReplicaUnusable) =>
             Vms.Contains(vm.Name),
         _ when other.Is(FindingKinds.FailedOver) => other.Object == Finding.Object,
-        { Check: "members" or "catalog" or "paths" or "upkeep" } or { Kind: null, Severity: FindingInfos.Warning } =>
-            other.Text.Contains(Member.Name, StringComparison.Ordinal)
-            && FindingText.Words(other.Text).Contains(Member.Name, StringComparer.Ordinal),
+        { Check: "members" or "catalog" or "paths" or "upkeep" } => other.Concerns(Member.Name),
         _ => false,
     };
 }

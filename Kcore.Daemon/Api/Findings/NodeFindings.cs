@@ -13,8 +13,6 @@ namespace Kcore.Daemon.Api.Findings;
 /// </summary>
 internal sealed class NodeFindings(IEnumerable<IFindingSource> sources, ICatalog catalog, TimeProvider time)
 {
-    private const int TextsMax = 5;
-
     private readonly Derived<CatalogView, NodeId[]> _rebooted =
         new(view => [.. view.Origins.Where(origin => origin.Value.Others.OfType<RebootFact>().Any()).Select(origin => origin.Key)]);
 
@@ -34,15 +32,5 @@ internal sealed class NodeFindings(IEnumerable<IFindingSource> sources, ICatalog
         }
     }
 
-    private static Finding Merged(Finding[] same) => same is [var only] ? only : same.MaxBy(f => f.Severity)! with
-    {
-        Text = Joined(same.Select(f => f.Text)),
-        TextInCheck = Joined(same.Select(f => f.TextInCheck)),
-    };
-
-    private static string Joined(IEnumerable<string> texts)
-    {
-        string[] all = [.. texts.Distinct(StringComparer.Ordinal)];
-        return string.Join("; ", all.Take(TextsMax)) + (all.Length > TextsMax ? $"; and {all.Length - TextsMax} more" : "");
-    }
+    private static Finding Merged(Finding[] same) => same is [var only] ? only : Finding.Merged(same);
 }

@@ -68,7 +68,7 @@ internal sealed class RecentEvents : IFindingSource
             nameof(EventTypes.TaskInterrupted) => Remedy.ListTasks,
             _ => Remedy.ListVms,
         };
-        return kind.For(name, text, next) with { Vms = vms };
+        return kind.For(name, text, next).WithGuests(vms) with { Vms = vms };
     }
 
     private void Take(EventInfo item)

@@ -1,7 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
@@ -23,25 +22,28 @@ internal static class RemoteFindings
     private static IEnumerable<FindingInfo> Of(CatalogSnapshot now, IEnumerable<Member> members) =>
         from member in members
         where now.View.Nodes.ContainsKey(member.Id)
-        from fact in FactsOf(now.View.Nodes[member.Id], now.View.Origins[member.Id])
+        from fact in now.View.Origins[member.Id].Findings
+        where fact.Kind is not null
         orderby member.Name, fact.Slot
-        select FindingInfos.Of(FindingOf(fact, member), member.Name) with { OwnText = ShownUrl.Of(fact.Text) };
+        select InfoOf(fact, member);
 
-    private static Finding FindingOf(FindingFact fact, Member node) => new(fact.Key(), fact.Severity, TextOf(fact, node), NextOf(fact, node))
+    private static FindingInfo InfoOf(FindingFact fact, Member node)
     {
-        Nature = fact.Nature,
-        Vms = fact.Vms?.Split(' ', StringSplitOptions.RemoveEmptyEntries) ?? (fact.Key().Vm is { } vm ? [vm] : []),
-    };
-
-    /// <summary>An older version publishes no findings, so only the states of its VMs are known.</summary>
-    private static IEnumerable<FindingFact> FactsOf(NodeFact node, OriginFacts origin) => node.Has(Feature.PublishedFindings)
-        ? origin.Findings
-        : origin.Vms.Select(v => v.Fact)
-            .Where(vm => vm is { State: VmState.Failed or VmState.Paused, Reason: not null })
-            .Select(vm => new FindingFact(0, "vms", Severity.Failure, $"VM {vm.Name} is {vm.State}: {vm.Reason}", $"kctl describe vm {vm.Name}"));
-
-    private static string TextOf(FindingFact fact, Member node) =>
-        FindingKinds.Find(fact.Check, fact.Kind) is { NamesItsNode: true } ? fact.Text : $"node {node.Name}: {fact.Text}";
+        FindingKind? kind = FindingKinds.Find(fact.Check, fact.Kind);
+        (string cause, string? advice) = fact.Parts();
+        var finding = new Finding(fact.Key(), fact.Severity, kind?.WithoutCode(cause) ?? cause, NextOf(fact, node))
+        {
+            Nature = fact.Nature,
+            Vms = fact.Vms?.Split(' ', StringSplitOptions.RemoveEmptyEntries) ?? (fact.Key().Vm is { } vm ? [vm] : []),
+            Involves = fact.Involves?.Split(' ', StringSplitOptions.RemoveEmptyEntries),
+        };
+        string text = ShownUrl.Of(fact.Text);
+        return FindingInfos.Of(finding.WithAdvice(advice), node.Name) with
+        {
+            Text = kind is { NamesItsNode: true } ? text : $"node {node.Name}: {text}",
+            OwnText = text,
+        };
+    }
 
     private static Remedy? NextOf(FindingFact fact, Member node) => fact.ReadRemedy() switch
     {

@@ -81,15 +81,7 @@ internal static class Shown
     public static AnswerFilter Status => Edit((sight, status) =>
     {
         EditFindings(sight, status["findings"]);
-        (status["summary"] as JsonArray)?.RemoveAll(
-            finding => finding?["details"] is JsonArray { Count: > 0 } lines && lines.All(line => NamesOthers(sight, line)));
-        foreach (JsonObject finding in Items(status["summary"]))
-        {
-            Keep(sight, finding["vms"], "name");
-            PruneLists(sight, finding);
-        }
-
-        Prune(sight, status["summary"]);
+        EditSummary(sight, status["summary"]);
         Prune(sight, status["degraded"]);
         PruneLists(sight, status["dataplane"]);
         PruneNext(sight, status);
@@ -135,8 +127,33 @@ internal static class Shown
             finding["details"] = new JsonArray([.. fates.Concat(following).Select(line => (JsonNode)line)]);
         }
 
-        Prune(sight, findings);
+        (findings as JsonArray)?.RemoveAll(finding => MayKnowAll(sight, finding) is { } mayKnow ? !mayKnow : NamesOthers(sight, finding));
     }
+
+    /// <summary>An entry combines findings. Unless the account may know all their objects, only the lines without others stay.</summary>
+    private static void EditSummary(Sight sight, JsonNode? summary)
+    {
+        foreach (JsonObject entry in Items(summary))
+        {
+            Keep(sight, entry["vms"], "name");
+            if (MayKnowAll(sight, entry) == true)
+            {
+                continue;
+            }
+
+            bool isOfOthers = entry["details"] is JsonArray { Count: > 0 } lines && lines.All(line => NamesOthers(sight, line));
+            entry.Remove("involves");
+            PruneLists(sight, entry);
+            if (isOfOthers || NamesOthers(sight, entry))
+            {
+                summary!.AsArray().Remove(entry);
+            }
+        }
+    }
+
+    /// <returns>Null if the finding does not list its objects.</returns>
+    private static bool? MayKnowAll(Sight sight, JsonNode? finding) =>
+        (finding?["involves"] as JsonArray)?.All(subject => sight.MayKnow((string?)subject ?? ""));
 
     private static string? VmOfEvent(JsonNode e) => (string?)e["details"]?["vm"];
 
@@ -188,7 +205,7 @@ internal static class Shown
     }
 
     /// <summary>
-    /// The spec of a VM has whole URLs, and so have the texts of older nodes. Free texts of users stay, because clients send them back.
+    /// The spec of a VM has whole URLs, and so have old stored texts. Free texts of users stay, because clients send them back.
     /// </summary>
     private static JsonNode? WithShownUrls(JsonNode? node) => node switch
     {

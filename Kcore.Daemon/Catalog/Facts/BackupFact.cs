@@ -42,6 +42,9 @@ internal sealed record BackupFact(string Schedule, string Vm, string Node)
     /// <summary>A command that helps on this node.</summary>
     public string? Remedy { get; init; }
 
+    /// <summary>The button of <see cref="Remedy"/>: see <see cref="StoredRemedy"/>. Null if it has none, and up to version 0.4.0.</summary>
+    public string? Action { get; init; }
+
     /// <summary>When a user has cancelled the backup. No node makes it up.</summary>
     public DateTimeOffset? Cancelled { get; init; }
 

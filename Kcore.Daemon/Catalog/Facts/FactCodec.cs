@@ -295,6 +295,7 @@ internal static partial class FactCodec
     {
         BackupFact fact = BackupFields(ref f, v);
         long free = (long)f.OptionalNumber(41, (ulong?)v?.Sight?.FreeBytes, long.MaxValue);
+        fact = fact with { Action = f.OptionalText(42, v?.Action, StoredRemedy.ActionBytes) };
         return fact.Sight is null ? fact : fact with { Sight = fact.Sight with { FreeBytes = free } };
     }
 
@@ -349,7 +350,9 @@ internal static partial class FactCodec
         Object = f.OptionalText(7, v?.Object, FindingFact.PartBytes),
         Vms = f.OptionalText(8, v?.Vms, FindingFact.PartBytes),
         Nature = (FindingNature)f.OptionalNumber(9, (ulong?)v?.Nature, byte.MaxValue),
-        Action = f.OptionalText(10, v?.Action, FindingFact.RemedyBytes),
+        Action = f.OptionalText(10, v?.Action, StoredRemedy.ActionBytes),
+        AdviceStart = (int)f.OptionalNumber(11, (ulong?)v?.AdviceStart, FindingFact.TextBytes),
+        Involves = f.OptionalText(12, v?.Involves, FindingFact.PartBytes),
     };
 
     private static ClusterAddressFact ClusterAddress(ref MapFields f, ClusterAddressFact? v) =>

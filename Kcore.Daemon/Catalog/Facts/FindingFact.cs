@@ -1,5 +1,3 @@
-using System.Text.Json;
-using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 
@@ -17,10 +15,10 @@ internal sealed record FindingFact(int Slot, string Check, Severity Severity, st
 
     public const int RemedyBytes = 240;
 
-    /// <summary>The limit for <see cref="Kind"/>, <see cref="Object"/> and <see cref="Vms"/>.</summary>
+    /// <summary>The limit for <see cref="Kind"/>, <see cref="Object"/>, <see cref="Vms"/> and <see cref="Involves"/>.</summary>
     public const int PartBytes = 160;
 
-    /// <summary>Null from older versions.</summary>
+    /// <summary>Null only in the stored facts of early versions, until their node has withdrawn them.</summary>
     public string? Kind { get; init; }
 
     public string? Object { get; init; }
@@ -30,27 +28,24 @@ internal sealed record FindingFact(int Slot, string Check, Severity Severity, st
 
     public FindingNature Nature { get; init; }
 
-    /// <summary>The rest of a remedy that works on every node, as JSON. Null from versions up to 0.2.0.</summary>
+    /// <summary>See <see cref="StoredRemedy"/>.</summary>
     public string? Action { get; init; }
 
-    /// <summary>Other nodes draw no button for a remedy that works only on this one, so its action is <c>null</c> in JSON.</summary>
-    public static string ActionOf(Remedy remedy) => remedy.RunsAnywhere
-        && JsonSerializer.Serialize(remedy with { Command = "" }, Replies.Json.Remedy) is { Length: <= RemedyBytes } json ? json : "null";
+    /// <summary>The index of the advice in <see cref="Text"/>. 0 if there is none, and from version 0.4.0.</summary>
+    public int AdviceStart { get; init; }
 
-    public Remedy? ReadRemedy()
-    {
-        try
-        {
-            return Remedy is null ? null
-                : Action is null ? ReleasedTexts.RemedyOf(Remedy)
-                : JsonSerializer.Deserialize(Action, Replies.Json.Remedy) is { } rest ? rest.Anywhere() with { Command = Remedy }
-                : new Remedy(Remedy);
-        }
-        catch (JsonException)
-        {
-            return new Remedy(Remedy!);
-        }
-    }
+    /// <summary><see cref="Finding.Involves"/>, separated by spaces. Null if they are unknown or too many, and from version 0.4.0.</summary>
+    public string? Involves { get; init; }
 
-    public FindingKey Key() => Kind is null ? FindingKey.OfOlder(Check, Text) : new FindingKey(Check, Kind, Object ?? "");
+    /// <summary>Other nodes draw no button for a remedy that works only on this one.</summary>
+    public static string ActionOf(Remedy remedy) => remedy.RunsAnywhere ? StoredRemedy.ActionOf(remedy) : StoredRemedy.NoAction;
+
+    public Remedy? ReadRemedy() => Remedy is null ? null : StoredRemedy.Read(Remedy, Action)?.Anywhere() ?? new Remedy(Remedy);
+
+    /// <summary>Divides <see cref="Text"/>. The cause keeps the code of its kind.</summary>
+    public (string Cause, string? Advice) Parts() => AdviceStart > Finding.SeparatorLength && AdviceStart < Text.Length
+        ? (Text[..(AdviceStart - Finding.SeparatorLength)], Text[AdviceStart..])
+        : (Text, null);
+
+    public FindingKey Key() => new(Check, Kind ?? "", Object ?? "");
 }

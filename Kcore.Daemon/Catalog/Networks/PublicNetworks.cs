@@ -28,8 +28,9 @@ internal static class PublicNetworks
             {
                 yield return FindingKinds.NotEncrypted.For(
                     network.Name,
-                    $"{clearText}; {Trust}",
-                    spec.IsRouted ? Remedy.TurnMeshOn : Remedy.Run($"kctl set network {network.Name} --encryption wireguard"));
+                    clearText,
+                    spec.IsRouted ? Remedy.TurnMeshOn : Remedy.Run($"kctl set network {network.Name} --encryption wireguard"))
+                    .WithAdvice(Trust);
             }
         }
     }

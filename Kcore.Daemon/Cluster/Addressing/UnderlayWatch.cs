@@ -101,7 +101,8 @@ internal sealed partial class UnderlayWatch : HostUpkeep
         if (underlay.DeadDevice is { } dead)
         {
             yield return FindingKinds.NoCarrier.For(
-                $"the device {dead}, which leads to the other nodes, is switched off or has no carrier: check the cable")
+                $"the device {dead}, which leads to the other nodes, is switched off or has no carrier")
+                .WithAdvice("check the cable", ':')
                 .WithHint($"ip link set {dead} up");
         }
 
@@ -109,7 +110,8 @@ internal sealed partial class UnderlayWatch : HostUpkeep
         {
             yield return FindingKinds.GatewaySilent.For(
                 $"the default gateway {gateway.Address} does not answer ARP on {gateway.Device}, "
-                    + "so this host and its guests do not reach the outside: check that router")
+                    + "so this host and its guests do not reach the outside")
+                .WithAdvice("check that router", ':')
                 .WithHint($"ping -c 3 {gateway.Address}");
         }
     }

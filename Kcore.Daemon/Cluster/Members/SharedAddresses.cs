@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Members;
@@ -9,16 +10,25 @@ namespace Kcore.Daemon.Cluster.Members;
 /// </summary>
 internal static class SharedAddresses
 {
-    /// <summary>Returns one sentence for each shared address, with a solution.</summary>
-    public static IEnumerable<string> Of(MembershipView members) =>
+    /// <summary>Returns one finding for each shared address.</summary>
+    public static IEnumerable<Finding> Of(MembershipView members) =>
         from member in members.Members
         where member.Status != MemberStatus.Left && !IPAddress.IsLoopback(member.Endpoint.Address)
         group member by member.Endpoint.Address into sharing
         where sharing.Count() > 1
         orderby sharing.Key.ToString()
-        select $"nodes {string.Join(", ", sharing.Select(Text).Order(StringComparer.Ordinal))} have the same address {sharing.Key}, so only one of them is reached: "
-            + "set advertise in /etc/kcore/kcored.yaml to an address that no other host has"
-            + (sharing.FirstOrDefault(m => m.Status == MemberStatus.Dead) is { } dead ? $"; if {dead.Name} was replaced, remove it" : "");
+        select FindingOf(sharing.Key, [.. sharing]);
+
+    private static Finding FindingOf(IPAddress address, Member[] sharing)
+    {
+        string nodes = string.Join(", ", sharing.Select(Text).Order(StringComparer.Ordinal));
+        Member? dead = sharing.FirstOrDefault(m => m.Status == MemberStatus.Dead);
+        string advice = "set advertise in /etc/kcore/kcored.yaml to an address that no other host has"
+            + (dead is null ? "" : $"; if {dead.Name} was replaced, remove it");
+        return FindingKinds.AddressShared.For($"{address}", $"nodes {nodes} have the same address {address}, so only one of them is reached")
+            .WithAdvice(advice, ':')
+            .WithNodes(sharing.Select(m => m.Name));
+    }
 
     private static string Text(Member member) => member.Status == MemberStatus.Dead ? $"{member.Name} (dead)" : member.Name;
 }

@@ -22,7 +22,8 @@ internal static class SilentMembers
         }
 
         int port = others.FirstOrDefault()?.Endpoint.Port ?? 7946;
-        return FindingKinds.MembersSilent.For($"no other member answers this node: check its link, and that port {port} is open")
+        return FindingKinds.MembersSilent.For("no other member answers this node")
+            .WithAdvice($"check its link, and that port {port} is open", ':')
             .WithHint($"tcpdump -ni {device} udp port {port} shows whether their packets arrive at this host");
     }
 }

@@ -20,9 +20,10 @@ internal sealed class DetourLoop(PeerConnector connector, Func<NodeId, Member?> 
         where detour.Value.IsCut && peer is not null && relay is not null
         select FindingKinds.ConnectionCut.For(
             peer.Name,
-            $"node {peer.Name} (TCP {peer.RaftEndpoint}) answers only through node {relay.Name}: "
-                + "check the cables, switches and firewalls on the direct way",
-            Remedy.ShowNode(peer.Name)));
+            $"node {peer.Name} (TCP {peer.RaftEndpoint}) answers only through node {relay.Name}",
+            Remedy.ShowNode(peer.Name))
+            .WithAdvice("check the cables, switches and firewalls on the direct way", ':')
+            .WithNodes(relay.Name));
 
     protected override int AtOnce => 16;
 

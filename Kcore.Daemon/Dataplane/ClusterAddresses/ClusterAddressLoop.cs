@@ -119,8 +119,9 @@ internal sealed class ClusterAddressLoop(
         if (_keeper.Stranger is { } stranger)
         {
             string mac = DerivedNames.MacText(stranger);
-            string text = $"the machine {mac} uses the address {election.Address} of the cluster: change one of the two";
-            yield return FindingKinds.ClusterAddressInUse.For(text, Remedy.Run("kctl set cluster --help"));
+            string text = $"the machine {mac} uses the address {election.Address} of the cluster";
+            yield return FindingKinds.ClusterAddressInUse.For(text, Remedy.Run("kctl set cluster --help"))
+                .WithAdvice("change one of the two", ':');
         }
     }
 }

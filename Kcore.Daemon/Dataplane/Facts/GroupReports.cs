@@ -63,13 +63,6 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
 
     private static IEnumerable<Finding> OfRules(CatalogSnapshot now)
     {
-        if (!now.View.Groups.IsEmpty && now.Lacking(Feature.FirewallGroups).FirstOrDefault().Value is { } older)
-        {
-            yield return FindingKinds.GroupsNotApplied.For(
-                $"node {older.Name} runs version {older.Version}, which does not apply the rules of firewall groups: its guests accept every connection",
-                Remedy.ListVersions);
-        }
-
         RuleParties parties = new(now.View, now.Gossip.Members.Self);
         foreach (Group group in now.View.Groups)
         {

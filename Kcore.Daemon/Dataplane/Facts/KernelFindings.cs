@@ -24,17 +24,15 @@ internal sealed class KernelFindings(
             [
                 .. pass.Error is { } error ? [OfFailedPass(error)] : Array.Empty<Finding>(),
                 .. pass.Blocks.Select(OfBlock),
-                .. kernel.Fights.Select(f => FindingKinds.ChangedBack.For(
-                    f.Object, $"DriftFight: {f}") with { TextInCheck = f.ToString() }),
+                .. kernel.Fights.Select(f => FindingKinds.ChangedBack.For(f.Object, f.ToString()) with { TextInCheck = f.ToString() }),
                 .. from network in pass.Networks
                    where network.Value.Outage is not null
-                   let text = $"network {network.Key}: {network.Value.Outage}"
-                   select FindingKinds.NetworkNotWorking.ForSubject(text, Remedy.ShowNetwork(network.Key)),
-                .. Networks(pass, services.Current, mesh.Current).Select(text => FindingKinds.NetworkNotWorking.ForSubject(text)),
+                   select NotWorking($"network {network.Key}", network.Value.Outage!, Remedy.ShowNetwork(network.Key)),
+                .. Networks(pass, services.Current, mesh.Current),
                 .. lans.Current.AppliedTo(pass).Networks.Where(n => n.Value.IsPending).Select(n => FindingKinds.NetworkPending.For(
                     n.Key, $"network {n.Key}: {n.Value.Failure}")),
                 .. Spoofing(pass, [.. kernel.RecentDrops], catalog.Current.Current.View),
-                .. pass.Advisories.Select(text => FindingKinds.HostAdvisory.ForSubject(text)),
+                .. pass.Advisories.Select(a => FindingKinds.HostAdvisory.For(a.Key, a.Cause).WithAdvice(a.Advice, ':')),
             ];
         }
     }
@@ -45,29 +43,33 @@ internal sealed class KernelFindings(
     /// <summary>Only <c>kctl doctor</c> lists the commands for all blocks, and those that change the stored configuration.</summary>
     private static Finding OfBlock(FirewallBlock block)
     {
-        string advice = block.Next switch
+        string? advice = block.Next switch
         {
-            null => $"; {block.Remedy}",
-            _ when block.Next.Command == block.Remedy => "",
-            _ => "; the suggested command lasts only until the firewall is reloaded",
+            null => block.Remedy,
+            _ when block.Next.Command == block.Remedy => null,
+            _ => "the suggested command lasts only until the firewall is reloaded",
         };
         string name = $"{block.Traffic} {block.Bridge}".Trim();
-        return FindingKinds.FirewallBlocks.For(name, $"HostFirewallBlocks: {block.Cause}{advice}", block.Next) with
+        return FindingKinds.FirewallBlocks.For(name, block.Cause, block.Next).WithAdvice(advice) with
         {
             TextInCheck = block.ToString(),
         };
     }
 
-    private static IEnumerable<string> Networks(ReconcileStatus pass, ServiceStatus services, MeshStatus mesh)
+    /// <param name="subject">The object of the key. If it concerns one network, it ends with the name of that network.</param>
+    private static Finding NotWorking(string subject, string problem, Remedy? next = null) =>
+        FindingKinds.NetworkNotWorking.For(subject, $"{subject}: {problem}", next);
+
+    private static IEnumerable<Finding> Networks(ReconcileStatus pass, ServiceStatus services, MeshStatus mesh)
     {
         if (mesh.Failure is { } closed)
         {
-            yield return $"encrypted networks: {closed}";
+            yield return NotWorking("encrypted networks", closed);
         }
 
         if (pass.Unrouted is { } unrouted)
         {
-            yield return $"guests of other hosts are not reached: {unrouted}";
+            yield return NotWorking("guests of other hosts are not reached", unrouted);
         }
 
         foreach ((string network, NetworkHealth health) in pass.Networks)
@@ -75,7 +77,7 @@ internal sealed class KernelFindings(
             IEnumerable<string> shortfalls = health.Shortfalls.Where(shortfall => shortfall != health.Outage);
             foreach (string problem in health is { Failure: { } failure, IsPending: false } ? shortfalls.Prepend(failure) : shortfalls)
             {
-                yield return $"network {network}: {problem}";
+                yield return NotWorking($"network {network}", problem);
             }
 
             foreach ((string nic, NicHealth state) in health.Nics)
@@ -83,14 +85,14 @@ internal sealed class KernelFindings(
                 // A NIC whose container has ended is not a problem of the node. The list of NICs shows it.
                 if (state is { Failure: { } reason, IsGuestGone: false })
                 {
-                    yield return $"NIC {nic} on {network}: {reason}";
+                    yield return NotWorking($"NIC {nic} on {network}", reason);
                 }
             }
         }
 
         foreach ((string network, string failure) in services.Dns.Concat(services.Dhcp.Select(d => KeyValuePair.Create(d.Key, d.Value.Failure!)).Where(d => d.Value is not null)))
         {
-            yield return $"network {network}: {failure}";
+            yield return NotWorking($"network {network}", failure);
         }
     }
 
@@ -108,7 +110,7 @@ internal sealed class KernelFindings(
 
         string text = $"NIC {drop.Nic} on {drop.Network} sends {SpoofingEvents.Describe(drop.Reason)}, and these frames are dropped";
         Finding finding = drop.Reason == DropReason.Node
-            ? kind.For(nic, $"{text}; a router needs --allow-spoofing", AllowSpoofing(drop, view))
+            ? kind.For(nic, text, AllowSpoofing(drop, view)).WithAdvice("a router needs --allow-spoofing")
             : kind.For(nic, text);
         return finding with { TextInCheck = count };
     });

@@ -39,11 +39,11 @@ internal sealed partial class FirewallLoop(
         Remedy? addition = firewall.BehindWildcards.FirstOrDefault(b => b.Next is not null)?.Next;
         foreach (FirewallPermit rule in firewall.Wildcards)
         {
-            string text = $"the rule '{rule}' also matches a bridge to the LAN, whose machines then bypass the firewall of Docker. "
-                + "Remove it, also from files that restore it at boot"
+            string text = $"the rule '{rule}' also matches a bridge to the LAN, whose machines then bypass the firewall of Docker";
+            string advice = "Remove it, also from files that restore it at boot"
                 + (exact.Length == 0 ? "" : ". Before that, add exact rules for the other bridges");
             Remedy removal = rule.Program == "iptables" ? Remedy.Run($"iptables {rule.Remove}") : Remedy.Run($"ip6tables {rule.Remove}");
-            Finding finding = FindingKinds.FirewallRuleTooWide.For(rule.ToString(), text, addition ?? removal);
+            Finding finding = FindingKinds.FirewallRuleTooWide.For(rule.ToString(), text, addition ?? removal).WithAdvice(advice, '.');
             yield return exact.Length == 0 ? finding : finding.WithHint($"run: {string.Join(" && ", exact)}");
         }
     }

@@ -25,7 +25,7 @@ internal sealed class BridgeFirewallCheck(
         {
             if (await firewall.DifferenceAsync(bridge, card, isMoved: true, token) is { } found)
             {
-                findings.Add(FindingKinds.BridgeRulesDiffer.For(bridge, $"{found.Cause}; {found.WayOut}", found.Next));
+                findings.Add(FindingKinds.BridgeRulesDiffer.For(bridge, found.Cause, found.Next).WithAdvice(found.WayOut));
             }
         }
 

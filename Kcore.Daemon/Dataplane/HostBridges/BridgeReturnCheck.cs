@@ -21,9 +21,8 @@ internal sealed class BridgeReturnCheck(HostBridgeScript script, TimeProvider ti
         .. base.Findings,
         .. _cards.Where(c => c.Value.Difference is not null).Select(c => FindingKinds.NicNotRestored.For(
             c.Key,
-            $"after the address of the host moved back from {c.Value.Bridge} to {c.Key}, {c.Value.Difference}; "
-                + "restart the network of the host",
-            Remedy.Run($"ip address show dev {c.Key}"))),
+            $"after the address of the host moved back from {c.Value.Bridge} to {c.Key}, {c.Value.Difference}",
+            Remedy.Run($"ip address show dev {c.Key}")).WithAdvice("restart the network of the host")),
     ];
 
     public void Expect(string bridge, string card, HostNetworking before) => _cards[card] = new Expected(bridge, before, Now);

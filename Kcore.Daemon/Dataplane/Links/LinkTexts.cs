@@ -61,10 +61,12 @@ internal static class LinkTexts
         string subject = $"{Subject(worst.Path)} to {Nodes(sights.Where(sight => sight.State == worst.State), nameOf)}";
         string use = worst.IsInUse ? "is still in use, because no other link works" : "is not used";
         string text = worst.State == LinkState.Lossy
-            ? $"{subject} loses packets, and {use}: {LossOf(worst)}; check the cables and the NICs"
+            ? $"{subject} loses packets, and {use}: {LossOf(worst)}"
             : $"{subject} loses no more packets, and is on probation: for 10 s, or for 10 minutes after a second failure";
         return FindingKinds.LinkLossy.For(
-            $"{worst.Path.Link}", text, Remedy.Run($"ip -s -s link show dev {ShellWord.Of(worst.Path.Own.Device)}"));
+            $"{worst.Path.Link}", text, Remedy.Run($"ip -s -s link show dev {ShellWord.Of(worst.Path.Own.Device)}"))
+            .WithAdvice(worst.State == LinkState.Lossy ? "check the cables and the NICs" : null)
+            .WithNodes(sights.Select(sight => nameOf(sight.Peer)));
     }
 
     private static string LossOf(LinkSight sight) =>

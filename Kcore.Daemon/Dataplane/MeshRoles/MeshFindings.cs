@@ -38,8 +38,8 @@ internal sealed class MeshFindings(
             {
                 string asked =
                     string.Join(", ", seeds.Current.Current.Seeds.Take(NamedMax).Select(e => $"UDP port {e.Port} of {e.Address}"));
-                yield return FindingKinds.NoMemberReachable.For(
-                    $"no member answers at {asked}: open this port in the firewalls on the way, or forward it at the router of a member")
+                yield return FindingKinds.NoMemberReachable.For($"no member answers at {asked}")
+                    .WithAdvice("open this port in the firewalls on the way, or forward it at the router of a member", ':')
                     .WithHint("if only this host is reachable, run on a member: kctl cluster token --invite ADDRESS_OF_THIS_HOST");
             }
 
@@ -53,14 +53,16 @@ internal sealed class MeshFindings(
                     ? $"this node and node {name} have different cluster keys: the one that was away during a rotation needs a new token"
                     : $"node {name} has another cluster key, so it needs a new token";
                 yield return FindingKinds.LockedOut.For(text, Remedy.Run("kctl cluster join --help"))
+                    .WithNodes(name)
                     .WithHint("kctl cluster token creates a token, and kctl cluster join TOKEN uses it");
             }
             else if (isCutOff)
             {
-                yield return FindingKinds.NoMemberReachable.For(
-                    $"no member answers in the mesh: if they run, open {PortsOf(sights, now)} in the firewalls on the way, "
-                        + $"or let UDP port {self.WireguardPort} of this host be reached from outside",
-                    Remedy.ListVersions);
+                string advice = $"if they run, open {PortsOf(sights, now)} in the firewalls on the way, "
+                    + $"or let UDP port {self.WireguardPort} of this host be reached from outside";
+                yield return FindingKinds.NoMemberReachable.For("no member answers in the mesh", Remedy.ListVersions)
+                    .WithAdvice(advice, ':')
+                    .WithNodes(sights.Take(NamedMax).Select(sight => now.NameOf(sight.Node)));
             }
         }
     }

@@ -398,31 +398,35 @@ internal sealed partial class KernelReader(
     ];
 
     /// <param name="bridgedPasses">See <see cref="ObservedState.BridgedFramesPassFirewall"/>.</param>
-    internal static IEnumerable<string> Advisories(LinkInfo[] owned, bool bridgedPasses, ImmutableArray<RoutedIntent> routed)
+    internal static IEnumerable<Advisory> Advisories(LinkInfo[] owned, bool bridgedPasses, ImmutableArray<RoutedIntent> routed)
     {
         // The answer of a pod on the same bridge must pass connection tracking, which gives it the address of the Service again.
         if (!bridgedPasses && routed is [var pods, ..])
         {
-            yield return $"pods of network {pods.Name} do not reach pods of this host through a Service of Kubernetes: "
-                + "load the kernel module br_netfilter, and set net.bridge.bridge-nf-call-iptables to 1";
+            string key = $"pods of network {pods.Name} do not reach pods of this host through a Service of Kubernetes";
+            yield return new Advisory(key, key, "load the kernel module br_netfilter, and set net.bridge.bridge-nf-call-iptables to 1");
         }
 
         if (owned.Length > 0 && bridgedPasses && routed.IsEmpty)
         {
-            yield return "bridged frames pass the host's firewall (net.bridge.bridge-nf-call-iptables is 1): "
-                + "a foreign drop rule in forward also drops traffic between guests";
+            yield return new Advisory(
+                "bridged frames pass the host's firewall (net.bridge.bridge-nf-call-iptables is #)",
+                "bridged frames pass the host's firewall (net.bridge.bridge-nf-call-iptables is 1): "
+                    + "a foreign drop rule in forward also drops traffic between guests");
         }
 
         foreach (LinkInfo link in owned)
         {
             if (link.Bridge is { Stp: true } or { ForwardDelay: > 0 })
             {
-                yield return $"{link.Name} has spanning tree or a forward delay, which another program enabled: guests may wait 30 s for the network";
+                string key = $"{link.Name} has spanning tree or a forward delay, which another program enabled";
+                yield return new Advisory(key, $"{key}: guests may wait 30 s for the network") { Bridge = link.Name };
             }
 
             if (link.Bridge is { MulticastSnooping: true })
             {
-                yield return $"{link.Name} has multicast snooping, which another program enabled: IPv6 neighbour discovery may stop";
+                string key = $"{link.Name} has multicast snooping, which another program enabled";
+                yield return new Advisory(key, $"{key}: IPv6 neighbour discovery may stop") { Bridge = link.Name };
             }
         }
     }

@@ -67,7 +67,7 @@ internal sealed record ObservedState
     public bool BridgedFramesPassFirewall { get; init; }
 
     /// <summary>Conditions of the host that Kcore does not change but that the administrator should know about.</summary>
-    public ImmutableArray<string> Advisories { get; init; } = [];
+    public ImmutableArray<Advisory> Advisories { get; init; } = [];
 }
 
 /// <summary>A device without the mark of Kcore.</summary>

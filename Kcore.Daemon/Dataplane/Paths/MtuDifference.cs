@@ -24,7 +24,7 @@ internal static class MtuDifference
         string raise = string.Create(CultureInfo.InvariantCulture, $"if the LAN carries it, raise the MTU of {card} to {mtu}");
         return local.Mtu >= mtu
             ? null
-            : FindingKinds.MtuTooSmall.For(
-                $"the device {difference}: large frames of guests do not arrive here; {raise}{MtuAdvice.Alternative(next)}", next);
+            : FindingKinds.MtuTooSmall.For($"the device {difference}: large frames of guests do not arrive here", next)
+                .WithAdvice(raise + MtuAdvice.Alternative(next));
     }
 }

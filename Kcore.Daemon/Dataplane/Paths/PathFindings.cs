@@ -38,9 +38,8 @@ internal sealed class PathFindings(
 
             if (paths.Current.Select(p => p.Obstacle).FirstOrDefault(o => o is not null) is { } obstacle)
             {
-                yield return FindingKinds.TunnelsNotProbed.For(
-                    $"{obstacle}: the service needs the capability CAP_NET_RAW, and an IPv4 address to advertise",
-                    Remedy.Run("systemctl status kcored"));
+                yield return FindingKinds.TunnelsNotProbed.For(obstacle, Remedy.Run("systemctl status kcored"))
+                    .WithAdvice("the service needs the capability CAP_NET_RAW, and an IPv4 address to advertise", ':');
             }
 
             if (hosts.Current.Obstacle is { } unasked)
@@ -52,7 +51,8 @@ internal sealed class PathFindings(
             {
                 if (PathFinding.Of(now.NameOf(peer), sight, local, narrowest) is { } finding)
                 {
-                    yield return FindingKinds.TunnelBroken.For(now.NameOf(peer), finding.Text, finding.Next) with
+                    yield return FindingKinds.TunnelBroken.For(now.NameOf(peer), finding.What, finding.Next)
+                        .WithAdvice(finding.Advice, ':') with
                     {
                         TextInCheck = finding.ToString(),
                     };

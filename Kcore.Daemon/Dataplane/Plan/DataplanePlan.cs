@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.Observed;
 
 namespace Kcore.Daemon.Dataplane.Plan;
 
@@ -12,7 +13,7 @@ internal sealed record DataplanePlan(
     ImmutableArray<DataplaneStep> HeldBack,
     string? HeldBackReason,
     ImmutableArray<Refusal> Refusals,
-    ImmutableArray<string> Advisories)
+    ImmutableArray<Advisory> Advisories)
 {
     public bool IsEmpty => Steps.IsEmpty;
 }

@@ -4,6 +4,7 @@ using System.Net;
 using System.Text;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Dataplane.Entries;
+using Kcore.Daemon.Dataplane.Observed;
 
 namespace Kcore.Daemon.Dataplane.Plan;
 
@@ -37,7 +38,7 @@ internal static class PlanRenderer
         }
 
         int Count(char op) => lines.Count(l => l.Op == op);
-        foreach (string advisory in plan.Advisories)
+        foreach (Advisory advisory in plan.Advisories)
         {
             text.Append(CultureInfo.InvariantCulture, $"note: {advisory}\n");
         }

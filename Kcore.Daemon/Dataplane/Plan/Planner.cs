@@ -65,13 +65,7 @@ internal static class Planner
             held && removals.Count > 0 ? desired.DeletionsHeldBack : null,
             [.. desired.Refusals, .. links.Refusals, .. FilteringBridges.Refusals(desired, observed)],
             desired.Node.Self?.MissingGateway is { } missing
-                ?
-                [
-                    .. observed.Advisories,
-                    $"gatewayInterface names {missing}, which this host does not have, "
-                        + $"so guests leave by {desired.Node.Self.EgressInterface}: "
-                        + "correct it in /etc/kcore/kcored.yaml, and restart kcored",
-                ]
+                ? [.. observed.Advisories, MissingGateway(missing, desired.Node.Self.EgressInterface)]
                 : observed.Advisories);
 
         // A device that this plan creates has the default values. If an existing device lacks the file, this kernel does not have the setting.
@@ -84,6 +78,12 @@ internal static class Planner
             select new DataplaneStep.WriteSysctl(wanted.Value, value, wanted.Origin);
 
         bool IsMade(Sysctl setting) => setting.Device is { } device && links.IsMade(device);
+    }
+
+    private static Advisory MissingGateway(string missing, string? used)
+    {
+        string key = $"gatewayInterface names {missing}, which this host does not have, so guests leave by {used}";
+        return new Advisory(key, key, "correct it in /etc/kcore/kcored.yaml, and restart kcored");
     }
 
     private static bool OpensGate(DataplaneStep step) => step is DataplaneStep.RemoveEntry { Entry: PortGate };

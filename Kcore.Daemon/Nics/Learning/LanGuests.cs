@@ -49,8 +49,10 @@ internal static class LanGuests
         select FindingKinds.SameAddress.For(
             $"{shared.Network}/{shared.Address}",
             $"{string.Join(" and ", users.Select(n => $"NIC '{n.Fact.Name}' on node {now.NameOf(n.Node)}"))} have the same address "
-                + $"{shared.Address} in network '{shared.Network}': change it in one guest, or in the DHCP server",
-            Remedy.ListNics);
+                + $"{shared.Address} in network '{shared.Network}'",
+            Remedy.ListNics)
+            .WithAdvice("change it in one guest, or in the DHCP server", ':')
+            .WithGuests(users.Select(n => n.Fact.Name));
 
     private static bool IsUp(NodeId node, CatalogSnapshot now) =>
         now.Gossip.Members.Find(node) is { Status: MemberStatus.Alive or MemberStatus.Suspect };

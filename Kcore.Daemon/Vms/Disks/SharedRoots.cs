@@ -32,8 +32,10 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
         where others.Length > 0
         select FindingKinds.DirectoryShared.For(
             storage,
-            $"{Cause(storage, others)}, so it takes no migrations or replicas; {Advice(storage, others)}",
-            Remedy.Run($"df {ShellWord.Of(root)}"));
+            $"{Cause(storage, others)}, so it takes no migrations or replicas",
+            Remedy.Run($"df {ShellWord.Of(root)}"))
+            .WithAdvice(Advice(storage, others))
+            .WithNodes(others.Select(catalog.Current.Current.NameOf));
 
     /// <summary>Marks a root, and returns the other nodes that use it.</summary>
     public NodeId[] Inspect(string? storage)

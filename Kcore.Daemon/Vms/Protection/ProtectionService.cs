@@ -181,7 +181,7 @@ internal sealed class ProtectionService(
     /// <returns>False if the VM has no such replica.</returns>
     private bool TryChooseNext(VmRecord vm, NodeId? node)
     {
-        if (node is null || vm.Protection is not { IsAlone: false } || catalog.Current.Current.Lacks(node.Value, Feature.NextReplicas))
+        if (node is null || vm.Protection is not { IsAlone: false })
         {
             return false;
         }

@@ -34,7 +34,7 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             yield return FindingKinds.BackupFailed.For(
                 $"{name}@{node.Key}",
                 $"schedule '{name}': the backup of VM '{first.Vm}'{others} failed on node {node.Key}: {first.Failure}",
-                node.Key == self && first is { Remedy: { } next } ? ReleasedTexts.RemedyOf(next) : Remedy.ShowSchedule(name)) with
+                (node.Key == self ? RemedyOf(first) : null) ?? Remedy.ShowSchedule(name)) with
             {
                 Severity = state.Vms.Any(v => v.Missing is not null && node.Any(f => f.Vm == v.Vm)) ? Severity.Failure : Severity.Warning,
                 Vms = [.. node.Select(f => f.Vm).Order(StringComparer.Ordinal)],
@@ -51,7 +51,7 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             yield return FindingKinds.ScheduleWithoutNode.For(
                 name,
                 $"schedule '{name}' makes no backups, because none of its nodes is up: {string.Join(", ", state.Schedule.Nodes)}",
-                Remedy.Run($"kctl set schedule {name} --node {self}"));
+                Remedy.Run($"kctl set schedule {name} --node {self}")).WithNodes(state.Schedule.Nodes);
         }
 
         if (state.Vms.Where(v => now - v.Overdue > Late).ToArray() is [var oldest, ..] late)
@@ -60,7 +60,7 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             yield return FindingKinds.BackupsLate.For(
                 name,
                 $"schedule '{name}' is late for {late.Length} of {state.Vms.Count(v => v.Exists)} VMs, such as '{oldest.Vm}', {age}",
-                Remedy.ShowSchedule(name)) with
+                Remedy.ShowSchedule(name)).WithGuests(oldest.Vm) with
             {
                 Vms = [.. late.Select(v => v.Vm)],
             };
@@ -90,6 +90,9 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             yield return FindingKinds.OffsiteCopyWarning.For(name, $"schedule '{name}': {warning}", Remedy.ShowEvents);
         }
     }
+
+    private static Remedy? RemedyOf(BackupFact failure) =>
+        failure.Remedy is null ? null : StoredRemedy.Read(failure.Remedy, failure.Action) ?? Remedy.Run(failure.Remedy);
 
     private static string? CopyFindingOf(ScheduleState state, DateTimeOffset now)
     {

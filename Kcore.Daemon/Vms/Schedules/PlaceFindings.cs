@@ -17,9 +17,9 @@ internal static class PlaceFindings
             string rest = string.Join(", ", others.SelectMany(nodes => nodes).Order(StringComparer.Ordinal));
             yield return FindingKinds.BackupsUnshared.For(
                 name,
-                $"schedule '{name}': the backups in {to} on {string.Join(", ", best)} cannot be seen on {rest}; "
-                    + "mount the same share on all its nodes, or name only those that have it",
-                Remedy.Run($"kctl set schedule {name} --node {string.Join(" --node ", best)}"));
+                $"schedule '{name}': the backups in {to} on {string.Join(", ", best)} cannot be seen on {rest}",
+                Remedy.Run($"kctl set schedule {name} --node {string.Join(" --node ", best)}"))
+                .WithAdvice("mount the same share on all its nodes, or name only those that have it");
         }
 
         if (state.HasNode && state.Vms.Where(vm => vm is { Exists: true, Reach.Unreachable: not null }).ToArray() is [var first, ..] lost)
@@ -29,7 +29,7 @@ internal static class PlaceFindings
                 name,
                 $"schedule '{name}': no live node finds the latest backup of VM '{first.Vm}'{more} in {to}; "
                     + $"node {first.Reach.Unreachable!.Node} has made it",
-                Remedy.ShowSchedule(name)) with
+                Remedy.ShowSchedule(name)).WithGuests(first.Vm) with
             {
                 Vms = [.. lost.Select(vm => vm.Vm)],
             };

@@ -52,11 +52,18 @@ internal sealed class ScheduledBackups(
             Failed = warning is null ? null : ended,
             Failure = FactText.Shortened(warning),
             Remedy = RemedyOf(failedCheck),
+            Action = ActionOf(failedCheck),
         };
     }
 
-    public static Func<BackupFact, BackupFact> Failed(Problem problem, DateTimeOffset ended, string? host) =>
-        fact => fact with { Failed = ended, FailedOn = host, Failure = FactText.Shortened(problem.Message), Remedy = RemedyOf(problem) };
+    public static Func<BackupFact, BackupFact> Failed(Problem problem, DateTimeOffset ended, string? host) => fact => fact with
+    {
+        Failed = ended,
+        FailedOn = host,
+        Failure = FactText.Shortened(problem.Message),
+        Remedy = RemedyOf(problem),
+        Action = ActionOf(problem),
+    };
 
     /// <summary>Works until no backup of the schedule is due on this node. Each VM gets the settings that the schedule has at its turn.</summary>
     /// <exception cref="RefusedException">A VM has no new backup, or the schedule was deleted.</exception>
@@ -102,6 +109,9 @@ internal sealed class ScheduledBackups(
     private static VmIdentity IdentityOf(VmBackupState vm) => new(vm.Vm, vm.Instance);
 
     private static string? RemedyOf(Problem? problem) => problem?.Next is { Length: <= 120 } next ? next : null;
+
+    private static string? ActionOf(Problem? problem) =>
+        problem?.Remedy is { Operation: not null } remedy && RemedyOf(problem) is not null ? StoredRemedy.ActionOf(remedy) : null;
 
     private ImmutableArray<VmBackupState> Due(ScheduleState state) => state.Vms.RemoveAll(vm => vm.Node != self.Name);
 

@@ -6,13 +6,7 @@ import type { Schema, Vm } from "./types";
 
 export type Finding = Schema<"FindingSummary">;
 
-/** `kctl ui` can show an older daemon, whose findings have no titles and cannot be acknowledged. */
-const ofOlder = ({ severity, text, vms, action, next, object, node, consequences }: Schema<"FindingInfo">): Finding => ({
-  id: "", category: severity, title: text, details: [], vms, action: action ?? (next ? { command: next } : undefined),
-  objects: [object ?? "", `node/${node ?? ""}`], consequences: consequences?.map(title => ({ title, details: [] })),
-});
-
-export const findings = computed(() => status.value?.summary ?? status.value?.findings?.map(ofOlder) ?? []);
+export const findings = computed(() => status.value?.summary ?? []);
 
 export const findingsOf = (object: string) => findings.value.filter(finding => finding.objects?.includes(object));
 

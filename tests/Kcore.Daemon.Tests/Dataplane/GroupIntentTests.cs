@@ -288,10 +288,6 @@ public sealed class GroupIntentTests
         // The counters stay for an hour, but a rule that was added meanwhile allows the connections.
         now = Snapshot([.. Facts, Setting("db", ["db-*"], ["web:20-30", "192.0.2.0/24"]), Setting("web", ["web-*"], null)]);
         Assert.DoesNotContain(GroupReports.Of(now, traffic), f => f.Text.Contains("refused", StringComparison.Ordinal));
-
-        // The nodes of these facts announce no feature level.
-        Assert.Contains(
-            GroupReports.Of(now, GroupTraffic.None), f => f.Text.Contains("which does not apply the rules of firewall groups", StringComparison.Ordinal));
     }
 
     [Fact]

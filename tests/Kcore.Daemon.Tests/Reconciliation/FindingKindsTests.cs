@@ -53,7 +53,6 @@ public sealed class FindingKindsTests
         Assert.Equal(new FindingKey("vms", "crashed", "vm/db"), crash.Key);
         Assert.Equal((Severity.Warning, FindingNature.Event), (crash.Severity, crash.Nature));
         Assert.Equal("", FindingKinds.StorageNearlyFull.KeyOf(null).Object);
-        Assert.Equal("link # of eth0", FindingKinds.HostAdvisory.ForSubject("link 2 of eth0: it is slow").Key.Object);
     }
 
     private static bool IsFactory(MemberInfo member) =>

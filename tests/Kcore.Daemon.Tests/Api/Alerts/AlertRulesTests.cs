@@ -3,6 +3,7 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Alerts;
 using Kcore.Daemon.Api.Findings;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Gossip;
 
@@ -47,14 +48,20 @@ public sealed class AlertRulesTests
     [Fact]
     public void A_dead_node_is_one_problem_with_its_consequences()
     {
-        var copy = new FindingInfo("vms", "warning", "VM db is not protected: node n3 with its replica does not answer");
+        var copy = new FindingInfo("vms", "warning", "VM db is not protected: node n3 with its replica does not answer")
+        {
+            Kind = "unprotected",
+            Object = "vm/db",
+            Vms = [new AffectedVm("db", "unprotected")],
+        };
+        _catalog = [TestFacts.Row(new(1, "db", new NodeId(1), new NodeId(3), true, false))];
         _dead = ["n3"];
-        Pass(60, copy, new FindingInfo("catalog", "failure", "the catalog differs from that of n3 since 4.0 s"));
+        Pass(60, copy, FindingInfos.Of(FindingKinds.CatalogDiffers.For("n3", "the catalog differs from that of n3 since 4.0 s"), null));
         _dead = [];
         Pass(10, copy);
         Pass(60);
         Assert.Equal(["failure: node n3 is dead", "solved: node n3 is dead"], Titles);
-        Assert.Contains($"\nAlso: {copy.Text}\n", _received[0].Text, StringComparison.Ordinal);
+        Assert.Contains("\nAlso: VM db is not protected\n", _received[0].Text, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -176,7 +183,8 @@ public sealed class AlertRulesTests
     [Fact]
     public void The_outbox_is_bounded_and_keeps_room_for_failures()
     {
-        FindingInfo[] warnings = [.. Enumerable.Range(0, 300).Select(i => new FindingInfo("vms", "warning", $"VM v{i} is slow"))];
+        FindingInfo[] warnings =
+            [.. Enumerable.Range(0, 300).Select(i => new FindingInfo("vms", "warning", "it is slow") { Kind = "slow", Object = $"vm/v{i}" })];
         _accepts = false;
         Pass(30, warnings);
         Assert.Equal(AlertRules.Capacity / 2, _incidents.Count);

@@ -91,7 +91,7 @@ public sealed class AcknowledgementTests
 
     private static CatalogSnapshot Cluster(MemberStatus b)
     {
-        var node = new NodeFact("n", IPAddress.Loopback, false, "", 1500, "", false) { Level = Feature.Acknowledgements.Level };
+        var node = new NodeFact("n", IPAddress.Loopback, false, "", 1500, "", false);
         var last = new FindingFact(0, "disk", Severity.Warning, Text, null) { Kind = "nearly-full" };
         return Snapshot(
             [

@@ -33,45 +33,12 @@ public sealed class ActionTests
         DeclaredRoutes.All.Where(route => route.Method == "GET" && Buttons.Any(known => known.Operation == route.Id)),
         route => Assert.Contains($"  {route.Id}: ", Repository.Read("Kcore.Web/src/shell/remedies.ts"), StringComparison.Ordinal));
 
-    [Theory]
-    [InlineData("kctl delete vm web")]
-    [InlineData("kctl restart vm web --force")]
-    [InlineData("kctl set vm web --protect=false")]
-    [InlineData("kctl stop vm --help")]
-    [InlineData("kctl move vm web --to a\"b")]
-    [InlineData("ssh root@192.0.2.2 'kctl node retry-bridge'")]
-    public void Some_commands_get_no_button(string command) => Assert.Equal(Remedy.Run(command), ReleasedTexts.RemedyOf(command));
-
-    [Fact]
-    public void Each_command_of_a_released_node_gets_the_button_that_it_had() => Assert.All(
-        Repository.Read("tests/Kcore.Daemon.Tests/Api/Findings/released-buttons.txt").TrimEnd().Split('\n'),
-        line =>
-        {
-            Remedy read = ReleasedTexts.RemedyOf(line.Split('|')[0]);
-            Assert.Equal(line, $"{read.Command}|{read.Label}|{read.Operation}|{string.Concat(read.Arguments!)}|{read.Body}");
-        });
-
     [Fact]
     public void A_published_remedy_keeps_its_button_if_it_works_on_every_node() => Assert.All(KnownRemedies.All, remedy =>
     {
         var fact = new FindingFact(0, "vms", Severity.Failure, "", "reworded") { Action = FindingFact.ActionOf(remedy) };
         Assert.Equivalent(remedy.RunsAnywhere ? remedy with { Command = "reworded" } : Remedy.Run("reworded"), fact.ReadRemedy());
     });
-
-    [Fact]
-    public void The_reader_of_released_commands_finds_any_names_and_changes_no_command()
-    {
-        var random = new Random(1);
-        string[] words = ["vm", "get", "db@node-a", "--to", "", "'", "\"", "{0}", "a b", "$(id)", "x:"];
-        for (int i = 0; i < 1000; i++)
-        {
-            Remedy migration = Remedy.Migrate(words[random.Next(3)], words[random.Next(3)]);
-            string other = $"kctl move vm {string.Join(' ', random.GetItems(words, random.Next(5)))}";
-
-            Assert.Equivalent(migration, ReleasedTexts.RemedyOf(migration.Command));
-            Assert.Equal(other, ReleasedTexts.RemedyOf(other).Command);
-        }
-    }
 
     [Fact]
     public async Task A_refusal_has_its_button_and_whoami_tells_who_may_press_it()

@@ -62,7 +62,7 @@ public sealed class FindingChangesTests
 
     private static string[] At(FindingChanges changes, int second, params string[] findings) =>
     [
-        .. changes.Next(findings.Select(f => FindingKinds.LogStopped.ForSubject(f)), TimeSpan.FromSeconds(second))
+        .. changes.Next(findings.Select(f => FindingKinds.LogStopped.For(f.Split(':')[0], f)), TimeSpan.FromSeconds(second))
             .Select(c => string.Create(CultureInfo.InvariantCulture, $"{c.Type.Name} {c.Key.Check} {c.Text}")),
     ];
 }

@@ -53,10 +53,10 @@ public sealed class FindingGroupsTests
 
         Assert.Equal(["address-missing", "networks-not-working"], shown.Select(finding => finding.Id));
         Assert.All(shown[0].Consequences!.Value, following => Assert.Null(following.Action));
-        Assert.Equal("Network private.", Assert.Single(shown[1].Details));
+        Assert.Equal("Network private", Assert.Single(shown[1].Details));
 
         static FindingInfo Broken(string subject) =>
-            FindingInfos.Of(FindingKinds.NetworkNotWorking.ForSubject(subject), "node-a");
+            FindingInfos.Of(FindingKinds.NetworkNotWorking.For(subject, subject), "node-a");
     }
 
     [Theory]

@@ -11,33 +11,21 @@ namespace Kcore.Daemon.Tests.Api.Findings;
 public sealed partial class FindingSentenceTests
 {
     [Theory]
-    [InlineData("the clock is 2 hours ahead", "The clock is 2 hours ahead.")]
-    [InlineData("VM db is not protected.", "VM db is not protected.")]
-    [InlineData("3 VMs have 6 GiB of memory", "3 VMs have 6 GiB of memory.")]
-    [InlineData("eth0 has MTU 1300", "Cause: eth0 has MTU 1300.")]
-    [InlineData("node-a runs version 0.2.0", "Cause: node-a runs version 0.2.0.")]
-    [InlineData("ClusterConflict: another cluster has the same key", "Another cluster has the same key.")]
-    [InlineData("VM db is Failed: its device is missing (kctl get nics)", "VM db is Failed: its device is missing.")]
-    [InlineData("no address: kctl node remove b", "No address: kctl node remove b")]
-    [InlineData("", "")]
-    public void A_text_becomes_a_sentence_in_which_names_keep_their_case(string text, string sentence) =>
-        Assert.Equal(sentence, FindingSentence.Of(text));
-
-    [Theory]
-    [InlineData("eth1 overlaps; choose another range: kctl cluster set transit-range 10.X.0.0/18", "eth1 overlaps; choose another range")]
-    [InlineData("set wireguardPort: 51821 in the file, then systemctl restart kcored", "set wireguardPort: 51821 in the file")]
-    [InlineData("it has no password; kctl set schedule a --password-file FILE stores it; it waits", "it has no password; it waits")]
-    [InlineData("events cannot be stored, so kctl events lacks them", "events cannot be stored, so kctl events lacks them")]
-    public void A_stored_cause_loses_its_command(string text, string plain) => Assert.Equal(plain, FindingSentence.WithoutCommands(text));
+    [InlineData("clock", "wrong", "the clock is 2 hours ahead", "The clock is 2 hours ahead.")]
+    [InlineData("clock", "wrong", "", "")]
+    [InlineData("vms", "unprotected", "VM db is not protected.", "VM db is not protected.")]
+    [InlineData("memory", "overcommitted", "3 VMs have 6 GiB of memory", "3 VMs have 6 GiB of memory.")]
+    [InlineData("fights", "changed-back", "DriftFight: kbr-lan is changed back", "Cause: kbr-lan is changed back.")]
+    [InlineData("cluster", "conflict", "ClusterConflict: another cluster has the key", "Another cluster has the key.")]
+    [InlineData("vms", "not-running", "VM db lacks its device (kctl get nics)", "VM db lacks its device (kctl get nics).")]
+    [InlineData("cluster", "not-joined", "no address: kctl node remove b", "No address: kctl node remove b")]
+    [InlineData("fans", "of-a-newer-node", "fan0 is broken", "Cause: fan0 is broken")]
+    public void A_text_becomes_a_sentence_in_which_names_keep_their_case(string check, string kind, string text, string sentence) =>
+        Assert.Equal(sentence, FindingSentence.Of(FindingKinds.Find(check, kind), text));
 
     [Fact]
-    public void The_nodes_precede_the_text() =>
-        Assert.Equal("Node a: kbr-lan is changed back.", FindingSentence.Of("DriftFight: kbr-lan is changed back", "node a"));
-
-    /// <summary>An operator sees no details that name the VMs of others.</summary>
-    [Fact]
-    public void A_name_at_the_end_of_a_sentence_is_a_word() =>
-        Assert.Contains("db", FindingText.Words(FindingSentence.Of("VMs still run on it: db")));
+    public void The_nodes_precede_the_text() => Assert.Equal(
+        "Node a: kbr-lan is changed back.", FindingSentence.Of(FindingKinds.ChangedBack, "DriftFight: kbr-lan is changed back", "node a"));
 
     /// <summary>
     /// Reads the literals of the methods that create findings, and of the methods that they call for a string. A cause that a loop has

@@ -67,7 +67,7 @@ public sealed class FindingSlotsTests
         Assert.Equal((fact, "kctl doctor"), (read, read.Remedy));
     }
 
-    private static Finding Warning(string text) => FindingKinds.HostAdvisory.ForSubject(text);
+    private static Finding Warning(string text) => FindingKinds.HostAdvisory.For(FindingText.WithoutNumbers(text), text);
 
     private string[] Lasting(params Finding[] findings)
     {

@@ -1,4 +1,3 @@
-using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Catalog;
@@ -18,11 +17,18 @@ public sealed class RemoteFindingsTests
     [InlineData("ls 'a b'", @"ssh root@192.0.2.11 'ls '\''a b'\'''")]
     public void A_finding_names_its_node_and_a_command_that_works_here(string? published, string? shown)
     {
-        CatalogSnapshot now = Snapshot([Current(B), Full(B, published)], Member(B));
+        Remedy? next = published is null ? null : Remedy.Run(published) with { RunsAnywhere = published == shown };
+        CatalogSnapshot now = Snapshot([Node(B), Full(next)], Member(B));
 
         FindingInfo finding = Assert.Single(RemoteFindings.Of(now, A));
         Assert.Equal(
-            new FindingInfo("log", "failure", "node node-b: the disk is full", shown) { Node = "node-b", OwnText = "the disk is full" },
+            new FindingInfo("log", "failure", "node node-b: the disk is full", shown)
+            {
+                Kind = "stopped",
+                Node = "node-b",
+                OwnText = "the disk is full",
+                Cause = "the disk is full",
+            },
             finding with { Action = null });
         Assert.Equal(shown, finding.Action?.Command);
         Assert.Empty(RemoteFindings.Of(now, B));
@@ -33,20 +39,51 @@ public sealed class RemoteFindingsTests
     [InlineData(MemberStatus.Dead, 0)]
     [InlineData(MemberStatus.Left, 0)]
     public void Findings_end_with_their_node(MemberStatus status, int count) =>
-        Assert.Equal(count, RemoteFindings.Of(Snapshot([Current(B), Full(B)], Member(B, status)), A).Count());
+        Assert.Equal(count, RemoteFindings.Of(Snapshot([Node(B), Full()], Member(B, status)), A).Count());
 
     [Fact]
-    public void Of_a_downgraded_node_only_the_failed_VMs_are_shown()
-    {
-        CatalogSnapshot now = Snapshot([Node(B), Full(B), Vm(B, VmFact(1, "db", VmState.Failed) with { Reason = "no memory" })], Member(B));
+    public void A_stored_finding_without_a_kind_is_not_shown() =>
+        Assert.Empty(RemoteFindings.Of(Snapshot([Node(B), EntryOf(new FindingFact(0, "log", Severity.Failure, "x", null))], Member(B)), A));
 
-        Assert.Equal("node node-b: VM db is Failed: no memory", Assert.Single(RemoteFindings.Of(now, A)).Text);
+    [Fact]
+    public void Another_node_gets_the_cause_the_advice_and_the_objects()
+    {
+        Finding own = FindingKinds.SameAddress.For("lan/192.0.2.7", "two NICs have it").WithAdvice("change one", ':').WithGuests("a", "b");
+
+        FindingInfo shown = Published(own);
+
+        Assert.Equal((own.Cause, own.Advice, "two NICs have it: change one"), (shown.Cause, shown.Advice, shown.OwnText));
+        Assert.Equal(own.Involves!, shown.Involves!.Value);
+        Assert.Contains("guest/b", shown.Involves.Value);
     }
 
-    private static CatalogEntry Current(NodeId node) => Entry(
-        node, FactKeys.Node, FactKind.Node,
-        FactCodec.Encode(new NodeFact("b", IPAddress.Loopback, false, "", 1500, "", false) { Level = Feature.PublishedFindings.Level }));
+    [Fact]
+    public void A_released_code_stays_in_the_text_but_is_no_part_of_the_cause()
+    {
+        FindingInfo shown = Published(FindingKinds.FirewallBlocks.For("gossip", "gossip is dropped").WithAdvice("allow it"));
 
-    private static CatalogEntry Full(NodeId node, string? next = null) =>
-        Entry(node, FactKeys.Finding(0), FactKind.Finding, FactCodec.Encode(new FindingFact(0, "log", Severity.Failure, "the disk is full", next)));
+        Assert.Equal(("node node-b: HostFirewallBlocks: gossip is dropped; allow it", "gossip is dropped"), (shown.Text, shown.Cause));
+    }
+
+    [Fact]
+    public void Objects_that_do_not_all_fit_are_unknown() => Assert.Null(
+        Published(FindingKinds.DrainedWithVms.For("VMs still run").WithGuests(Enumerable.Range(0, 50).Select(i => $"vm-{i}"))).Involves);
+
+    private static FindingInfo Published(Finding finding)
+    {
+        var slots = new FindingSlots();
+        slots.Next([finding], [], TimeSpan.FromSeconds(20));
+        FindingFact fact = Assert.Single(slots.Next([finding], [], TimeSpan.FromSeconds(22)));
+        return Assert.Single(RemoteFindings.Of(Snapshot([Node(B), EntryOf(fact)], Member(B)), A));
+    }
+
+    /// <summary>A fact as version 0.4.0 publishes it.</summary>
+    private static CatalogEntry Full(Remedy? next = null) =>
+        EntryOf(new FindingFact(0, "log", Severity.Failure, "the disk is full", next?.Command)
+        {
+            Kind = "stopped",
+            Action = next is null ? null : FindingFact.ActionOf(next),
+        });
+
+    private static CatalogEntry EntryOf(FindingFact fact) => Entry(B, FactKeys.Finding(0), FactKind.Finding, FactCodec.Encode(fact));
 }

@@ -9,7 +9,7 @@ public sealed class SharedAddressesTests
     [Fact]
     public void Members_with_one_address_are_named_with_what_to_configure()
     {
-        string finding = Assert.Single(SharedAddresses.Of(View(At("b", "10.0.2.15"), At("a", "10.0.2.15"), At("c", "10.0.0.3"))));
+        string finding = Assert.Single(SharedAddresses.Of(View(At("b", "10.0.2.15"), At("a", "10.0.2.15"), At("c", "10.0.0.3")))).Text;
 
         Assert.StartsWith("nodes a, b have the same address 10.0.2.15,", finding, StringComparison.Ordinal);
         Assert.Contains("set advertise in /etc/kcore/kcored.yaml", finding, StringComparison.Ordinal);
@@ -20,7 +20,7 @@ public sealed class SharedAddressesTests
     public void A_dead_member_whose_address_is_in_use_may_have_been_replaced() =>
         Assert.EndsWith(
             "if b was replaced, remove it",
-            Assert.Single(SharedAddresses.Of(View(At("a", "10.0.0.1"), At("b", "10.0.0.1", MemberStatus.Dead)))),
+            Assert.Single(SharedAddresses.Of(View(At("a", "10.0.0.1"), At("b", "10.0.0.1", MemberStatus.Dead)))).Advice,
             StringComparison.Ordinal);
 
     [Fact]

@@ -102,16 +102,6 @@ public sealed class FloatingViewTests
         Assert.Equal(findings, FloatingFindings.Find(_catalog.Now).Count());
     }
 
-    [Fact]
-    public void An_older_node_is_reported_and_prevents_ports_to_floating_addresses()
-    {
-        _catalog.Put(A, ClaimOf(1));
-        _catalog.SetLevel(C, (int)KcoreRelease.Build4);
-
-        Assert.Contains("node node-c runs version 0.1.0", Assert.Single(FloatingFindings.Find(_catalog.Now)).Text, StringComparison.Ordinal);
-        Assert.Equal(ErrorCode.FailedPrecondition, Assert.Throws<RefusedException>(() => Publish(Vip)).Problem.Code);
-    }
-
     [Theory]
     [InlineData("10.88.0.1", "kctl get networks")]
     [InlineData("192.0.2.1", "kctl get networks")]

@@ -14,9 +14,11 @@ public sealed class BridgeNetfilterTests
         var pods = new RoutedIntent("pods", IPNetwork.Parse("10.244.0.0/16"), OutboundNat: true, HasSubnet: true, []);
 
         Assert.Empty(KernelReader.Advisories(devices, bridgedPasses: true, [pods]));
-        string advice = Assert.Single(KernelReader.Advisories(devices, bridgedPasses: false, [pods]));
+        string? advice = Assert.Single(KernelReader.Advisories(devices, bridgedPasses: false, [pods])).Advice;
         Assert.Contains("load the kernel module br_netfilter", advice, StringComparison.Ordinal);
         Assert.Empty(KernelReader.Advisories(devices, bridgedPasses: false, []));
-        Assert.StartsWith("bridged frames pass", Assert.Single(KernelReader.Advisories(devices, bridgedPasses: true, [])), StringComparison.Ordinal);
+        Assert.Equal(
+            "bridged frames pass the host's firewall (net.bridge.bridge-nf-call-iptables is #)",
+            Assert.Single(KernelReader.Advisories(devices, bridgedPasses: true, [])).Key);
     }
 }

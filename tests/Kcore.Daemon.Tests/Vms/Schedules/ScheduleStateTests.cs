@@ -244,6 +244,18 @@ public sealed class ScheduleStateTests
     }
 
     [Fact]
+    public void The_remedy_of_a_failed_backup_keeps_its_button()
+    {
+        DateTimeOffset ended = _start.AddHours(2);
+        Remedy start = Remedy.Start("web-01") with { Command = "reworded", RunsAnywhere = false };
+        var problem = new Problem(ErrorCode.FailedPrecondition, "it is stopped", [], start);
+        BackupFact failed = ScheduledBackups.Failed(problem, ended, host: null)(new BackupFact("nightly", "web-01", "node-a"));
+        Assert.True(FactCodec.TryDecode(TestFacts.Entry(TestFacts.A, "b", FactKind.Backup, FactCodec.Encode(failed)), out BackupFact? read));
+
+        Assert.Equivalent(start, Assert.Single(BackupReports.FindingsOf(StateOf(_nightly, ended, read), "node-a", ended)).Next);
+    }
+
+    [Fact]
     public void The_result_of_a_backup_is_published()
     {
         var before = new BackupFact("nightly", "web-01", "node-a") { Made = _start, Count = 2, Failed = _start, Failure = "old", Remedy = "old" };
