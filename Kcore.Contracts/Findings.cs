@@ -25,8 +25,8 @@ public sealed record FindingInfo(string Check, string Severity, string Text, str
     public string? Advice { get; init; }
 
     /// <summary>
-    /// The objects that it is about, such as <c>node/node-a</c> and <c>guest/db-01</c>. It has each guest that the text names. Null if these
-    /// are unknown, because the text quotes another error or comes from version 0.4.0.
+    /// The objects that it is about, such as <c>node/node-a</c> and <c>guest/db-01</c>. It has each guest that the text names.
+    /// Null if these are unknown, because the text quotes another error or comes from version 0.4.0.
     /// </summary>
     public ImmutableArray<string>? Involves { get; init; }
 

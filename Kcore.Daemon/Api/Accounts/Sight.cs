@@ -25,7 +25,7 @@ internal sealed class Sight(Account account, CatalogView view)
         || account.Covers(pattern.TrimEnd(GuestPattern.Wildcard))
         || own.Any(p => GuestPattern.Matches(pattern, p.TrimEnd(GuestPattern.Wildcard)));
 
-    /// <summary>Whether the account may know of an object of a finding, such as <c>vm/db-01</c>. False for a type of a newer node.</summary>
+    /// <summary>Whether the account may know of an object of a finding, such as <c>vm/db-01</c>. False for an unknown type.</summary>
     public bool MayKnow(string subject) => subject.Split('/') switch
     {
         ["vm" or "guest" or "nic", .., var guest] => account.Covers(guest),

@@ -92,6 +92,6 @@ internal sealed class FindingChanges
         return changes;
     }
 
-    /// <summary>The stored events of early versions have no kind. A text that differs only in its numbers is then the same problem.</summary>
+    /// <summary>Early versions stored events without a kind. A text that differs only in its numbers is the same problem.</summary>
     private static FindingKey StoredKeyOf(string check, string text) => new(check, "", FindingText.WithoutNumbers(text));
 }

@@ -34,7 +34,7 @@ internal sealed record FindingFact(int Slot, string Check, Severity Severity, st
     /// <summary>The index of the advice in <see cref="Text"/>. 0 if there is none, and from version 0.4.0.</summary>
     public int AdviceStart { get; init; }
 
-    /// <summary><see cref="Finding.Involves"/>, separated by spaces. Null if they are unknown or too many, and from version 0.4.0.</summary>
+    /// <summary><see cref="Finding.Involves"/>, separated by spaces. Null if they are unknown or too many, and from 0.4.0.</summary>
     public string? Involves { get; init; }
 
     /// <summary>Other nodes draw no button for a remedy that works only on this one.</summary>

@@ -25,7 +25,8 @@ internal static class SharedAddresses
         Member? dead = sharing.FirstOrDefault(m => m.Status == MemberStatus.Dead);
         string advice = "set advertise in /etc/kcore/kcored.yaml to an address that no other host has"
             + (dead is null ? "" : $"; if {dead.Name} was replaced, remove it");
-        return FindingKinds.AddressShared.For($"{address}", $"nodes {nodes} have the same address {address}, so only one of them is reached")
+        string cause = $"nodes {nodes} have the same address {address}, so only one of them is reached";
+        return FindingKinds.AddressShared.For($"{address}", cause)
             .WithAdvice(advice, ':')
             .WithNodes(sharing.Select(m => m.Name));
     }

@@ -142,8 +142,8 @@ public sealed class HostConflictTests
     public void A_gateway_interface_that_the_host_does_not_have_is_named_with_what_is_used_instead() => Assert.Equal(
         "gatewayInterface names enp3s0, which this host does not have, so guests leave by eth0: "
             + "correct it in /etc/kcore/kcored.yaml, and restart kcored",
-        Assert.Single(Converge(new ModelKernel(), Intents.With() with { Self = Intents.Self with { MissingGateway = "enp3s0" } }).Advisories)
-            .ToString());
+        Assert.Single(Converge(new ModelKernel(), Intents.With() with { Self = Intents.Self with { MissingGateway = "enp3s0" } })
+            .Advisories).ToString());
 
     [Fact]
     public void A_network_does_not_hide_the_name_server_of_the_host()

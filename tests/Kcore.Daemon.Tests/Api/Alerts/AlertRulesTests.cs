@@ -184,7 +184,7 @@ public sealed class AlertRulesTests
     public void The_outbox_is_bounded_and_keeps_room_for_failures()
     {
         FindingInfo[] warnings =
-            [.. Enumerable.Range(0, 300).Select(i => new FindingInfo("vms", "warning", "it is slow") { Kind = "slow", Object = $"vm/v{i}" })];
+            [.. Enumerable.Range(0, 300).Select(i => new FindingInfo("vms", "warning", "slow") { Kind = "slow", Object = $"vm/v{i}" })];
         _accepts = false;
         Pass(30, warnings);
         Assert.Equal(AlertRules.Capacity / 2, _incidents.Count);

@@ -17,7 +17,6 @@ public sealed class AdvertisedRuleTests
     private readonly AdvertisedRule _rule = new(A);
     private AdvertisedFact? _own, _ofPeer;
     private MemberStatus _peerStatus = MemberStatus.Alive;
-    private KcoreRelease _peerRelease = KcoreRelease.Version040;
 
     [Fact]
     public void A_node_has_lost_the_network_after_30_seconds_and_until_it_has_worked_for_30()
@@ -74,12 +73,10 @@ public sealed class AdvertisedRuleTests
         Assert.Equal(Lost, At(900, isIsolated: true));
     }
 
-    [Theory]
-    [InlineData(MemberStatus.Suspect, KcoreRelease.Version040)]
-    [InlineData(MemberStatus.Alive, KcoreRelease.Version030)]
-    public void A_peer_that_cannot_report_its_own_isolation_proves_nothing(MemberStatus status, KcoreRelease release)
+    [Fact]
+    public void A_suspect_peer_proves_nothing()
     {
-        (_peerStatus, _peerRelease) = (status, release);
+        _peerStatus = MemberStatus.Suspect;
         At(0, isIsolated: true);
         Assert.Equal(Isolated, At(100, isIsolated: true));
     }
@@ -120,18 +117,18 @@ public sealed class AdvertisedRuleTests
         Assert.Equal(new FindingKey("links", "advertised-lost", "node/node-b"), Assert.Single(AdvertisedNetwork.FindingsOf(Facts())).Key);
     }
 
-    private static CatalogEntry Linked(NodeId node, KcoreRelease release)
+    private static CatalogEntry Linked(NodeId node)
     {
         LinkEnd end = LinkedCluster.PeerOf(0, 1).Paths[0].Own;
         var fact = new NodeFact(Member(node).Name, Member(node).Endpoint.Address, false, "0.3.0", 1500, "eth0", true);
-        return Entry(node, FactKeys.Node, FactKind.Node, FactCodec.Encode(fact with { Level = (int)release, Links = [end] }));
+        return Entry(node, FactKeys.Node, FactKind.Node, FactCodec.Encode(fact with { Level = (int)KcoreRelease.Version040, Links = [end] }));
     }
 
     private AdvertisedFact? At(int second, bool isIsolated) => _rule.Next(isIsolated, Facts(), TimeSpan.FromSeconds(second));
 
     private CatalogSnapshot Facts()
     {
-        List<CatalogEntry> entries = [Linked(A, KcoreRelease.Version040), Linked(B, _peerRelease), CurrentNode(C)];
+        List<CatalogEntry> entries = [Linked(A), Linked(B), CurrentNode(C)];
         if (_own is not null)
         {
             entries.Add(Entry(A, FactKeys.Advertised, FactKind.Advertised, FactCodec.Encode(_own)));

@@ -250,7 +250,8 @@ public sealed class ScheduleStateTests
         Remedy start = Remedy.Start("web-01") with { Command = "reworded", RunsAnywhere = false };
         var problem = new Problem(ErrorCode.FailedPrecondition, "it is stopped", [], start);
         BackupFact failed = ScheduledBackups.Failed(problem, ended, host: null)(new BackupFact("nightly", "web-01", "node-a"));
-        Assert.True(FactCodec.TryDecode(TestFacts.Entry(TestFacts.A, "b", FactKind.Backup, FactCodec.Encode(failed)), out BackupFact? read));
+        var entry = TestFacts.Entry(TestFacts.A, "b", FactKind.Backup, FactCodec.Encode(failed));
+        Assert.True(FactCodec.TryDecode(entry, out BackupFact? read));
 
         Assert.Equivalent(start, Assert.Single(BackupReports.FindingsOf(StateOf(_nightly, ended, read), "node-a", ended)).Next);
     }
