@@ -14,16 +14,12 @@ namespace Kcore.Daemon.Vms.Disks;
 /// Recognises a shared root by the <see cref="RootMark"/> of another node. Each node writes its mark before it reads those of others. So
 /// of two nodes that begin at the same time, at least one finds the other.
 /// </summary>
-internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, KeptDiskQuery keptDisks)
-    : ISharedRoots, IFindingSource, IDisposable
+internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories) : ISharedRoots, IFindingSource
 {
     private readonly DiskStore _store = new(directories);
 
     /// <summary>The marks that each root had when it was last read. Findings use them, so that a report never waits for a share.</summary>
     private readonly ConcurrentDictionary<string, ImmutableArray<RootMark>> _lastMarks = new(StringComparer.Ordinal);
-
-    /// <summary>An older node fails to list its disks if the file of another probe disappears meanwhile.</summary>
-    private readonly SemaphoreSlim _probing = new(1, 1);
 
     public IEnumerable<Finding> Findings =>
         from storage in _store.Storages
@@ -90,76 +86,17 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
         }
     }
 
-    public async Task CheckApartAsync(NodeId peer, IEnumerable<string?> storages, CancellationToken token)
+    public Task CheckApartAsync(NodeId peer, IEnumerable<string?> storages, CancellationToken token)
     {
-        string?[] used = [.. storages.Intersect(_store.Storages, StringComparer.Ordinal)];
-        await ProbeAsync(peer, used, token);
-        foreach (string? storage in used)
+        foreach (string? storage in storages.Intersect(_store.Storages, StringComparer.Ordinal))
         {
             if (InspectOrRefuse(storage).Contains(peer))
             {
                 throw Refusal(storage, [peer]);
             }
         }
-    }
 
-    public void ClaimDisks(VmRecord vm)
-    {
-        CatalogSnapshot now = catalog.Current.Current;
-        foreach (string? storage in _store.StoragesOf(vm))
-        {
-            NodeId[] older;
-            try
-            {
-                older = [.. Inspect(storage).Where(node => now.Lacks(node, Feature.RootMarks))];
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                // The answer says that the disks cannot be read, and a failover needs it.
-                continue;
-            }
-
-            if (older.Length > 0)
-            {
-                throw Refusal(storage, older);
-            }
-        }
-    }
-
-    public Task ProbeAsync(NodeId peer, CancellationToken token) => ProbeAsync(peer, _store.Storages, token);
-
-    public void Dispose() => _probing.Dispose();
-
-    /// <summary>Stores the result as the mark of that node, so it outlasts this daemon and the failure of that node.</summary>
-    private async Task ProbeAsync(NodeId peer, IEnumerable<string?> storages, CancellationToken token)
-    {
-        // The earliest builds have no list of disks.
-        CatalogSnapshot now = catalog.Current.Current;
-        if (!now.Lacks(peer, Feature.RootMarks) || now.Lacks(peer, Feature.DataDisks))
-        {
-            return;
-        }
-
-        using Turn turn = await Turn.TakeAsync(_probing, token);
-        try
-        {
-            foreach ((string root, bool isShared) in await RootProbe.RunAsync(storages.Select(_store.RootOf), peer, keptDisks, token))
-            {
-                if (isShared)
-                {
-                    new RootMark(peer, now.MemberOf(peer)?.Epoch ?? 0).Write(root);
-                }
-                else
-                {
-                    RootMark.Delete(root, mark => mark.Node == peer);
-                }
-            }
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            throw Errors.Unavailable(
-                $"node {self.Name} cannot find out whether node {now.NameOf(peer)} uses its directories", Remedy.ShowStatus, e.Message);
-        }
+        return Task.CompletedTask;
     }
 
     private NodeId[] InspectOrRefuse(string? storage)

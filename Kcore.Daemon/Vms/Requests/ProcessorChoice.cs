@@ -14,14 +14,10 @@ namespace Kcore.Daemon.Vms.Requests;
 /// that they share. The model alone can be far below the hosts, because one missing feature can exclude all newer models. Pure.
 /// </summary>
 /// <param name="Nodes">Includes nodes that are down, because VMs move to them when they return.</param>
-/// <param name="HasOlderNodes">Whether a node does not publish its models, and would drop that of a VM.</param>
-internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact Fact)> Nodes, bool HasOlderNodes = false)
+internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact Fact)> Nodes)
 {
     /// <summary>A named model has 40 address bits, and devices need a part of this range.</summary>
     private const long MaxMemory = 900L << 30;
-
-    /// <summary>Whether a node that can get VMs lacks <see cref="Feature.CpuFeatures"/>.</summary>
-    public bool HasNodesWithoutFeatures { get; init; }
 
     public static ProcessorChoice Of(CatalogSnapshot now) => new(
         [
@@ -29,11 +25,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
                where !node.Value.IsWitness && now.Gossip.Members.Find(node.Key) is not { Status: MemberStatus.Left }
                from fact in (now.View.Origins.GetValueOrDefault(node.Key)?.Others ?? []).OfType<ProcessorFact>()
                select (node.Value.Name, fact),
-        ],
-        now.AnyLacks(Feature.CpuTypes))
-    {
-        HasNodesWithoutFeatures = now.Lacking(Feature.CpuFeatures).Any(node => !node.Value.IsWitness),
-    };
+        ]);
 
     /// <summary>Refuses a requested model that a host cannot run. Without KVM, the model has no effect.</summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
@@ -114,7 +106,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
     private string? LowerLevel((string Name, ProcessorFact Fact)[] nodes)
     {
         int lowest = nodes.Min(LevelOf);
-        return HasNodesWithoutFeatures || nodes.Any(node => node.Fact.Features is null) || lowest == nodes.Max(LevelOf)
+        return nodes.Any(node => node.Fact.Features is null) || lowest == nodes.Max(LevelOf)
             ? null
             : $"new VMs get the CPU level {CpuFeatures.LevelName(lowest)}, "
                 + $"because {NamesOf(nodes.Where(node => LevelOf(node) == lowest))} cannot run {CpuFeatures.LevelName(lowest + 1)}";
@@ -131,7 +123,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
     }
 
     private VmProcessor? Common(VmRecord vm, HostCapabilities host) =>
-        !HasOlderNodes && vm is { Hypervisor: not HypervisorKind.CloudHypervisor, Spec.MemoryBytes: <= MaxMemory }
+        vm is { Hypervisor: not HypervisorKind.CloudHypervisor, Spec.MemoryBytes: <= MaxMemory }
         && host.Processors is { } own && Best(own.Vendor, own.Ranked) is { } model
             ? new VmProcessor(model, IsRequested: false) { Features = CpuFeatures.Join(Shared(own)) }
             : null;
@@ -140,7 +132,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
         ranked.FirstOrDefault(model => Nodes.All(node => node.Fact.Vendor != vendor || ModelsOf(node).Contains(model)));
 
     /// <summary>A node publishes only names that its QEMU knows, so the oldest QEMU accepts the result.</summary>
-    private IEnumerable<string> Shared(ProcessorModels own) => HasNodesWithoutFeatures ? [] : Nodes
+    private IEnumerable<string> Shared(ProcessorModels own) => Nodes
         .Where(node => node.Fact.Vendor == own.Vendor)
         .Aggregate(own.Features.AsEnumerable(), (shared, node) => shared.Intersect(CpuFeatures.Split(node.Fact.Features), StringComparer.Ordinal));
 }

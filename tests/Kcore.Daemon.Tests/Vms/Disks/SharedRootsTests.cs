@@ -24,23 +24,12 @@ public sealed class SharedRootsTests : IAsyncLifetime
 
     private readonly CopyNode _node;
 
-    /// <summary>The root in which node B finds its detached disks. Null if node B does not answer.</summary>
-    private string? _rootOfB = "/nonexistent";
-
     public SharedRootsTests()
     {
-        _node = new CopyNode(ListKeptDisksAsync);
+        _node = new CopyNode(findsSharedRoots: true);
         Directory.CreateDirectory(_node.Directories.Data);
         Know();
     }
-
-    public static TheoryData<string?, KcoreRelease> Cases => new()
-    {
-        { "fast", KcoreRelease.Version040 },
-        { null, KcoreRelease.Version040 },
-        { "fast", KcoreRelease.Version030 },
-        { null, KcoreRelease.Version030 },
-    };
 
     private SharedRoots Roots => _node.Roots!;
 
@@ -49,10 +38,11 @@ public sealed class SharedRootsTests : IAsyncLifetime
     public async ValueTask DisposeAsync() => await _node.DisposeAsync();
 
     [Theory]
-    [MemberData(nameof(Cases))]
-    public async Task A_move_into_a_shared_root_is_refused_and_changes_nothing(string? storage, KcoreRelease release)
+    [InlineData("fast")]
+    [InlineData(null)]
+    public async Task A_move_into_a_shared_root_is_refused_and_changes_nothing(string? storage)
     {
-        string[] before = Share(storage, release);
+        string[] before = Share(storage);
         VmRecord moving = Vm with { Protection = null, Move = new VmMove(1, _node.Id, MoveStage.Copying) };
 
         await AssertRefusedAsync(
@@ -61,20 +51,22 @@ public sealed class SharedRootsTests : IAsyncLifetime
     }
 
     [Theory]
-    [MemberData(nameof(Cases))]
-    public async Task A_replica_in_a_shared_root_is_refused_and_changes_nothing(string? storage, KcoreRelease release)
+    [InlineData("fast")]
+    [InlineData(null)]
+    public async Task A_replica_in_a_shared_root_is_refused_and_changes_nothing(string? storage)
     {
-        string[] before = Share(storage, release);
+        string[] before = Share(storage);
 
         await AssertRefusedAsync(storage, () => _node.AnnounceAsync(Vm));
         Assert.Equal(before, FilesIn(storage));
     }
 
     [Theory]
-    [MemberData(nameof(Cases))]
-    public async Task No_disk_is_sent_to_a_node_that_shares_its_root(string? storage, KcoreRelease release)
+    [InlineData("fast")]
+    [InlineData(null)]
+    public async Task No_disk_is_sent_to_a_node_that_shares_its_root(string? storage)
     {
-        Share(storage, release);
+        Share(storage);
 
         await AssertRefusedAsync(storage, () => Roots.CheckApartAsync(TestFacts.B, [null, "fast"], default));
         await Roots.CheckApartAsync(TestFacts.C, [null, "fast"], default);
@@ -88,7 +80,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     public async Task The_end_of_a_replica_leaves_the_files_in_a_shared_root(string? storage, bool hasWarrant)
     {
         await _node.CopyAsync("boot", "data1", "log");
-        string[] before = Share(storage, KcoreRelease.Version040);
+        string[] before = Share(storage);
 
         _node.Disposal.Discard(_node.Record, hasWarrant ? new DiskWarrant.Newer(_node.History) : null, "a test");
 
@@ -104,7 +96,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     {
         await _node.CopyAsync("boot", "data1", "log");
         await File.WriteAllTextAsync(Path.Combine(_node.Files.FolderOf(Vm.Name, storage), "attached-new.raw.part"), "in progress");
-        string[] before = Share(storage, KcoreRelease.Version040);
+        string[] before = Share(storage);
 
         new SnapshotDisks(_node.Directories).DeleteUnfinished(_node.Directories.Of(Vm.Name));
         new DiskLabels(_node.Directories).Write(_node.Record, DiskLabel.Of(Vm) with { Role = DiskRole.OutdatedCopy });
@@ -121,7 +113,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     [Fact]
     public async Task A_VM_without_a_disk_in_the_shared_storage_gets_its_replica()
     {
-        string[] before = Share("fast", KcoreRelease.Version040);
+        string[] before = Share("fast");
 
         await _node.AnnounceAsync(Vm with { Disks = [] });
 
@@ -132,7 +124,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     [Fact]
     public void A_shared_storage_takes_an_empty_disk_unless_the_VM_is_protected_or_has_the_name_of_another()
     {
-        Share("fast", KcoreRelease.Version040);
+        Share("fast");
         VmSet none = _node.Table.Current.Current;
 
         _node.Files.CheckStorageFor(Vm with { Name = "other", Protection = null }, "fast", none);
@@ -143,44 +135,12 @@ public sealed class SharedRootsTests : IAsyncLifetime
     [Fact]
     public void The_node_of_a_VM_still_detaches_its_disk_in_a_shared_storage()
     {
-        Share("fast", KcoreRelease.Version040);
+        Share("fast");
         _node.Table.Change(_ => Vm with { Phase = VmPhase.Deleting });
 
         _node.Disks.Remove(_node.Record);
 
         Assert.Equal(["of the guest"], _node.Kept);
-    }
-
-    [Fact]
-    public async Task An_older_node_gets_no_answer_after_which_it_would_delete_the_disk()
-    {
-        Share("fast", KcoreRelease.Version030);
-        _node.Table.Change(_ => Vm with { Phase = VmPhase.Ready });
-        await Roots.ProbeAsync(TestFacts.B, default);
-
-        // Its restart does not void the result of the probe.
-        Know(KcoreRelease.Version030, Epoch + 1);
-        Assert.Throws<RefusedException>(() => _node.Ownership.Answer(Vm.Id));
-
-        Know(KcoreRelease.Version040, Epoch + 2);
-        Assert.Equal(VmPhase.Ready, _node.Ownership.Answer(Vm.Id).Phase);
-        Assert.Equal([new RootMark(_node.Id, 1)], RootMark.In(RootOf("fast")).ToArray());
-    }
-
-    [Fact]
-    public async Task A_probe_needs_an_answer_leaves_no_file_and_notices_the_end_of_the_sharing()
-    {
-        Share("fast", KcoreRelease.Version030);
-        await Roots.ProbeAsync(TestFacts.B, default);
-
-        _rootOfB = null;
-        await Assert.ThrowsAsync<RefusedException>(() => Roots.ProbeAsync(TestFacts.B, default));
-        Assert.Throws<RefusedException>(() => Roots.CheckOwn("fast"));
-
-        _rootOfB = "/nonexistent";
-        await Roots.ProbeAsync(TestFacts.B, default);
-        Roots.CheckOwn("fast");
-        Assert.Empty(Directory.GetFiles(VmDirectories.KeptIn(RootOf("fast"))));
     }
 
     [Theory]
@@ -201,7 +161,7 @@ public sealed class SharedRootsTests : IAsyncLifetime
     [Fact]
     public void The_finding_says_what_to_do_reads_no_file_and_ends_with_the_next_start_of_the_other_node()
     {
-        Share("fast", KcoreRelease.Version040);
+        Share("fast");
         Roots.Inspect("fast");
         Directory.Delete(RootOf("fast"), recursive: true);
 
@@ -248,18 +208,12 @@ public sealed class SharedRootsTests : IAsyncLifetime
 
     /// <summary>Lets node B begin to use a root, in which its VM has a disk.</summary>
     /// <returns>As <see cref="FilesIn"/>.</returns>
-    private string[] Share(string? storage, KcoreRelease release)
+    private string[] Share(string? storage)
     {
         string disk = _node.Files.PathOf(Vm.Name, Vm.AllDisks.First(d => d.Storage == storage));
         Directory.CreateDirectory(Path.GetDirectoryName(disk)!);
         File.WriteAllText(disk, "of the guest");
-        Know(release);
-        _rootOfB = RootOf(storage);
-        if (release == KcoreRelease.Version040)
-        {
-            new RootMark(TestFacts.B, Epoch).Write(RootOf(storage));
-        }
-
+        new RootMark(TestFacts.B, Epoch).Write(RootOf(storage));
         return FilesIn(storage);
     }
 
@@ -274,23 +228,16 @@ public sealed class SharedRootsTests : IAsyncLifetime
 
     private string RootOf(string? storage) => _node.Files.RootOf(storage);
 
-    private void Know(KcoreRelease release = KcoreRelease.Version040, uint epoch = Epoch, MemberStatus status = MemberStatus.Alive)
+    private void Know(uint epoch = Epoch, MemberStatus status = MemberStatus.Alive)
     {
-        CatalogEntry[] entries = [_node.RowOf(Vm), NodeAt(_node.Id, KcoreRelease.Version040), NodeAt(TestFacts.B, release)];
+        CatalogEntry[] entries = [_node.RowOf(Vm), NodeAt(_node.Id), NodeAt(TestFacts.B)];
         Member self = TestFacts.Member(TestFacts.A) with { Id = _node.Id };
         _node.Catalog.Current.Replace(TestFacts.Snapshot(entries, self, TestFacts.Member(TestFacts.B, status) with { Epoch = epoch }));
     }
 
-    private static CatalogEntry NodeAt(NodeId node, KcoreRelease release)
+    private static CatalogEntry NodeAt(NodeId node)
     {
-        var fact = new NodeFact("node", IPAddress.Loopback, false, "0.1.0", 1500, "eth0", false) { Level = (int)release };
+        var fact = new NodeFact("node", IPAddress.Loopback, false, "0.4.0", 1500, "eth0", false) { Level = (int)KcoreRelease.Version040 };
         return TestFacts.Entry(node, FactKeys.Node, FactKind.Node, FactCodec.Encode(fact));
-    }
-
-    private Task<string[]> ListKeptDisksAsync(NodeId node, CancellationToken token)
-    {
-        string kept = VmDirectories.KeptIn(_rootOfB ?? throw Errors.Unavailable($"node {node} does not answer"));
-        string[] files = Directory.Exists(kept) ? Directory.GetFiles(kept, "*.raw") : [];
-        return Task.FromResult(Array.ConvertAll(files, file => Path.GetFileNameWithoutExtension(file)));
     }
 }
