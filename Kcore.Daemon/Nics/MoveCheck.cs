@@ -114,16 +114,6 @@ internal static class MoveCheck
         }
     }
 
-    /// <summary>Refuses if a node cannot execute the log entry that hands over several NICs at once.</summary>
-    /// <param name="nics">The number of NICs of a running VM.</param>
-    public static void CheckLevel(int nics, CatalogSnapshot now)
-    {
-        if (nics > 1)
-        {
-            now.Require(Feature.LiveMigration, "a running VM with several NICs cannot move");
-        }
-    }
-
     private static void CheckTarget(string nic, Network network, NodeId to, CatalogSnapshot now)
     {
         Witnesses.Exclude(to, now, "NICs", "--to");

@@ -28,8 +28,6 @@ internal static class VmRoom
     {
         var directories = VmDirectories.For(options);
         return services
-            .AddSingleton<KeptDiskQueries>()
-            .AddSingleton<KeptDiskQuery>(p => (node, token) => p.GetRequiredService<KeptDiskQueries>().AskAsync(node, token))
             .AddSingleton(p => ActivatorUtilities.CreateInstance<SharedRoots>(p, directories))
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<SharedRoots>())
             .AddSingleton(p => directories with { Sharing = p.GetRequiredService<SharedRoots>() })

@@ -30,7 +30,6 @@ internal sealed class ReplicaEndpoints(
     /// <summary>Precedes the id of the node that sends a request for all its VMs.</summary>
     private const string OfNode = "/v1/copying-nodes";
     private const string Copy = "/{copy}";
-    private const string DataDisks = "/disks/";
 
     /// <summary>Limit in bytes for the record and the packed UEFI variables.</summary>
     private const long MaxRecord = 3 * ArrivalEndpoints.MaxRecord;
@@ -44,9 +43,6 @@ internal sealed class ReplicaEndpoints(
     public static string PathOf(UInt128 vm, UInt128? copy) => string.Create(CultureInfo.InvariantCulture, $"{PathOf(vm)}/{copy:x32}");
 
     public static string PathOf(VmRecord vm) => PathOf(vm.Id, vm.Protection?.Copy);
-
-    /// <summary>Returns where a disk is copied.</summary>
-    public static string PathOf(VmRecord vm, string disk) => PathOf(vm) + (disk == VmDisk.Boot ? "" : DataDisks + disk);
 
     /// <summary>Whether other nodes send this request every few seconds, so that it does not belong into the log.</summary>
     public static bool IsRoutine(PathString path) =>

@@ -4,7 +4,7 @@ namespace Kcore.Daemon.Catalog.Facts;
 /// <param name="Node">Name of the node that publishes the fact. Schedules name their nodes too, so that a host that was installed again goes on.</param>
 internal sealed record BackupFact(string Schedule, string Vm, string Node)
 {
-    /// <summary>As <see cref="VmFact.Instance"/>. The fact belongs to this machine, whatever name it has now. Null from older nodes.</summary>
+    /// <summary>As <see cref="VmFact.Instance"/>. The fact belongs to this machine, whatever name it has now. Null in old stored facts.</summary>
     public string? Instance { get; init; }
 
     /// <summary>When a user of this node has requested a backup besides those of the schedule.</summary>
@@ -22,7 +22,7 @@ internal sealed record BackupFact(string Schedule, string Vm, string Node)
     /// <inheritdoc cref="Count"/>
     public long TotalBytes { get; init; }
 
-    /// <summary>Null if this node has not read the directory, and from older nodes.</summary>
+    /// <summary>Null if this node has not read the directory, and in old stored facts.</summary>
     public BackupSight? Sight { get; init; }
 
     /// <summary>How often this node has deleted backups for a user. Each time makes all sights stale.</summary>
@@ -34,7 +34,7 @@ internal sealed record BackupFact(string Schedule, string Vm, string Node)
     /// <summary>When the latest attempt failed. Null if it succeeded.</summary>
     public DateTimeOffset? Failed { get; init; }
 
-    /// <summary>The id of the node that had the VM at <see cref="Failed"/>. Null from older nodes.</summary>
+    /// <summary>The id of the node that had the VM at <see cref="Failed"/>. Null in old stored facts.</summary>
     public string? FailedOn { get; init; }
 
     public string? Failure { get; init; }

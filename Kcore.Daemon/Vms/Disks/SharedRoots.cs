@@ -86,7 +86,7 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
         }
     }
 
-    public Task CheckApartAsync(NodeId peer, IEnumerable<string?> storages, CancellationToken token)
+    public void CheckApart(NodeId peer, IEnumerable<string?> storages)
     {
         foreach (string? storage in storages.Intersect(_store.Storages, StringComparer.Ordinal))
         {
@@ -95,8 +95,6 @@ internal sealed class SharedRoots(LocalNode self, ICatalog catalog, VmTable tabl
                 throw Refusal(storage, [peer]);
             }
         }
-
-        return Task.CompletedTask;
     }
 
     private NodeId[] InspectOrRefuse(string? storage)

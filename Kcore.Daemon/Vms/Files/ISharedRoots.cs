@@ -22,7 +22,7 @@ internal interface ISharedRoots
 
     /// <summary>Call this before a node is asked to receive disks from these roots.</summary>
     /// <exception cref="RefusedException">FailedPrecondition: that node uses one of the roots, or a root cannot be read.</exception>
-    Task CheckApartAsync(NodeId peer, IEnumerable<string?> storages, CancellationToken token);
+    void CheckApart(NodeId peer, IEnumerable<string?> storages);
 }
 
 /// <summary>For programs that know no cluster, such as the commands of the units.</summary>
@@ -40,5 +40,7 @@ internal sealed class NoSharedRoots : ISharedRoots
     {
     }
 
-    public Task CheckApartAsync(NodeId peer, IEnumerable<string?> storages, CancellationToken token) => Task.CompletedTask;
+    public void CheckApart(NodeId peer, IEnumerable<string?> storages)
+    {
+    }
 }

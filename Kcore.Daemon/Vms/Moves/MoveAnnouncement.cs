@@ -28,7 +28,7 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
         }
 
         IEnumerable<string?> ofSnapshots = SnapshotFiles.Of(files).SelectMany(_snapshots.DisksOf).Select(disk => disk.Spec.Storage);
-        await directories.Sharing.CheckApartAsync(move.Peer, _store.StoragesOf(vm).Concat(ofSnapshots), token);
+        directories.Sharing.CheckApart(move.Peer, _store.StoragesOf(vm).Concat(ofSnapshots));
 
         LiveGuest? guest = null;
         if (move.IsLive)

@@ -174,8 +174,7 @@ internal sealed class ProtectionService(
 
     /// <summary>Whether <see cref="ProtectionLoop"/> is about to record that a VM without high availability needs no replica.</summary>
     private bool AwaitsEnd(VmRecord vm, CatalogSnapshot now) =>
-        now.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row && row.Owner == self.Id
-        && VmOwnership.CanEnd(now);
+        now.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row && row.Owner == self.Id;
 
     /// <summary>Names another node for a replica that counts. It keeps counting until <see cref="ReplicaSuccession"/> is done.</summary>
     /// <returns>False if the VM has no such replica.</returns>

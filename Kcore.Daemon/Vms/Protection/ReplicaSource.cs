@@ -422,7 +422,7 @@ internal sealed class ReplicaSource(
         {
             if (history is not null)
             {
-                await directories.Sharing.CheckApartAsync(peer, _store.StoragesOf(vm.Replicated()), token);
+                directories.Sharing.CheckApart(peer, _store.StoragesOf(vm.Replicated()));
             }
 
             var announcement = new ReplicaAnnouncement(

@@ -195,7 +195,7 @@ internal sealed class ReplicaSuccession(
     {
         try
         {
-            await directories.Sharing.CheckApartAsync(node, _store.StoragesOf(vm.Replicated()), token);
+            directories.Sharing.CheckApart(node, _store.StoragesOf(vm.Replicated()));
             var announcement = new ReplicaAnnouncement(
                 VmJson.Write(vm.Replicated()), [.. all.Select(disk => disk.DataBytes())],
                 RuntimeInformation.OSArchitecture, disks.Claim(vm), directories.Of(vm).Firmware.HasTpm);

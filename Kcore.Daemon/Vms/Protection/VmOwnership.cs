@@ -27,11 +27,6 @@ internal sealed class VmOwnership(
 
     private readonly DiskLabels _labels = new(directories);
 
-    /// <summary>
-    /// Whether all nodes can read a row whose replica has ended. Until then, the row stays as it is, and so does the replica.
-    /// </summary>
-    public static bool CanEnd(CatalogSnapshot now) => !now.AnyLacks(Feature.DiskLabels);
-
     /// <summary>Returns the catalog with everything that the log has committed.</summary>
     /// <exception cref="RefusedException">Unavailable: the log does not answer.</exception>
     public async Task<CatalogSnapshot> ReadAsync(CancellationToken token) => (await ConfirmAsync(token)).Snapshot;

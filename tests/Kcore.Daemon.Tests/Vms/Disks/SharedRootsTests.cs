@@ -68,8 +68,8 @@ public sealed class SharedRootsTests : IAsyncLifetime
     {
         Share(storage);
 
-        await AssertRefusedAsync(storage, () => Roots.CheckApartAsync(TestFacts.B, [null, "fast"], default));
-        await Roots.CheckApartAsync(TestFacts.C, [null, "fast"], default);
+        await AssertRefusedAsync(storage, () => Task.Run(() => Roots.CheckApart(TestFacts.B, [null, "fast"])));
+        Roots.CheckApart(TestFacts.C, [null, "fast"]);
     }
 
     [Theory]

@@ -38,8 +38,7 @@ internal sealed class CopyNode : IAsyncDisposable
     private readonly HypervisorHost _hypervisors;
     private readonly ReplicaIntake _intake;
 
-    /// <param name="keptDisks">Plays the lists of disks of other nodes. If it is given, the node looks for shared roots.</param>
-    public CopyNode(KeptDiskQuery? keptDisks = null)
+    public CopyNode(bool findsSharedRoots = false)
     {
         TimeProvider time = TimeProvider.System;
         Directories = new VmDirectories(Path.Combine(_directory, "data"), Path.Combine(_directory, "run"))
@@ -47,9 +46,9 @@ internal sealed class CopyNode : IAsyncDisposable
             Storages = ImmutableSortedDictionary<string, string>.Empty.Add("fast", Directory.CreateDirectory(Path.Combine(_directory, "fast")).FullName),
         };
         Table = new VmTable(_database.Database);
-        if (keptDisks is not null)
+        if (findsSharedRoots)
         {
-            Roots = new SharedRoots(_node.Self, _node.Catalog, Table, Directories, keptDisks);
+            Roots = new SharedRoots(_node.Self, _node.Catalog, Table, Directories);
             Directories = Directories with { Sharing = Roots };
         }
 
@@ -229,7 +228,6 @@ internal sealed class CopyNode : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        Roots?.Dispose();
         Arrivals.Dispose();
         _hypervisors.Dispose();
         await _node.DisposeAsync();
