@@ -239,7 +239,7 @@ internal static class VmJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] SortedDictionary<string, string>? Stamps = null);
 
     internal sealed record ProtectionRow(
-        string? Peer, string Copy, bool IsChosen, bool IsAlone, string? FlushedSinceBoot,
+        string? Peer, string Copy, bool IsChosen, [property: JsonPropertyName("IsAlone")] bool IsAlone, string? FlushedSinceBoot,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Next = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Losses = null);
 
