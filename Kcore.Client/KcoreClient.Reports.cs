@@ -24,7 +24,7 @@ public sealed partial class KcoreClient
         HttpMethod.Get,
         Routes.Events.With("since", since).With("follow", follow).With("targetNode", targetNode),
         null,
-        Patience(follow),
+        TimeoutOf(follow),
         line => onEvent(Reply.Of(line, Json.EventInfo)));
 
     public Reply<EventReport> ListEvents(bool all = false, int? limit = null, string? vm = null, string? targetNode = null, bool brief = false) =>

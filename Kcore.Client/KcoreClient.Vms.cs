@@ -54,7 +54,7 @@ public sealed partial class KcoreClient
     public void OpenConsole(string vm, Action<ApiStream> use) => Connection.Upgrade(Paths.Vm(vm) + Routes.Console, Routes.ConsoleProtocol, ReadTimeout, use);
 
     public void GetVmLog(string vm, bool follow, Action<ReadOnlySpan<byte>> onPiece) =>
-        Connection.Copy(HttpMethod.Get, (Paths.Vm(vm) + Routes.Log).With("follow", follow), null, Patience(follow), onPiece);
+        Connection.Copy(HttpMethod.Get, (Paths.Vm(vm) + Routes.Log).With("follow", follow), null, TimeoutOf(follow), onPiece);
 
     /// <summary>Only the daemon knows the timeout of the VM. It then needs up to two minutes to kill and start a hypervisor.</summary>
     private Reply<VmReceipt> ShutDown(string path, StopVmRequest request) =>

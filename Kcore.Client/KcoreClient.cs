@@ -83,5 +83,5 @@ public sealed partial class KcoreClient(ApiEndpoint endpoint, CancellationToken 
 
     private Reply<VmReceipt> FollowVm(string path, byte[] body, Action<VmProgress>? onProgress) => Follow(path, body, onProgress).Member("vm", Json.VmReceipt);
 
-    private TimeSpan Patience(bool isEndless) => isEndless ? Timeout.InfiniteTimeSpan : ReadTimeout;
+    private TimeSpan TimeoutOf(bool isEndless) => isEndless ? Timeout.InfiniteTimeSpan : ReadTimeout;
 }

@@ -5,16 +5,16 @@ using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon;
 using Kcore.Daemon.Api;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Composition;
+using Kcore.Daemon.Consensus.Recovery;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Hosting;
-using Kcore.Daemon.Ledger.Recovery;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Rooms;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
 using Kcore.Transfers.Programs;
@@ -54,10 +54,10 @@ static WebApplication Build(DaemonOptions options, NodeData data, DaemonLog log)
     WebApplicationBuilder builder = ApiHost.NewBuilder();
     builder.Services
         .AddHost(options, log)
-        .AddStorage(data, options.Node)
+        .AddPersistence(data, options.Node)
         .AddCluster(options)
         .AddCatalog(options, ProgramVersion.Current)
-        .AddLedger(options.Node)
+        .AddConsensus(options.Node)
         .AddNics()
         .AddDataplane(options)
         .AddVms(options)
@@ -139,7 +139,7 @@ static async Task<StartAgainException?> RunOnceAsync(DaemonOptions options, Daem
     using var data = NodeData.Open(options, logger);
     await using WebApplication daemon = Build(options, data, log);
     LoopFailure failure = daemon.Services.GetRequiredService<LoopFailure>();
-    daemon.Services.ConnectLedger();
+    daemon.Services.ConnectConsensus();
     daemon.Services.StartFirstLoops();
     urgency.Set(false);
 

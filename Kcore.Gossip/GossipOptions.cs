@@ -37,7 +37,7 @@ public sealed record GossipOptions
     /// While this node or its peers are short of processor time, a member must be silent for this much longer before this node accuses it. The time holds
     /// for up to ten members, and is added again for each further power of ten.
     /// </summary>
-    public TimeSpan StrainPatience { get; init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan StrainTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>If this node has had too little contact for this long, it reports itself as isolated.</summary>
     public TimeSpan IsolatedAfter { get; init; } = TimeSpan.FromSeconds(30);

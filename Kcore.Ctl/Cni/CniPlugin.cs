@@ -66,7 +66,7 @@ internal sealed class CniPlugin(CniRequest request, KcoreClient client, Func<Pro
 
         try
         {
-            KcoreClient asked = request.Command == "DEL" ? client.Within(ContainerNics.EndPatience) : client;
+            KcoreClient asked = request.Command == "DEL" ? client.Within(ContainerNics.EndTimeout) : client;
             _network = asked.GetNetwork(request.Network).Value;
         }
         catch (ProblemException) when (request.Command == "DEL")

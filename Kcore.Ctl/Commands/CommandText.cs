@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.Ctl.Commands.Arguments;
 
 namespace Kcore.Ctl.Commands;
 

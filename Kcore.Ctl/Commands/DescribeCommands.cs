@@ -4,6 +4,11 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Ctl.Commands.Backups;
+using Kcore.Ctl.Commands.Help;
+using Kcore.Ctl.Commands.Networks;
+using Kcore.Ctl.Commands.Nodes;
+using Kcore.Ctl.Commands.Vms;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;

@@ -3,6 +3,15 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Ctl.Commands.Accounts;
+using Kcore.Ctl.Commands.Arguments;
+using Kcore.Ctl.Commands.Backups;
+using Kcore.Ctl.Commands.Disks;
+using Kcore.Ctl.Commands.Help;
+using Kcore.Ctl.Commands.Images;
+using Kcore.Ctl.Commands.Monitoring;
+using Kcore.Ctl.Commands.Networks;
+using Kcore.Ctl.Commands.Vms;
 using Kcore.Ctl.Output;
 using Kcore.Transfers.Manifests;
 

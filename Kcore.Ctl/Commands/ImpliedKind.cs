@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Ctl.Commands.Help;
+using Kcore.Ctl.Commands.Typos;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;

@@ -3,6 +3,7 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using Kcore.Client;
+using Kcore.Ctl.Commands.Help;
 using Kcore.Ctl.Ui;
 using Kcore.Transfers.Programs;
 

@@ -22,7 +22,7 @@ internal sealed class ConsoleSession(Surroundings surroundings, ApiStream consol
     private const int PieceBytes = 16 * 1024;
 
     /// <summary>Interval at which the session checks whether the input has ended.</summary>
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>After input from a pipe ends, the session waits until the guest has sent nothing for this time.</summary>
     private static readonly TimeSpan Silence = TimeSpan.FromSeconds(2);
@@ -71,7 +71,7 @@ internal sealed class ConsoleSession(Surroundings surroundings, ApiStream consol
                     return ConsoleEnd.Left;
                 }
             }
-            else if (Task.WaitAny([reading], Look) < 0)
+            else if (Task.WaitAny([reading], PollInterval) < 0)
             {
                 continue;
             }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands;
+using Kcore.Ctl.Commands.Arguments;
 
 namespace Kcore.Ctl.Containers;
 
@@ -18,7 +19,7 @@ internal sealed class ContainerNics(KcoreClient client)
     private const int AliasesMax = 255;
 
     /// <summary>How long the end of a container waits for an answer of kcored. A detachment takes up to 4 s if the cluster has no quorum.</summary>
-    public static readonly TimeSpan EndPatience = TimeSpan.FromSeconds(6);
+    public static readonly TimeSpan EndTimeout = TimeSpan.FromSeconds(6);
 
     /// <summary>Parses the setting <c>reuseAfter</c> of a network.</summary>
     /// <exception cref="ProblemException">The text is not a duration.</exception>
@@ -66,7 +67,7 @@ internal sealed class ContainerNics(KcoreClient client)
     /// </summary>
     public void Detach(string owner)
     {
-        var hasty = new ContainerNics(client.Within(EndPatience));
+        var hasty = new ContainerNics(client.Within(EndTimeout));
         try
         {
             foreach (NicInfo nic in hasty.Of(owner))

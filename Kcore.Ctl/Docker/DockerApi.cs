@@ -8,7 +8,7 @@ namespace Kcore.Ctl.Docker;
 /// <param name="docker">Leads to Docker's socket.</param>
 internal sealed class DockerApi(ApiConnection docker)
 {
-    private static readonly TimeSpan PingPatience = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan PingTimeout = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
 
@@ -18,7 +18,7 @@ internal sealed class DockerApi(ApiConnection docker)
         {
             try
             {
-                _ = docker.Exchange(HttpMethod.Get, "/_ping", content: null, PingPatience);
+                _ = docker.Exchange(HttpMethod.Get, "/_ping", content: null, PingTimeout);
                 return true;
             }
             catch (Exception e) when (e is ProblemException or OperationCanceledException)

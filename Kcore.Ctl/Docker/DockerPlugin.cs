@@ -29,7 +29,7 @@ internal sealed class DockerPlugin(
     private const string GatewayType = "com.docker.network.gateway";
 
     /// <summary>How long Docker may wait for kcored while it starts.</summary>
-    private static readonly TimeSpan BootPatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan BootTimeout = TimeSpan.FromSeconds(1);
 
     public static int Run(Surroundings surroundings)
     {
@@ -264,7 +264,7 @@ internal sealed class DockerPlugin(
     {
         try
         {
-            return Of(network, client.Within(BootPatience));
+            return Of(network, client.Within(BootTimeout));
         }
         catch (ProblemException failure) when (failure.ExitCode == ExitCode.NotReachable && docker.IsServing)
         {

@@ -14,7 +14,7 @@ internal sealed class DockerSocket(Func<string, Stream, JsonObject?> answer)
     private const string ContentType = "application/vnd.docker.plugins.v1.1+json";
 
     /// <summary>Milliseconds to wait for a request. dockerd can keep a connection that it does not use, and the program would never end.</summary>
-    private const int RequestPatience = 10_000;
+    private const int RequestTimeout = 10_000;
 
     /// <summary>Accepts connections until the token is cancelled. Then returns when all requests are answered, so that no container is half connected.</summary>
     /// <param name="listener">Stays open, because systemd keeps it for the next start of this program.</param>
@@ -57,7 +57,7 @@ internal sealed class DockerSocket(Func<string, Stream, JsonObject?> answer)
 
     private void Answer(Socket connection)
     {
-        connection.ReceiveTimeout = RequestPatience;
+        connection.ReceiveTimeout = RequestTimeout;
         try
         {
             using var network = new NetworkStream(connection, ownsSocket: true);

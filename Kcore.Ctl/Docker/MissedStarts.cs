@@ -10,7 +10,7 @@ namespace Kcore.Ctl.Docker;
 /// </summary>
 internal sealed class MissedStarts
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1);
 
     /// <summary>Parts of the errors of a start without kcored. The second one is that of a kcored that ended during the start.</summary>
     private static readonly string[] Signs = [SocketEndpoint.StatusCommand().Command, ProblemException.WentAway().Problem.Message];
@@ -23,7 +23,7 @@ internal sealed class MissedStarts
     /// <param name="stopping">Cancelled when the program ends.</param>
     public MissedStarts(KcoreClient kcored, DockerApi docker, CancellationToken stopping)
     {
-        (_kcored, _docker) = (kcored.Within(Patience), docker);
+        (_kcored, _docker) = (kcored.Within(Timeout), docker);
         _work = new BackgroundWork(() => _isMissed, StartAll, stopping);
     }
 

@@ -1,12 +1,12 @@
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Access;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Members;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Requests;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;

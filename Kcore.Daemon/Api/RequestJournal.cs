@@ -1,9 +1,9 @@
 using System.Globalization;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Peers;
-using Kcore.Daemon.Api.Requests;
-using Kcore.Daemon.Api.Timeline;
-using Kcore.Daemon.Api.Traces;
+using Kcore.Daemon.Operations.Timeline;
+using Kcore.Daemon.Operations.Traces;
+using Kcore.Daemon.Peers;
+using Kcore.Daemon.Requests;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 

@@ -3,7 +3,7 @@ using System.Net.NetworkInformation;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Persistence;
 using Microsoft.Data.Sqlite;
 
 namespace Kcore.Daemon.Attachments;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Persistence;
 using Kcore.Netlink;
 using Kcore.Netlink.Namespaces;
 

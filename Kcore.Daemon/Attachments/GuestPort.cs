@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
 using System.Net.NetworkInformation;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Persistence;
 
 namespace Kcore.Daemon.Attachments;
 

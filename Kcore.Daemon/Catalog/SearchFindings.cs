@@ -1,6 +1,7 @@
 using System.Net;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 

@@ -52,10 +52,10 @@ internal sealed partial class DataplaneLoop(
     /// <summary>
     /// How often to check whether missing network namespaces have appeared, because the kernel sends no notification for them. The check needs no pass.
     /// </summary>
-    private static readonly TimeSpan _guestLook = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _guestInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>How often to read the counters of frames dropped at guests' ports. This needs neither a pass nor a new process.</summary>
-    private static readonly TimeSpan _countLook = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _countInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>The shortest interval between two reads of other programs' firewall rules. These change in bursts, and reading them starts a process.</summary>
     private static readonly TimeSpan _foreignPause = TimeSpan.FromSeconds(1);
@@ -147,7 +147,7 @@ internal sealed partial class DataplaneLoop(
         TimeSpan foreignRead = TimeSpan.MinValue;
         TimeSpan? foreignAt = null;
         TimeSpan passed = -_busy;
-        TimeSpan countAt = _countLook;
+        TimeSpan countAt = _countInterval;
         while (true)
         {
             TimeSpan next = new[] { passAt, foreignAt ?? passAt, guestsAt ?? passAt, countAt, _announcements.Next ?? passAt }.Min();
@@ -181,7 +181,7 @@ internal sealed partial class DataplaneLoop(
                 if (guestsAt <= now)
                 {
                     passAt = _missingGuests.Any(g => GuestNamespace.IsThere(g.Path, g.Identity)) ? now : passAt;
-                    guestsAt = now + _guestLook;
+                    guestsAt = now + _guestInterval;
                 }
 
                 if (intent is not null && (passAt <= now || foreignAt <= now || inputs.CallsForPass))
@@ -197,7 +197,7 @@ internal sealed partial class DataplaneLoop(
                     (foreignAt, foreignRead) = foreign ? (null, now) : (foreignAt, foreignRead);
                     fullAt = full ? now + (FullPass * (0.9 + (0.2 * random.NextDouble()))) : fullAt;
                     passAt = now + wait < fullAt ? now + wait : fullAt;
-                    guestsAt = !_missingGuests.IsEmpty ? guestsAt ?? now + _guestLook : null;
+                    guestsAt = !_missingGuests.IsEmpty ? guestsAt ?? now + _guestInterval : null;
                 }
                 else if (intent is null)
                 {
@@ -207,7 +207,7 @@ internal sealed partial class DataplaneLoop(
 
                 if (countAt <= now)
                 {
-                    countAt = now + _countLook;
+                    countAt = now + _countInterval;
                     _status = pass.Count(intent, _status, time.GetUtcNow(), observer.Reconciled);
                 }
 

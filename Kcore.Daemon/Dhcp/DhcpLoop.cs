@@ -26,7 +26,7 @@ internal sealed partial class DhcpLoop(
     HomeNamespace home,
     IDataplaneObserver observer,
     TimeProvider time,
-    ILogger logger) : HostUpkeep("the DHCP and DNS servers", time, logger, _fullLook)
+    ILogger logger) : HostReconciler("the DHCP and DNS servers", time, logger, _fullInterval)
 {
     /// <summary>Interval of the comparison while a server is missing or has a failure.</summary>
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(500);
@@ -35,7 +35,7 @@ internal sealed partial class DhcpLoop(
     private static readonly TimeSpan _poll = TimeSpan.FromSeconds(1);
 
     /// <summary>Interval of the full check, which also reads the files. Changes made by this daemon are known without it.</summary>
-    private static readonly TimeSpan _fullLook = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _fullInterval = TimeSpan.FromSeconds(5);
 
     private readonly ProcessEnds _ends = new();
     private DhcpChecksums? _checksums;
@@ -60,7 +60,7 @@ internal sealed partial class DhcpLoop(
         DataplaneIntent? intent = read.Read(intended).Intent;
         if (intent is null || ReferenceEquals(seen, ReconcileStatus.None))
         {
-            read.Within(_fullLook);
+            read.Within(_fullInterval);
             return;
         }
 
@@ -96,7 +96,7 @@ internal sealed partial class DhcpLoop(
     {
         if (_keepers.Count == 0 && !resolver.IsNeeded)
         {
-            return _fullLook;
+            return _fullInterval;
         }
 
         return _isSettled ? _poll : _look;
@@ -107,7 +107,7 @@ internal sealed partial class DhcpLoop(
         bool full = Now >= _fullAt;
         if (full)
         {
-            _fullAt = Now + _fullLook;
+            _fullAt = Now + _fullInterval;
         }
 
         ForgetIndexes(seen, full);
@@ -147,7 +147,7 @@ internal sealed partial class DhcpLoop(
     private ResolvConf ReadHost()
     {
         var content = ResolvConf.Read();
-        _host = content != ResolvConf.Empty || Now - _host.At > _fullLook ? (content, Now) : _host;
+        _host = content != ResolvConf.Empty || Now - _host.At > _fullInterval ? (content, Now) : _host;
         return _host.Content;
     }
 

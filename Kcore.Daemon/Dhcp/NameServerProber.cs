@@ -5,6 +5,7 @@ using System.Security.Cryptography;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Hosts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
@@ -14,7 +15,7 @@ namespace Kcore.Daemon.Dhcp;
 /// <summary>Sends queries to the name servers of the host while guests use its resolver, and reports if none answers.</summary>
 /// <param name="file">Stores <see cref="NameServerWatch.Answered"/>, so that a restart does not turn a failure into a warning.</param>
 internal sealed class NameServerProber(JsonRecordFile<string[]> file, Published<IntendedState> intended, HomeNamespace home, TimeProvider time, ILogger logger)
-    : HostUpkeep("the check of the name servers", time, logger, _pace)
+    : HostReconciler("the check of the name servers", time, logger, _pace)
 {
     private const int Port = 53;
     private const int HeaderBytes = 12;

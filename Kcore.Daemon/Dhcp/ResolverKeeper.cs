@@ -20,7 +20,7 @@ internal sealed class ResolverKeeper(
     private const string InterfaceLine = "interface=";
 
     /// <summary>How long the resolver waits for the next guest. Without this time, it would start again for each of several short-lived containers.</summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(1);
 
     private ImmutableArray<Gateway> _wanted = [];
     private TimeSpan? _usedAt;
@@ -180,7 +180,7 @@ internal sealed class ResolverKeeper(
     {
         TimeSpan now = time.GetElapsedTime(_start);
         _usedAt = GatewaysOf(intent, []).IsEmpty ? _usedAt : now;
-        return now - _usedAt < _patience ? GatewaysOf(intent, _wanted) : [];
+        return now - _usedAt < _timeout ? GatewaysOf(intent, _wanted) : [];
     }
 
     /// <summary>

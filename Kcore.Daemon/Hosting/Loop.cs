@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -73,8 +74,8 @@ internal static class LoopRegistration
     }
 
     /// <summary>Registers a type as a singleton, runs its loop, and shows its failures.</summary>
-    public static IServiceCollection AddUpkeep<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(this IServiceCollection services)
-        where T : class, IUpkeep => services
+    public static IServiceCollection AddReconciler<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(this IServiceCollection services)
+        where T : class, IReconciler => services
         .AddLoop<T>((upkeep, token) => upkeep.RunAsync(token))
         .AddSingleton<IFindingSource>(provider => provider.GetRequiredService<T>());
 

@@ -7,8 +7,8 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Nics;
@@ -16,16 +16,16 @@ namespace Kcore.Daemon.Nics;
 /// <summary>Makes NICs of the devices that other programs add to the bridges of overlays, as <see cref="AdoptionRules"/> defines it.</summary>
 internal sealed partial class AdoptionLoop(
     LocalNode self, NodeIdentity identity, CatalogHub catalog, AttachmentTable table, NicFaults faults, DataplaneReports kernel, EventLog events, TimeProvider time, ILogger logger)
-    : Upkeep<AdoptionStep>("the devices that other programs add to bridges", time, logger)
+    : Reconciler<AdoptionStep>("the devices that other programs add to bridges", time, logger)
 {
     private static readonly TimeSpan Recheck = TimeSpan.FromMilliseconds(250);
 
     /// <summary>How long to wait for the name of a virtual machine. libvirt creates the device before it starts the hypervisor.</summary>
-    private static readonly TimeSpan NamePatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan NameTimeout = TimeSpan.FromSeconds(3);
 
     protected override int AtOnce => 32;
 
-    protected override IEnumerable<AdoptionStep> Due(Watch read)
+    protected override IEnumerable<AdoptionStep> Plan(Watch read)
     {
         ReconcileStatus state = read.Read(kernel.Status, s => s.Content());
         read.Read(faults.Refusals);
@@ -36,7 +36,7 @@ internal sealed partial class AdoptionLoop(
         string? refusal = self.IsWitness ? "the node is a witness" : identity.TakesGuests ? null : "the node is in maintenance mode: kctl node drain --undo";
         AdoptionStep[] due =
         [
-            .. AdoptionRules.Due(state.GuestPorts, set, view, self.Id, nic => IsOff(nic, state), faults.RefusalOf)
+            .. AdoptionRules.Plan(state.GuestPorts, set, view, self.Id, nic => IsOff(nic, state), faults.RefusalOf)
                 .Select(step => step is AdoptionStep.Adopt { Port: var port, Network.Name: var network } && refusal is not null
                     ? new AdoptionStep.Report(network, $"{port.Device} on {port.Bridge} is not a NIC, because {refusal}")
                     : step),
@@ -79,7 +79,7 @@ internal sealed partial class AdoptionLoop(
     private async Task AdoptAsync(AdoptionStep.Adopt adopt, CancellationToken token)
     {
         (GuestPort port, Network network, PhysicalAddress mac, string? name, _) = adopt;
-        for (TimeSpan waited = TimeSpan.Zero; (name ??= HypervisorNames.Of(mac)) is null && port.IsTap && waited < NamePatience; waited += Recheck)
+        for (TimeSpan waited = TimeSpan.Zero; (name ??= HypervisorNames.Of(mac)) is null && port.IsTap && waited < NameTimeout; waited += Recheck)
         {
             await Task.Delay(Recheck, Time, token);
         }

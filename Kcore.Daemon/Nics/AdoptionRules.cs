@@ -19,7 +19,7 @@ internal static class AdoptionRules
     /// <param name="set">All NICs of this node.</param>
     /// <param name="isOff">Whether the device of a NIC is gone.</param>
     /// <param name="refusalOf">Why the log refused an address.</param>
-    public static IEnumerable<AdoptionStep> Due(
+    public static IEnumerable<AdoptionStep> Plan(
         ImmutableArray<GuestPort> ports, AttachmentSet set, CatalogView view, NodeId self, Func<AttachmentRecord, bool> isOff, Func<AttachmentId, LeaseRefusal?> refusalOf)
     {
         foreach (AttachmentRecord nic in set.Watched.Where(r => r is { Port: not null, Releasing: false }))

@@ -4,13 +4,13 @@ using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Ledger;
-using Kcore.Daemon.Ledger.Requests;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus;
+using Kcore.Daemon.Consensus.Requests;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Nics.Reserve;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Nics;
@@ -20,13 +20,13 @@ namespace Kcore.Daemon.Nics;
 /// be repeated, because the log recognises the attachment and gives the same answer.
 /// </summary>
 internal sealed partial class LeaseLoop(
-    LocalNode self, AttachmentTable table, ReserveHelp reserve, ProposalClient proposals, ClusterLedger ledger, CatalogHub catalog, NicFaults faults, EventLog events, TimeProvider time, ILogger logger)
-    : Upkeep<NicStep.OfLease>("the addresses of NICs", time, logger, LongestPause)
+    LocalNode self, AttachmentTable table, ReserveHelp reserve, ProposalClient proposals, ClusterConsensus consensus, CatalogHub catalog, NicFaults faults, EventLog events, TimeProvider time, ILogger logger)
+    : Reconciler<NicStep.OfLease>("the addresses of NICs", time, logger, LongestPause)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan ReserveLook = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan ReserveInterval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan PoolPause = TimeSpan.FromMilliseconds(20);
 
     /// <summary>The largest number of addresses whose rest ends early if a network is full, so that not each of the next guests has to wait.</summary>
@@ -40,11 +40,11 @@ internal sealed partial class LeaseLoop(
 
     protected override int AtOnce => 32;
 
-    protected override IEnumerable<NicStep.OfLease> Due(Watch read)
+    protected override IEnumerable<NicStep.OfLease> Plan(Watch read)
     {
         // The epoch can change when the log is opened. Leases are lost only in a recovery, which begins a new epoch.
-        _ = ledger.StatusNow(read);
-        uint epoch = ledger.Open?.Cluster.Epoch ?? 1;
+        _ = consensus.StatusNow(read);
+        uint epoch = consensus.Open?.Cluster.Epoch ?? 1;
         CatalogView view = read.Read(catalog.Current, s => (s.View.Pools.Count, epoch > 1 ? s.View.Leases : null)).View;
         if (view.Pools.Count != _pools)
         {
@@ -63,7 +63,7 @@ internal sealed partial class LeaseLoop(
             read.Within(RetryPause);
         }
 
-        return NicRules.Due(self.Id, view, set, new NicObservations { Refused = refused, Lost = lost }).OfType<NicStep.OfLease>();
+        return NicRules.Plan(self.Id, view, set, new NicObservations { Refused = refused, Lost = lost }).OfType<NicStep.OfLease>();
     }
 
     protected override object KeyOf(NicStep.OfLease step) => step.Key;
@@ -75,31 +75,31 @@ internal sealed partial class LeaseLoop(
         {
             // Return the reserve address before the attachment is released. The address counts as used, whether or not the log has received the report about
             // it.
-            await proposals.ProposeAsync(new LedgerCommand.ReturnReserve(nic.Network, self.Id, nic.Address!, grant, WasUsed: true), Patience, token);
+            await proposals.ProposeAsync(new ConsensusCommand.ReturnReserve(nic.Network, self.Id, nic.Address!, grant, WasUsed: true), Timeout, token);
         }
 
-        LedgerCommand command = NicRules.Command(step, self.Id, ledger.KnownIndex + LedgerState.RequestLifetime);
-        LedgerResult? result = step is NicStep.Acquire ? await AskAsync(command, nic, token) : await proposals.ProposeAsync(command, Patience, token);
+        ConsensusCommand command = NicRules.Command(step, self.Id, consensus.KnownIndex + ConsensusState.RequestLifetime);
+        ConsensusResult? result = step is NicStep.Acquire ? await AskAsync(command, nic, token) : await proposals.ProposeAsync(command, Timeout, token);
         switch (step, result)
         {
-            case (NicStep.Acquire, LedgerResult.Granted granted):
+            case (NicStep.Acquire, ConsensusResult.Granted granted):
                 await StoreAsync(nic, () => table.Change(nic.Id, present => present with { Address = granted.Address }), token);
                 return null;
-            case (NicStep.Commit, LedgerResult.Granted):
+            case (NicStep.Commit, ConsensusResult.Granted):
                 await StoreAsync(nic, () => table.Change(nic.Id, present => present with { Grant = null }), token);
                 faults.AskAgain(nic.Id);
                 Tell(
                     EventTypes.ReserveCommitted, nic,
                     $"{nic.Address} of NIC {nic.Name} on {nic.NetworkName}, from the emergency reserve, is a lease now");
                 return null;
-            case (NicStep.Adopt, LedgerResult.Granted):
+            case (NicStep.Adopt, ConsensusResult.Granted):
                 Tell(EventTypes.AddressAdopted, nic, $"{nic.Address} of NIC {nic.Name} was not in the recovered log and is now");
 
                 // The catalog follows the log with a short delay. Without this pause the same report would be sent again.
                 await Task.Delay(RetryPause, Time, token);
                 return null;
             case (NicStep.Release, _):
-                if (result is LedgerResult.Refused gone)
+                if (result is ConsensusResult.Refused gone)
                 {
                     Log.NotReleased(Logger, nic.Name, nic.NetworkName, gone.Text);
                 }
@@ -109,30 +109,30 @@ internal sealed partial class LeaseLoop(
                 return null;
 
             // The log creates the pool after the network. The NIC waits until the pool exists.
-            case (NicStep.Acquire or NicStep.Adopt, LedgerResult.Refused { Code: ErrorCode.NotFound } refused):
+            case (NicStep.Acquire or NicStep.Adopt, ConsensusResult.Refused { Code: ErrorCode.NotFound } refused):
                 return await HasPoolAsync(nic.Network, token) ? await DoAsync(step, token) : new StepFailure(refused.Text);
 
             // A full network cannot let the addresses of ended guests rest.
-            case (NicStep.Acquire, LedgerResult.Refused { Code: ErrorCode.ResourceExhausted } refused) when EndedOn(nic.Network).Length > 0:
+            case (NicStep.Acquire, ConsensusResult.Refused { Code: ErrorCode.ResourceExhausted } refused) when EndedOn(nic.Network).Length > 0:
                 return await HasReleasedAsync(nic.Network, token) ? await DoAsync(step, token) : new StepFailure(refused.Text);
 
             // The request expired before the log processed it. Try again later.
-            case (NicStep.Acquire, LedgerResult.Refused { Code: ErrorCode.Unavailable } refused):
+            case (NicStep.Acquire, ConsensusResult.Refused { Code: ErrorCode.Unavailable } refused):
                 return new StepFailure(refused.Text);
 
             // The address was granted before a recovery, and the recovery ended all reserves.
-            case (NicStep.Commit, LedgerResult.Refused) when ledger.Open is { Cluster.Epoch: > 1 }:
+            case (NicStep.Commit, ConsensusResult.Refused) when consensus.Open is { Cluster.Epoch: > 1 }:
                 return await DoAsync(new NicStep.Adopt(nic), token);
 
             // The log was recovered from a copy that lacked this lease, and another NIC got the address in the meantime. This NIC needs a new one.
-            case (NicStep.Adopt, LedgerResult.Refused refused):
+            case (NicStep.Adopt, ConsensusResult.Refused refused):
                 await StoreAsync(nic, () => table.Change(nic.Id, present => present.State == NicState.Releasing ? null : present with { Address = null, Grant = null }), token);
                 Tell(EventTypes.AddressLost, nic, $"NIC {nic.Name} lost {nic.Address} and requests another address: {refused.Text}");
                 Log.Lost(Logger, nic.Name, nic.NetworkName, nic.Address!, refused.Text);
                 return null;
 
             // If the guest already has the address, it keeps it, because no other NIC can get it. The obstacle may disappear, or the user detaches the NIC.
-            case (_, LedgerResult.Refused refused):
+            case (_, ConsensusResult.Refused refused):
                 if (faults.Refuse(nic.Id, new LeaseRefusal(refused.Code, refused.Text)))
                 {
                     Log.Refused(Logger, nic.Name, nic.NetworkName, nic.Address?.ToString() ?? "an address", refused.Text);
@@ -173,13 +173,13 @@ internal sealed partial class LeaseLoop(
     }
 
     /// <summary>The log's answer. Null if the log did not answer and the NIC got an address from the emergency reserve.</summary>
-    private async Task<LedgerResult?> AskAsync(LedgerCommand command, AttachmentRecord nic, CancellationToken token)
+    private async Task<ConsensusResult?> AskAsync(ConsensusCommand command, AttachmentRecord nic, CancellationToken token)
     {
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token);
         long began = Time.GetTimestamp();
         bool hadQuorum = true;
-        Task<LedgerResult> asking = proposals.ProposeAsync(command, Patience, ended.Token);
-        while (await Task.WhenAny(asking, Task.Delay(ReserveLook, Time, token)) != asking && !token.IsCancellationRequested)
+        Task<ConsensusResult> asking = proposals.ProposeAsync(command, Timeout, ended.Token);
+        while (await Task.WhenAny(asking, Task.Delay(ReserveInterval, Time, token)) != asking && !token.IsCancellationRequested)
         {
             // A log whose quorum has just returned answers soon.
             bool hasQuorum = reserve.HasQuorum;

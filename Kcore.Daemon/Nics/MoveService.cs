@@ -6,10 +6,10 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Ledger;
-using Kcore.Daemon.Ledger.Requests;
-using Kcore.Daemon.Ledger.State;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Consensus;
+using Kcore.Daemon.Consensus.Requests;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Events;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Nics;
@@ -21,11 +21,11 @@ namespace Kcore.Daemon.Nics;
 internal sealed class MoveService(
     LocalNode self, ICatalog catalog, AttachmentTable table, IProposals proposals, IQuorum quorum, INics nics, EventLog events, TimeProvider time)
 {
-    private static readonly TimeSpan LogPatience = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan DevicePatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan LogTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan DeviceTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>How long to wait for a move that was requested on another node a moment ago and may not have arrived here yet.</summary>
-    private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(2);
 
     public async Task<MovedNic> MoveAsync(string networkName, string nicName, MoveNicRequest request, CancellationToken token)
     {
@@ -78,7 +78,7 @@ internal sealed class MoveService(
     {
         CatalogSnapshot now = catalog.Current.Current;
         MoveFact[] known = [.. now.View.Moves.Where(m => moves.Contains(m.Move))];
-        await ProposeAsync(moves is [var only] ? new LedgerCommand.HandOver(only) : new LedgerCommand.HandOverAll(moves), known.FirstOrDefault()?.Nic.Name ?? $"of move {moves[0]}", token);
+        await ProposeAsync(moves is [var only] ? new ConsensusCommand.HandOver(only) : new ConsensusCommand.HandOverAll(moves), known.FirstOrDefault()?.Nic.Name ?? $"of move {moves[0]}", token);
         foreach (MoveFact move in known)
         {
             (string network, string from, string to) = (NetworkOf(move, now), now.NameOf(move.Nic.From), now.NameOf(move.Nic.To));
@@ -94,10 +94,10 @@ internal sealed class MoveService(
     /// <exception cref="RefusedException">Unavailable: the log did not answer, so the owner is not known.</exception>
     public async Task<bool> AbortAsync(MoveId move, string nic, string network, CancellationToken token)
     {
-        LedgerResult result = await DecideAsync(new LedgerCommand.AbortMove(move), nic, token);
+        ConsensusResult result = await DecideAsync(new ConsensusCommand.AbortMove(move), nic, token);
 
         // The log forgets completed moves after some time and then accepts this command. This node has deleted its record of the NIC before that.
-        return result is not LedgerResult.Refused && table.Current.Current.Wanted.Any(r => r.Name == nic && r.NetworkName == network && r.PreparedFor is null);
+        return result is not ConsensusResult.Refused && table.Current.Current.Wanted.Any(r => r.Name == nic && r.NetworkName == network && r.PreparedFor is null);
     }
 
     private async Task<MovedNic> BeginAsync(
@@ -164,7 +164,7 @@ internal sealed class MoveService(
         };
 
         // If the log does not answer, the outcome is unknown. A move that was recorded is resumed by the next request, or aborted by the leader.
-        await ProposeAsync(new LedgerCommand.BeginMove(move, moving, proposals.KnownIndex + LedgerState.RequestLifetime), nic.Name, token);
+        await ProposeAsync(new ConsensusCommand.BeginMove(move, moving, proposals.KnownIndex + ConsensusState.RequestLifetime), nic.Name, token);
         return move;
     }
 
@@ -180,7 +180,7 @@ internal sealed class MoveService(
             return (wasSeen && !isThere) || s.View.ArrivingBy(move, attachment)?.Fact.State is ObjectState.Prepared or ObjectState.Failed;
         }
 
-        CatalogSnapshot now = await WaitAsync(Decides, DevicePatience, token);
+        CatalogSnapshot now = await WaitAsync(Decides, DeviceTimeout, token);
         HostedNic? arriving = now.View.ArrivingBy(move, attachment);
         string target = now.NameOf(movable.To);
         return arriving switch
@@ -192,7 +192,7 @@ internal sealed class MoveService(
             _ when wasSeen && now.View.Moves.All(m => m.Move != move) => throw Errors.Precondition(
                 $"the move of NIC '{movable.Nic.Fact.Name}' was aborted meanwhile, or the NIC was detached", Remedy.ListNics),
             _ => throw Errors.Unavailable(
-                $"node {target} has not made the device of NIC '{movable.Nic.Fact.Name}' within {DevicePatience.TotalSeconds:0} s",
+                $"node {target} has not made the device of NIC '{movable.Nic.Fact.Name}' within {DeviceTimeout.TotalSeconds:0} s",
                 Remedy.ShowNode(target), $"state there: {arriving?.Fact.State.ToString() ?? "not stated"}", "the NIC stays where it is"),
         };
     }
@@ -212,7 +212,7 @@ internal sealed class MoveService(
         // The device may be checked again at this moment, or its state may not have arrived here yet.
         now = await WaitAsync(
             s => s.View.ArrivingBy(move.Move, move.Nic.Attachment)?.Fact.State is ObjectState.Prepared or ObjectState.Failed,
-            NewsPatience, token);
+            NewsTimeout, token);
         HostedNic? arriving = now.View.ArrivingBy(move.Move, move.Nic.Attachment);
         if (arriving is not { Fact.State: ObjectState.Prepared })
         {
@@ -225,7 +225,7 @@ internal sealed class MoveService(
         await HandOverAsync([move.Move], token);
 
         // The nodes complete the move without this call. It waits only to report the result.
-        CatalogSnapshot then = await WaitAsync(s => IsDone(move, s), DevicePatience, token);
+        CatalogSnapshot then = await WaitAsync(s => IsDone(move, s), DeviceTimeout, token);
         HostedNic? nic = Stated(move, move.Nic.To, then);
         return nic is not null ? Report("moved", nic, move.Nic.From, move.Nic.To, then) : throw Errors.Unavailable(
             $"NIC '{move.Nic.Name}' was handed over to node {then.NameOf(move.Nic.To)}, which has not reported it yet",
@@ -234,7 +234,7 @@ internal sealed class MoveService(
 
     private async Task<MovedNic> AbortAsync(MoveFact move, CancellationToken token)
     {
-        await ProposeAsync(new LedgerCommand.AbortMove(move.Move), move.Nic.Name, token);
+        await ProposeAsync(new ConsensusCommand.AbortMove(move.Move), move.Nic.Name, token);
         CatalogSnapshot now = catalog.Current.Current;
         (string network, string to) = (NetworkOf(move, now), now.NameOf(move.Nic.To));
         events.Add(
@@ -243,7 +243,7 @@ internal sealed class MoveService(
         now = await WaitAsync(
             s => s.View.Moves.All(m => m.Move != move.Move) && Stated(move, move.Nic.To, s) is null
                 && s.View.ArrivingBy(move.Move, move.Nic.Attachment) is null,
-            DevicePatience,
+            DeviceTimeout,
             token);
         return SourceOf(move, now) is { } kept ? Report("aborted", kept, move.Nic.From, move.Nic.To, now) : throw Errors.NotFound(
             $"the move of NIC '{move.Nic.Name}' was aborted, and the NIC was detached", Remedy.ListNics);
@@ -254,7 +254,7 @@ internal sealed class MoveService(
     {
         try
         {
-            await proposals.ProposeAsync(new LedgerCommand.AbortMove(move), LogPatience, CancellationToken.None);
+            await proposals.ProposeAsync(new ConsensusCommand.AbortMove(move), LogTimeout, CancellationToken.None);
         }
         catch (RefusedException)
         {
@@ -266,7 +266,7 @@ internal sealed class MoveService(
     private async Task<MoveFact?> PendingAsync(string name, string network, string? to, CancellationToken token)
     {
         bool IsMeant(MoveFact m, CatalogSnapshot s) => m.IsPending && m.Nic.Name == name && NetworkOf(m, s) == network;
-        CatalogSnapshot now = await WaitAsync(s => s.View.Moves.Any(m => IsMeant(m, s)), NewsPatience, token);
+        CatalogSnapshot now = await WaitAsync(s => s.View.Moves.Any(m => IsMeant(m, s)), NewsTimeout, token);
         MoveFact[] found = [.. now.View.Moves.Where(m => IsMeant(m, now))];
         if (to is not null)
         {
@@ -317,19 +317,19 @@ internal sealed class MoveService(
     private MovedNic Report(string verb, HostedNic nic, NodeId from, NodeId to, CatalogSnapshot now) =>
         new(verb, now.NameOf(from), now.NameOf(to), nics.Describe(nic, now));
 
-    private async Task ProposeAsync(LedgerCommand command, string nic, CancellationToken token)
+    private async Task ProposeAsync(ConsensusCommand command, string nic, CancellationToken token)
     {
-        if (await DecideAsync(command, nic, token) is LedgerResult.Refused refused)
+        if (await DecideAsync(command, nic, token) is ConsensusResult.Refused refused)
         {
             throw new RefusedException(refused.Code, refused.Text, [$"NIC: {nic}"], Remedy.ListNics);
         }
     }
 
-    private async Task<LedgerResult> DecideAsync(LedgerCommand command, string nic, CancellationToken token)
+    private async Task<ConsensusResult> DecideAsync(ConsensusCommand command, string nic, CancellationToken token)
     {
         try
         {
-            return await proposals.ProposeAsync(command, LogPatience, token);
+            return await proposals.ProposeAsync(command, LogTimeout, token);
         }
         catch (RefusedException e) when (e.Problem.Code == ErrorCode.Unavailable)
         {
@@ -338,5 +338,5 @@ internal sealed class MoveService(
     }
 
     // A time-out is no error, because the caller evaluates the present state.
-    private Task<CatalogSnapshot> WaitAsync(Func<CatalogSnapshot, bool> isTrue, TimeSpan patience, CancellationToken token) => catalog.Current.WhenAsync(isTrue, patience, time, token);
+    private Task<CatalogSnapshot> WaitAsync(Func<CatalogSnapshot, bool> isTrue, TimeSpan timeout, CancellationToken token) => catalog.Current.WhenAsync(isTrue, timeout, time, token);
 }

@@ -4,9 +4,9 @@ using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Ledger;
-using Kcore.Daemon.Ledger.Requests;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus;
+using Kcore.Daemon.Consensus.Requests;
+using Kcore.Daemon.Consensus.State;
 
 namespace Kcore.Daemon.Nics;
 
@@ -42,8 +42,8 @@ internal sealed class NicAddresses(LocalNode self, ICatalog catalog, AttachmentT
             return;
         }
 
-        var command = new LedgerCommand.SetAddresses(nic.Id, self.Id, stored.Address!, next);
-        if (await proposals.ProposeAsync(command, Timeout, token) is not LedgerResult.Refused refused)
+        var command = new ConsensusCommand.SetAddresses(nic.Id, self.Id, stored.Address!, next);
+        if (await proposals.ProposeAsync(command, Timeout, token) is not ConsensusResult.Refused refused)
         {
             table.Change(nic.Id, present => present with { IsLeaseStale = false });
             return;

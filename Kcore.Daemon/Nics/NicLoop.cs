@@ -5,11 +5,11 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Consensus.Requests;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Dataplane.Facts;
-using Kcore.Daemon.Ledger.Requests;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Netlink;
 using Microsoft.Extensions.Logging;
 
@@ -22,7 +22,7 @@ namespace Kcore.Daemon.Nics;
 internal sealed partial class NicLoop(
     LocalNode self, NodeIdentity identity, AttachmentTable table, ICatalog catalog, DataplaneReports kernel, IProposals proposals, EventLog events,
     TimeProvider time, ILogger logger)
-    : Upkeep<NicStep>("the NICs of this node", time, logger)
+    : Reconciler<NicStep>("the NICs of this node", time, logger)
 {
     private static readonly TimeSpan Waiting = TimeSpan.FromSeconds(1);
 
@@ -33,7 +33,7 @@ internal sealed partial class NicLoop(
 
     protected override int AtOnce => 32;
 
-    protected override IEnumerable<NicStep> Due(Watch read)
+    protected override IEnumerable<NicStep> Plan(Watch read)
     {
         CatalogView view = read.Read(catalog.Current, s => (s.View.Moves, s.View.Admissions)).View;
         AttachmentSet set = read.Read(table.Current);
@@ -43,8 +43,8 @@ internal sealed partial class NicLoop(
         var observed = new NicObservations { Abandoned = _ended.Find(self.Id, view, set, Now), TakenOver = _takenOver };
 
         // Guests end without a message.
-        read.Within(_ended.IsWaiting || _shortLived.IsWaiting ? Waiting : ShortLivedNics.Look / 2);
-        return [.. NicRules.Due(self.Id, view, set, observed).Where(s => s is not NicStep.OfLease), .. guests];
+        read.Within(_ended.IsWaiting || _shortLived.IsWaiting ? Waiting : ShortLivedNics.PollInterval / 2);
+        return [.. NicRules.Plan(self.Id, view, set, observed).Where(s => s is not NicStep.OfLease), .. guests];
     }
 
     protected override object KeyOf(NicStep step) => step.Key;
@@ -75,7 +75,7 @@ internal sealed partial class NicLoop(
                 Log.LetGo(Logger, move.Nic.Name, catalog.Current.Current.NameOf(move.Nic.To));
                 return null;
             case NicStep.Acknowledge { Move: var move }:
-                return await proposals.TryAsync(new LedgerCommand.AcknowledgeMove(move.Move, self.Id), token);
+                return await proposals.TryAsync(new ConsensusCommand.AcknowledgeMove(move.Move, self.Id), token);
             default:
                 throw new ArgumentOutOfRangeException(nameof(step), step, "an unknown step");
         }

@@ -2,8 +2,8 @@ using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
-using Kcore.Daemon.Ledger.Requests;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.Requests;
+using Kcore.Daemon.Consensus.State;
 
 namespace Kcore.Daemon.Nics;
 
@@ -22,7 +22,7 @@ internal sealed class NicRenames(LocalNode self, AttachmentTable table, IProposa
         }
 
         if (!nic.Local
-            && await proposals.ProposeAsync(new LedgerCommand.RenameLease(nic.Id, self.Id, newName), Timeout, token) is LedgerResult.Refused refused)
+            && await proposals.ProposeAsync(new ConsensusCommand.RenameLease(nic.Id, self.Id, newName), Timeout, token) is ConsensusResult.Refused refused)
         {
             throw Errors.Unavailable(refused.Text, Remedy.ShowVoters);
         }

@@ -2,7 +2,7 @@ using System.Collections.Frozen;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Nics;
@@ -29,7 +29,7 @@ internal sealed record NicObservations
 /// </summary>
 internal static class NicRules
 {
-    public static IEnumerable<NicStep> Due(NodeId self, CatalogView view, AttachmentSet set, NicObservations observed) =>
+    public static IEnumerable<NicStep> Plan(NodeId self, CatalogView view, AttachmentSet set, NicObservations observed) =>
         view.Moves.Select(move => Next(move, view, set.Records.GetValueOrDefault(move.Nic.Attachment), self, observed))
             // Leases are lost only in a recovery of the log.
             .Concat((observed.Lost.Count == 0 ? set.Unsettled : set.All).Select(nic => Next(nic, set, observed)))
@@ -53,13 +53,13 @@ internal static class NicRules
     /// <param name="step">The step.</param>
     /// <param name="self">This node.</param>
     /// <param name="validUntil">The last log index at which an address may be allocated.</param>
-    public static LedgerCommand Command(NicStep.OfLease step, NodeId self, ulong validUntil) => (step, step.Nic) switch
+    public static ConsensusCommand Command(NicStep.OfLease step, NodeId self, ulong validUntil) => (step, step.Nic) switch
     {
-        (NicStep.Acquire, var nic) => new LedgerCommand.Allocate(nic.Id, nic.Network, nic.Name, nic.Mac, self, nic.Wanted, validUntil, IsRecyclable: nic.Rest is not null),
-        (NicStep.Commit, var nic) => new LedgerCommand.UseReserve(nic.Id, nic.Network, nic.Name, nic.Mac, self, nic.Address!, nic.Grant!.Value),
-        (NicStep.Adopt, var nic) => new LedgerCommand.AdoptLost(nic.Id, nic.Network, nic.Name, nic.Mac, self, nic.Address!),
-        (_, { Keep: true } nic) => new LedgerCommand.Keep(nic.Id, self, nic.Network),
-        (_, var nic) => new LedgerCommand.Release(nic.Id, self, nic.Network, nic.Rest is null ? NextHolder.SameName : NextHolder.Anyone),
+        (NicStep.Acquire, var nic) => new ConsensusCommand.Allocate(nic.Id, nic.Network, nic.Name, nic.Mac, self, nic.Wanted, validUntil, IsRecyclable: nic.Rest is not null),
+        (NicStep.Commit, var nic) => new ConsensusCommand.UseReserve(nic.Id, nic.Network, nic.Name, nic.Mac, self, nic.Address!, nic.Grant!.Value),
+        (NicStep.Adopt, var nic) => new ConsensusCommand.AdoptLost(nic.Id, nic.Network, nic.Name, nic.Mac, self, nic.Address!),
+        (_, { Keep: true } nic) => new ConsensusCommand.Keep(nic.Id, self, nic.Network),
+        (_, var nic) => new ConsensusCommand.Release(nic.Id, self, nic.Network, nic.Rest is null ? NextHolder.SameName : NextHolder.Anyone),
     };
 
     private static NicStep? Next(AttachmentRecord nic, AttachmentSet set, NicObservations observed) => nic.State switch

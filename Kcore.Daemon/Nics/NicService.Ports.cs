@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Nics;
 // NICs whose devices are created by a program that does not know its guests' names when it needs their addresses, such as Docker.
 internal sealed partial class NicService
 {
-    private static readonly TimeSpan EndPatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan EndTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>Returns the identity of a port of the network's bridge (<see cref="GuestPort.IdentityOf"/>).</summary>
     private async Task<string> PortAsync(string device, Network network, CancellationToken token)
@@ -22,7 +22,7 @@ internal sealed partial class NicService
         // The data plane has seen the device of a NIC before. Do not wait for one that is gone.
         bool isNew = table.Current.Current.All.All(r => r.Device != device);
         ReconcileStatus seen = isNew
-            ? await kernel.Status.WhenAsync(s => Find(s) is not null, DevicePatience, time, token)
+            ? await kernel.Status.WhenAsync(s => Find(s) is not null, DeviceTimeout, time, token)
             : kernel.Status.Current;
         return Find(seen) ?? throw Errors.Precondition(
             $"device {device} is not a port of {bridge} on node {self.Name}", Remedy.Run($"ip link set {device} master {bridge}"));
@@ -88,7 +88,7 @@ internal sealed partial class NicService
         AttachmentRecord? nic = table.Current.Current.Wanted.FirstOrDefault(r => r.Name == name && r.NetworkName == network);
         if (nic is { Port: not null, Rest: not null })
         {
-            await kernel.Status.WhenAsync(s => s.Of(nic) is not { IsGuestGone: false }, EndPatience, time, token);
+            await kernel.Status.WhenAsync(s => s.Of(nic) is not { IsGuestGone: false }, EndTimeout, time, token);
         }
     }
 }

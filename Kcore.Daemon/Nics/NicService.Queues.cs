@@ -4,7 +4,7 @@ namespace Kcore.Daemon.Nics;
 
 internal sealed partial class NicService
 {
-    private static readonly TimeSpan QueuesPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan QueuesTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns <see cref="AttachmentRecord.Queues"/> of a device of this node.</summary>
     public int QueuesOf(string device) => table.Current.Current.WithDevice(device)?.Queues ?? 1;
@@ -18,7 +18,7 @@ internal sealed partial class NicService
         if (table.Current.Current.WithDevice(device) is { } nic
             && table.Change(nic.Id, now => now.Queues == queues ? null : now with { Queues = queues }) is { } changed)
         {
-            await kernel.Status.WhenAsync(s => s.Of(changed) is not null, QueuesPatience, time, token);
+            await kernel.Status.WhenAsync(s => s.Of(changed) is not null, QueuesTimeout, time, token);
         }
     }
 }

@@ -2,7 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 
 namespace Kcore.Daemon.Nics;
 
@@ -43,7 +43,7 @@ internal sealed partial class NicService
         events.Add(
             EventTypes.NicChanged, $"NIC {nic.Name} on {nic.NetworkName} was changed: owner {OwnerOf(changed)}", self.Id.ToString(),
             nic.NetworkName, ("nic", nic.Name));
-        await kernel.Status.WhenAsync(s => s.Of(changed) is not null, DevicePatience, time, token);
+        await kernel.Status.WhenAsync(s => s.Of(changed) is not null, DeviceTimeout, time, token);
         return changed;
     }
 
@@ -68,9 +68,9 @@ internal sealed partial class NicService
             network, ("nic", name));
 
         // A timeout is no error, because the answer has the state of the NIC. A move that follows takes the VLANs from the catalog.
-        await kernel.Status.WhenAsync(s => s.Of(changed)?.Vlans == vlans, DevicePatience, time, token);
+        await kernel.Status.WhenAsync(s => s.Of(changed)?.Vlans == vlans, DeviceTimeout, time, token);
         await catalog.Current.WhenAsync(
-            s => s.View.NicsOf(nic.Network).Any(n => n.Fact.AttachmentId == nic.Id && n.Fact.Vlans == vlans.Text), DevicePatience, time, token);
+            s => s.View.NicsOf(nic.Network).Any(n => n.Fact.AttachmentId == nic.Id && n.Fact.Vlans == vlans.Text), DeviceTimeout, time, token);
         return changed;
     }
 

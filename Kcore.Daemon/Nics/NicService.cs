@@ -9,12 +9,12 @@ using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Consensus;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
-using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Kcore.Netlink;
 
@@ -31,21 +31,21 @@ internal sealed partial class NicService(
     private const int MaxBridgePorts = 1023;
 
     /// <summary>Without a quorum the caller must receive an answer within ten seconds. One second is left for the request and the response.</summary>
-    private static readonly TimeSpan AddressPatience = TimeSpan.FromSeconds(9);
+    private static readonly TimeSpan AddressTimeout = TimeSpan.FromSeconds(9);
 
     /// <summary>
     /// With a quorum the address is only late, for example because several nodes restart one after the other. A late answer is better than an error. Clients
     /// wait for at least 30 seconds, and the device needs some of them.
     /// </summary>
-    private static readonly TimeSpan LateAddressPatience = TimeSpan.FromSeconds(20);
-    private static readonly TimeSpan QuorumLook = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan LateAddressTimeout = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan QuorumInterval = TimeSpan.FromMilliseconds(250);
 
-    private static readonly TimeSpan DevicePatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan DeviceTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>A new network in the LAN is pending until the host has moved its address to the bridge, and has checked its connections.</summary>
-    private static readonly TimeSpan LanPatience = TimeSpan.FromSeconds(45);
-    private static readonly TimeSpan ResolverPatience = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan ReleasePatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan LanTimeout = TimeSpan.FromSeconds(45);
+    private static readonly TimeSpan ResolverTimeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(3);
 
     public Task<NicInfo> AttachAsync(AttachNicRequest body, CancellationToken token) => AttachAsync(body, inheritedGroups: [], token);
 
@@ -117,7 +117,7 @@ internal sealed partial class NicService(
             network);
 
         // A time-out is no error: the released record is durable, and LeaseLoop completes the release.
-        await TimeLimit.TryAsync(GoneAsync, ReleasePatience, time, token);
+        await TimeLimit.TryAsync(GoneAsync, ReleaseTimeout, time, token);
         return new ChangeReceipt("detached", "NIC", name, self.Name);
 
         // Wait until the device is removed, because the caller may reuse its name. Releasing the address needs a quorum and can finish later.
@@ -305,12 +305,12 @@ internal sealed partial class NicService(
 
             TimeSpan waited = time.GetElapsedTime(began);
             bool isExpected = quorum.MayAnswerSoon && faults.StorageFaultOf(record.Id) is null;
-            if (waited >= (isExpected ? LateAddressPatience : AddressPatience))
+            if (waited >= (isExpected ? LateAddressTimeout : AddressTimeout))
             {
                 throw NoAddress(record, waited);
             }
 
-            read.Within(waited < AddressPatience ? AddressPatience - waited : QuorumLook);
+            read.Within(waited < AddressTimeout ? AddressTimeout - waited : QuorumInterval);
             await read.ChangedAsync(token);
         }
     }
@@ -345,13 +345,13 @@ internal sealed partial class NicService(
                     await services.WhenAsync(s => s.HasAnswerFor(network.Name, record.Key), limited);
                 }
             },
-            network.Spec.Type == NetworkType.Bridge ? LanPatience : DevicePatience,
+            network.Spec.Type == NetworkType.Bridge ? LanTimeout : DeviceTimeout,
             time,
             token);
         if (record is { Netns: not null } or { Port: not null } && network.Spec is { Type: not NetworkType.Bridge, IsRouted: false } && state.Of(record) is { Failure: null })
         {
             // The resolver starts with the first guest of the node. The programs of a container may ask for names immediately, and often only once.
-            await services.WhenAsync(s => s.HasResolverFor(network.Name), ResolverPatience, time, token);
+            await services.WhenAsync(s => s.HasResolverFor(network.Name), ResolverTimeout, time, token);
         }
 
         NicInfo info = Describe(record, catalog.Current.Current, state);

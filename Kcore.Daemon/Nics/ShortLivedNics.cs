@@ -12,7 +12,7 @@ namespace Kcore.Daemon.Nics;
 internal sealed class ShortLivedNics(Func<AttachmentRecord, bool> isThere)
 {
     /// <summary>Interval at which the guests are checked. A NIC is released if its guest is missing twice in a row.</summary>
-    public static readonly TimeSpan Look = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(10);
 
     private readonly HoldingSince<AttachmentId> _resting = new();
     private HashSet<AttachmentRecord> _missing = [];
@@ -29,7 +29,7 @@ internal sealed class ShortLivedNics(Func<AttachmentRecord, bool> isThere)
         AttachmentRecord[] all = [.. set.Watched.Where(r => r.Rest is not null)];
         AttachmentRecord[] resting = [.. all.Where(r => r.IsResting)];
         _resting.Update(resting.Select(r => r.Id), now);
-        if (_lookedAt is null || now - _lookedAt >= Look)
+        if (_lookedAt is null || now - _lookedAt >= PollInterval)
         {
             _lookedAt = now;
             HashSet<AttachmentRecord> missing = [.. all.Where(r => !r.Releasing && (r.Netns ?? r.Port) is not null && !isThere(r))];

@@ -16,10 +16,10 @@ namespace Kcore.Daemon.Nics;
 /// </summary>
 internal sealed class SubnetBridgeLoop(
     LocalNode self, CatalogHub catalog, Published<IntendedState> intended, HomeNamespace home, TimeProvider time, ILogger logger)
-    : HostUpkeep("the bridges of routed networks", time, logger)
+    : HostReconciler("the bridges of routed networks", time, logger)
 {
     /// <summary>The host sends no notification when the last container of a bridge ends.</summary>
-    private static readonly TimeSpan Look = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>Removes the bridges without ports that have an address outside their subnet. Returns false if such a bridge still has ports.</summary>
     /// <param name="subnets">See <see cref="SubnetRules.Bridges"/>.</param>
@@ -64,7 +64,7 @@ internal sealed class SubnetBridgeLoop(
         using RouteSocket socket = home.OpenRoute();
         if (!RemoveStale(socket, intent.Routed.IsEmpty ? subnets.ToDictionary(s => s.Key, _ => (IPNetwork?)null, StringComparer.Ordinal) : subnets))
         {
-            read.Within(Look);
+            read.Within(PollInterval);
         }
 
         return Task.CompletedTask;

@@ -3,7 +3,7 @@ using System.Net.NetworkInformation;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Nics;
@@ -22,7 +22,7 @@ internal static class SubnetRules
     /// <param name="isUsed">Whether containers on this node use a subnet.</param>
     /// <param name="newId">Creates the id of a request.</param>
     /// <param name="validUntil">The last log index at which a subnet may be assigned.</param>
-    public static IEnumerable<LedgerCommand> Due(
+    public static IEnumerable<ConsensusCommand> Plan(
         CatalogView view, NodeId self, string name, bool takesPart, Func<IPNetwork, bool> isUsed, Func<AttachmentId> newId, ulong validUntil)
     {
         ILookup<NetworkUid, LeaseFact> subnets = view.Leases.Values.Where(IsSubnet).ToLookup(l => l.Network);
@@ -31,7 +31,7 @@ internal static class SubnetRules
             bool isWanted = takesPart && view.NetworksByUid.TryGetValue(own.Network, out Network? network) && Includes(network, self);
             if (!isWanted && !(view.NetworksByUid.TryGetValue(own.Network, out Network? present) && isUsed(NodeSubnets.Of(present.Spec, own.Address))))
             {
-                yield return new LedgerCommand.Release(own.AttachmentId, self, own.Network, NextHolder.Anyone);
+                yield return new ConsensusCommand.Release(own.AttachmentId, self, own.Network, NextHolder.Anyone);
             }
         }
 
@@ -41,7 +41,7 @@ internal static class SubnetRules
             int rank = view.Nodes.Keys.Where(n => network.Spec.Nodes.Contains(n) && !served.Contains(n)).Count(n => n.CompareTo(self) < 0);
             if (NodeSubnets.Free(network.Spec, subnets[network.Uid].Select(l => l.Address).ToHashSet(), rank) is { } wanted)
             {
-                yield return new LedgerCommand.Allocate(newId(), network.Uid, NameOf(name), MacOf(self), self, wanted, validUntil, IsRecyclable: true);
+                yield return new ConsensusCommand.Allocate(newId(), network.Uid, NameOf(name), MacOf(self), self, wanted, validUntil, IsRecyclable: true);
             }
         }
     }

@@ -1,5 +1,5 @@
 using System.Text;
-using Kcore.Daemon.Storage;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Platform;
 

@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Kcore.Daemon.Storage;
 using Kcore.Netlink.Files;
 using Kcore.Netlink.Virtualization;
 using Kcore.Transfers.Formats;

@@ -2,8 +2,8 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Storage;
 using Kcore.Netlink.Virtualization;
 using Kcore.Transfers.Programs;
 

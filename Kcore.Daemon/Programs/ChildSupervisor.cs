@@ -16,7 +16,7 @@ namespace Kcore.Daemon.Programs;
 internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : IProgramSupervisor
 {
     /// <summary>How long to wait until a started program serves or has ended.</summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(10);
 
@@ -143,7 +143,7 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
 
         // The exit code exists only when the last thread has ended. Like a shell, the runtime reports signal N as exit code 128 + N.
         return started is null ? ProgramState.Unknown
-            : !await TimeLimit.TryAsync(started.WaitForExitAsync, _patience, time, token) ? throw new LateAnswerException($"process {running.Pid}", _patience)
+            : !await TimeLimit.TryAsync(started.WaitForExitAsync, _timeout, time, token) ? throw new LateAnswerException($"process {running.Pid}", _timeout)
             : started.ExitCode == 0 ? ProgramState.Unknown with { ExitStatus = 0 }
             : started.ExitCode > 128 ? new ProgramState(ProgramActivity.Failed, "", "signal", 0, 0, null, started.ExitCode - 128)
             : new ProgramState(ProgramActivity.Failed, "", "exit-code", 0, 0, null, started.ExitCode);
@@ -168,7 +168,7 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
 
         // The process object does not close a stream that was read.
         using StreamReader errors = process.StandardError;
-        using var limit = new TimeLimit(_patience, time, token);
+        using var limit = new TimeLimit(_timeout, time, token);
         try
         {
             string said = await errors.ReadToEndAsync(limit.Token);
@@ -193,7 +193,7 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
         // A program that writes to a file needs no pipes. After a restart, they would stay open until a full garbage collection.
         using StreamReader? unusedOutput = program.Output is null ? null : process.StandardOutput;
         using StreamReader? unusedErrors = program.Output is null ? null : process.StandardError;
-        for (long begun = time.GetTimestamp(); time.GetElapsedTime(begun) < _patience;)
+        for (long begun = time.GetTimestamp(); time.GetElapsedTime(begun) < _timeout;)
         {
             if (process.HasExited)
             {

@@ -10,7 +10,7 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time, stri
 {
     private static readonly TimeSpan _proof = TimeSpan.FromMilliseconds(300);
 
-    private static readonly TimeSpan _shutdownLook = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _shutdownInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>The limit of systemctl itself. A shorter one would repeat a slow reload for ever, because each reload begins from the start.</summary>
     public static readonly TimeSpan ReloadLimit = TimeSpan.FromMinutes(3);
@@ -88,7 +88,7 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time, stri
         }
 
         // Stop the unit. Otherwise systemd would restart it twice a second and fill the journal. The caller retries with growing waits.
-        _ = await StopAsync(program, UnitCommands.Patience, token);
+        _ = await StopAsync(program, UnitCommands.Timeout, token);
         return $"{program.Name} does not stay up (journalctl -u {program.Unit})";
     }
 
@@ -163,7 +163,7 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time, stri
     {
         while ((await _commands.AskAsync("systemctl", ["is-system-running"], token)).Output.Trim() == "stopping")
         {
-            await Task.Delay(_shutdownLook, time, token);
+            await Task.Delay(_shutdownInterval, time, token);
         }
     }
 
@@ -228,6 +228,6 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time, stri
     {
         string[] wait = limit == TimeSpan.Zero ? ["--no-block"] : [];
         return _commands.RunAsync(
-            "systemctl", ["stop", .. wait, "--", .. programs.Select(p => p.Unit)], token, limit == TimeSpan.Zero ? UnitCommands.Patience : limit);
+            "systemctl", ["stop", .. wait, "--", .. programs.Select(p => p.Unit)], token, limit == TimeSpan.Zero ? UnitCommands.Timeout : limit);
     }
 }

@@ -7,7 +7,7 @@ internal sealed class UnitCommands(TimeProvider time, string directory = "")
     /// <summary>The environment variable of sd_notify(3).</summary>
     public const string NotifySocket = "NOTIFY_SOCKET";
 
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Runs a program. Returns the reason of a failure, or null.</summary>
     public async Task<string?> RunAsync(string program, IEnumerable<string> arguments, CancellationToken token, TimeSpan? limit = null) =>
@@ -37,7 +37,7 @@ internal sealed class UnitCommands(TimeProvider time, string directory = "")
     public async Task<(string Output, string? Failure)> AnswerAsync(
         string program, IEnumerable<string> arguments, CancellationToken token, TimeSpan? limit = null, string? input = null)
     {
-        ProgramRun run = new(Path.Combine(directory, program), arguments, limit ?? Patience, time)
+        ProgramRun run = new(Path.Combine(directory, program), arguments, limit ?? Timeout, time)
         {
             Input = input ?? "",
             KeepsInputOpen = input is not null,

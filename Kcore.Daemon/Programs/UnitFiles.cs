@@ -1,5 +1,4 @@
 using System.Text;
-using Kcore.Daemon.Storage;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Programs;

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Kcore.Contracts;
+using Kcore.Daemon.Findings;
 
 namespace Kcore.Daemon.Reconciliation;
 

@@ -101,10 +101,10 @@ internal sealed class Published<T>(T initial)
     /// <summary>Like the other overload, but after <paramref name="limit"/> returns the current snapshot even if it does not satisfy the condition.</summary>
     public async Task<T> WhenAsync(Func<T, bool> condition, TimeSpan limit, TimeProvider time, CancellationToken token)
     {
-        using var patience = new TimeLimit(limit, time, token);
+        using var timeout = new TimeLimit(limit, time, token);
         try
         {
-            return await WhenAsync(condition, patience.Token);
+            return await WhenAsync(condition, timeout.Token);
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Tasks;

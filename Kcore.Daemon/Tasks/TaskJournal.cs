@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Persistence;
 
 namespace Kcore.Daemon.Tasks;
 

@@ -1,8 +1,9 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
+using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 

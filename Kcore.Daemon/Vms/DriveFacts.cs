@@ -2,6 +2,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Gossip;
@@ -11,13 +12,13 @@ namespace Kcore.Daemon.Vms;
 
 /// <summary>Publishes the failed drives of this node, and shows those of all nodes.</summary>
 internal sealed class DriveFacts(LocalNode self, IOwnFacts cluster, ICatalog catalog, DriveWatch drives, TimeProvider time, ILogger logger)
-    : Upkeep<LocalWrite>("the published state of the drives", time, logger)
+    : Reconciler<LocalWrite>("the published state of the drives", time, logger)
 {
     private readonly Derived<CatalogSnapshot, Finding[]> _ofNodes = new(now => [.. FailedDrives.FindingsOf(now)]);
 
     public override IEnumerable<Finding> Findings => base.Findings.Concat(_ofNodes.Of(catalog.Current.Current));
 
-    protected override IEnumerable<LocalWrite> Due(Watch read)
+    protected override IEnumerable<LocalWrite> Plan(Watch read)
     {
         read.Read(drives.Failed);
         DriveFact? fact = drives.Fact;

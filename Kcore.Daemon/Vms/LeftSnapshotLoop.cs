@@ -2,8 +2,9 @@ using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Snapshots;
 using Microsoft.Extensions.Logging;
@@ -14,7 +15,7 @@ namespace Kcore.Daemon.Vms;
 internal sealed class LeftSnapshotLoop(
     LocalNode self, ICatalog catalog, VmTable table, LeftSnapshots left, VmSnapshots snapshots, VmOwnership ownership, TimeProvider time,
     ILogger logger)
-    : HostUpkeep("the snapshots that failovers have left", time, logger)
+    : HostReconciler("the snapshots that failovers have left", time, logger)
 {
     /// <summary>No notification tells that a storage was mounted, or that a node or the Raft log answers again.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(30);

@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;

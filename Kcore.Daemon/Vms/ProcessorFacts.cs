@@ -11,14 +11,14 @@ namespace Kcore.Daemon.Vms;
 
 /// <summary>Publishes which processors this node can give to guests.</summary>
 internal sealed class ProcessorFacts(LocalNode self, IOwnFacts cluster, ICatalog catalog, CapabilityProbe probe, TimeProvider time, ILogger logger)
-    : Upkeep<FactKind>("the published processor types", time, logger)
+    : Reconciler<FactKind>("the published processor types", time, logger)
 {
     /// <summary>An installation or upgrade of QEMU sends no notification.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(10);
 
     private volatile Reading? _last;
 
-    protected override IEnumerable<FactKind> Due(Watch read)
+    protected override IEnumerable<FactKind> Plan(Watch read)
     {
         read.Within(Interval);
         ProcessorFact? published = Published(read.Read(catalog.Current, Published));

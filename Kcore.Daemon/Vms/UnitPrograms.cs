@@ -10,8 +10,8 @@ using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
@@ -26,7 +26,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
     /// <summary>How long to wait for a device. TimeoutStartSec of these units is longer.</summary>
     private static readonly TimeSpan DeviceTimeout = TimeSpan.FromSeconds(60);
 
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     /// <returns>The exit code.</returns>
     public static async Task<int> RunAsync(UnitRequest request, CancellationToken token)
@@ -106,7 +106,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
         long begun = time.GetTimestamp();
         while (Host.Files.Exists(directories.StartsWait) && time.GetElapsedTime(begun) < StartGate.UnitLimit)
         {
-            await Task.Delay(Look, time, token);
+            await Task.Delay(PollInterval, time, token);
         }
     }
 
@@ -171,7 +171,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
                 await PressAsync(hypervisor, files, token);
             }
 
-            await Task.Delay(Look, time, token);
+            await Task.Delay(PollInterval, time, token);
         }
     }
 
@@ -226,7 +226,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
                 throw new VmStartException($"{what}: its device {missing} is not there after {DeviceTimeout.TotalSeconds:0} s ({next}; journalctl -u kcored)");
             }
 
-            await Task.Delay(Look, time, token);
+            await Task.Delay(PollInterval, time, token);
         }
     }
 

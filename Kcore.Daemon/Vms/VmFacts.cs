@@ -6,7 +6,7 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
@@ -18,10 +18,10 @@ namespace Kcore.Daemon.Vms;
 internal sealed class VmFacts(
     LocalNode self, IOwnFacts cluster, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, OwnerView owner, ProtectedVms vms,
     DriveWatch drives, DriveFailover failover, TimeProvider time, ILogger logger)
-    : Upkeep<ImmutableArray<LocalWrite>>("the published state of the virtual machines", time, logger)
+    : Reconciler<ImmutableArray<LocalWrite>>("the published state of the virtual machines", time, logger)
 {
     /// <summary>The NICs and the copies of the VMs send no notification.</summary>
-    private static readonly TimeSpan Look = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>Returns the writes that update the published facts to <paramref name="wanted"/>. Empty if nothing has changed.</summary>
     /// <param name="wanted">All VMs of this node. Each id occurs once.</param>
@@ -40,14 +40,14 @@ internal sealed class VmFacts(
     /// <summary>Short, because a user may create a deleted VM again at once on another node, which refuses the name until then.</summary>
     protected override TimeSpan Settling => TimeSpan.FromMilliseconds(20);
 
-    protected override IEnumerable<ImmutableArray<LocalWrite>> Due(Watch read)
+    protected override IEnumerable<ImmutableArray<LocalWrite>> Plan(Watch read)
     {
         if (read.Read(cluster.State).Phase != ClusterPhase.Member)
         {
             return [];
         }
 
-        read.Within(Look);
+        read.Within(PollInterval);
         read.Read(drives.Failed);
         IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere)
             .Select(v => FactOf(v, read.Read(locals.Of(v).Status), HaStatusOf(v, read), FailoverCauseOf(v, read)) with

@@ -2,11 +2,13 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
@@ -121,7 +123,7 @@ internal sealed class VmHealth(
         }
 
         CatalogSnapshot now = catalog.Current.Current;
-        bool isOnlyCopy = fault is null && vm.Protection is not { IsAlone: false };
+        bool isOnlyCopy = fault is null && vm.Protection is not { IsDegraded: false };
         (string advice, Remedy? next) = isOnlyCopy ? DiskAdvice.AfterError(now) : DiskAdvice.Of(vm, _files, table.Current.Current, now);
         return FindingKinds.DiskFailing.For(vm.Name, $"VM {vm.Name}: {fault ?? error}", next).WithAdvice(advice);
     }

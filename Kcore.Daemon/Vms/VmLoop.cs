@@ -1,7 +1,8 @@
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Commands;
+using Kcore.Daemon.Vms.HighAvailability;
+using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Daemon.Vms.Snapshots;
@@ -26,14 +27,14 @@ internal sealed class VmLoop(
     VmTable table, VmBuilder builder, Func<LocalVm, VmSupervision> supervise, VmDeparture departure, VmArrivals arrivals, VmRollback rollback,
     VmRename rename, VmRelocation relocation, VmStandby standby, VmOwnership ownership, LocalVms locals,
     VmJobs jobs, ProtectedVms protectedVms, TimeProvider time, ILogger logger)
-    : Upkeep<LocalVm>("the virtual machines", time, logger)
+    : Reconciler<LocalVm>("the virtual machines", time, logger)
 {
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Soon = TimeSpan.FromMilliseconds(50);
 
     protected override int AtOnce => int.MaxValue;
 
-    protected override IEnumerable<LocalVm> Due(Watch read) => read.Read(table.Current).Records.Values.Select(locals.Of);
+    protected override IEnumerable<LocalVm> Plan(Watch read) => read.Read(table.Current).Records.Values.Select(locals.Of);
 
     /// <summary>Runs from the creation of the VM, or the start of the daemon, to its deletion.</summary>
     protected override async Task<StepFailure?> DoAsync(LocalVm step, CancellationToken token)
@@ -60,7 +61,7 @@ internal sealed class VmLoop(
             VmPhase.Leaving or VmPhase.RollingBack when record.Protection is not null && !supervision.HasLooked => supervision.FindAsync(record, token),
 
             // The disk is about to change without its copy, so first the log must know that the copy does not count any more. Storing this ends the wait.
-            VmPhase.Leaving or VmPhase.RollingBack or VmPhase.Deleting when record.Protection is { IsAlone: false } => Task.FromResult(Recheck),
+            VmPhase.Leaving or VmPhase.RollingBack or VmPhase.Deleting when record.Protection is { IsDegraded: false } => Task.FromResult(Recheck),
 
             // Pulls the image, creates the disk and attaches the NICs. If the VM is refused, it is deleted.
             VmPhase.Creating => builder.CreateAsync(record, step, token),

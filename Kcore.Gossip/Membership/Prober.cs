@@ -4,7 +4,7 @@ namespace Kcore.Gossip;
 
 /// <summary>
 /// Probes the other members in turn, one per period. Under <see cref="Strain"/>, it stays with a silent member and pings it once per period. No other
-/// node is involved before the patience has run out.
+/// node is involved before the timeout has run out.
 /// <para>
 /// In a large cluster, a suspicion and its refutation are work for many nodes. A silent member is therefore probed a second time after
 /// <see cref="Grace"/>, and only then suspected. That time counts towards the suspicion, so the verdict on a crashed member is not later.
@@ -170,7 +170,7 @@ internal sealed class Prober
         }
     }
 
-    private bool IsPatientWith(Probe probe) => _turn.Now - probe.FirstPing < _strain.Patience;
+    private bool IsPatientWith(Probe probe) => _turn.Now - probe.FirstPing < _strain.Timeout;
 
     private void Continue(Probe probe)
     {

@@ -35,19 +35,19 @@ internal sealed class Strain(Turn turn, MemberTable members)
     public double Price => IsOn ? Slower : 1;
 
     /// <summary>How long a member must be silent before it is suspected. It is limited, because a cluster of busy hosts must still notice a crash.</summary>
-    public TimeSpan Patience => IsOn ? FullPatience : TimeSpan.Zero;
+    public TimeSpan Timeout => IsOn ? FullTimeout : TimeSpan.Zero;
 
     /// <summary>
     /// How long a member must be silent before it is declared dead. This also holds after wrong suspicions: any node can give the verdict, and a few of
     /// them have seen no other sign yet when an overload begins.
     /// </summary>
-    public TimeSpan VerdictPatience =>
-        turn.Now < _stormUntil ? FullPatience * StormFactor : IsOn || turn.Now < _waryUntil ? FullPatience : TimeSpan.Zero;
+    public TimeSpan VerdictTimeout =>
+        turn.Now < _stormUntil ? FullTimeout * StormFactor : IsOn || turn.Now < _waryUntil ? FullTimeout : TimeSpan.Zero;
 
-    /// <summary>When a verdict that waits for <see cref="VerdictPatience"/> is due. During a storm it is reconsidered when the storm may have ended.</summary>
-    public TimeSpan VerdictTime(TimeSpan unheard) => Turn.Sooner(unheard + VerdictPatience, turn.Now < _stormUntil ? _stormUntil : TimeSpan.MaxValue);
+    /// <summary>When a verdict that waits for <see cref="VerdictTimeout"/> is due. During a storm it is reconsidered when the storm may have ended.</summary>
+    public TimeSpan VerdictTime(TimeSpan unheard) => Turn.Sooner(unheard + VerdictTimeout, turn.Now < _stormUntil ? _stormUntil : TimeSpan.MaxValue);
 
-    private TimeSpan FullPatience => turn.Options.StrainPatience * Math.Max(1, Math.Log10(members.ActiveCount));
+    private TimeSpan FullTimeout => turn.Options.StrainTimeout * Math.Max(1, Math.Log10(members.ActiveCount));
 
     /// <summary>A suspected member has refuted.</summary>
     public void OnRefutation(NodeId member)

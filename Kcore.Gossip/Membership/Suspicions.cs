@@ -137,7 +137,7 @@ internal sealed class Suspicions(
                 suspicion.Postpone(turn.Now + turn.Options.ProbePeriod);
             }
         }
-        else if (suspicion.IsDue(turn.Now) && turn.Now < suspicion.Unheard + strain.VerdictPatience)
+        else if (suspicion.IsDue(turn.Now) && turn.Now < suspicion.Unheard + strain.VerdictTimeout)
         {
             suspicion.Postpone(strain.VerdictTime(suspicion.Unheard) + suspicion.Deference);
         }

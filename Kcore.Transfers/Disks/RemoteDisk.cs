@@ -10,7 +10,7 @@ namespace Kcore.Transfers.Disks;
 public static class RemoteDisk
 {
     /// <summary>The node answers after the guest has frozen and thawed its file systems, which may take more than a minute.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     /// <summary>How long a read waits for a VM that is starting, stopping or moving.</summary>
     private static readonly TimeSpan StateLimit = TimeSpan.FromMinutes(15);
@@ -89,7 +89,7 @@ public static class RemoteDisk
     public static ImmutableArray<VmDiskRequest> Further(CreateVmRequest? request) => [.. (request?.Disks ?? []).Where(d => d.Name is not null)];
 
     /// <summary>Returns the client for the routes that use NBD.</summary>
-    internal static KcoreClient ForDisks(TransferContext context) => context.Client.Within(Patience);
+    internal static KcoreClient ForDisks(TransferContext context) => context.Client.Within(Timeout);
 
     /// <summary>Speaks NBD on a connection to a node.</summary>
     /// <param name="since">As for <see cref="NbdClient"/>.</param>

@@ -10,7 +10,7 @@ namespace Kcore.Transfers.Restores;
 internal sealed class DiskTransfer(TransferContext context, StoredVm stored, string vm, long? limit)
 {
     /// <summary>The node flushes the disks before it answers.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(15);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(15);
 
     /// <returns>The name of a new snapshot with all disks of the backup.</returns>
     public string ToSnapshot() => Send(stored.Disks, keepAs: null);
@@ -44,7 +44,7 @@ internal sealed class DiskTransfer(TransferContext context, StoredVm stored, str
                 context.Client.TransferTpm(transfer, tpm);
             }
 
-            made = context.Client.Within(Patience).CompleteTransfer(transfer, uefiVariables).Value.Name;
+            made = context.Client.Within(Timeout).CompleteTransfer(transfer, uefiVariables).Value.Name;
         });
         return made;
     }

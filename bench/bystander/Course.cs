@@ -56,7 +56,7 @@ internal sealed class Course(Options options, NodeLan lan, SimulatedCluster clus
     {
         string seed = cluster.Population.Hosts[0].Address.ToString();
         _node.Start(new DaemonSettings { Mdns = false, Key = Convert.ToHexStringLower(key), Join = [seed] });
-        (NodeId id, NodeSoftware software) = await cluster.Joined.WaitAsync(Until.Patience);
+        (NodeId id, NodeSoftware software) = await cluster.Joined.WaitAsync(Until.Timeout);
         await _node.AnswersAsync();
         await _node.TerminateAsync();
         int entries = cluster.StartGossip(id, software);

@@ -2,8 +2,8 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Cluster.Streams;
+using Kcore.Daemon.Peers.Forwarding;
 
 namespace Kcore.Bench.Bystander;
 

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
-using Kcore.Daemon.Dataplane.Paths;
+using Kcore.Daemon.Dataplane.Probes.Tunnels;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 

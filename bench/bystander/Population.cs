@@ -5,7 +5,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Trust;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Gossip;
 using Kcore.Raft;
 
@@ -53,8 +53,8 @@ internal sealed class Population
 
     public void Admit(NodeId node, UInt128 store, string name)
     {
-        _log.Execute(new LedgerCommand.NodeAdd(new MemberId(node.Value, store), name));
-        _log.Execute(new LedgerCommand.JoinMesh(node));
+        _log.Execute(new ConsensusCommand.NodeAdd(new MemberId(node.Value, store), name));
+        _log.Execute(new ConsensusCommand.JoinMesh(node));
     }
 
     /// <summary>Commits the lease of a new guest. The caller publishes its NIC.</summary>
@@ -66,8 +66,8 @@ internal sealed class Population
         var id = new AttachmentId(SimulatedHost.RandomId(_random));
         var mac = new PhysicalAddress([0x52, 0x54, 1, (byte)(number >> 16), (byte)(number >> 8), (byte)number]);
         string name = $"guest-{number}";
-        ulong validUntil = _log.PublishedIndex + LedgerState.RequestLifetime;
-        _log.Execute(new LedgerCommand.Allocate(id, overlay.Uid, name, mac, host.Id, Wanted: null, validUntil));
+        ulong validUntil = _log.PublishedIndex + ConsensusState.RequestLifetime;
+        _log.Execute(new ConsensusCommand.Allocate(id, overlay.Uid, name, mac, host.Id, Wanted: null, validUntil));
         LeaseFact lease = _log.LeaseOf(id);
         var nic = new NicFact(
             id, overlay.Uid, name, mac, lease.Address, lease.Index, DerivedNames.Tap(name), null, null, ObjectState.Ready, null);
@@ -84,7 +84,7 @@ internal sealed class Population
     }
 
     public void Release(SimulatedGuest guest) =>
-        _log.Execute(new LedgerCommand.Release(guest.Nic.AttachmentId, guest.Host.Id, guest.Overlay.Uid));
+        _log.Execute(new ConsensusCommand.Release(guest.Nic.AttachmentId, guest.Host.Id, guest.Overlay.Uid));
 
     /// <summary>Returns all entries of a simulated node.</summary>
     /// <param name="software">The version of the real daemon, which all nodes claim to run.</param>
@@ -124,7 +124,7 @@ internal sealed class Population
             OutboundNat = true,
         };
         var overlay = new Overlay(name, new NetworkUid(SimulatedHost.RandomId(_random)), spec);
-        _log.Execute(new LedgerCommand.CreatePool(overlay.Uid, name, overlay.Vni, spec.Subnet, spec.Gateway, [], spec.Reuse));
+        _log.Execute(new ConsensusCommand.CreatePool(overlay.Uid, name, overlay.Vni, spec.Subnet, spec.Gateway, [], spec.Reuse));
         return overlay;
     }
 }

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Ledger;
-using Kcore.Daemon.Ledger.Replication;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus;
+using Kcore.Daemon.Consensus.Replication;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Gossip;
 
 namespace Kcore.Bench.Bystander;
@@ -11,7 +11,7 @@ namespace Kcore.Bench.Bystander;
 internal sealed class SimulatedLog
 {
     private readonly Lock _lock = new();
-    private readonly LedgerState _state = new();
+    private readonly ConsensusState _state = new();
     private Action<GossipInput.PutCluster>? _publish;
     private ulong _index;
     private ulong _published;
@@ -19,7 +19,7 @@ internal sealed class SimulatedLog
     public SimulatedLog(ClusterRef cluster)
     {
         Cluster = cluster;
-        Execute(new LedgerCommand.Found(cluster.Id, cluster.Epoch));
+        Execute(new ConsensusCommand.Found(cluster.Id, cluster.Epoch));
     }
 
     public ClusterRef Cluster { get; }
@@ -28,10 +28,10 @@ internal sealed class SimulatedLog
     public ulong PublishedIndex => Volatile.Read(ref _published);
 
     /// <exception cref="InvalidOperationException">The state machine has refused the command.</exception>
-    public LedgerResult Execute(LedgerCommand command)
+    public ConsensusResult Execute(ConsensusCommand command)
     {
-        LedgerResult result = Apply(CommandCodec.Encode(command));
-        return result is LedgerResult.Refused refused ? throw new InvalidOperationException($"{command}: {refused.Text}") : result;
+        ConsensusResult result = Apply(CommandCodec.Encode(command));
+        return result is ConsensusResult.Refused refused ? throw new InvalidOperationException($"{command}: {refused.Text}") : result;
     }
 
     public LeaseFact LeaseOf(AttachmentId attachment)
@@ -42,11 +42,11 @@ internal sealed class SimulatedLog
         }
     }
 
-    public LedgerResult Apply(ReadOnlyMemory<byte> command)
+    public ConsensusResult Apply(ReadOnlyMemory<byte> command)
     {
         lock (_lock)
         {
-            ApplyOutcome<LedgerResult, LedgerChange> outcome = _state.Apply(++_index, command);
+            ApplyOutcome<ConsensusResult, ConsensusChange> outcome = _state.Apply(++_index, command);
             if (_publish is not null && !outcome.Changes.IsEmpty)
             {
                 _publish(Advance(outcome.Changes));
@@ -66,7 +66,7 @@ internal sealed class SimulatedLog
         }
     }
 
-    private GossipInput.PutCluster Advance(ImmutableArray<LedgerChange> changes)
+    private GossipInput.PutCluster Advance(ImmutableArray<ConsensusChange> changes)
     {
         IEnumerable<NetworkUid> networks = changes.Select(CommittedFacts.PoolOf).OfType<NetworkUid>().Distinct();
         var facts = new CommittedFacts();

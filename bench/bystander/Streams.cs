@@ -10,8 +10,8 @@ using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
-using Kcore.Daemon.Ledger.Requests;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.Requests;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 using Kcore.TestKit.Lan;
@@ -149,17 +149,17 @@ internal sealed class Streams(string netns, Population population, SimulatedLog 
     }
 
     /// <summary>Every simulated node answers as the leader.</summary>
-    private LedgerReply AskLog(StreamFrame frame)
+    private ConsensusReply AskLog(StreamFrame frame)
     {
-        var request = LedgerRequest.Decode(frame.Body);
+        var request = ConsensusRequest.Decode(frame.Body);
         if (frame.Kind == StreamKind.Propose)
         {
-            return new LedgerReply(null, ResultCodec.Encode(log.Apply(request.Command)), null, Number: request.Number);
+            return new ConsensusReply(null, ResultCodec.Encode(log.Apply(request.Command)), null, Number: request.Number);
         }
 
         byte[] index = new byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64BigEndian(index, log.PublishedIndex);
-        return new LedgerReply(null, index, null, Number: request.Number);
+        return new ConsensusReply(null, index, null, Number: request.Number);
     }
 
     private async Task AnswerGossipAsync(SimulatedHost host, NodeId peer, ReadOnlyMemory<byte> body, Stream tls, CancellationToken token)

@@ -17,7 +17,7 @@ internal sealed class EtcdSide(NodeLan lan) : ISide
 {
     private const int ClientPort = 2379;
     private const int PeerPort = 2380;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     private readonly Dictionary<int, BackgroundProcess> _processes = [];
 
@@ -40,7 +40,7 @@ internal sealed class EtcdSide(NodeLan lan) : ISide
     public async Task<int> LeaderAsync()
     {
         int leader = -1;
-        await Until.SeenAsync(Patience, "an etcd member leads", async () =>
+        await Until.SeenAsync(Timeout, "an etcd member leads", async () =>
         {
             foreach (int node in _processes.Where(p => !p.Value.HasExited).Select(p => p.Key))
             {
@@ -113,7 +113,7 @@ internal sealed class EtcdSide(NodeLan lan) : ISide
             Path.Combine(directory, "etcd.log"));
     }
 
-    private Task HealthyAsync() => Until.SeenAsync(Patience, "every etcd member is healthy", async () =>
+    private Task HealthyAsync() => Until.SeenAsync(Timeout, "every etcd member is healthy", async () =>
     {
         CommandResult told = await CtlAsync(Endpoints, "endpoint", "health");
         return told.ExitCode == 0 ? null : told.Stderr;

@@ -7,8 +7,8 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Trust;
-using Kcore.Daemon.Ledger.Requests;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.Requests;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 using Kcore.TestKit;
@@ -26,7 +26,7 @@ internal sealed class KcoreSide(NodeLan lan) : ISide
 {
     private const int RaftPort = 7947;
     private const string Network = "crowd";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
     private readonly KeyRing _ring = new(ClusterKeyFile.Read(Path.Combine(lan.Directory, "cluster.key"))!.ActiveKey.Secret);
     private readonly NodeId _node = new(Uid.NewRandom());
@@ -45,7 +45,7 @@ internal sealed class KcoreSide(NodeLan lan) : ISide
             node.Start();
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         await AllVoteAsync();
         LanNode first = lan.Nodes[0];
         (await first.KctlAsync("create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.128.0.1", "--internal-netmask", "255.240.0.0")).OrThrow();
@@ -59,7 +59,7 @@ internal sealed class KcoreSide(NodeLan lan) : ISide
     public async Task<int> LeaderAsync()
     {
         int leader = -1;
-        await Until.SeenAsync(Patience, "a node says that it leads", async () =>
+        await Until.SeenAsync(Timeout, "a node says that it leads", async () =>
         {
             for (int i = 0; i < lan.Nodes.Count; i++)
             {
@@ -84,7 +84,7 @@ internal sealed class KcoreSide(NodeLan lan) : ISide
         {
             await stream.AuthenticateAsClientAsync(_tls!.Current.ForClient(), token);
             ulong known = (await lan.Nodes[node].StatusAsync()).Consensus.Commit;
-            return new Allocations(new ProposalStream(stream), _cluster, _network, _node, known + LedgerState.RequestLifetime);
+            return new Allocations(new ProposalStream(stream), _cluster, _network, _node, known + ConsensusState.RequestLifetime);
         }
         catch (Exception e)
         {
@@ -98,7 +98,7 @@ internal sealed class KcoreSide(NodeLan lan) : ISide
     public async Task ReviveAsync(int node)
     {
         lan.Nodes[node].Start();
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         await AllVoteAsync();
     }
 
@@ -122,7 +122,7 @@ internal sealed class KcoreSide(NodeLan lan) : ISide
 
     private static UInt128 ParseId(string text) => UInt128.Parse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
-    private Task AllVoteAsync() => Until.SeenAsync(Patience, "every node votes and is well", async () =>
+    private Task AllVoteAsync() => Until.SeenAsync(Timeout, "every node votes and is well", async () =>
     {
         ClusterReport report = await lan.Nodes.First(n => n.IsRunning).ClusterAsync();
         return report is { Source: "leader", Changing: false } && report.Voters.Length == Count && report.Voters.All(v => v.State == "ok")
@@ -141,7 +141,7 @@ internal sealed class KcoreSide(NodeLan lan) : ISide
                 await writes.WriteAsync(default);
                 return;
             }
-            catch (IOException) when (Stopwatch.GetElapsedTime(begun) < Patience)
+            catch (IOException) when (Stopwatch.GetElapsedTime(begun) < Timeout)
             {
                 // The pool does not exist yet. The log creates it after the network.
             }
@@ -157,12 +157,12 @@ internal sealed class KcoreSide(NodeLan lan) : ISide
             UInt128 attachment = Uid.NewRandom();
             byte[] mac = RandomNumberGenerator.GetBytes(6);
             mac[0] = 0x02;
-            byte[] command = CommandCodec.Encode(new LedgerCommand.Allocate(
+            byte[] command = CommandCodec.Encode(new ConsensusCommand.Allocate(
                 new AttachmentId(attachment), network, "nic-" + attachment.ToString("x32")[..8], new PhysicalAddress(mac), node, null, validUntil));
-            LedgerReply reply = await lane.AskAsync(new LedgerRequest(cluster, command), token);
+            ConsensusReply reply = await lane.AskAsync(new ConsensusRequest(cluster, command), token);
             if (reply.Failure is not null
-                || !ResultCodec.TryDecode(reply.Result.Span, out LedgerResult? result)
-                || result is not LedgerResult.Granted)
+                || !ResultCodec.TryDecode(reply.Result.Span, out ConsensusResult? result)
+                || result is not ConsensusResult.Granted)
             {
                 throw new IOException($"no address: {reply.Failure} {reply.Text}");
             }

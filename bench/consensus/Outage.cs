@@ -10,18 +10,18 @@ internal static class Outage
 {
     private static readonly TimeSpan TryLimit = TimeSpan.FromMilliseconds(300);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(5);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     /// <summary>Time from SIGKILL of the leader to the next success, in milliseconds.</summary>
     public static async Task<double> KillAsync(ISide side)
     {
         int leader = await side.LeaderAsync();
         await using var client = new RovingClient(side, leader);
-        await client.SucceedAsync(Patience);
+        await client.SucceedAsync(Timeout);
         long killed = Stopwatch.GetTimestamp();
         await side.KillAsync(leader);
         client.Avoid(leader);
-        await client.SucceedAsync(Patience);
+        await client.SucceedAsync(Timeout);
         double gap = Stopwatch.GetElapsedTime(killed).TotalMilliseconds;
         await side.ReviveAsync(leader);
         return gap;
@@ -33,13 +33,13 @@ internal static class Outage
         int from = await side.LeaderAsync();
         int to = (from + 1) % side.Count;
         await using var client = new RovingClient(side, from);
-        await client.SucceedAsync(Patience);
+        await client.SucceedAsync(Timeout);
         Task moved = side.TransferAsync(from, to);
         double longest = 0;
         long last = Stopwatch.GetTimestamp();
         for (long until = 0; until == 0 || Stopwatch.GetTimestamp() < until;)
         {
-            await client.SucceedAsync(Patience);
+            await client.SucceedAsync(Timeout);
             longest = Math.Max(longest, Stopwatch.GetElapsedTime(last).TotalMilliseconds);
             last = Stopwatch.GetTimestamp();
             if (until == 0 && moved.IsCompleted)

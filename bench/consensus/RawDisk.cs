@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
-using Kcore.Daemon.Storage.RaftLog;
+using Kcore.Daemon.Persistence.RaftLog;
 
 namespace Kcore.Bench.Consensus;
 

@@ -3,8 +3,8 @@ using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Ledger.State;
-using Kcore.Daemon.Storage.RaftLog;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Persistence.RaftLog;
 using Kcore.Gossip;
 using Kcore.Raft;
 
@@ -19,11 +19,11 @@ internal static class SnapshotCost
 {
     public static (double Take, double Install, int Bytes) Measure(string directory, int leases)
     {
-        LedgerState leader = Filled(leases, out ulong index);
+        ConsensusState leader = Filled(leases, out ulong index);
         var identity = new StoreIdentity(Uid.NewRandom(), Uid.NewRandom(), Uid.NewRandom(), 1, "bench");
         var self = new MemberId(identity.NodeUid, identity.StoreId);
         string here = Path.Combine(directory, "snapshot-from"), there = Path.Combine(directory, "snapshot-to");
-        RaftStore.Found(new PosixFileLayer(here), identity, CommandCodec.Encode(new LedgerCommand.Found(identity.ClusterId, 1)));
+        RaftStore.Found(new PosixFileLayer(here), identity, CommandCodec.Encode(new ConsensusCommand.Found(identity.ClusterId, 1)));
         RaftStore.Join(new PosixFileLayer(there), identity with { StoreId = Uid.NewRandom() });
         try
         {
@@ -36,7 +36,7 @@ internal static class SnapshotCost
 
             begun = Stopwatch.GetTimestamp();
             to.Write(new StorageBatch(1, new HardState(1, MemberId.None, index), [], snapshot));
-            var follower = new LedgerState();
+            var follower = new ConsensusState();
             follower.Restore(snapshot.Data);
             double install = Stopwatch.GetElapsedTime(begun).TotalMilliseconds;
             return follower.TakeSnapshot().AsSpan().SequenceEqual(snapshot.Data.Span)
@@ -50,26 +50,26 @@ internal static class SnapshotCost
         }
     }
 
-    private static LedgerState Filled(int leases, out ulong index)
+    private static ConsensusState Filled(int leases, out ulong index)
     {
-        var state = new LedgerState();
+        var state = new ConsensusState();
         var network = new NetworkUid(Uid.NewRandom());
         UInt128 node = Uid.NewRandom();
         ulong at = 0;
-        Apply(new LedgerCommand.Found(Uid.NewRandom(), 1));
-        Apply(new LedgerCommand.CreatePool(network, "crowd", 7, IPNetwork.Parse("10.128.0.0/12"), IPAddress.Parse("10.128.0.1"), []));
+        Apply(new ConsensusCommand.Found(Uid.NewRandom(), 1));
+        Apply(new ConsensusCommand.CreatePool(network, "crowd", 7, IPNetwork.Parse("10.128.0.0/12"), IPAddress.Parse("10.128.0.1"), []));
         for (int i = 0; i < leases; i++)
         {
             byte[] mac = [2, 0, 0, (byte)(i >> 16), (byte)(i >> 8), (byte)i];
-            Apply(new LedgerCommand.Allocate(new AttachmentId(Uid.NewRandom()), network, $"nic-{i}", new PhysicalAddress(mac), new NodeId(node), null, at + LedgerState.RequestLifetime));
+            Apply(new ConsensusCommand.Allocate(new AttachmentId(Uid.NewRandom()), network, $"nic-{i}", new PhysicalAddress(mac), new NodeId(node), null, at + ConsensusState.RequestLifetime));
         }
 
         index = at;
         return state;
 
-        void Apply(LedgerCommand command)
+        void Apply(ConsensusCommand command)
         {
-            if (state.Apply(++at, CommandCodec.Encode(command)).Result is LedgerResult.Refused refused)
+            if (state.Apply(++at, CommandCodec.Encode(command)).Result is ConsensusResult.Refused refused)
             {
                 throw new InvalidOperationException(refused.Text);
             }

@@ -13,7 +13,7 @@ namespace Kcore.Bench.Containers;
 internal sealed class ShortLivedRun(SystemdHost host, string runtime, string network)
 {
     /// <summary>How long the address of an ended container rests, and the resolver waits for the next guest, with a reserve.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     /// <summary>The number of different reasons to print.</summary>
     private const int ReasonsMax = 20;
@@ -44,7 +44,7 @@ internal sealed class ShortLivedRun(SystemdHost host, string runtime, string net
     public async Task<int> RunAsync(string command, string target, int count)
     {
         string[] before = [];
-        await Until.SeenAsync(Patience, "the containers of the first part are gone", async () =>
+        await Until.SeenAsync(Timeout, "the containers of the first part are gone", async () =>
             (before = await TracesAsync()).FirstOrDefault(t => t.StartsWith("rule", StringComparison.Ordinal) || t.Contains("/dns/", StringComparison.Ordinal))
                 ?? (await UsedAsync() > 1 ? "their addresses rest" : null));
 
@@ -81,7 +81,7 @@ internal sealed class ShortLivedRun(SystemdHost host, string runtime, string net
         long addresses = 0;
         try
         {
-            await Until.SeenAsync(Patience, "nothing is left", async () =>
+            await Until.SeenAsync(Timeout, "nothing is left", async () =>
             {
                 left = [.. (await TracesAsync()).Except(before, StringComparer.Ordinal)];
                 addresses = await UsedAsync() - 1;

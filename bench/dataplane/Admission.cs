@@ -18,7 +18,7 @@ internal static class Admission
     private const int AtOnce = 32;
     private const int Port = 53;
 
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(2);
 
     /// <summary>The kernel allows 1,023 ports for each bridge.</summary>
     private static readonly string[] _networks = ["full-0", "full-1"];
@@ -31,7 +31,7 @@ internal static class Admission
             node.Start();
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, _patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, _timeout);
         LanNode asked = lan.Nodes[0];
         for (int i = 0; i < _networks.Length; i++)
         {
@@ -68,7 +68,7 @@ internal static class Admission
     private static async Task FillAsync(NodeLan lan)
     {
         long begun = Stopwatch.GetTimestamp();
-        NodeApi[] apis = [.. lan.Nodes.Select(n => new NodeApi(n.Socket, _patience))];
+        NodeApi[] apis = [.. lan.Nodes.Select(n => new NodeApi(n.Socket, _timeout))];
         await Parallel.ForEachAsync(Enumerable.Range(0, Members), new ParallelOptions { MaxDegreeOfParallelism = AtOnce }, async (i, _) =>
         {
             ApiAnswer<NicInfo> answer = await apis[i % apis.Length].AttachAsync(_networks[i / apis.Length % _networks.Length], $"guest-{i}");
@@ -124,7 +124,7 @@ internal static class Admission
                 silent.Remove((IPEndPoint)from);
             }
 
-            if (Stopwatch.GetElapsedTime(begun) > _patience)
+            if (Stopwatch.GetElapsedTime(begun) > _timeout)
             {
                 throw new TimeoutException($"no answer from {string.Join(", ", silent)}");
             }

@@ -19,7 +19,7 @@ internal static class Growth
     private const int NicsPerNetwork = 1000;
 
     private static readonly int[] _sizes = [100, 1000, 4000];
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan _rest = TimeSpan.FromSeconds(2);
 
     /// <summary>The daemon rests if it uses less of a processor than this.</summary>
@@ -76,20 +76,20 @@ internal static class Growth
     private static async Task FillAsync(Host host)
     {
         host.Node.Start(new DaemonSettings { Mdns = false });
-        await host.Node.AnswersAsync(_patience);
+        await host.Node.AnswersAsync(_timeout);
         for (int i = 0; i * NicsPerNetwork < _sizes[^1]; i++)
         {
             await CreateAsync(host.Node, $"full-{i}", i);
         }
 
-        using var api = new NodeApi(host.Node.Socket, _patience);
+        using var api = new NodeApi(host.Node.Socket, _timeout);
         await Parallel.ForEachAsync(Enumerable.Range(0, host.Size), new ParallelOptions { MaxDegreeOfParallelism = AtOnce }, async (i, _) => await AttachAsync(api, i));
     }
 
     /// <summary>Detaches the last NICs of a host, and measures their attachment.</summary>
     private static async Task AttachAgainAsync(Host host)
     {
-        using var api = new NodeApi(host.Node.Socket, _patience);
+        using var api = new NodeApi(host.Node.Socket, _timeout);
         int count = host.Size;
         while (count > host.Size - Measured)
         {

@@ -6,10 +6,10 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Dataplane.Routing;
-using Kcore.Daemon.Ledger.State;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.RaftLog;
+using Kcore.Daemon.Persistence;
+using Kcore.Daemon.Persistence.RaftLog;
 using Kcore.Gossip;
 using Kcore.Netlink.Namespaces;
 using Kcore.Netlink.Route;
@@ -34,7 +34,7 @@ internal static class Scale
     private const int Rounds = 15;
     private const ulong FirstPeer = 1000;
 
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(3);
     private static readonly TimeSpan _idle = TimeSpan.FromSeconds(60);
 
     /// <param name="applies">Number of measurements of the first apply.</param>
@@ -86,7 +86,7 @@ internal static class Scale
     private static async Task<long> PrepareAsync(LanNode node, string? program, string[] names, bool isolated)
     {
         node.Start(new DaemonSettings { Mdns = false, Program = program });
-        await node.AnswersAsync(_patience);
+        await node.AnswersAsync(_timeout);
         long empty = await SettledBytesAsync(node);
         await node.TerminateAsync();
         Fill(Path.Combine(node.DataDirectory, "state.db"), names, isolated);
@@ -105,12 +105,12 @@ internal static class Scale
         using RouteSocket socket = RouteSocket.Open(kernel);
         long begun = Stopwatch.GetTimestamp();
         node.Start();
-        while (Stopwatch.GetElapsedTime(begun) < _patience)
+        while (Stopwatch.GetElapsedTime(begun) < _timeout)
         {
             // Check one tunnel first. Reading all entries takes as much processor time as a pass and holds the lock that the daemon needs.
             if (socket.FindLink(last) is { } tunnel && socket.DumpFdb(tunnel.Index).Count > Peers && Entries(socket) == (Networks * Peers) + (2 * Nics) && (isolated || IsRouted(socket)))
             {
-                await node.AnswersAsync(_patience);
+                await node.AnswersAsync(_timeout);
                 DataplaneStatus status = (await node.StatusAsync()).Dataplane;
                 if (status is { Networks: Networks, LastPassMilliseconds: > 0 })
                 {
@@ -121,7 +121,7 @@ internal static class Scale
             await Task.Delay(100);
         }
 
-        throw new TimeoutException($"{Entries(socket)} entries after {_patience.TotalSeconds:0} s:\n{node.LogTail(20)}");
+        throw new TimeoutException($"{Entries(socket)} entries after {_timeout.TotalSeconds:0} s:\n{node.LogTail(20)}");
     }
 
     /// <summary>Number of entries towards peers, in the tables of tunnels and of bridges.</summary>
@@ -247,10 +247,10 @@ internal static class Scale
         using RaftStore store = RaftStore.Open(new PosixFileLayer(path));
         RaftInitialState found = store.InitialState;
         ulong index = found.Entries is [.., var last] ? last.Index : found.Snapshot.Index, term = found.HardState.Term;
-        IEnumerable<LedgerCommand> commands = Enumerable.Range(0, Peers).SelectMany(p =>
+        IEnumerable<ConsensusCommand> commands = Enumerable.Range(0, Peers).SelectMany(p =>
         {
             UInt128 node = (FirstPeer + (ulong)p);
-            return (LedgerCommand[])[new LedgerCommand.NodeAdd(new MemberId(node, node), $"peer-{p}"), new LedgerCommand.JoinMesh(new NodeId(node))];
+            return (ConsensusCommand[])[new ConsensusCommand.NodeAdd(new MemberId(node, node), $"peer-{p}"), new ConsensusCommand.JoinMesh(new NodeId(node))];
         });
         store.Write(new StorageBatch(1, found.HardState, [.. commands.Select(c => new RaftEntry(++index, term, RaftEntryKind.Command, CommandCodec.Encode(c)))], null));
     }

@@ -16,7 +16,7 @@ internal static class FaultRun
     /// Time within which both commands must name the cause. An administrator who notices a problem does not search for
     /// longer.
     /// </summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan _healsWithin = TimeSpan.FromSeconds(60);
 
@@ -93,7 +93,7 @@ internal static class FaultRun
                 said.Add(e.Message);
             }
         }
-        while (Stopwatch.GetElapsedTime(since) < (status is null || doctor is null ? _patience : recording is null ? TimeSpan.Zero : _recorded));
+        while (Stopwatch.GetElapsedTime(since) < (status is null || doctor is null ? _timeout : recording is null ? TimeSpan.Zero : _recorded));
 
         string lost = await losing;
         report.Add($"| {fault.Name} | {(lost.Length == 0 ? "nothing" : lost)} | {Text(status)} | {Text(doctor)} |");

@@ -11,7 +11,7 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
     private const string FirstStart = "all started at once to full view, s";
     public const string Update = "update: known by its origin to known by all (log), ms";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
     private static readonly TimeSpan SplitTime = TimeSpan.FromSeconds(20);
 
     /// <summary>Time to wait after the start, because new processes still compile code.</summary>
@@ -162,10 +162,10 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
         int[] others = [.. Enumerable.Range(0, N).Where(i => i != victim)];
         long killed = Stopwatch.GetTimestamp();
         await agents.KillAsync(victim);
-        bool known = await agents.Sightings.WaitAsync(() => others.All(o => Of(o).Standing is Standing.Dead or Standing.Left), Patience);
+        bool known = await agents.Sightings.WaitAsync(() => others.All(o => Of(o).Standing is Standing.Dead or Standing.Left), Timeout);
         if (!known)
         {
-            Miss($"a crash was not known by all within {Patience.TotalSeconds} s");
+            Miss($"a crash was not known by all within {Timeout.TotalSeconds} s");
         }
         else
         {
@@ -188,13 +188,13 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
         int[] others = [.. Enumerable.Range(0, N).Where(i => i != leaver)];
         long asked = Stopwatch.GetTimestamp();
         agents.Leave(leaver);
-        if (await agents.Sightings.WaitAsync(() => others.All(o => Of(o).Standing == Standing.Left), Patience))
+        if (await agents.Sightings.WaitAsync(() => others.All(o => Of(o).Standing == Standing.Left), Timeout))
         {
             Add("graceful leave known by all, s", Seconds(asked, others.Max(o => Of(o).At)));
         }
         else
         {
-            Miss($"a leave was not known by all within {Patience.TotalSeconds} s");
+            Miss($"a leave was not known by all within {Timeout.TotalSeconds} s");
         }
 
         (Standing Standing, long At) Of(int agent) => agents.Sightings.Of(agents.SpeakerOf(agent), subject);
@@ -204,10 +204,10 @@ internal sealed class Course(IAgents agents, NodeLan lan, Options options, Resul
     private async Task<long> FullViewAsync(long since)
     {
         (int Agent, int Subject)[] pairs = [.. Pairs()];
-        bool full = await agents.Sightings.WaitAsync(() => pairs.All(p => Of(p).Standing == Standing.Alive), Patience);
+        bool full = await agents.Sightings.WaitAsync(() => pairs.All(p => Of(p).Standing == Standing.Alive), Timeout);
         if (!full)
         {
-            Miss($"no full view within {Patience.TotalSeconds} s; missing: "
+            Miss($"no full view within {Timeout.TotalSeconds} s; missing: "
                 + string.Join(' ', pairs.Where(p => Of(p).Standing != Standing.Alive).Take(5)));
         }
 

@@ -18,7 +18,7 @@ namespace Kcore.Bench.Membership;
 /// </param>
 internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = false) : IAgents
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(180);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
 
     /// <summary>Time after a change in which no node is queried. A node that does not know the change by then counts as late.</summary>
     private static readonly TimeSpan Quiet = TimeSpan.FromMilliseconds(500);
@@ -74,7 +74,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
     public async Task IsUpAsync(int agent)
     {
         long begun = Stopwatch.GetTimestamp();
-        while (Stopwatch.GetElapsedTime(begun) < Patience)
+        while (Stopwatch.GetElapsedTime(begun) < Timeout)
         {
             try
             {
@@ -106,7 +106,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
             await Task.Delay(500);
         }
 
-        throw new TimeoutException($"{lan.Nodes[agent].Name} is not a member after {Patience.TotalSeconds} s. Its log ends with:\n{lan.Nodes[agent].LogTail(20)}");
+        throw new TimeoutException($"{lan.Nodes[agent].Name} is not a member after {Timeout.TotalSeconds} s. Its log ends with:\n{lan.Nodes[agent].LogTail(20)}");
     }
 
     public async Task KillAsync(int agent)
@@ -149,7 +149,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
         }, listen: true);
 
         // Wait until its pool exists, then delete the network, because the next one uses the same subnet.
-        await SameDigestAsync(Patience);
+        await SameDigestAsync(Timeout);
         using HttpResponseMessage deleted = await Client(0).DeleteAsync(new Uri($"{Routes.Networks}/{name}", UriKind.Relative));
         deleted.EnsureSuccessStatusCode();
         return times;
@@ -234,7 +234,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
                     }
                 },
             };
-            _clients[agent] = client = new HttpClient(handler) { BaseAddress = new Uri("http://kcore"), Timeout = Patience };
+            _clients[agent] = client = new HttpClient(handler) { BaseAddress = new Uri("http://kcore"), Timeout = Timeout };
         }
 
         return client;
@@ -288,9 +288,9 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
     /// </param>
     private async Task<UpdateTimes> ChangeAsync(int origin, Func<CancellationToken, Task> change, bool listen)
     {
-        string digest = await SameDigestAsync(Patience);
+        string digest = await SameDigestAsync(Timeout);
         long[] read = [.. lan.Nodes.Select(n => new FileInfo(n.LogPath).Length)];
-        using CancellationTokenSource limit = new(Patience);
+        using CancellationTokenSource limit = new(Timeout);
         Task<long>[] waiting = [.. Enumerable.Range(0, listen ? Count : 0).Select(i => DigestLeavesAsync(i, digest, limit.Token))];
 
         // The queries must wait at the daemons before the change.
@@ -304,7 +304,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
 
         await ((Task)Task.WhenAll(waiting)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         long[] heard = [.. waiting.Where((w, i) => i != origin && w.IsCompletedSuccessfully).Select(w => w.Result)];
-        string after = await SameDigestAsync(Patience);
+        string after = await SameDigestAsync(Timeout);
         DateTime[] learnt = [.. lan.Nodes.Select((n, i) => LearntAt(n, read[i], after)).OfType<DateTime>()];
         return new UpdateTimes(asked, listen ? await waiting[origin] : asked, heard, Count - (listen ? heard.Length + 1 : learnt.Length))
         {

@@ -13,7 +13,7 @@ namespace Kcore.Bench.Membership;
 /// <param name="isInstalled">Whether the agents encrypt and store their members, as kcored does.</param>
 internal sealed partial class SerfAgents(NodeLan lan, bool isInstalled = false) : IAgents
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(180);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
     private readonly string _key = Convert.ToBase64String(RandomNumberGenerator.GetBytes(32));
     private readonly Dictionary<int, Process> _processes = [];
     private readonly Dictionary<int, Task> _readers = [];
@@ -52,7 +52,7 @@ internal sealed partial class SerfAgents(NodeLan lan, bool isInstalled = false) 
         _readers[agent] = Task.WhenAll(ReadAsync(agent, process.StandardOutput), ReadAsync(agent, process.StandardError));
     }
 
-    public Task IsUpAsync(int agent) => _up[agent].Task.WaitAsync(Patience);
+    public Task IsUpAsync(int agent) => _up[agent].Task.WaitAsync(Timeout);
 
     public Task CatchUpAsync(IEnumerable<int> agents) => Task.CompletedTask;
 
@@ -82,7 +82,7 @@ internal sealed partial class SerfAgents(NodeLan lan, bool isInstalled = false) 
         long asked = Stopwatch.GetTimestamp();
         (await Netns.ExecAsync(lan.Nodes[0].Namespace, "serf", "event", "-coalesce=false", update)).OrThrow();
         int[] others = [.. Enumerable.Range(1, Count - 1)];
-        await Sightings.WaitAsync(() => others.All(o => Sightings.UpdateAt(SpeakerOf(o), update) is not null), Patience);
+        await Sightings.WaitAsync(() => others.All(o => Sightings.UpdateAt(SpeakerOf(o), update) is not null), Timeout);
         long[] heard = [.. others.Select(o => Sightings.UpdateAt(SpeakerOf(o), update)).OfType<long>()];
         return new UpdateTimes(asked, Sightings.UpdateAt(SpeakerOf(0), update) ?? asked, heard, others.Length - heard.Length);
     }

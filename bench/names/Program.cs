@@ -10,7 +10,7 @@ using Kcore.TestKit.Lan;
 const string Network = "names";
 const string Gateway = "10.94.0.1";
 const int QueriesPerSecond = 100;
-TimeSpan patience = TimeSpan.FromSeconds(1);
+TimeSpan timeout = TimeSpan.FromSeconds(1);
 
 int changes = args is [] ? 1000 : int.Parse(args[0], CultureInfo.InvariantCulture);
 await using NodeLan lan = await NodeLan.CreateAsync(3);
@@ -61,7 +61,7 @@ Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{changes} change
 Console.WriteLine($"from the answer of kctl attach until the name resolves on all {lan.Nodes.Count} nodes: {resolved.Text("0")} ms, 99 of 100 within {resolved.At(0.99).ToString("0", CultureInfo.InvariantCulture)} ms");
 return wrong + missing == 0 ? 0 : 1;
 
-Task<string?> AskAsync(Guest asker, string name) => DnsMessage.AskAsync(asker.Namespace, Gateway, $"{name}.{Network}.kcore.internal", ProtocolType.Udp, patience);
+Task<string?> AskAsync(Guest asker, string name) => DnsMessage.AskAsync(asker.Namespace, Gateway, $"{name}.{Network}.kcore.internal", ProtocolType.Udp, timeout);
 
 // Asks for the guests that stay, and for one that comes and goes. That one may be unknown, but may not have a wrong address.
 async Task<(int Asked, int Wrong, int Missing)> AskAllTheTimeAsync()

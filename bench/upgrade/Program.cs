@@ -38,7 +38,7 @@ foreach (string from in releases)
     }
 }
 
-foreach (string archive in Directory.EnumerateFiles(Path.Combine(root, "tests", "Kcore.Daemon.Tests", "Storage", "Released"), "*.tar.xz").Order(StringComparer.Ordinal))
+foreach (string archive in Directory.EnumerateFiles(Path.Combine(root, "tests", "Kcore.Daemon.Tests", "Persistence", "Released"), "*.tar.xz").Order(StringComparer.Ordinal))
 {
     wrong += await Run($"a cluster from the stored data of {Path.GetFileName(archive).Split('.')[0]}", () => StoredCluster.RunAsync(archive));
 }

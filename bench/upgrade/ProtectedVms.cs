@@ -9,7 +9,7 @@ namespace Kcore.Bench.Upgrade;
 /// <summary>A running and a stopped VM that the older version protects.</summary>
 internal sealed class ProtectedVms(NodeLan lan, IReadOnlyList<TestVm> vms)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     /// <summary>Protects the first running VM and a new one, which is stopped afterwards.</summary>
     public static async Task<ProtectedVms> CreateAsync(NodeLan lan, string network, RunningVms running)
@@ -44,6 +44,6 @@ internal sealed class ProtectedVms(NodeLan lan, IReadOnlyList<TestVm> vms)
         found.Expect(kept.Length == 0, $"the upgrade has left kept disks: {string.Join(", ", kept)}");
     }
 
-    private static Task<TimeSpan> CompleteAsync(TestVm vm) => Until.SeenAsync(Patience, $"{vm.Name} is protected", async () =>
+    private static Task<TimeSpan> CompleteAsync(TestVm vm) => Until.SeenAsync(Timeout, $"{vm.Name} is protected", async () =>
         (await vm.DetailAsync()).Copy is var copy && copy is { IsComplete: true } ? null : copy?.ToString() ?? "no protection");
 }

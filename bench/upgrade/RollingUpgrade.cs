@@ -28,7 +28,7 @@ internal static class RollingUpgrade
     private const int Operations = 1600;
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(400);
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
 
     /// <summary>
     /// Longest acceptable time without a new address. An election takes up to 2 s, and clients then repeat their
@@ -122,7 +122,7 @@ internal static class RollingUpgrade
             TimeSpan ended = Stopwatch.GetElapsedTime(begun);
             found.Expect(code == 0, $"the released kcored on {node.Name} ended with {code}:\n{node.LogTail(20)}");
             node.Start(new DaemonSettings());
-            await node.AnswersAsync(Patience);
+            await node.AnswersAsync(Timeout);
             TimeSpan answered = Stopwatch.GetElapsedTime(begun);
             await FaultCourse.VotersAsync(lan, 3);
             found.Seen.Add(string.Create(
@@ -130,7 +130,7 @@ internal static class RollingUpgrade
 
             // The upgraded node must name the nodes that still run the old version.
             string[] older = [.. order.Skip(i + 1).Select(n => n.Name).Order(StringComparer.Ordinal)];
-            await Until.SeenAsync(Patience, $"{node.Name} names the nodes to upgrade: {string.Join(", ", older)}", async () =>
+            await Until.SeenAsync(Timeout, $"{node.Name} names the nodes to upgrade: {string.Join(", ", older)}", async () =>
             {
                 ClusterReport report = await node.ClusterAsync();
                 string[] named = [.. (report.OlderNodes ?? []).Select(o => o.Split(' ')[0])];

@@ -10,7 +10,7 @@ namespace Kcore.Bench.Upgrade;
 /// <summary>Three daemons of this build, started with the data directories of a released version.</summary>
 internal static class StoredCluster
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(4);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(4);
 
     public static async Task<Findings> RunAsync(string archive)
     {
@@ -47,7 +47,7 @@ internal static class StoredCluster
 
             foreach (LanNode node in lan.Nodes)
             {
-                await Until.SeenAsync(Patience, $"{node.Name} shows every stored NIC", async () =>
+                await Until.SeenAsync(Timeout, $"{node.Name} shows every stored NIC", async () =>
                 {
                     string[] now = [.. (await AllAsync(node)).Select(n => $"{n.Network} {n.Name} {n.Node} {n.Address} {n.Mac}").Order(StringComparer.Ordinal)];
                     return now.SequenceEqual(nics) ? null : $"missing: {string.Join("; ", nics.Except(now))}; unexpected: {string.Join("; ", now.Except(nics))}";
@@ -55,7 +55,7 @@ internal static class StoredCluster
             }
 
             // The state of a VM on another node is unknown until that node answers.
-            await Until.SeenAsync(Patience, "n1 shows every stored VM", async () =>
+            await Until.SeenAsync(Timeout, "n1 shows every stored VM", async () =>
             {
                 string[] now = [.. (await lan.Nodes[0].KctlAsync("get", "vms", "-o", "json")).OrThrow().Read(ApiJson.Default.ImmutableArrayVmSummary).Select(v => $"{v.Name} {v.Node} {v.State} {v.Cpu}").Order(StringComparer.Ordinal)];
                 return now.SequenceEqual(stoppedVms) ? null : $"{string.Join("; ", now)}, not {string.Join("; ", stoppedVms)}";

@@ -93,7 +93,7 @@ internal static class Footprint
     private static async Task<long> SqliteBytesAsync(LanNode node)
     {
         const string Metric = "kcore_database_memory_bytes ";
-        using var api = new NodeApi(node.Socket, Until.Patience);
+        using var api = new NodeApi(node.Socket, Until.Timeout);
         string[] lines = (await api.MetricsAsync()).Split('\n');
         string sample = lines.Single(line => line.StartsWith(Metric, StringComparison.Ordinal));
         return long.Parse(sample[Metric.Length..], CultureInfo.InvariantCulture);

@@ -211,7 +211,7 @@ public sealed class CorrectionTests
         RootCommand root = kctl.Commands();
         foreach (Command command in Below(root).Prepend(root))
         {
-            string[] examples = [.. Commands.CommandWithExamples.Of(command)];
+            string[] examples = [.. Commands.Help.CommandWithExamples.Of(command)];
             Assert.True(examples.Length is >= 1 and <= 3, $"{command.Name} has {examples.Length} examples: {string.Join("; ", examples)}");
             foreach (string example in examples)
             {

@@ -2,6 +2,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using Kcore.Client;
 using Kcore.Ctl.Commands;
+using Kcore.Ctl.Commands.Arguments;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Tests;

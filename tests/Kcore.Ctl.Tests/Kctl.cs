@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Diagnostics;
 using Kcore.Ctl.Commands;
+using Kcore.Ctl.Commands.Arguments;
 using Kcore.TestKit;
 
 namespace Kcore.Ctl.Tests;

@@ -1,5 +1,6 @@
 using Kcore.Client;
 using Kcore.Ctl.Commands;
+using Kcore.Ctl.Commands.Backups;
 using Kcore.Transfers.Shares;
 
 namespace Kcore.Ctl.Tests;

@@ -14,9 +14,9 @@ internal static class Child
     /// The gate runs on the processor time that other tests leave, so a process can need much longer than its limit. It is stopped when it has also used
     /// that much processor time, or after this many times its limit, because a process in a deadlock uses none.
     /// </summary>
-    private const int Patience = 10;
+    private const int Timeout = 10;
 
-    private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     public static async Task<ChildOutcome> RunAsync(
         string program,
@@ -47,7 +47,7 @@ internal static class Child
         Task exit = process.WaitForExitAsync(token);
         while (!exit.IsCompleted && !IsOverdue(process, limit, Stopwatch.GetElapsedTime(begun)))
         {
-            await Task.WhenAny(exit, Task.Delay(Look, token));
+            await Task.WhenAny(exit, Task.Delay(PollInterval, token));
         }
 
         if (!exit.IsCompletedSuccessfully)
@@ -66,7 +66,7 @@ internal static class Child
         try
         {
             process.Refresh();
-            return elapsed > limit * Patience || (elapsed > limit && process.TotalProcessorTime > limit);
+            return elapsed > limit * Timeout || (elapsed > limit && process.TotalProcessorTime > limit);
         }
         catch (Exception e) when (e is InvalidOperationException or Win32Exception)
         {

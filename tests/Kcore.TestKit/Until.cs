@@ -15,10 +15,10 @@ public static class Until
     private static readonly TimeSpan ShortestLimit = TimeSpan.FromSeconds(30);
 
     /// <summary>The limit of a wait for something that takes a few seconds at most on an idle machine.</summary>
-    public static TimeSpan Patience { get; } = TimeSpan.FromMinutes(1);
+    public static TimeSpan Timeout { get; } = TimeSpan.FromMinutes(1);
 
     /// <inheritdoc cref="SeenAsync(TimeSpan, string, Func{Task{string}})"/>
-    public static Task<TimeSpan> SeenAsync(string what, Func<Task<string?>> look) => SeenAsync(Patience, what, look);
+    public static Task<TimeSpan> SeenAsync(string what, Func<Task<string?>> look) => SeenAsync(Timeout, what, look);
 
     /// <summary>Repeats a check until it succeeds.</summary>
     /// <param name="within">At least 30 s.</param>

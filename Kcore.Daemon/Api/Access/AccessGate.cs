@@ -1,9 +1,9 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Accounts;
-using Kcore.Daemon.Api.Reports;
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Clocks;
+using Kcore.Daemon.Operations.Reports;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;

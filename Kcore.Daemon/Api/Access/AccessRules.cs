@@ -1,10 +1,10 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Accounts;
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Requests;
 using Microsoft.AspNetCore.Http;
 
 namespace Kcore.Daemon.Api.Access;

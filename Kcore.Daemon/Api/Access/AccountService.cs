@@ -2,13 +2,13 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Accounts;
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Clocks;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Requests;
 
 namespace Kcore.Daemon.Api.Access;
 

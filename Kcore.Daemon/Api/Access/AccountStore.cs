@@ -1,6 +1,6 @@
 using System.Data.Common;
 using System.Text.Json;
-using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Gossip;

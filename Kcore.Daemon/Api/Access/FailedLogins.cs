@@ -1,7 +1,7 @@
 using System.Net;
-using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Api.Access;

@@ -2,13 +2,13 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Accounts;
-using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Cluster.Founding;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Access;

@@ -1,5 +1,5 @@
 using System.Net;
-using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Catalog;
 
 namespace Kcore.Daemon.Api.Access;

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 
 namespace Kcore.Daemon.Api.Access;
 

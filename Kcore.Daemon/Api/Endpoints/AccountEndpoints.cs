@@ -1,12 +1,12 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Api.Access;
-using Kcore.Daemon.Api.Accounts;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Programs;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using Kcore.Daemon.Requests;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

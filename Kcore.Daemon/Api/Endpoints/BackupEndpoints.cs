@@ -1,16 +1,16 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Peers.Forwarding;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
 using Kcore.Transfers.Backups;
 using Kcore.Transfers.Clones;
 using Kcore.Transfers.Restores;
 using Microsoft.AspNetCore.Http;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

@@ -1,10 +1,10 @@
 using System.Net.Http.Headers;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Peers.Forwarding;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
@@ -13,8 +13,8 @@ using Kcore.Transfers.Restores;
 using Kcore.Transfers.Store;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

@@ -1,16 +1,16 @@
 using System.Globalization;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Reports;
-using Kcore.Daemon.Api.Requests;
-using Kcore.Daemon.Api.Timeline;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Operations.Reports;
+using Kcore.Daemon.Operations.Timeline;
+using Kcore.Daemon.Peers.Forwarding;
+using Kcore.Daemon.Requests;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Hosting;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

@@ -1,13 +1,14 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Reports;
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Operations.Reports;
+using Kcore.Daemon.Peers.Forwarding;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Running;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

@@ -1,13 +1,13 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Accounts;
-using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Dataplane.Facts;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using Kcore.Daemon.Peers.Forwarding;
+using Kcore.Daemon.Requests;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

@@ -1,9 +1,9 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Drains;
-using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Requests;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using Kcore.Daemon.Operations.Drains;
+using Kcore.Daemon.Peers.Forwarding;
+using Kcore.Daemon.Requests;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

@@ -1,17 +1,17 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Networks;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.HostBridges;
+using Kcore.Daemon.Operations.Networks;
+using Kcore.Daemon.Requests;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

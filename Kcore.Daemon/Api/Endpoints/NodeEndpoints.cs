@@ -1,14 +1,14 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Departures;
-using Kcore.Daemon.Api.Drains;
-using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Networks;
-using Kcore.Daemon.Api.Reports;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Dataplane.HostBridges;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using Kcore.Daemon.Operations.Departures;
+using Kcore.Daemon.Operations.Drains;
+using Kcore.Daemon.Operations.Networks;
+using Kcore.Daemon.Operations.Reports;
+using Kcore.Daemon.Peers.Forwarding;
+using Kcore.Daemon.Requests;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

@@ -1,16 +1,17 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Reports;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Operations.Reports;
+using Kcore.Daemon.Peers.Forwarding;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Microsoft.Extensions.Hosting;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

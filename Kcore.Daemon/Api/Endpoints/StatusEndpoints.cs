@@ -1,20 +1,20 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Findings;
-using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Metrics;
-using Kcore.Daemon.Api.Networks;
-using Kcore.Daemon.Api.Reports;
-using Kcore.Daemon.Api.Requests;
-using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Operations.Health;
+using Kcore.Daemon.Operations.Metrics;
+using Kcore.Daemon.Operations.Networks;
+using Kcore.Daemon.Operations.Reports;
+using Kcore.Daemon.Operations.Usage;
+using Kcore.Daemon.Peers.Forwarding;
+using Kcore.Daemon.Requests;
 using Kcore.Transfers.Programs;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

@@ -1,8 +1,8 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Requests;
-using Kcore.Daemon.Api.Traces;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using Kcore.Daemon.Operations.Traces;
+using Kcore.Daemon.Requests;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

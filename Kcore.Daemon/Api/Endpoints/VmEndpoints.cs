@@ -1,17 +1,18 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Diagnosis;
-using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Placement;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Operations.Diagnosis;
+using Kcore.Daemon.Operations.Placement;
+using Kcore.Daemon.Peers.Forwarding;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Http;
-using static Kcore.Daemon.Api.Requests.Audience;
-using static Kcore.Daemon.Api.Requests.Declaration;
+using static Kcore.Daemon.Requests.Audience;
+using static Kcore.Daemon.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 

@@ -9,8 +9,8 @@ using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Dataplane.ClusterAddresses;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Web;
@@ -21,7 +21,7 @@ internal sealed class HttpsSetting(
     CheckedClock time)
 {
     private const string Name = SettingFact.Https, Off = "off";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(45);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(45);
 
     /// <summary>Returns the URL for links and bookmarks, without a final slash.</summary>
     /// <param name="own">The address of this node.</param>
@@ -70,7 +70,7 @@ internal sealed class HttpsSetting(
                 ("value", value));
         }
 
-        await web.Status.WhenAsync(status => status.Port == port && (port is null || status.SharedCertificate == certificate), Patience, time, token);
+        await web.Status.WhenAsync(status => status.Port == port && (port is null || status.SharedCertificate == certificate), Timeout, time, token);
         return new ChangeReceipt(port == before ? "unchanged" : "set", "Https", value, self.Name);
     }
 
@@ -87,7 +87,7 @@ internal sealed class HttpsSetting(
                 ("value", url ?? Off));
         }
 
-        await web.Status.WhenAsync(status => status.Url == url, Patience, time, token);
+        await web.Status.WhenAsync(status => status.Url == url, Timeout, time, token);
         return new ChangeReceipt(url == before ? "unchanged" : "set", "Url", url ?? Off, self.Name);
     }
 

@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Trust;
-using Kcore.Daemon.Storage;
 using Kcore.Gossip.Wire.Sealing;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Api.Web;
 

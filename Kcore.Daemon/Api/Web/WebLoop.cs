@@ -9,11 +9,12 @@ using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Dataplane.Firewalls;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
 using Kcore.Gossip.Wire.Sealing;
+using Kcore.Transfers.Formats;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Api.Web;
@@ -36,14 +37,14 @@ internal sealed record WebStatus(int? Port, WebCertificate? Certificate, string?
 /// </summary>
 internal sealed class WebLoop(
     DaemonOptions options, LocalNode self, CatalogHub catalog, OwnKeys keys, Published<Underlay> underlay, IProgramSupervisor supervisor,
-    WebRequests requests, Published<ServedHttps> served, CheckedClock time, ILogger logger) : HostUpkeep("HTTPS", time, logger)
+    WebRequests requests, Published<ServedHttps> served, CheckedClock time, ILogger logger) : HostReconciler("HTTPS", time, logger)
 {
     private const UnixFileMode GroupReads = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
 
     /// <summary>The interval at which the user's certificate is read, and a failed start is repeated.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(15);
 
-    private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(30), Look = TimeSpan.FromMilliseconds(50), ExpiryNotice = TimeSpan.FromDays(2);
+    private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(30), PollInterval = TimeSpan.FromMilliseconds(50), ExpiryNotice = TimeSpan.FromDays(2);
 
     private readonly WebDirectory _directory = WebDirectory.Beside(options.Node.Socket);
     private Serving? _serving;
@@ -170,7 +171,7 @@ internal sealed class WebLoop(
         }
 
         var process = RunningProcess.Find((await supervisor.ReadAsync([program], token))[program.Unit].Pid, _ => true);
-        for (TimeSpan end = Now + StartLimit; process is { IsAlive: true } && Now < end; await Task.Delay(Look, Time, token))
+        for (TimeSpan end = Now + StartLimit; process is { IsAlive: true } && Now < end; await Task.Delay(PollInterval, Time, token))
         {
             if (await ListensAsync(port, token))
             {
@@ -192,7 +193,7 @@ internal sealed class WebLoop(
             await requests.CloseAsync();
 
             // This fails for a unit that has ended already. A process that stays has lost its socket, and the next start finds its port in use.
-            _ = await supervisor.StopAsync(Describe(port: 0, WebProgram.User), UnitCommands.Patience, token);
+            _ = await supervisor.StopAsync(Describe(port: 0, WebProgram.User), UnitCommands.Timeout, token);
         }
 
         if (exists)

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Requests;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;

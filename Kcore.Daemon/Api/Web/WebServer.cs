@@ -3,8 +3,8 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Web;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
@@ -28,7 +28,7 @@ internal static class WebServer
     private const int Connections = 512, HeaderBytes = 16 * 1024, BufferBytes = 64 * 1024, KeepAliveSeconds = 60;
 
     /// <summary>The limit for the TLS handshake, and for the headers of a request.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Keeps an idle console open behind a proxy.</summary>
     private static readonly TimeSpan SignsOfLife = TimeSpan.FromSeconds(20);
@@ -75,16 +75,16 @@ internal static class WebServer
         var places = new Places<IPAddress>(ConnectionsPerAddress, Connections);
         kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestHeadersTotalSize = HeaderBytes;
-        kestrel.Limits.RequestHeadersTimeout = Patience;
-        kestrel.Limits.KeepAliveTimeout = 2 * Patience;
+        kestrel.Limits.RequestHeadersTimeout = Timeout;
+        kestrel.Limits.KeepAliveTimeout = 2 * Timeout;
         kestrel.ListenAnyIP(port, listen =>
         {
             // With HTTP/1.1, the limit of connections also limits the requests.
             listen.Protocols = HttpProtocols.Http1;
             listen.Use(serve => connection => AdmitAsync(connection, places, serve));
-            PlainHttp.Bypass(listen, Patience, () => listen.UseHttps(new TlsHandshakeCallbackOptions
+            PlainHttp.Bypass(listen, Timeout, () => listen.UseHttps(new TlsHandshakeCallbackOptions
             {
-                HandshakeTimeout = Patience,
+                HandshakeTimeout = Timeout,
                 OnConnection = _ => ValueTask.FromResult(new SslServerAuthenticationOptions { ServerCertificateContext = certificate.Read() }),
             }));
         });

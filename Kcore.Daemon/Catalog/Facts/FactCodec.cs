@@ -7,6 +7,7 @@ using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
@@ -439,7 +440,7 @@ internal static partial class FactCodec
             f.Id(1, v?.Vm), f.Text(2, v?.Name), new NodeId(f.Id(3, v?.Owner.Value)), new NodeId(f.Id(4, v?.Copy.Value)), f.Flag(5, v?.IsComplete), f.Flag(6, v?.IsClaimed))
         {
             ChangedIndex = f.Number(7, v?.ChangedIndex),
-            Ending = (CopyEnding)f.OptionalNumber(8, (ulong?)v?.Ending, (ulong)CopyEnding.DeletedKeepingDisks),
+            Ending = (ReplicationEnd)f.OptionalNumber(8, (ulong?)v?.Ending, (ulong)ReplicationEnd.DeletedKeepingDisks),
         };
 
         // Validate the name, because the copy host uses it in unit and file names.

@@ -325,14 +325,14 @@ public sealed record MoveFact(MoveId Move, MovingNic Nic, ulong Begun, ulong Han
 public sealed record ProtectionFact(UInt128 Vm, string Name, NodeId Owner, NodeId Copy, bool IsComplete, bool IsClaimed) : CommittedFact
 {
     /// <summary>Why the VM needs no copy any more. <see cref="Copy"/> then names the node that had the last one.</summary>
-    public CopyEnding Ending { get; init; }
+    public ReplicationEnd Ending { get; init; }
 
     /// <summary>Whether the row is the tombstone of a deleted VM.</summary>
-    public bool IsDeleted => Ending is CopyEnding.Deleted or CopyEnding.DeletedKeepingDisks;
+    public bool IsDeleted => Ending is ReplicationEnd.Deleted or ReplicationEnd.DeletedKeepingDisks;
 }
 
 /// <summary>Why a VM that was protected needs no copy any more. The numbers are stored, so they must not change.</summary>
-public enum CopyEnding
+public enum ReplicationEnd
 {
     None = 0,
 

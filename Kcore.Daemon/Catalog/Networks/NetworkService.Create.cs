@@ -4,8 +4,8 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Networks;

@@ -5,8 +5,8 @@ using System.Security.Cryptography;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 
 namespace Kcore.Daemon.Catalog.Networks;
 
@@ -22,7 +22,7 @@ internal sealed partial class NetworkService
     /// The network <see cref="DefaultName"/> of this node is created whenever it is missing, not only at the first start. If the operator does not want the
     /// network, it is deleted as soon as no NIC uses it.
     /// </summary>
-    protected override IEnumerable<string> Due(Watch read)
+    protected override IEnumerable<string> Plan(Watch read)
     {
         // Only a network that is no longer wanted waits for its guests.
         CatalogSnapshot now = read.Read(catalog.Current, _defaultInputs);

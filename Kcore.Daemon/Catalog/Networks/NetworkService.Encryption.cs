@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Catalog.Networks;
 // The default encryption of new overlays. Like a network, it is a claim in this node's own origin, so changing it needs no quorum.
 internal sealed partial class NetworkService
 {
-    private static readonly TimeSpan FirstWordPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan FirstWordTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// True if this node knows the settings of its cluster. A new node does not, until it has received the catalog of another node. If it used its own default,
@@ -25,7 +25,7 @@ internal sealed partial class NetworkService
     private async Task HearTheOthersAsync(CancellationToken token)
     {
         bool hasContacts = cluster.HasContacts;
-        CatalogSnapshot now = await catalog.Current.WhenAsync(s => HasHeardTheOthers(s, self.Id, hasContacts), FirstWordPatience, Time, token);
+        CatalogSnapshot now = await catalog.Current.WhenAsync(s => HasHeardTheOthers(s, self.Id, hasContacts), FirstWordTimeout, Time, token);
 
         // The catalogs of other nodes change all the time, so this node may never agree with them completely. If it has received their facts, these are
         // recent enough.

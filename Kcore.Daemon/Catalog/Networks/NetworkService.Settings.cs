@@ -4,8 +4,8 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 
 namespace Kcore.Daemon.Catalog.Networks;
 

@@ -7,9 +7,9 @@ using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 using Microsoft.Extensions.Logging;
@@ -22,7 +22,7 @@ namespace Kcore.Daemon.Catalog.Networks;
 /// </summary>
 internal sealed partial class NetworkService(
     DataplaneOptions options, ClusterLoop cluster, CatalogHub catalog, LocalNode self, HostDevices devices, EventLog events, TimeProvider time, ILogger logger)
-    : Upkeep<string>("the network 'default'", time, logger), IDisposable
+    : Reconciler<string>("the network 'default'", time, logger), IDisposable
 {
     /// <summary>The nat network that each node has of its own.</summary>
     public const string DefaultName = "default";

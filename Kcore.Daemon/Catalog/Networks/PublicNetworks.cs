@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 

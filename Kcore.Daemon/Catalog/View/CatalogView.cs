@@ -128,7 +128,7 @@ internal sealed record CatalogView
     /// </summary>
     public bool NeedsNic(string nic, NodeId node) =>
         Vms.Any(v => v.Node == node && GuestPattern.IsNicOf(nic, v.Fact.Name))
-        || Protections.Values.Any(p => p.Copy == node && GuestPattern.IsNicOf(nic, p.Name) && p.Ending == CopyEnding.None);
+        || Protections.Values.Any(p => p.Copy == node && GuestPattern.IsNicOf(nic, p.Name) && p.Ending == ReplicationEnd.None);
 
     /// <summary>Returns the node to which the owner of a VM is moving its replica. Null if the replica stays.</summary>
     public NodeId? NextReplicaOf(ProtectionFact row) =>

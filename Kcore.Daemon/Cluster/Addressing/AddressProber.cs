@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink.Packet;
 using Kcore.Netlink.Route;
@@ -60,7 +61,7 @@ internal sealed record MacConflict(IPAddress Address, string Device, PhysicalAdd
 /// whether the default gateway answers.
 /// </summary>
 internal sealed partial class AddressProber(Published<Underlay> underlay, TimeProvider time, ILogger logger)
-    : HostUpkeep("the search for machines with the address of this node", time, logger, _pace)
+    : HostReconciler("the search for machines with the address of this node", time, logger, _pace)
 {
     /// <summary>Maximum number of frames that are read after one probe. Only an ARP storm produces more within the wait.</summary>
     private const int FramesMax = 4096;

@@ -13,7 +13,7 @@ internal sealed class GatewayWatch
     /// How long a gateway may be silent. The kernel sends three requests, one per second, before an entry fails (neigh/default/mcast_solicit and
     /// retrans_time_ms).
     /// </summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3);
 
     private IPAddress? _gateway;
     private TimeSpan? _silentSince;
@@ -51,7 +51,7 @@ internal sealed class GatewayWatch
 
         // If many packets are sent, the kernel starts new requests right after each failure. The entry is then rarely seen as failed, so count the
         // time without an answer too.
-        _silentSince = _isFailureNew && entry == NeighbourState.Failed ? now - Patience : _silentSince ?? now;
-        return now - _silentSince >= Patience;
+        _silentSince = _isFailureNew && entry == NeighbourState.Failed ? now - Timeout : _silentSince ?? now;
+        return now - _silentSince >= Timeout;
     }
 }

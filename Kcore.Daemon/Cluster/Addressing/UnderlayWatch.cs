@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink;
 using Kcore.Netlink.Monitor;
@@ -13,7 +14,7 @@ namespace Kcore.Daemon.Cluster.Addressing;
 /// Watches the address at which other nodes can reach this one. The address does not identify the node. If it changes, the node advertises the new
 /// one and the other nodes use it.
 /// </summary>
-internal sealed partial class UnderlayWatch : HostUpkeep
+internal sealed partial class UnderlayWatch : HostReconciler
 {
     private const int Ethernet = 1500;
 

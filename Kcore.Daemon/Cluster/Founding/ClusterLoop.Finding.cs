@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Streams;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Founding;
@@ -20,7 +20,7 @@ internal sealed partial class ClusterLoop
     private static readonly TimeSpan YieldPerCandidate = TimeSpan.FromMilliseconds(300);
 
     /// <summary>How long a node with an address tries to resolve its seeds, or to reach an announced cluster, before it founds one without them.</summary>
-    private static readonly TimeSpan SeedPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan SeedTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>A node that wakes later than this listens longer, by a multiple of the excess.</summary>
     private static readonly TimeSpan Punctual = TimeSpan.FromMilliseconds(50);
@@ -107,7 +107,7 @@ internal sealed partial class ClusterLoop
             bool hasAddress = parts.Underlay.Current.HasAddress;
             addressSince = hasAddress ? addressSince : Now();
             bool isUnsure = !areSeedsKnown || MayMissCluster();
-            if (!isKeyNew && (!hasAddress || (isUnsure && Now() < addressSince + SeedPatience)))
+            if (!isKeyNew && (!hasAddress || (isUnsure && Now() < addressSince + SeedTimeout)))
             {
                 foundAt = Now() + listen;
             }
@@ -181,23 +181,23 @@ internal sealed partial class ClusterLoop
     /// </summary>
     private bool SmallerIsAboutToFound(TimeSpan foundAt)
     {
-        TimeSpan patience = YieldToSmaller + LargeCluster.Pause(_rendezvous.Candidates.Count, YieldPerCandidate, SeedPatience);
-        return Now() < foundAt + patience && _rendezvous.Candidates.Any(c =>
-            c.Seeker is { } seeker && seeker.CompareTo(parts.Identity.Id) < 0 && c.SeekerHeard > Now() - patience);
+        TimeSpan timeout = YieldToSmaller + LargeCluster.Pause(_rendezvous.Candidates.Count, YieldPerCandidate, SeedTimeout);
+        return Now() < foundAt + timeout && _rendezvous.Candidates.Any(c =>
+            c.Seeker is { } seeker && seeker.CompareTo(parts.Identity.Id) < 0 && c.SeekerHeard > Now() - timeout);
     }
 
     /// <summary>
     /// Returns whether a cluster may exist that has not answered yet. A second one would have to dissolve again, and other new nodes might join it first.
     /// </summary>
     private bool MayMissCluster() => parts.Discovery is { HasAsked: false }
-        || _rendezvous.Candidates.Any(c => c.Hint?.ClusterId is { } id && !_ended.Contains(id) && c.SeekerHeard > Now() - SeedPatience);
+        || _rendezvous.Candidates.Any(c => c.Hint?.ClusterId is { } id && !_ended.Contains(id) && c.SeekerHeard > Now() - SeedTimeout);
 
     private async Task<ClusterRef> FoundAsync(CancellationToken token)
     {
         _partner = null;
         var cluster = new ClusterRef(MeetingRule.NewClusterId(parts.Time.GetUtcNow()), 1);
-        await parts.Ledger.FoundAsync(cluster, parts.NodeName, token);
-        await parts.Ledger.CloseAsync(discard: false);
+        await parts.Consensus.FoundAsync(cluster, parts.NodeName, token);
+        await parts.Consensus.CloseAsync(discard: false);
         parts.Identity.JoinCluster(cluster);
         Log.Founded(_logger, cluster.Id);
         if (!_ended.IsEmpty)

@@ -1,7 +1,7 @@
 using System.Net;
 using Kcore.Daemon.Cluster.Streams;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 
@@ -66,13 +66,13 @@ internal sealed partial class ClusterLoop
         }
 
         JoinRefusal? refusal = await _paths.CheckNewNodeAsync(origin, request, token);
-        refusal ??= await parts.Ledger.AdmitAsync(origin.Node, request, token);
+        refusal ??= await parts.Consensus.AdmitAsync(origin.Node, request, token);
         if (refusal is not null)
         {
             return JoinReply.Refused(refusal);
         }
 
-        IPAddress? meshAddress = isInMesh ? await parts.Ledger.AssignMeshAddressAsync(origin.Node, token) : null;
+        IPAddress? meshAddress = isInMesh ? await parts.Consensus.AssignMeshAddressAsync(origin.Node, token) : null;
         if (isInMesh && meshAddress is null)
         {
             return JoinReply.Refused(JoinRefusal.Other("the Raft log has not assigned an address in the mesh yet"));
@@ -88,9 +88,9 @@ internal sealed partial class ClusterLoop
     }
 
     /// <summary>Returns whether no other node depends on the address of this member. Until it has its catalog, its contacts tell.</summary>
-    private bool IsAlone() => !parts.Ledger.HasOtherNodes
+    private bool IsAlone() => !parts.Consensus.HasOtherNodes
         && !View.Current.Members.Members.Any(m => m.IsActive && m.Id != parts.Identity.Id)
-        && (parts.Ledger.KnowsUse || !HasContacts);
+        && (parts.Consensus.KnowsUse || !HasContacts);
 
     /// <summary>Advertises the address from which this host reaches the partner. Null restores the usual choice. Thread-safe.</summary>
     private void ChooseAddressFor(IPAddress? partner)
@@ -167,7 +167,7 @@ internal sealed partial class ClusterLoop
 
     private async Task<JoinReply> RequestAsync(PeerCalls calls, IPEndPoint member, IPEndPoint? advertised, CancellationToken token)
     {
-        var request = new JoinRequest(parts.NodeName, parts.Ledger.NextStore, parts.Software)
+        var request = new JoinRequest(parts.NodeName, parts.Consensus.NextStore, parts.Software)
         {
             Endpoint = advertised,
             IsInMesh = parts.Underlay.Current.IsInMesh,

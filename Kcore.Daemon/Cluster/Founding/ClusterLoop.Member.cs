@@ -5,8 +5,8 @@ using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Founding;
@@ -54,7 +54,7 @@ internal sealed partial class ClusterLoop
         try
         {
             Recall(gossip, isBack);
-            await parts.Ledger.OpenAsync(cluster, token);
+            await parts.Consensus.OpenAsync(cluster, token);
             _conflicts.Clear();
             State.Replace(
                 new ClusterState(ClusterPhase.Member, cluster, [], null) { MayBeOutdated = isBack, Later = State.Current.Later });
@@ -63,7 +63,7 @@ internal sealed partial class ClusterLoop
         finally
         {
             _gossip = null;
-            await parts.Ledger.CloseAsync(discard: dissolved || parts.Twins.Yields || parts.Identity.Departure != Departure.None);
+            await parts.Consensus.CloseAsync(discard: dissolved || parts.Twins.Yields || parts.Identity.Departure != Departure.None);
             await membership.CancelAsync();
             await running;
         }
@@ -204,7 +204,7 @@ internal sealed partial class ClusterLoop
                 throw new InvalidOperationException("the gossip loop ended by itself");
             }
 
-            if (parts.Identity.Departure == Departure.None && parts.Ledger.IsRemoved(parts.Identity.Id))
+            if (parts.Identity.Departure == Departure.None && parts.Consensus.IsRemoved(parts.Identity.Id))
             {
                 parts.Identity.Depart();
             }
@@ -217,15 +217,15 @@ internal sealed partial class ClusterLoop
 
             // Ignore a dissolution in favour of this same cluster. Right after a change of clusters, the view may still contain the end of the old
             // one.
-            if (parts.Ledger.DissolvedInto is { } target && target != cluster.Id)
+            if (parts.Consensus.DissolvedInto is { } target && target != cluster.Id)
             {
                 RememberEnd(cluster, target);
                 return true;
             }
 
-            if (announced != (cluster, parts.Ledger.HasNeverAllocated, parts.Ring.Version))
+            if (announced != (cluster, parts.Consensus.HasNeverAllocated, parts.Ring.Version))
             {
-                announced = (cluster, parts.Ledger.HasNeverAllocated, parts.Ring.Version);
+                announced = (cluster, parts.Consensus.HasNeverAllocated, parts.Ring.Version);
                 Announce(cluster);
                 LookAround();
             }
@@ -242,7 +242,7 @@ internal sealed partial class ClusterLoop
                 resolveAt = Now() + SeedPace;
             }
 
-            _undecidedSince = parts.Ledger.Decides ? null : _undecidedSince ?? Now();
+            _undecidedSince = parts.Consensus.Decides ? null : _undecidedSince ?? Now();
             StartAgainIfAsked();
             TakeCallers();
             await IntroduceTwinsAsync(token);
@@ -314,7 +314,7 @@ internal sealed partial class ClusterLoop
         HashSet<IPEndPoint> met = asked is [] ? Met() : [.. Met().Except(asked)];
 
         // A cluster that may still dissolve for another one looks for others more often.
-        TimeSpan pause = parts.Ledger.HasNeverAllocated ? VirginPause : MemberPause;
+        TimeSpan pause = parts.Consensus.HasNeverAllocated ? VirginPause : MemberPause;
         using var calls = new PeerCalls(parts.Connector);
         List<Encounter> encounters = await AskAsync(calls, _rendezvous.DueForMember(Searchers(gossip), met, Now()), pause, token);
         if (isUnheard)
@@ -324,7 +324,7 @@ internal sealed partial class ClusterLoop
 
         // The nodes with this cluster's log may have moved to another cluster before all members learned of the dissolution. Without a quorum it
         // cannot be committed again, so rely on a node that saw it. Only a cluster that never allocated anything can have dissolved.
-        if (parts.Ledger.HasNeverAllocated && encounters.Find(e => e.Hello is { Cluster: not null, Ended.IsDefault: false } hello && hello.Ended.Contains(cluster.Id)) is { } witness)
+        if (parts.Consensus.HasNeverAllocated && encounters.Find(e => e.Hello is { Cluster: not null, Ended.IsDefault: false } hello && hello.Ended.Contains(cluster.Id)) is { } witness)
         {
             RememberEnd(cluster, witness.Hello.Cluster!.Value.Id);
             return true;
@@ -361,11 +361,11 @@ internal sealed partial class ClusterLoop
                 continue;
             }
 
-            bool knowsUse = parts.Ledger.KnowsUse;
+            bool knowsUse = parts.Consensus.KnowsUse;
             switch (MeetingRule.Decide(OwnHello().Standing, encounter.Hello.Standing, MayJoin(encounter.Hello)))
             {
                 case MeetingOutcome.Yield when knowsUse:
-                    await parts.Ledger.DissolveAsync(other.Id, token);
+                    await parts.Consensus.DissolveAsync(other.Id, token);
                     break;
                 case MeetingOutcome.Stay:
                     parts.Identity.TokenCluster = null;
@@ -394,8 +394,8 @@ internal sealed partial class ClusterLoop
             State.Replace(State.Current with { Later = new LaterEpoch(other.Epoch, hello.GivenUp) });
         }
 
-        bool isReplaced = parts.Ledger.VotesAlone || !hello.GivenUp.IsDefaultOrEmpty;
-        MeetingOutcome outcome = MeetingRule.DecideEpochs(cluster.Epoch, parts.Ledger.Decides, other.Epoch, hello.Decides, isReplaced);
+        bool isReplaced = parts.Consensus.VotesAlone || !hello.GivenUp.IsDefaultOrEmpty;
+        MeetingOutcome outcome = MeetingRule.DecideEpochs(cluster.Epoch, parts.Consensus.Decides, other.Epoch, hello.Decides, isReplaced);
         if (outcome == MeetingOutcome.Conflict)
         {
             _conflicts[encounter.Endpoint] = $"this cluster was recovered in epoch {Math.Max(cluster.Epoch, other.Epoch)} while most "

@@ -7,8 +7,8 @@ using Kcore.Daemon.Cluster.Discovery;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
@@ -70,7 +70,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
 
     /// <summary>This node has a join token, but is still in its own cluster, which it can give up.</summary>
     public bool IsMoving => parts.Identity is { TokenCluster: { } named, Cluster: { } own } && named != own.Id
-        && parts.Ledger is { HasNeverAllocated: true, HasOtherNodes: false };
+        && parts.Consensus is { HasNeverAllocated: true, HasOtherNodes: false };
 
     /// <summary>The addresses at which this node looks for others. Thread-safe.</summary>
     public IReadOnlyList<IPAddress> Tried =>
@@ -121,7 +121,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// </summary>
     public string? LockedOut => State.Current.Cluster is { } own
         ? KeyMismatch.Find(
-            own.Id, View.Current.Members, Neighbours.Where(n => n.KeyFingerprint != _fingerprints.Active), _fingerprints.Contains, parts.Ledger.Decides)
+            own.Id, View.Current.Members, Neighbours.Where(n => n.KeyFingerprint != _fingerprints.Active), _fingerprints.Contains, parts.Consensus.Decides)
         : null;
 
     /// <summary>Writes facts of this node to the catalog. When the task completes, they are on disk and are being sent.</summary>
@@ -198,8 +198,8 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         {
             Twin = isTwin ? known!.Endpoint : null,
             Known = known is null ? null : new KnownStart(known.Epoch, known.BootNonce),
-            Removed = State.Current.Phase == ClusterPhase.Member && parts.Ledger.IsRemoved(peer),
-            GivenUp = hello.Cluster?.Epoch < State.Current.Cluster?.Epoch ? parts.Ledger.GivenUpOn(peer) : default,
+            Removed = State.Current.Phase == ClusterPhase.Member && parts.Consensus.IsRemoved(peer),
+            GivenUp = hello.Cluster?.Epoch < State.Current.Cluster?.Epoch ? parts.Consensus.GivenUpOn(peer) : default,
             LocalAddress = origin.Destination,
         };
         await reply(answer.Encode(), true);
@@ -238,15 +238,15 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     private HelloMessage OwnHello() => new(
         parts.NodeName,
         State.Current.Cluster,
-        State.Current.Cluster is null || IsMoving || !parts.Ledger.IsInUse,
+        State.Current.Cluster is null || IsMoving || !parts.Consensus.IsInUse,
         OwnEndpoint,
         _ended)
     {
         BootNonce = parts.Identity.BootNonce,
-        Decides = State.Current.Phase == ClusterPhase.Member && parts.Ledger is { Decides: true, VotesAlone: false },
+        Decides = State.Current.Phase == ClusterPhase.Member && parts.Consensus is { Decides: true, VotesAlone: false },
         Moves = IsMoving,
         Target = parts.Identity.TokenCluster,
-        Voters = parts.Ledger.VoterCount,
+        Voters = parts.Consensus.VoterCount,
         IsInMesh = parts.Underlay.Current.IsInMesh,
     };
 
@@ -344,7 +344,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         _fingerprints.Active,
         cluster is { } c ? c.Id : null,
         cluster?.Epoch ?? 0,
-        cluster is null || parts.Ledger.HasNeverAllocated,
+        cluster is null || parts.Consensus.HasNeverAllocated,
         (ushort)parts.Options.GossipPort,
         (ushort)parts.Options.RaftPort)
     {

@@ -3,10 +3,10 @@ using Kcore.Daemon.Cluster.Discovery;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 using Microsoft.Extensions.Logging;
@@ -45,7 +45,7 @@ internal sealed record ClusterLoopParts
 
     public required CatalogStore Catalog { get; init; }
 
-    public required IClusterLedger Ledger { get; init; }
+    public required IClusterConsensus Consensus { get; init; }
 
     public required IGossipObserver Observer { get; init; }
 

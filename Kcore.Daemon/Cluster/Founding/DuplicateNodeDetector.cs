@@ -1,6 +1,6 @@
 using System.Net;
 using System.Threading.Channels;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 

@@ -1,5 +1,5 @@
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 

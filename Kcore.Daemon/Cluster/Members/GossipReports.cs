@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 

@@ -1,6 +1,6 @@
 using System.Runtime.ExceptionServices;
 using Kcore.Daemon.Hosting;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Persistence;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Cluster.Members;

@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
@@ -9,7 +10,7 @@ namespace Kcore.Daemon.Cluster.Streams;
 /// Probes the direct way to each node with a detour, until it works or the node is gone. It probes other nodes once for each request.
 /// </summary>
 internal sealed class DetourLoop(PeerConnector connector, Func<NodeId, Member?> find, TimeProvider time, ILogger logger)
-    : Upkeep<NodeId>("the connections through other nodes", time, logger)
+    : Reconciler<NodeId>("the connections through other nodes", time, logger)
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(2);
 
@@ -29,7 +30,7 @@ internal sealed class DetourLoop(PeerConnector connector, Func<NodeId, Member?> 
 
     protected override TimeSpan Settling => Pause;
 
-    protected override IEnumerable<NodeId> Due(Watch read) =>
+    protected override IEnumerable<NodeId> Plan(Watch read) =>
         read.Read(connector.Detours.All).Keys.Union(read.Read(connector.Detours.Requested));
 
     protected override async Task<StepFailure?> DoAsync(NodeId step, CancellationToken token)

@@ -2,8 +2,8 @@ using System.Security.Cryptography;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 using Microsoft.Extensions.Logging;
@@ -13,9 +13,9 @@ namespace Kcore.Daemon.Cluster.Trust;
 /// <summary>Reads which keys the other members have, executes the step that <see cref="KeyRotation"/> returns, and publishes which keys this node has.</summary>
 internal sealed partial class KeyLoop(
     OwnKeys keys, PeerKeys peers, NodeIdentity identity, ClusterLoop cluster, PeerConnector connector, EventLog events, TimeProvider time, ILogger logger)
-    : Upkeep<(KeyStep Step, RingContent Own)>("the cluster keys", time, logger, longestPause: TimeSpan.FromSeconds(10))
+    : Reconciler<(KeyStep Step, RingContent Own)>("the cluster keys", time, logger, longestPause: TimeSpan.FromSeconds(10))
 {
-    private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// How long all members must have used the same key before the others are removed. By then, all messages encrypted with the others have arrived.
@@ -24,7 +24,7 @@ internal sealed partial class KeyLoop(
 
     private TimeSpan? _settledSince;
 
-    protected override IEnumerable<(KeyStep Step, RingContent Own)> Due(Watch read)
+    protected override IEnumerable<(KeyStep Step, RingContent Own)> Plan(Watch read)
     {
         GossipView view = read.Read(cluster.View, PeerKeys.Changes);
         RingContent own = read.Read(keys.Status).Content;
@@ -38,7 +38,7 @@ internal sealed partial class KeyLoop(
         _settledSince = step is KeyStep.Retire ? _settledSince ?? Now : null;
         if (step is KeyStep.Retire && !IsOverlapOver(own.ActiveKey))
         {
-            read.Within(Look);
+            read.Within(PollInterval);
         }
         else if (step is not null)
         {

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Security.Cryptography;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Streams;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
@@ -16,7 +16,7 @@ internal sealed record KeyRefusal(string Text, ImmutableArray<string> Details, b
 
 /// <summary>Requests that concern the keys of this node: an operator starts a rotation or brings a key, and other members fetch keys.</summary>
 internal sealed partial class KeyRequests(
-    OwnKeys keys, PeerKeys peers, NodeIdentity identity, ClusterLoop cluster, IClusterLedger ledger, EventLog events,
+    OwnKeys keys, PeerKeys peers, NodeIdentity identity, ClusterLoop cluster, IClusterConsensus consensus, EventLog events,
     TimeProvider time, ILogger logger)
 {
     /// <summary>Starts a rotation. Creates a new key on this node, and the other members fetch it. Returns null on success, otherwise the reason.</summary>
@@ -53,7 +53,7 @@ internal sealed partial class KeyRequests(
         if (own.Active == key.Secret.KeyId)
         {
             // With the same key, an empty cluster merges by itself. A lone node in use needs the token, which replaces an earlier one.
-            if (identity.TokenCluster is not null || ledger is { IsInUse: true, HasNeverAllocated: true, HasOtherNodes: false })
+            if (identity.TokenCluster is not null || consensus is { IsInUse: true, HasNeverAllocated: true, HasOtherNodes: false })
             {
                 identity.TokenCluster = here?.Id == joining.Cluster ? null : joining.Cluster;
             }
@@ -70,8 +70,8 @@ internal sealed partial class KeyRequests(
         }
 
         ImmutableArray<string> others = [.. cluster.View.Current.Members.Members.Where(m => m.Id != identity.Id && m.Status != MemberStatus.Left).Select(m => $"member {m.Name}")];
-        others = others.IsEmpty && ledger.HasOtherNodes ? ["members that do not answer"] : others;
-        if (here is not null && (!others.IsEmpty || !ledger.HasNeverAllocated))
+        others = others.IsEmpty && consensus.HasOtherNodes ? ["members that do not answer"] : others;
+        if (here is not null && (!others.IsEmpty || !consensus.HasNeverAllocated))
         {
             return new KeyRefusal($"this node is at home in cluster {here.Value.Id:x32}", others.IsEmpty ? ["networks with addresses"] : others, IsAtHome: true);
         }

@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip.Wire.Sealing;
 using Microsoft.Extensions.Logging;

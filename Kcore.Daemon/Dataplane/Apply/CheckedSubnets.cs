@@ -13,7 +13,7 @@ namespace Kcore.Daemon.Dataplane.Apply;
 /// later and on purpose. After a reboot, the kernel no longer shows this. The file is written by this loop, so that a slow disk delays no pass.
 /// </summary>
 internal sealed class CheckedSubnets(JsonRecordFile<string[]> file, TimeProvider time, ILogger logger)
-    : HostUpkeep("the list of checked subnets", time, logger)
+    : HostReconciler("the list of checked subnets", time, logger)
 {
     /// <summary>How long changes are collected, so that one flush stores many networks.</summary>
     private static readonly TimeSpan Collecting = TimeSpan.FromSeconds(5);

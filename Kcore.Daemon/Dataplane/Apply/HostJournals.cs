@@ -1,4 +1,4 @@
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Persistence;
 
 namespace Kcore.Daemon.Dataplane.Apply;
 

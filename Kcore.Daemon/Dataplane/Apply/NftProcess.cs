@@ -24,7 +24,7 @@ internal sealed class NftProcess(HomeNamespace home, TimeProvider time, string p
     private ImmutableList<int> _own = [];
 
     /// <summary>The timeout of one nft process, so that a process that hangs (for example on a kernel lock) does not block the data plane.</summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(10);
 
     /// <summary>How many processes this object has started.</summary>
     public int Starts { get; private set; }
@@ -125,7 +125,7 @@ internal sealed class NftProcess(HomeNamespace home, TimeProvider time, string p
     {
         try
         {
-            ProgramRun run = new(program, arguments, _patience, time) { Input = input ?? "", Start = Start };
+            ProgramRun run = new(program, arguments, _timeout, time) { Input = input ?? "", Start = Start };
             (ProgramEnd end, string output) = await run.ReadAsync(cancellationToken);
             return (end.Code, output, end.Error);
         }

@@ -5,9 +5,10 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
-using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Consensus;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Kcore.Netlink;
 using Microsoft.Extensions.Logging;
@@ -17,7 +18,7 @@ namespace Kcore.Daemon.Dataplane.ClusterAddresses;
 /// <summary>Runs the <see cref="AddressKeeper"/> of this node, publishes its result, and reports an address that no node has.</summary>
 internal sealed class ClusterAddressLoop(
     LocalNode self, ICatalog catalog, IOwnFacts cluster, IConfirmedCatalog log, IAddressKernel kernel, EventLog events, TimeProvider time, ILogger logger)
-    : HostUpkeep("the address of the cluster", time, logger, _pace)
+    : HostReconciler("the address of the cluster", time, logger, _pace)
 {
     private static readonly TimeSpan _pace = TimeSpan.FromSeconds(2), _paceWhileVacant = TimeSpan.FromMilliseconds(500);
 

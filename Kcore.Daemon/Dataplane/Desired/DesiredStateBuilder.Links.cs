@@ -11,7 +11,7 @@ internal sealed partial class DesiredStateBuilder
         return Take();
     }
 
-    /// <summary>The settings of the devices between hosts. <see cref="Links.LinkLoop"/> has the routes.</summary>
+    /// <summary>The settings of the devices between hosts. <see cref="Probes.Links.LinkLoop"/> has the routes.</summary>
     private WantedNetwork AddLinks()
     {
         const string Name = "(links)";

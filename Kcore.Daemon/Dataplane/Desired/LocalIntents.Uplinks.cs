@@ -2,7 +2,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Dataplane.Cards;
+using Kcore.Daemon.Dataplane.HostNics;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 

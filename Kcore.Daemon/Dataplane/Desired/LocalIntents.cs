@@ -9,8 +9,8 @@ using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
-using Kcore.Daemon.Dataplane.Cards;
 using Kcore.Daemon.Dataplane.Floating;
+using Kcore.Daemon.Dataplane.HostNics;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 

@@ -4,7 +4,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Mesh;
-using Kcore.Daemon.Dataplane.Paths;
+using Kcore.Daemon.Dataplane.Probes.Tunnels;
 using Kcore.Daemon.Dataplane.Routing;
 
 namespace Kcore.Daemon.Dataplane.Desired;

@@ -1,4 +1,4 @@
-using Kcore.Daemon.Dataplane.Paths;
+using Kcore.Daemon.Dataplane.Probes.Tunnels;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 

@@ -7,13 +7,13 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
-using Kcore.Daemon.Dataplane.Cards;
+using Kcore.Daemon.Consensus;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Firewalls;
+using Kcore.Daemon.Dataplane.HostNics;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Hosting;
-using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
@@ -32,7 +32,7 @@ internal sealed partial class DataplaneFeed(
     NicFaults faults,
     DeletionGate gate,
     ClusterLoop cluster,
-    ClusterLedger ledger,
+    ClusterConsensus consensus,
     DataplaneLoop kernel,
     DataplaneReports reports,
     Published<ServiceStatus> services,
@@ -45,7 +45,7 @@ internal sealed partial class DataplaneFeed(
     DataplaneOptions options,
     UplinkCards cards,
     TimeProvider time,
-    ILogger logger) : HostUpkeep("the facts of this node", time, logger, _recheck)
+    ILogger logger) : HostReconciler("the facts of this node", time, logger, _recheck)
 {
     private static readonly TimeSpan _recheck = TimeSpan.FromSeconds(1);
 
@@ -96,7 +96,7 @@ internal sealed partial class DataplaneFeed(
         CatalogSnapshot facts = read.Read(catalog.Current, FeedInputs.All);
         AttachmentSet wanted = read.Read(attachments.Current);
         HostObservations seen = read.Read(hosts, _gone.Of);
-        ledger.StatusNow(read);
+        consensus.StatusNow(read);
 
         // Until the node is in a cluster, its wanted state is unknown and the kernel stays unchanged. A node that was removed from its cluster also keeps
         // its configuration, because its guests may be running. A node that left has no guests, so everything is removed.
@@ -145,8 +145,8 @@ internal sealed partial class DataplaneFeed(
         // Skip the comparison if none of its inputs has changed since the catalog was last found up to date.
         var now = new OwnState(
             facts, link, wanted, read.Read(reports.Status, s => s.Content()), read.Read(services), read.Read(keys.Current),
-            read.Read(mesh), read.Read(identity.Duties), read.Read(faults.Refusals), ledger.Votes, ledger.Store, read.Read(lans),
-            ledger.DivergedAt);
+            read.Read(mesh), read.Read(identity.Duties), read.Read(faults.Refusals), consensus.Votes, consensus.Store, read.Read(lans),
+            consensus.DivergedAt);
         bool isStated = (_stated is not null && !Differ(_stated, now)) || await StateAsync(now, token);
         _stated = isStated ? now : null;
     }

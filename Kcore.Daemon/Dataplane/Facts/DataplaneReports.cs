@@ -3,8 +3,8 @@ using System.Globalization;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.Facts;

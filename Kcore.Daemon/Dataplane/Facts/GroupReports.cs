@@ -7,6 +7,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane.Routing;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Dataplane.Facts;

@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Observed;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Dataplane.Facts;

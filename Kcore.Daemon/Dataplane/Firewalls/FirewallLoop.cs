@@ -6,10 +6,11 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.HostBridges;
 using Kcore.Daemon.Dataplane.Observed;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.Firewalls;
@@ -20,7 +21,7 @@ namespace Kcore.Daemon.Dataplane.Firewalls;
 internal sealed partial class FirewallLoop(
     NodeOptions options, LocalNode self, JsonRecordFile<AddedPermit[]> file, Published<ReconcileStatus> status, BridgeFirewall bridges,
     Published<FirewallOpenings> openings, NodePortReview ports, UnitCommands commands, EventLog events, TimeProvider time, ILogger logger)
-    : HostUpkeep("the rules for Kcore in firewalls of other programs", time, logger)
+    : HostReconciler("the rules for Kcore in firewalls of other programs", time, logger)
 {
     private static readonly TimeSpan FirstRetry = TimeSpan.FromSeconds(2), LongestRetry = TimeSpan.FromMinutes(5);
 

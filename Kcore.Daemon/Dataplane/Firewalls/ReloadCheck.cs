@@ -1,12 +1,13 @@
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.Firewalls;
 
 /// <summary>Warns about lines in the host's nftables.conf that do harm at the next reload of the firewall.</summary>
-internal sealed class ReloadCheck(DataplaneLoop kernel, TimeProvider time, ILogger logger) : HostUpkeep("the files of nftables.service", time, logger)
+internal sealed class ReloadCheck(DataplaneLoop kernel, TimeProvider time, ILogger logger) : HostReconciler("the files of nftables.service", time, logger)
 {
     private static readonly TimeSpan _pace = TimeSpan.FromSeconds(15);
 

@@ -5,9 +5,10 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.Floating;
@@ -22,7 +23,7 @@ internal sealed class FloatingLoop(
     HomeNamespace home,
     EventLog events,
     TimeProvider time,
-    ILogger logger) : HostUpkeep("floating addresses", time, logger, FloatingClaims.Round), IDisposable
+    ILogger logger) : HostReconciler("floating addresses", time, logger, FloatingClaims.Round), IDisposable
 {
     private readonly GuestListeners _listeners = new(home, time);
     private readonly FloatingClaims _claims = new(self.Id);

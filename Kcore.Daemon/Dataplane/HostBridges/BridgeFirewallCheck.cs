@@ -1,3 +1,4 @@
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
 
@@ -9,7 +10,7 @@ internal sealed class BridgeFirewallCheck(
     BridgeFirewall firewall,
     Published<ReconcileStatus> status,
     TimeProvider time,
-    ILogger logger) : HostUpkeep("the firewall rules for the bridge to the LAN", time, logger)
+    ILogger logger) : HostReconciler("the firewall rules for the bridge to the LAN", time, logger)
 {
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(10);
 

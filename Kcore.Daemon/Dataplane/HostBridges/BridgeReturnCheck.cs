@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Kcore.Contracts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
 
@@ -7,7 +8,7 @@ namespace Kcore.Daemon.Dataplane.HostBridges;
 
 /// <summary>After the address has returned to its card, compares the host with its former state until both are equal.</summary>
 internal sealed class BridgeReturnCheck(HostBridgeScript script, TimeProvider time, ILogger logger)
-    : HostUpkeep("the NIC that has left its bridge", time, logger)
+    : HostReconciler("the NIC that has left its bridge", time, logger)
 {
     /// <summary>The DHCP server and the routers can need this long to answer on the card.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(20);

@@ -6,9 +6,10 @@ using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Findings;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.HostBridges;
@@ -21,7 +22,7 @@ internal sealed partial class HostBridgeLoop(
     JsonRecordFile<HostBridge> file, LocalNode self, CatalogHub catalog, NetworkService networks, DeletionGate gate, DataplaneFeed feed,
     Published<Underlay> underlay, HostBridgeMover mover, HostBridgeScript script, BridgeFirewall firewall, EventLog events,
     LanBridgeTrial trial, TimeProvider time, ILogger logger)
-    : HostUpkeep("the address of this host", time, logger, Recheck), IDisposable
+    : HostReconciler("the address of this host", time, logger, Recheck), IDisposable
 {
     /// <summary>How long the host waits for a confirmation.</summary>
     public static readonly TimeSpan ConfirmWithin = TimeSpan.FromSeconds(60);

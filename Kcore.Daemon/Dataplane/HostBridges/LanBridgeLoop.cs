@@ -6,11 +6,12 @@ using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
-using Kcore.Daemon.Dataplane.Cards;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Dataplane.HostNics;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
@@ -34,7 +35,7 @@ internal sealed class LanBridgeLoop(
     Published<LanFailures> failures,
     EventLog events,
     TimeProvider time,
-    ILogger logger) : HostUpkeep("the bridge to the LAN", time, logger, TimeSpan.FromSeconds(10))
+    ILogger logger) : HostReconciler("the bridge to the LAN", time, logger, TimeSpan.FromSeconds(10))
 {
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RecheckObstacle = TimeSpan.FromSeconds(5);

@@ -3,7 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Hosts;
-using Kcore.Daemon.Dataplane.Links;
+using Kcore.Daemon.Dataplane.Probes.Links;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink.Route;
 

@@ -11,7 +11,7 @@ namespace Kcore.Daemon.Dataplane.Hosts;
 /// </summary>
 internal static class FirstRouter
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
     /// <summary>An address that leads to the default gateway. It is for documentation (RFC 5737), and the packet does not pass the gateway.</summary>
     private static readonly IPEndPoint Beyond = new(new IPAddress([192, 0, 2, 1]), 0);
@@ -21,7 +21,7 @@ internal static class FirstRouter
     {
         byte[] request = new byte[EchoPacket.Bytes], received = new byte[256];
         EchoPacket.WriteRequest(request, (ushort)RandomNumberGenerator.GetInt32(ushort.MaxValue), 1, RandomNumberGenerator.GetBytes(EchoPacket.CookieBytes));
-        using var limit = new TimeLimit(Patience, time, token);
+        using var limit = new TimeLimit(Timeout, time, token);
         try
         {
             using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Raw, ProtocolType.Icmp) { Ttl = 1 };

@@ -3,6 +3,7 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink;
@@ -17,7 +18,7 @@ namespace Kcore.Daemon.Dataplane.Hosts;
 /// requests. In all other VLANs, any received packet counts.
 /// </summary>
 internal sealed class VlanProber(Published<IntendedState> intended, HomeNamespace home, TimeProvider time, ILogger logger)
-    : HostUpkeep("the check of the VLANs", time, logger, _pace)
+    : HostReconciler("the check of the VLANs", time, logger, _pace)
 {
     /// <summary>The number of probes in a row after which a VLAN is reported.</summary>
     internal const int SilentProbes = 3;

@@ -25,7 +25,7 @@ internal sealed record MadeDevice(LinkInfo Link, IMeshDevice Wireguard, TunnelPr
 internal sealed partial class DeviceKeeper(IProgramSupervisor supervisor, HomeNamespace home, TimeProvider time, ILogger logger)
 {
     /// <summary>How long to wait until a new process answers, and until an ended process is completely gone.</summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan _poll = TimeSpan.FromMilliseconds(10);
 
@@ -104,7 +104,7 @@ internal sealed partial class DeviceKeeper(IProgramSupervisor supervisor, HomeNa
         if (any)
         {
             // Stop the service even if no process runs at this moment, because systemd may be about to restart it.
-            await supervisor.StopAsync(TunnelProcess.Describe(), _patience, token);
+            await supervisor.StopAsync(TunnelProcess.Describe(), _timeout, token);
             foreach (TunnelProcess process in running)
             {
                 process.End();
@@ -157,7 +157,7 @@ internal sealed partial class DeviceKeeper(IProgramSupervisor supervisor, HomeNa
 
     private async Task<MadeDevice> StartAsync(CancellationToken token)
     {
-        for (TimeSpan since = Now; Link.Find() is { } held && held.Flags.HasFlag(LinkFlags.LowerUp) && Now - since < _patience;)
+        for (TimeSpan since = Now; Link.Find() is { } held && held.Flags.HasFlag(LinkFlags.LowerUp) && Now - since < _timeout;)
         {
             // Another process still has the device open.
             await Task.Delay(_poll, time, token);
@@ -178,7 +178,7 @@ internal sealed partial class DeviceKeeper(IProgramSupervisor supervisor, HomeNa
         catch (IOException e)
         {
             // Stop the service as well, so that systemd does not restart a process that does not work.
-            await supervisor.StopAsync(TunnelProcess.Describe(), _patience, token);
+            await supervisor.StopAsync(TunnelProcess.Describe(), _timeout, token);
             foreach (TunnelProcess useless in Processes())
             {
                 useless.EndAtOnce();
@@ -202,7 +202,7 @@ internal sealed partial class DeviceKeeper(IProgramSupervisor supervisor, HomeNa
                 // Read the device again, because the process has changed its MTU.
                 return _made = new MadeDevice(Link.Find() ?? throw new DataplaneException($"{MeshIntent.Device} was deleted"), device, process);
             }
-            catch (IOException) when (process.IsAlive && Now - since < _patience)
+            catch (IOException) when (process.IsAlive && Now - since < _timeout)
             {
                 await Task.Delay(_poll, time, token);
             }
@@ -217,7 +217,7 @@ internal sealed partial class DeviceKeeper(IProgramSupervisor supervisor, HomeNa
 
     private async Task GoneAsync(Task ended, CancellationToken token)
     {
-        await FirstOf.WaitAsync(_ => [ended], _patience, time, token);
+        await FirstOf.WaitAsync(_ => [ended], _timeout, time, token);
     }
 
     /// <summary>Returns the running processes, oldest first. Only the oldest can have the device. The others end by themselves.</summary>

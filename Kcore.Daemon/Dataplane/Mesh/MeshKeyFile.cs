@@ -2,8 +2,8 @@ using System.Buffers;
 using System.Buffers.Text;
 using System.Security.Cryptography;
 using System.Text;
-using Kcore.Daemon.Storage;
 using Kcore.Gossip;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Dataplane.Mesh;
 

@@ -31,21 +31,21 @@ internal sealed partial class MeshLoop(
     HomeNamespace home,
     IDataplaneObserver observer,
     TimeProvider time,
-    ILogger logger) : HostUpkeep("the encrypted mesh", time, logger)
+    ILogger logger) : HostReconciler("the encrypted mesh", time, logger)
 {
     private const int FewPeers = 4;
 
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The interval while this node needs no mesh.</summary>
-    private static readonly TimeSpan _fullLook = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _fullInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// The shortest interval between two reads of the peers. The kernel sends no notification when peers change, so they must be polled. With few peers this is
     /// cheap, and a removed peer is restored within one second. With many peers the interval grows by <see cref="_perPeer"/>: 5 s for a thousand nodes, whose
     /// data is 400 kB.
     /// </summary>
-    private static readonly TimeSpan _peersLook = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _peersInterval = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan _perPeer = TimeSpan.FromMilliseconds(5);
 
@@ -55,7 +55,7 @@ internal sealed partial class MeshLoop(
     private static readonly TimeSpan _perPeerOfUnderlay = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The longest pause between two reads of the kernel's notifications.</summary>
-    private static readonly TimeSpan _quietLook = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _quietInterval = TimeSpan.FromSeconds(1);
 
     private readonly DeviceKeeper _keeper = new(supervisor, home, time, logger);
     private readonly MeshPort _port = new(keys.Directory, home, time);
@@ -92,7 +92,7 @@ internal sealed partial class MeshLoop(
         var inputs = new Inputs(paths.Routes, intent?.Mesh, intent?.Self, host, holding);
         if (IsQuiet(inputs))
         {
-            read.Within(_fullAt - Now < _quietLook ? _fullAt - Now : _quietLook);
+            read.Within(_fullAt - Now < _quietInterval ? _fullAt - Now : _quietInterval);
             return;
         }
 
@@ -116,8 +116,8 @@ internal sealed partial class MeshLoop(
             Failed(inUse && mesh is not null ? InUse(mesh.ListenPort, owner: null) : e.Message);
         }
 
-        TimeSpan look = IsSettledUnderlay ? _peersLook : _look;
-        read.Within(mesh is null && _settled is null && _keeper.IsIdle ? _fullLook : look);
+        TimeSpan look = IsSettledUnderlay ? _peersInterval : _look;
+        read.Within(mesh is null && _settled is null && _keeper.IsIdle ? _fullInterval : look);
     }
 
     /// <summary>
@@ -213,7 +213,7 @@ internal sealed partial class MeshLoop(
 
         // Packets on a former path can undo a new endpoint, and the path finder must learn of that soon.
         TimeSpan all = mesh.IsUnderlay ? _perPeerOfUnderlay * (mesh.Peers.Length - FewPeers) : _perPeer * mesh.Peers.Length;
-        _fullAt = Now + (change.IsEmpty && all > _peersLook ? all : _peersLook);
+        _fullAt = Now + (change.IsEmpty && all > _peersInterval ? all : _peersInterval);
         _handshakes = Handshakes(seen);
         _endpoints.Clear();
         foreach (WireguardPeerInfo peer in seen.Peers)
@@ -248,7 +248,7 @@ internal sealed partial class MeshLoop(
             return;
         }
 
-        _fullAt = Now + _fullLook;
+        _fullAt = Now + _fullInterval;
         if (await _keeper.RemoveAsync(token))
         {
             Log.Removed(Logger, MeshIntent.Device);

@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Dataplane.Mesh;
 /// <summary>Configures WireGuard in a wireguard-go process over its Unix socket.</summary>
 internal sealed class UapiMeshDevice(string path, TimeProvider time) : IMeshDevice
 {
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>The largest accepted answer. A peer takes about 400 bytes, and a cluster has at most a thousand nodes.</summary>
     private const int AnswerBytesMax = 4 * 1024 * 1024;
@@ -21,7 +21,7 @@ internal sealed class UapiMeshDevice(string path, TimeProvider time) : IMeshDevi
 
     private async Task<string> AskAsync(string request, CancellationToken token)
     {
-        using var limit = new TimeLimit(_patience, time, token);
+        using var limit = new TimeLimit(_timeout, time, token);
         try
         {
             using Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
@@ -38,7 +38,7 @@ internal sealed class UapiMeshDevice(string path, TimeProvider time) : IMeshDevi
         }
         catch (OperationCanceledException e) when (!token.IsCancellationRequested)
         {
-            throw new IOException($"wireguard-go did not answer within {_patience.TotalSeconds:0} s", e);
+            throw new IOException($"wireguard-go did not answer within {_timeout.TotalSeconds:0} s", e);
         }
         catch (SocketException e)
         {

@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Dataplane.Hosts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
 
@@ -13,7 +14,7 @@ namespace Kcore.Daemon.Dataplane.Routing;
 /// host is itself a VM of Kcore: its hosts would then no longer get answers from it. A range that an operator has chosen stays, and the problem is reported.
 /// </summary>
 internal sealed class TransitRangeLoop(LocalNode self, CatalogHub catalog, NetworkService networks, TimeProvider time, ILogger logger)
-    : HostUpkeep("the range for routing between hosts", time, logger)
+    : HostReconciler("the range for routing between hosts", time, logger)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 

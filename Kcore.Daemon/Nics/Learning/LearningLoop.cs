@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink.Packet;
@@ -16,7 +17,7 @@ namespace Kcore.Daemon.Nics.Learning;
 /// <summary>Listens at the ports of this node's guests in LANs, and stores what <see cref="AddressLearner"/> decides.</summary>
 internal sealed class LearningLoop(
     ICatalog catalog, AttachmentTable table, Published<ReconcileStatus> kernel, HomeNamespace home, TimeProvider time, ILogger logger)
-    : HostUpkeep("addresses of guests in LANs", time, logger), IDisposable
+    : HostReconciler("addresses of guests in LANs", time, logger), IDisposable
 {
     private readonly PortListeners<Port> _listeners = new(home, AddressLearner.Round / 2, time);
     private readonly Derived<CatalogView, ImmutableArray<SharedAddress>> _shared = new(LanGuests.Shared);

@@ -2,15 +2,15 @@ using System.Net;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Ledger;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Consensus;
+using Kcore.Daemon.Events;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Nics.Reserve;
 
 /// <summary>Gives a NIC an address of this node's emergency reserve while the replicated log does not answer.</summary>
 internal sealed partial class ReserveHelp(
-    LocalNode self, AttachmentTable table, ReserveStore reserve, QuorumMonitor quorum, ClusterLedger ledger, CatalogHub catalog, EventLog events, TimeProvider time, ILogger logger)
+    LocalNode self, AttachmentTable table, ReserveStore reserve, QuorumMonitor quorum, ClusterConsensus consensus, CatalogHub catalog, EventLog events, TimeProvider time, ILogger logger)
 {
     public bool HasQuorum => quorum.Current.HasQuorum;
 
@@ -22,7 +22,7 @@ internal sealed partial class ReserveHelp(
         TimeSpan? withoutQuorum = quorum.Current is { HasQuorum: false, Since: { } since } ? time.GetUtcNow() - since : null;
 
         // A reserve from another epoch of the cluster has ended. Its record is deleted soon.
-        if (!ReservePolicy.IsDue(waited, withoutQuorum) || !reserve.Current.Current.HasAny(nic.Network) || (ledger.Open is { Cluster.Epoch: var epoch } && epoch != reserve.Epoch))
+        if (!ReservePolicy.IsDue(waited, withoutQuorum) || !reserve.Current.Current.HasAny(nic.Network) || (consensus.Open is { Cluster.Epoch: var epoch } && epoch != reserve.Epoch))
         {
             return false;
         }

@@ -5,11 +5,11 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Ledger;
-using Kcore.Daemon.Ledger.Requests;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus;
+using Kcore.Daemon.Consensus.Requests;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Nics.Reserve;
@@ -19,24 +19,24 @@ namespace Kcore.Daemon.Nics.Reserve;
 /// such requests, one after the other. An answer from before a report can therefore never arrive after it.
 /// </summary>
 internal sealed partial class ReserveLoop(
-    LocalNode self, NodeIdentity identity, CatalogHub catalog, ClusterLedger ledger, AttachmentTable attachments, ReserveStore store, ProposalClient proposals, QuorumMonitor quorum, EventLog events, TimeProvider time, ILogger logger)
-    : Upkeep<ReserveStep>("the emergency reserves of this node", time, logger)
+    LocalNode self, NodeIdentity identity, CatalogHub catalog, ClusterConsensus consensus, AttachmentTable attachments, ReserveStore store, ProposalClient proposals, QuorumMonitor quorum, EventLog events, TimeProvider time, ILogger logger)
+    : Reconciler<ReserveStep>("the emergency reserves of this node", time, logger)
 {
     /// <summary>Nothing announces that the quorum is back.</summary>
-    private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     private ImmutableHashSet<NetworkUid> _confirmed = [];
 
-    protected override IEnumerable<ReserveStep> Due(Watch read)
+    protected override IEnumerable<ReserveStep> Plan(Watch read)
     {
-        read.Within(Look);
+        read.Within(PollInterval);
         CatalogView view = read.Read(catalog.Current, s => (s.View.Networks, s.View.Pools.Count, s.View.Admissions)).View;
 
         // Read the record before the attachments. An attachment that the record names is then either in the newer set or already gone.
         ReserveRecord book = read.Read(store.Current);
         AttachmentSet nics = read.Read(attachments.Current);
         bool isServing = read.Read(identity.Duties).Duty == Duty.Serving && identity.Departure == Departure.None && !self.VxlanDisabled;
-        if (ledger.Open is { Cluster.Epoch: var epoch } && epoch != store.Epoch)
+        if (consensus.Open is { Cluster.Epoch: var epoch } && epoch != store.Epoch)
         {
             return [new ReserveStep.Enter(epoch)];
         }
@@ -50,7 +50,7 @@ internal sealed partial class ReserveLoop(
         Dictionary<NetworkUid, int> wanted = view.Networks.Values
             .Where(n => n is { Conflict: null, Spec.EmergencyReserve: > 0 } && view.Pools.ContainsKey(n.Uid))
             .ToDictionary(n => n.Uid, n => isServing ? n.Spec.EmergencyReserve : 0);
-        ImmutableArray<ReserveStep> steps = ReserveUpkeep.Due(book, wanted, nics, _confirmed);
+        ImmutableArray<ReserveStep> steps = ReservePlanner.Plan(book, wanted, nics, _confirmed);
         return !steps.IsEmpty && quorum.Current.HasQuorum && view.Admissions.Any(a => a.Node == self.Id) ? steps : [];
     }
 
@@ -69,7 +69,7 @@ internal sealed partial class ReserveLoop(
                 return await AskAsync(network, token);
             case ReserveStep.Return { Row: var row }:
                 await proposals.ProposeAsync(
-                    new LedgerCommand.ReturnReserve(row.Network, self.Id, Ipv4.ToAddress(row.Address), row.GrantIndex, row.Use == ReserveUse.Used), ProposedStep.Patience, token);
+                    new ConsensusCommand.ReturnReserve(row.Network, self.Id, Ipv4.ToAddress(row.Address), row.GrantIndex, row.Use == ReserveUse.Used), ProposedStep.Timeout, token);
                 store.Change(book => book.Settled(row));
                 break;
             case ReserveStep.Settle { Row: var row }:
@@ -83,8 +83,8 @@ internal sealed partial class ReserveLoop(
     private async Task<StepFailure?> AskAsync(NetworkUid network, CancellationToken token)
     {
         UInt128 holder = store.Current.Current.Holder;
-        LedgerResult result = await GrantAsync(network, holder, UInt128.Zero, token);
-        if (result is LedgerResult.Parked { Addresses.IsEmpty: true } other && other.Holder != holder)
+        ConsensusResult result = await GrantAsync(network, holder, UInt128.Zero, token);
+        if (result is ConsensusResult.Parked { Addresses.IsEmpty: true } other && other.Holder != holder)
         {
             // This node lost its previous record. The log retires all addresses that it had granted under the old id.
             Log.Followed(Logger, other.Holder, holder);
@@ -94,16 +94,16 @@ internal sealed partial class ReserveLoop(
         int before = store.Current.Current.CountOf(network);
         switch (result)
         {
-            case LedgerResult.Parked parked when parked.Holder == holder:
+            case ConsensusResult.Parked parked when parked.Holder == holder:
                 store.Change(book => book.Told(network, parked.Addresses));
                 _confirmed = _confirmed.Add(network);
                 break;
 
             // The network was deleted.
-            case LedgerResult.Refused { Code: ErrorCode.NotFound }:
+            case ConsensusResult.Refused { Code: ErrorCode.NotFound }:
                 store.Change(book => book.Told(network, []));
                 break;
-            case LedgerResult.Refused refused:
+            case ConsensusResult.Refused refused:
                 return new StepFailure(refused.Text);
         }
 
@@ -120,8 +120,8 @@ internal sealed partial class ReserveLoop(
         return more > 0 ? null : new StepFailure("");
     }
 
-    private Task<LedgerResult> GrantAsync(NetworkUid network, UInt128 holder, UInt128 instead, CancellationToken token) =>
-        proposals.ProposeAsync(new LedgerCommand.GrantReserve(network, self.Id, holder, instead), ProposedStep.Patience, token);
+    private Task<ConsensusResult> GrantAsync(NetworkUid network, UInt128 holder, UInt128 instead, CancellationToken token) =>
+        proposals.ProposeAsync(new ConsensusCommand.GrantReserve(network, self.Id, holder, instead), ProposedStep.Timeout, token);
 
     private static partial class Log
     {

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 
 namespace Kcore.Daemon.Nics.Reserve;
 

@@ -4,7 +4,7 @@ using System.Net;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Persistence;
 using Microsoft.Data.Sqlite;
 
 namespace Kcore.Daemon.Nics.Reserve;

@@ -26,7 +26,7 @@ internal sealed record DiskSource(VmRecord Vm, SnapshotFiles? Snapshot, DiskSet 
 internal sealed class DiskReader(
     LocalNode self, LocalVms locals, VmJobs jobs, IDiskPrograms programs, VmDirectories directories, CopyLimit limit, TimeProvider time)
 {
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>The moments that clients hold, by the names that these have chosen.</summary>
@@ -281,7 +281,7 @@ internal sealed class DiskReader(
             }
             catch (IOException) when (!timeout.IsOver)
             {
-                await Task.Delay(Look, time, token);
+                await Task.Delay(PollInterval, time, token);
             }
         }
     }

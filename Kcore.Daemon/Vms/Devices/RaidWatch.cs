@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Kcore.Contracts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
@@ -10,7 +11,7 @@ namespace Kcore.Daemon.Vms.Devices;
 
 /// <summary>Warns of degraded RAIDs below the directories of this node. Their data is still complete, so no VM moves.</summary>
 internal sealed class RaidWatch(NodeOptions node, VmDirectories directories, KernelFiles files, TimeProvider time, ILogger logger)
-    : HostUpkeep("the state of RAIDs", time, logger)
+    : HostReconciler("the state of RAIDs", time, logger)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
 

@@ -1,8 +1,9 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 

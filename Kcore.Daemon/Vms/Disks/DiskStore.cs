@@ -324,7 +324,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
     /// was restored. A complete copy on another node has no such disk, and none was attached since.
     /// </summary>
     public VmRecord WithUnknown(VmRecord vm) => !VmDisk.IsPossible(vm)
-        || vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm), vm.Id) ? vm : Of(vm.Name)
+        || vm.Protection is { IsDegraded: false } || !OwnFiles.Owns(directories.Of(vm), vm.Id) ? vm : Of(vm.Name)
         .Where(f => vm.Disks.All(d => d.Name != f.Name))
         .DistinctBy(f => f.Name)
         .Aggregate(vm, (v, f) => v.FreePorts.IsEmpty ? v : v with
@@ -334,7 +334,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
         });
 
     /// <summary>As <see cref="WithUnknown"/>, and with the sizes of files that the daemon has enlarged before it could store this.</summary>
-    public VmRecord AsFound(VmRecord vm) => vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm), vm.Id) ? vm
+    public VmRecord AsFound(VmRecord vm) => vm.Protection is { IsDegraded: false } || !OwnFiles.Owns(directories.Of(vm), vm.Id) ? vm
         : Of(vm).Where(d => d.Exists && Host.Files.LengthOf(d.Path) > d.Spec.Bytes)
             .Aggregate(WithUnknown(vm), (found, d) => found.Resized(d.Name, Host.Files.LengthOf(d.Path)));
 

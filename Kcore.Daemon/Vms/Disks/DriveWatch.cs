@@ -17,9 +17,9 @@ namespace Kcore.Daemon.Vms.Disks;
 /// </summary>
 internal sealed class DriveWatch(
     NodeOptions node, VmDirectories directories, VmTable table, ICatalog catalog, TimeProvider time, ILogger logger)
-    : Upkeep<string>("the probes of the drives", time, logger)
+    : Reconciler<string>("the probes of the drives", time, logger)
 {
-    private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan Often = TimeSpan.FromSeconds(4);
 
     /// <summary>
@@ -91,7 +91,7 @@ internal sealed class DriveWatch(
     /// <summary>The same for only the drives with the disks of a VM and the state of this node.</summary>
     public Task<bool> DisksWorkAsync(VmRecord vm, CancellationToken token) => WorkAsync([.. HoldingDataOf(vm)], token);
 
-    protected override IEnumerable<string> Due(Watch read)
+    protected override IEnumerable<string> Plan(Watch read)
     {
         IEnumerable<VmRecord> vms = read.Read(table.Current).Records.Values;
         HashSet<string> urgent = [.. vms.Where(v => v.Protection is not null).SelectMany(RootsOf), .. Failed.Current.Select(d => d.Key)];
@@ -119,7 +119,7 @@ internal sealed class DriveWatch(
     {
         IDrives drives = Host.Current.Drives;
         Task<string?> probe = drives.ProbeAsync(step);
-        for (TimeSpan begun = Now; !await TimeLimit.TryAsync(probe.WaitAsync, Look, Time, token); begun = Now)
+        for (TimeSpan begun = Now; !await TimeLimit.TryAsync(probe.WaitAsync, PollInterval, Time, token); begun = Now)
         {
             // A much longer wait means that the daemon was stopped, which is not the fault of the drive.
             Note(step, HealthOf(step).AfterWait(Now - begun < Often ? Now - begun : Often, drives.Read(step)));
@@ -134,7 +134,7 @@ internal sealed class DriveWatch(
     {
         NodeId self = now.Gossip.Members.Self;
         bool votes = now.View.Nodes.GetValueOrDefault(self) is { Votes: true };
-        return now.View.Protections.Values.Any(row => row.Ending == CopyEnding.None && (votes || row.Copy == self));
+        return now.View.Protections.Values.Any(row => row.Ending == ReplicationEnd.None && (votes || row.Copy == self));
     }
 
     private DriveHealth HealthOf(string directory) => _drives.GetValueOrDefault(directory, Unprobed);

@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Vms.Disks;
 
 /// <summary>Deletes the kept disks whose <see cref="KeptNote.ExpiresAt"/> has passed.</summary>
 internal sealed class ExpiredBlocks(VmDirectories directories, TimeProvider time, ILogger logger)
-    : HostUpkeep("the saved blocks of replicas", time, logger)
+    : HostReconciler("the saved blocks of replicas", time, logger)
 {
     /// <summary>Long, because each check wakes the drives of all storages.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromDays(1);

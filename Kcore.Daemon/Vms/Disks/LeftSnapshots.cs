@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 

@@ -19,7 +19,7 @@ internal sealed record RootInspection(string? Storage, uint Epoch);
 /// </summary>
 internal sealed class RootWatch(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, SharedRoots roots, TimeProvider time, ILogger logger)
-    : Upkeep<RootInspection>("the marks in the directories of disks", time, logger)
+    : Reconciler<RootInspection>("the marks in the directories of disks", time, logger)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
@@ -28,7 +28,7 @@ internal sealed class RootWatch(
 
     protected override int AtOnce => int.MaxValue;
 
-    protected override IEnumerable<RootInspection> Due(Watch read)
+    protected override IEnumerable<RootInspection> Plan(Watch read)
     {
         uint? epoch = EpochIn(read.Read(catalog.Current, EpochIn));
         if (epoch is null)

@@ -39,7 +39,7 @@ internal sealed record VmDirectories(string Data, string Runtime)
     /// <summary>Directory with one directory for each VM.</summary>
     public string OfVms => Path.Combine(Data, "vms");
 
-    /// <summary>Exists while units must not start VMs (<see cref="Protection.StartGate"/>). Names of VMs have no dots.</summary>
+    /// <summary>Exists while units must not start VMs (<see cref="HighAvailability.StartGate"/>). Names of VMs have no dots.</summary>
     public string StartsWait => Path.Combine(Runtime, "starts.wait");
 
     /// <summary>Exists from the stop of a VM to the start that was requested with it (<see cref="Running.DueStart"/>).</summary>

@@ -68,7 +68,7 @@ internal sealed record VmFiles(string Directory, string Sockets)
     /// <summary>What the guest has overwritten since the disk began to be read. The names of data disks are behind that of this file.</summary>
     public string Overwritten => Path.Combine(Directory, "overwritten.tmp");
 
-    /// <summary>The checksums of the last comparison of a disk with its replica (<see cref="Protection.StoredSums"/>).</summary>
+    /// <summary>The checksums of the last comparison of a disk with its replica (<see cref="HighAvailability.StoredSums"/>).</summary>
     public string SumsOf(VmDisk disk) => Path.Combine(Directory, $"compared-{disk.Name}.sums");
 
     public string Control => Path.Combine(Sockets, VmSockets.Control);
@@ -90,6 +90,6 @@ internal sealed record VmFiles(string Directory, string Sockets)
     /// <summary>As <see cref="MirrorOf"/>, for a move to the node of the replica.</summary>
     public string MovingOf(VmDisk disk) => SocketOf(disk.IsBoot ? "disk" : disk.Port.ToString(CultureInfo.InvariantCulture));
 
-    /// <summary>A socket for the disk or the memory of a guest that moves while it runs (<see cref="Copies.PeerConnection"/>).</summary>
+    /// <summary>A socket for the disk or the memory of a guest that moves while it runs (<see cref="Replication.PeerConnection"/>).</summary>
     public string SocketOf(string connection) => Path.Combine(Sockets, "moving-" + connection);
 }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Vms.Images;

@@ -11,7 +11,7 @@ namespace Kcore.Daemon.Vms.Images;
 /// <summary>Removes deleted images from this node, publishes the others, and ends its deletions when they have done their work.</summary>
 internal sealed class ImageFacts(
     LocalNode self, ImageStore images, CatalogHub catalog, ClusterLoop cluster, TimeProvider time, ILogger logger)
-    : HostUpkeep("the images in the catalog", time, logger)
+    : HostReconciler("the images in the catalog", time, logger)
 {
     /// <summary>Other nodes find further images by asking.</summary>
     private const int PublishedMax = 256;

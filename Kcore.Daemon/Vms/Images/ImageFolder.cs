@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Transfers.Formats;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Images;

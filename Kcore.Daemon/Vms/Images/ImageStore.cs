@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Vms.Files;
 using Microsoft.Extensions.Logging;
 

@@ -1,8 +1,8 @@
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
-using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Images;
 

@@ -7,8 +7,8 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Images;
 

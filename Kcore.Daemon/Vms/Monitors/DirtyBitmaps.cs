@@ -46,7 +46,7 @@ internal sealed class DirtyBitmaps(QmpMonitor guest, string disk = QemuCommand.D
     /// <summary>Precedes the name of a copy that does not change while it is read.</summary>
     public const string Frozen = "since.";
 
-    /// <summary>Part of the names of bitmaps that do not belong to backups (<see cref="Protection.DiskMirror"/>).</summary>
+    /// <summary>Part of the names of bitmaps that do not belong to backups (<see cref="HighAvailability.DiskMirror"/>).</summary>
     public const string Mirrored = "mirror.";
 
     /// <summary>Begins a bitmap. Call this before the moment.</summary>

@@ -43,7 +43,7 @@ internal sealed record MemoryPasses
     private const int PassesPerStep = 3;
 
     /// <summary>
-    /// The downtime limits in milliseconds. The last one leaves a reserve to the time for which <see cref="Moves.GuestTransfer"/> lets a guest stand still.
+    /// The downtime limits in milliseconds. The last one leaves a reserve to the time for which <see cref="Migration.GuestTransfer"/> lets a guest stand still.
     /// </summary>
     private static readonly int[] Steps = [300, 500, 1000, 2000, 4000];
 

@@ -18,7 +18,7 @@ internal sealed partial record LiveGuest(string Qemu, string Machine, ImmutableA
     /// <summary>The memory of the guest in bytes, which may differ from that of the next start.</summary>
     public long MemoryBytes => GuestSize.Of(Arguments)?.MemoryBytes ?? 0;
 
-    /// <summary>The MAC addresses of the guest's NICs, in the order in which <see cref="Moves.LiveGuests.StartOn"/> expects their devices.</summary>
+    /// <summary>The MAC addresses of the guest's NICs, in the order in which <see cref="Migration.LiveGuests.StartOn"/> expects their devices.</summary>
     [JsonIgnore]
     public ImmutableArray<string> Macs =>
     [

@@ -67,7 +67,7 @@ internal static class VmJson
                 m.Storage, m.Stamps) : null,
             r.IsRestarting, r.InstanceId, r.StopSeconds, r.Machine, (int?)r.Firmware, r.DrainedFrom?.ToString(), r.Continued, r.RollbackSnapshot,
             r.Protection is not { } p ? null : new ProtectionRow(
-                p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot,
+                p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsDegraded, p.FlushedSinceBoot,
                 p.Next?.ToString(), p.Losses),
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
             (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
@@ -142,7 +142,7 @@ internal static class VmJson
                         IsChosen = protection.IsChosen,
                         Next = NodeOf(protection.Next),
                         Losses = protection.Losses,
-                        IsAlone = protection.IsAlone,
+                        IsDegraded = protection.IsDegraded,
                         FlushedSinceBoot = protection.FlushedSinceBoot,
                     }
                     : null,
@@ -239,7 +239,7 @@ internal static class VmJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] SortedDictionary<string, string>? Stamps = null);
 
     internal sealed record ProtectionRow(
-        string? Peer, string Copy, bool IsChosen, [property: JsonPropertyName("IsAlone")] bool IsAlone, string? FlushedSinceBoot,
+        string? Peer, string Copy, bool IsChosen, [property: JsonPropertyName("IsAlone")] bool IsDegraded, string? FlushedSinceBoot,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Next = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Losses = null);
 

@@ -13,7 +13,7 @@ internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
     /// <summary>Whether a user has chosen the node of the copy. Otherwise, Kcore replaces a node that leaves or fails.</summary>
     public bool IsChosen { get; init; }
 
-    /// <summary>The node that a user has chosen while the copy on <see cref="Peer"/> counted. Null once <see cref="IsAlone"/>.</summary>
+    /// <summary>The node that a user has chosen while the copy on <see cref="Peer"/> counted. Null once <see cref="IsDegraded"/>.</summary>
     public NodeId? Next { get; init; }
 
     /// <summary>The node that a user wants for the copy. Null if Kcore chooses.</summary>
@@ -23,7 +23,7 @@ internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
     /// Whether the log has confirmed that the copy does not count. Then no other node can start the VM, and it runs without asking
     /// anybody. If the database is full, it is stored after the guest has gone on without the replica.
     /// </summary>
-    public bool IsAlone { get; init; }
+    public bool IsDegraded { get; init; }
 
     /// <summary>
     /// On the node with the copy: the boot id of the host and the state in the label when the copy was last flushed. After a restart of the host, unflushed
@@ -36,5 +36,5 @@ internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
     public string? Losses { get; init; }
 
     /// <summary>Returns the protection after the copy has stopped counting. Its next update goes to the chosen node.</summary>
-    public VmProtection Degraded() => this with { IsAlone = true, Peer = Next ?? Peer, IsChosen = Chosen is not null, Next = null };
+    public VmProtection Degraded() => this with { IsDegraded = true, Peer = Next ?? Peer, IsChosen = Chosen is not null, Next = null };
 }

@@ -29,7 +29,7 @@ internal enum VmPhase
     /// <summary>The disk is being replaced by that of a snapshot.</summary>
     RollingBack = 6,
 
-    /// <summary>The VM is on another node, and this node keeps a copy of its disk (<see cref="Protection.VmStandby"/>).</summary>
+    /// <summary>The VM is on another node, and this node keeps a copy of its disk (<see cref="HighAvailability.VmStandby"/>).</summary>
     Standby = 7,
 
     /// <summary>The NICs and the directories are getting the name <see cref="VmRecord.NewName"/>.</summary>

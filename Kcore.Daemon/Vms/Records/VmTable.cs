@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
 using Microsoft.Data.Sqlite;
 
 namespace Kcore.Daemon.Vms.Records;

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;

@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Records;

@@ -1,4 +1,4 @@
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 

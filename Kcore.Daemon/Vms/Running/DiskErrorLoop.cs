@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
@@ -27,7 +27,7 @@ internal sealed record DiskErrorStep(VmRecord Vm, DiskErrorWork Work);
 /// <summary>Stores each <see cref="DiskErrorMark"/> beside its disks, and ends it when all their data can be read again.</summary>
 internal sealed class DiskErrorLoop(
     VmTable table, LocalVms locals, VmDirectories directories, DriveWatch drives, CopyLimit limit, TimeProvider time, ILogger logger)
-    : Upkeep<DiskErrorStep>("the disks with errors", time, logger, LongestPause)
+    : Reconciler<DiskErrorStep>("the disks with errors", time, logger, LongestPause)
 {
     /// <summary>A drive can stall for seconds at a bad sector, which also delays the other VMs.</summary>
     private static readonly TimeSpan LongestPause = TimeSpan.FromMinutes(10);
@@ -41,7 +41,7 @@ internal sealed class DiskErrorLoop(
     /// <summary>The finding of the VM names the error.</summary>
     protected override bool IsFoundElsewhere(string cause) => true;
 
-    protected override IEnumerable<DiskErrorStep> Due(Watch read)
+    protected override IEnumerable<DiskErrorStep> Plan(Watch read)
     {
         VmSet all = read.Read(table.Current);
         foreach (UInt128 gone in _scrubs.Keys.Where(id => all.Find(id) is not { IsHere: true }))
@@ -92,13 +92,13 @@ internal sealed class DiskErrorLoop(
     private static bool IsScrubDue(VmRecord vm, DiskEvidence evidence, Watch read)
     {
         // A degraded VM first gets time to update its replica, which needs only the changes. A mark would prevent this.
-        if (evidence.Error is null && (!evidence.IsSuspect || vm.Protection is not { IsAlone: true }))
+        if (evidence.Error is null && (!evidence.IsSuspect || vm.Protection is not { IsDegraded: true }))
         {
             return evidence.IsSuspect;
         }
 
         // The mark stays until the failover. After a failed write, the disk is readable, but only the replica has the data.
-        if (vm.Protection is { IsAlone: false })
+        if (vm.Protection is { IsDegraded: false })
         {
             return false;
         }

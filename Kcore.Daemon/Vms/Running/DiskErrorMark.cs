@@ -122,7 +122,7 @@ internal sealed class DiskErrorMark(Action<string> marked)
     public void CheckNeedsNoReplica(VmRecord vm)
     {
         string? error = Error;
-        if (error is not null && vm.Protection is { IsAlone: false })
+        if (error is not null && vm.Protection is { IsDegraded: false })
         {
             throw Errors.Precondition(
                 $"VM '{vm.Name}' must keep its replica, because {error}",

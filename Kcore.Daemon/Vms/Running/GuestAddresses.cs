@@ -1,8 +1,8 @@
 using System.Net;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Nics;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 

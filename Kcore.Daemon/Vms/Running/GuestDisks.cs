@@ -1,10 +1,10 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;

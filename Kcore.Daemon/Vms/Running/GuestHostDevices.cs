@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;

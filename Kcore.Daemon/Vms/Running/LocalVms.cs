@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Vms.Records;
 using Microsoft.Extensions.Logging;
 
@@ -80,7 +80,7 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
     public VmRecord FindReady(string name) => CheckNotWaiting(CheckReady(Find(name)));
 
     /// <summary>Refuses a command that would let a VM go on with a disk that may be the older one.</summary>
-    public VmRecord CheckNotWaiting(VmRecord vm) => Of(vm).RecoveryWait is { } reason && vm.Protection is { IsAlone: false }
+    public VmRecord CheckNotWaiting(VmRecord vm) => Of(vm).RecoveryWait is { } reason && vm.Protection is { IsDegraded: false }
         ? throw Errors.Precondition($"VM '{vm.Name}' waits: {reason}", Remedy.ListDisks)
         : vm;
 

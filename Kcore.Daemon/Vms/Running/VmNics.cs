@@ -6,7 +6,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Consensus;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Records;

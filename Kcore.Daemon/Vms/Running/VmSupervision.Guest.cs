@@ -1,6 +1,6 @@
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 

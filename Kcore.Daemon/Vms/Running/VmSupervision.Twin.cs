@@ -1,5 +1,5 @@
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;

@@ -2,11 +2,11 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Disks;
@@ -28,10 +28,10 @@ internal sealed partial class VmSupervision(
     private const string NetworksPending = "its networks are not ready yet (kctl get nics)";
 
     private static readonly TimeSpan Soon = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan GuestLook = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan GuestInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>Interval at which the state of the hypervisor is read even if no change was noticed.</summary>
-    private static readonly TimeSpan FullLook = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan FullInterval = TimeSpan.FromSeconds(30);
 
     /// <summary>How long a new hypervisor may take to open its control socket. On a loaded host this takes seconds.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
@@ -136,10 +136,10 @@ internal sealed partial class VmSupervision(
         {
             case VmStep.Start when protection.IsWaiting(vm):
                 local.Report(s => s with { State = VmState.Starting, Reason = "it waits some seconds for the Raft log" });
-                return GuestLook;
+                return GuestInterval;
             case VmStep.Start when !await _delay.IsOverAsync(vm.Spec.After, token):
                 await RenewAsync(vm, token);
-                return GuestLook;
+                return GuestInterval;
             case VmStep.Start:
                 try
                 {
@@ -181,7 +181,7 @@ internal sealed partial class VmSupervision(
 
                 bool isAsking = local.Monitor is QmpMonitor guest && run is { Process.IsStopped: false, Since: { } since }
                     && await InstallerKeys.PressAsync(vm, Files.Disk, time.GetUtcNow() - since, guest, token);
-                return run.IsStarting || run.End == VmEnd.Pending || isAsking ? Soon : !hasJob && IsIdle(vm, run) ? FullLook : GuestLook;
+                return run.IsStarting || run.End == VmEnd.Pending || isAsking ? Soon : !hasJob && IsIdle(vm, run) ? FullInterval : GuestInterval;
         }
 
         bool HasJob(ImmutableList<RunningJob> all) => all.Exists(job => job.Vm == vm.Name);
@@ -263,7 +263,7 @@ internal sealed partial class VmSupervision(
             run = run with { End = VmEnd.GivenUp };
         }
 
-        (_run, _lookAt) = (run, Now + FullLook);
+        (_run, _lookAt) = (run, Now + FullInterval);
         _crashes.Look(vm, before, run, _stopping is null && !jobs.Has(vm.Name, Job.Failover) ? _lastEnd : GuestEnd.Stopped);
         if (run.Process is null && before?.Process is not null && vm.Protection is not null)
         {
@@ -346,7 +346,7 @@ internal sealed partial class VmSupervision(
         // After a reset of the node, the socket of a killed hypervisor would be taken for a running one.
         OwnFiles.DeleteSockets(Files);
         local.Report(s => s with { State = state, Reason = reason, Process = null, Prepared = null });
-        return GuestLook;
+        return GuestInterval;
     }
 
     private async Task StopAsync(VmRecord vm, RunningProcess process, CancellationToken token)

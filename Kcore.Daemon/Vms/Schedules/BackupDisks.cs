@@ -19,7 +19,7 @@ internal sealed record BackupDisk(LocalVm Vm, string File, string Socket);
 /// <summary>Serves each disk with a <see cref="VmDisk.BackupFile"/> to its hypervisor, until the guest has released it.</summary>
 internal sealed class BackupDisks(
     VmTable table, LocalVms locals, VmDirectories directories, TransferWorkers workers, TimeProvider time, ILogger logger)
-    : Upkeep<BackupDisk>("the disks that VMs read in backups", time, logger)
+    : Reconciler<BackupDisk>("the disks that VMs read in backups", time, logger)
 {
     protected override int AtOnce => int.MaxValue;
 
@@ -30,7 +30,7 @@ internal sealed class BackupDisks(
         await worker.ListensAsync(token);
     }
 
-    protected override IEnumerable<BackupDisk> Due(Watch read) => read.Read(table.Current).Records.Values.SelectMany(DisksOf);
+    protected override IEnumerable<BackupDisk> Plan(Watch read) => read.Read(table.Current).Records.Values.SelectMany(DisksOf);
 
     protected override async Task<StepFailure?> DoAsync(BackupDisk step, CancellationToken token)
     {

@@ -15,17 +15,17 @@ namespace Kcore.Daemon.Vms.Schedules;
 internal sealed class BackupLoop(
     LocalNode self, ClusterLoop cluster, CatalogHub catalog, BackupSchedules schedules, ScheduledBackups backups, ScheduledCopies copies, TaskBoard tasks,
     BackupSurveys surveys, TimeProvider time, ILogger logger)
-    : Upkeep<BackupStep>("backups", time, logger)
+    : Reconciler<BackupStep>("backups", time, logger)
 {
     /// <summary>The time of day sends no notification.</summary>
-    private static readonly TimeSpan Look = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>A copy waits for the end of the backups, but not for ever if one run follows the other.</summary>
     private static readonly TimeSpan CopyDelayMax = TimeSpan.FromHours(12);
 
     protected override int AtOnce => int.MaxValue;
 
-    protected override IEnumerable<BackupStep> Due(Watch read)
+    protected override IEnumerable<BackupStep> Plan(Watch read)
     {
         CatalogSnapshot now = read.Read(catalog.Current, s => (s.View.Settings, s.View.Backups, s.Gossip.Members));
         if (read.Read(cluster.State, s => s.Phase).Phase != ClusterPhase.Member || (now.View.Backups.IsEmpty && BackupSchedule.All(now.View).IsEmpty))
@@ -33,7 +33,7 @@ internal sealed class BackupLoop(
             return [];
         }
 
-        read.Within(Look);
+        read.Within(PollInterval);
         ImmutableArray<ScheduleState> states = schedules.StatesOf(now);
         BackupStep[] steps = [.. states.SelectMany(state => StepsOf(state, now))];
         return schedules.Unneeded(now, states).Count == 0 ? steps : steps.Append(new BackupStep.Forget());

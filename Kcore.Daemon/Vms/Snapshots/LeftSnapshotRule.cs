@@ -29,7 +29,7 @@ internal static class LeftSnapshotRule
     /// <param name="here">The phase of this node's record of the VM. Null if there is none.</param>
     public static LeftSnapshotFate FateOf(ProtectionFact? row, bool isListed, VmPhase? here) => (row, here) switch
     {
-        ({ Ending: CopyEnding.Deleted }, _) => LeftSnapshotFate.Delete,
+        ({ Ending: ReplicationEnd.Deleted }, _) => LeftSnapshotFate.Delete,
         ({ IsDeleted: true }, _) => LeftSnapshotFate.Detach,
         (_, VmPhase.Ready) => LeftSnapshotFate.Return,
         (_, null) when !isListed => LeftSnapshotFate.DetachIfLost,

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;

@@ -11,7 +11,7 @@ internal sealed class Filling(NodeLan lan, Fleet fleet, Action<string, double> a
 {
     private const int Overlays = 50, OverlaysAtOnce = 10;
     private const int GuestsPerNode = 10, GuestsAtOnce = 100;
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
 
     private int Guests => GuestsPerNode * lan.Nodes.Count;
 
@@ -23,7 +23,7 @@ internal sealed class Filling(NodeLan lan, Fleet fleet, Action<string, double> a
         long begun = Stopwatch.GetTimestamp();
         Guest first = await lan.AttachAsync(lan.Nodes[0], NetworkOf(Overlays - 1), "first");
         Guest last = await lan.AttachAsync(lan.Nodes[fleet.Size - 1], NetworkOf(Overlays - 1), "last");
-        await Until.SeenAsync(Patience, "the guests reach each other", async () =>
+        await Until.SeenAsync(Timeout, "the guests reach each other", async () =>
             await first.ExecAsync("ping", "-n", "-c", "1", "-W", "1", last.Address) is { ExitCode: not 0 } lost ? lost.Stdout : null);
         add("two more guests are attached and reach each other, s", Stopwatch.GetElapsedTime(begun).TotalSeconds);
     }
@@ -48,12 +48,12 @@ internal sealed class Filling(NodeLan lan, Fleet fleet, Action<string, double> a
     }
 
     /// <summary>A command that has timed out on the crowded machine may have created the network.</summary>
-    private Task CreateAsync(int number) => Until.SeenAsync(Patience, $"{NetworkOf(number)} is created", async () =>
+    private Task CreateAsync(int number) => Until.SeenAsync(Timeout, $"{NetworkOf(number)} is created", async () =>
     {
         KctlResult created = await lan.Nodes[0].KctlAsync(
-            ["create", "network", NetworkOf(number), "--type", "vxlan", "--gateway-ip", $"10.100.{number}.1"], Patience);
+            ["create", "network", NetworkOf(number), "--type", "vxlan", "--gateway-ip", $"10.100.{number}.1"], Timeout);
         return created.ExitCode == 0
-            || await lan.Nodes[0].KctlAsync(["describe", "network", NetworkOf(number)], Patience) is { ExitCode: 0 }
+            || await lan.Nodes[0].KctlAsync(["describe", "network", NetworkOf(number)], Timeout) is { ExitCode: 0 }
             ? null
             : created.ToString();
     });
@@ -63,9 +63,9 @@ internal sealed class Filling(NodeLan lan, Fleet fleet, Action<string, double> a
     {
         int node = number * fleet.Size / Guests;
         var request = new AttachNicRequest { Name = $"guest-{number}", Network = NetworkOf(node + (number % 2)) };
-        using var api = new NodeApi(lan.Nodes[node].Socket, Patience);
+        using var api = new NodeApi(lan.Nodes[node].Socket, Timeout);
         await Until.SeenAsync(
-            Patience, $"{request.Name} is attached",
+            Timeout, $"{request.Name} is attached",
             async () => await api.AttachAsync(request) is { Value: null } no ? no.TestFacts : null);
     }
 }

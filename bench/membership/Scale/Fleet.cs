@@ -6,7 +6,7 @@ namespace Kcore.Bench.Membership.Scale;
 /// <summary>The agents of one side that have been started so far. Asking a hundred of them costs processor time, so that waits until they are calm.</summary>
 internal sealed class Fleet(IAgents agents, NodeLan lan)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan Sample = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Shares of all CPUs. Below the first, the agents are calm. Above the second, their work probably waits for a CPU.</summary>
@@ -78,7 +78,7 @@ internal sealed class Fleet(IAgents agents, NodeLan lan)
     /// <exception cref="TimeoutException">They do not.</exception>
     public async Task<double> KnownAsync(int[] observers, int[] subjects, Standing standing, long since)
     {
-        for (int[] asked = observers; Stopwatch.GetElapsedTime(since) < Patience; await Task.Delay(TimeSpan.FromSeconds(2)))
+        for (int[] asked = observers; Stopwatch.GetElapsedTime(since) < Timeout; await Task.Delay(TimeSpan.FromSeconds(2)))
         {
             await agents.CatchUpAsync(asked);
             asked = [.. observers.Where(o => Reports(o).Any(r => r.Standing != standing))];

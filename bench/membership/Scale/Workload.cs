@@ -11,7 +11,7 @@ internal sealed class Workload : IAsyncDisposable
 {
     private const string Network = "work";
     private const string Vm = "protected";
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(200);
 
     private readonly CancellationTokenSource _stop = new();
@@ -25,7 +25,7 @@ internal sealed class Workload : IAsyncDisposable
     public static async Task<Workload> StartAsync(NodeLan lan, Fleet fleet)
     {
         (LanNode owner, LanNode near, LanNode far) = (lan.Nodes[1], lan.Nodes[2], lan.Nodes[^1]);
-        (await owner.KctlAsync(["create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.99.0.1"], Patience)).OrThrow();
+        (await owner.KctlAsync(["create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.99.0.1"], Timeout)).OrThrow();
         await Task.Delay(TimeSpan.FromSeconds(10));
         await fleet.CalmAsync();
         var workload = new Workload(owner);
@@ -38,8 +38,8 @@ internal sealed class Workload : IAsyncDisposable
 
         string image = BootSector.WriteImage(Path.Combine(lan.Directory, "guest.raw"));
         string[] machine = ["--image", image, "--cpus", "1", "--memory", "160M", "--disk", "64M", "--firmware", "bios"];
-        (await owner.KctlAsync(["create", "vm", Vm, "--network", Network, .. machine, "--protect", "--copy-on", near.Name], Patience)).OrThrow();
-        await Until.SeenAsync(Patience, "the VM is protected", async () => (await owner.VmAsync(Vm)).Copy is { IsComplete: true } ? null : "not yet");
+        (await owner.KctlAsync(["create", "vm", Vm, "--network", Network, .. machine, "--protect", "--copy-on", near.Name], Timeout)).OrThrow();
+        await Until.SeenAsync(Timeout, "the VM is protected", async () => (await owner.VmAsync(Vm)).Copy is { IsComplete: true } ? null : "not yet");
         workload._hypervisors = await owner.HypervisorsAsync(Vm);
         await fleet.CalmAsync();
         return workload;
@@ -49,7 +49,7 @@ internal sealed class Workload : IAsyncDisposable
     public async Task<int> EndedConnectionsAsync()
     {
         int[] before = [.. _rounds];
-        for (TimeSpan waited = default; waited < Patience && Silent() > 0 && !_talks.Exists(t => t.IsCompleted); waited += Pace)
+        for (TimeSpan waited = default; waited < Timeout && Silent() > 0 && !_talks.Exists(t => t.IsCompleted); waited += Pace)
         {
             await Task.Delay(Pace);
         }

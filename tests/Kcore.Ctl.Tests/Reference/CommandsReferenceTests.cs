@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.Globalization;
 using Kcore.Ctl.Commands;
+using Kcore.Ctl.Commands.Help;
 using Kcore.TestKit;
 
 namespace Kcore.Ctl.Tests.Reference;

@@ -4,6 +4,8 @@ using System.CommandLine.Parsing;
 using System.Text.RegularExpressions;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands;
+using Kcore.Ctl.Commands.Help;
+using Kcore.Ctl.Commands.Typos;
 using Kcore.TestKit;
 using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.CodeAnalysis.CSharp.Syntax;

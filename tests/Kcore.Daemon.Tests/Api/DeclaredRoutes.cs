@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Requests;
 
 namespace Kcore.Daemon.Tests.Api;
 

@@ -1,9 +1,9 @@
 using System.Net;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Metrics;
-using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Dataplane.MeshPaths;
+using Kcore.Daemon.Dataplane.Probes.Mesh;
+using Kcore.Daemon.Operations.Metrics;
+using Kcore.Daemon.Operations.Usage;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 

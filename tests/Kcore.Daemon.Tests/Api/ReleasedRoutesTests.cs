@@ -1,4 +1,4 @@
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Requests;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
 

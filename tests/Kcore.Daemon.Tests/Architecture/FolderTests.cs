@@ -51,6 +51,11 @@ public sealed class FolderTests
     private static bool IsAbove(string project, string? used, string? user) =>
         Array.IndexOf(BottomToTop[project], FolderOf(project, used)) > Array.IndexOf(BottomToTop[project], FolderOf(project, user));
 
-    private static string? FolderOf(string project, string? name) =>
-        name?.StartsWith(project, StringComparison.Ordinal) == true ? name[project.Length..].TrimStart('.') : null;
+    /// <summary>The commands of kctl have a folder for each noun, and are one layer.</summary>
+    private static string? FolderOf(string project, string? name) => name switch
+    {
+        null => null,
+        _ when name.StartsWith($"{project}.Commands.", StringComparison.Ordinal) => "Commands",
+        _ => name.StartsWith(project, StringComparison.Ordinal) ? name[project.Length..].TrimStart('.') : null,
+    };
 }

@@ -4,8 +4,8 @@ using System.Net.NetworkInformation;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Persistence;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Attachments;
@@ -111,7 +111,7 @@ public sealed class AttachmentTableTests : IDisposable
         (_, long revision) = table.Current.Read();
         Task changed = table.Current.ChangedSince(revision, default);
         table.Change(_ => Record(1));
-        await changed.WaitAsync(Until.Patience);
+        await changed.WaitAsync(Until.Timeout);
 
         table.Remove(new AttachmentId(1));
 

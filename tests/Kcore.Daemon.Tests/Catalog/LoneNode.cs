@@ -6,12 +6,12 @@ using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Composition;
+using Kcore.Daemon.Consensus;
+using Kcore.Daemon.Consensus.Requests;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Hosting;
-using Kcore.Daemon.Ledger;
-using Kcore.Daemon.Ledger.Requests;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Rooms;
-using Kcore.Daemon.Storage.Events;
 using Kcore.TestKit;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -35,8 +35,8 @@ internal sealed class LoneNode : IAsyncDisposable
     {
         DaemonOptions options = OptionsIn(_directory.FullName);
         _data = NodeData.Open(options, NullLogger.Instance);
-        _rooms = AddRooms(new ServiceCollection(), options, _data, _log).BuildServiceProvider();
-        Ledger.Connect(Cluster, Catalog, Proposals);
+        _rooms = AddModules(new ServiceCollection(), options, _data, _log).BuildServiceProvider();
+        Consensus.Connect(Cluster, Catalog, Proposals);
     }
 
     private static Underlay Underlay => new(new AdvertisedAddress.Chosen(IPAddress.Loopback, "lo", "a test"), 1500);
@@ -49,7 +49,7 @@ internal sealed class LoneNode : IAsyncDisposable
 
     public NodeIdentity Identity => _data.Identity;
 
-    public ClusterLedger Ledger => _rooms.GetRequiredService<ClusterLedger>();
+    public ClusterConsensus Consensus => _rooms.GetRequiredService<ClusterConsensus>();
 
     public ProposalClient Proposals => _rooms.GetRequiredService<ProposalClient>();
 
@@ -74,15 +74,15 @@ internal sealed class LoneNode : IAsyncDisposable
     /// <summary>
     /// Registers the rooms. If a host runs their loops, the node neither accepts connections nor sends anything to the networks of the machine.
     /// </summary>
-    public static IServiceCollection AddRooms(IServiceCollection services, DaemonOptions options, NodeData data, DaemonLog log) => services
+    public static IServiceCollection AddModules(IServiceCollection services, DaemonOptions options, NodeData data, DaemonLog log) => services
         .AddHost(options, log)
-        .AddStorage(data, options.Node)
+        .AddPersistence(data, options.Node)
         .WithoutLoops(room => room.AddCluster(options))
         .AddSingleton(new Published<Underlay>(Underlay))
-        .AddSingleton(p => new ClusterLoop(ClusterRoom.Parts(p) with { Underlay = p.GetRequiredService<Published<Underlay>>(), ChooseAddress = _ => { } }))
+        .AddSingleton(p => new ClusterLoop(ClusterServices.Parts(p) with { Underlay = p.GetRequiredService<Published<Underlay>>(), ChooseAddress = _ => { } }))
         .AddLoop<ClusterLoop>((cluster, token) => cluster.RunAsync(token))
         .AddCatalog(options, "0.1.0")
-        .AddLedger(options.Node)
+        .AddConsensus(options.Node)
         .AddNics();
 
     /// <summary>Returns a service of the registered rooms. Their other loops do not run by themselves.</summary>

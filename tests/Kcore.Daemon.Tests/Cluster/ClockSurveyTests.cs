@@ -1,6 +1,6 @@
 using System.Net;
-using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Cluster.Clocks;
+using Kcore.Daemon.Operations.Health;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Tests.Cluster;

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Tests.Cluster;

@@ -2,8 +2,8 @@ using System.Net.NetworkInformation;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Persistence;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -38,7 +38,7 @@ public sealed class PortReleaseTests
     {
         Thread closing = new(() => ForkLock.Hold(() => true));
         closing.Start();
-        Assert.True(closing.Join(Until.Patience));
+        Assert.True(closing.Join(Until.Timeout));
     });
 
     private static async Task RepeatWhileProgramsStartAsync(Func<Task> bindAndClose)

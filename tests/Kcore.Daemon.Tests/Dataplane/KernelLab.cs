@@ -57,7 +57,7 @@ internal sealed class KernelLab : IAsyncDisposable
     /// <summary>Checks more often than <see cref="Until"/>, because some conditions advance a clock or send a packet.</summary>
     public static async Task UntilAsync(Func<bool> condition, string what)
     {
-        using CancellationTokenSource limit = new(Until.Patience);
+        using CancellationTokenSource limit = new(Until.Timeout);
         while (!condition())
         {
             Assert.False(limit.IsCancellationRequested, $"not in time: {what}");

@@ -78,7 +78,7 @@ public sealed class LanGuardKernelTests
         }
 
         List<byte> arrived = [];
-        while (!arrived.Contains(Unknown) && await receiver.CollectAsync(Until.Patience, f => f[29] == 66, most: 1) is [var frame])
+        while (!arrived.Contains(Unknown) && await receiver.CollectAsync(Until.Timeout, f => f[29] == 66, most: 1) is [var frame])
         {
             arrived.Add(frame[31]);
         }

@@ -36,9 +36,9 @@ public sealed class LateFrameKernelTests
         byte[] frame = new Announcement("br0", nic.Mac, null).Frame();
 
         outside.Send(frame);
-        Assert.Single(await inside.CollectAsync(Until.Patience, _ => true, most: 1));
+        Assert.Single(await inside.CollectAsync(Until.Timeout, _ => true, most: 1));
         inside.Send(frame);
-        Assert.Single(await outside.CollectAsync(Until.Patience, _ => true, most: 1));
+        Assert.Single(await outside.CollectAsync(Until.Timeout, _ => true, most: 1));
     }
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class LateFrameKernelTests
         LocalNicIntent next = Intents.Tap("next", 2);
         await ConvergeAsync(node, next);
 
-        IReadOnlyList<byte[]> frames = await outside.CollectAsync(Until.Patience, _ => true, most: 2);
+        IReadOnlyList<byte[]> frames = await outside.CollectAsync(Until.Timeout, _ => true, most: 2);
         Assert.Equal([next.Mac.ToString(), next.Mac.ToString()], frames.Select(f => Convert.ToHexString(f, 6, 6)), StringComparer.Ordinal);
     }
 

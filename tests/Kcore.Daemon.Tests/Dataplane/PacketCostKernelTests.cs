@@ -57,7 +57,7 @@ public sealed class PacketCostKernelTests
         }
 
         using LabGuest web = new(guests[0]), db = new(guests[1]);
-        using CancellationTokenSource limit = new(Until.Patience);
+        using CancellationTokenSource limit = new(Until.Timeout);
         Socket listener = db.Open(ProtocolType.Tcp), sender = web.Open(ProtocolType.Tcp);
         listener.Bind(new IPEndPoint(IPAddress.Any, Port));
         listener.Listen();

@@ -87,8 +87,8 @@ public sealed class PassTests
         PartialChange changed = pass.ChangeUntil(more)!;
         filter = filter.With(changed, (await pass.ChangeAsync(changed, more, (_, _) => true, _ => { }, () => { }, default))!);
         KernelLab.Ip(node.Namespace, "link add end type bridge");
-        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        List<KernelChange> echoes = await monitor.ReadAsync(patience.Token).TakeWhile(c => c is not KernelChange.Link { Info.Name: "end" }).ToListAsync(patience.Token);
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        List<KernelChange> echoes = await monitor.ReadAsync(timeout.Token).TakeWhile(c => c is not KernelChange.Link { Info.Name: "end" }).ToListAsync(timeout.Token);
         Assert.Contains(echoes, c => filter.DeviceOf(c) == Nic(6).Device);
         Assert.All(echoes, c => Assert.True(filter.DeviceOf(c) is not null || !filter.Concerns(c), c.ToString()));
 

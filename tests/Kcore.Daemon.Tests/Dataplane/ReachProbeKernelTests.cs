@@ -1,5 +1,5 @@
 using Kcore.Daemon.Dataplane.HostBridges;
-using Kcore.Daemon.Dataplane.Links;
+using Kcore.Daemon.Dataplane.Probes.Links;
 using Kcore.Netlink.Namespaces;
 using Kcore.Netlink.Route;
 

@@ -54,7 +54,7 @@ public sealed class SpoofingKernelTests
         // Port 546 belongs to DHCP clients in IPv6 only. In IPv4 it is an ordinary port.
         using Socket service = Udp(db, 546);
         server.SendTo("request"u8, new IPEndPoint(Intents.Guest(2), 546));
-        Assert.True(service.Poll(Until.Patience, SelectMode.SelectRead));
+        Assert.True(service.Poll(Until.Timeout, SelectMode.SelectRead));
 
         // The guest uses another MAC.
         KernelLab.Ip(web, "link add nested link eth0 address 52:54:00:00:00:99 type macvlan mode bridge");

@@ -228,7 +228,7 @@ public sealed class StrangerKernelTests
     {
         send();
         SendFrom(node.Namespace, IPAddress.Any, new IPEndPoint(_guest, Discard), [2, 2]);
-        using CancellationTokenSource limit = new(Until.Patience);
+        using CancellationTokenSource limit = new(Until.Timeout);
         byte[] buffer = new byte[2];
         bool isFirst = await inbox.ReceiveAsync(buffer, limit.Token) == 1;
 

@@ -126,7 +126,7 @@ public sealed class TrunkKernelTests
         }
 
         HashSet<string> arrived = [];
-        while (!arrived.IsSupersetOf(expected) && await receiver.CollectAsync(Until.Patience, _ => true, most: 1) is [var frame])
+        while (!arrived.IsSupersetOf(expected) && await receiver.CollectAsync(Until.Timeout, _ => true, most: 1) is [var frame])
         {
             arrived.UnionWith(Encoding.ASCII.GetString(frame).Split(mark).Skip(1).Select(stack => stack.Trim()));
         }

@@ -101,6 +101,6 @@ public sealed class AdoptionRulesTests
     {
         CatalogEntry network = Claim(Created(A, "prod", 1, 5, Overlay() with { Adoption = adoption }));
         var set = new AttachmentSet((nics ?? []).ToImmutableSortedDictionary(n => n.Id, n => n));
-        return AdoptionRules.Due(ports, set, Snapshot([network, .. more]).View, A, _ => isOff, _ => refusal is { } code ? new LeaseRefusal(code, "no") : null).SingleOrDefault();
+        return AdoptionRules.Plan(ports, set, Snapshot([network, .. more]).View, A, _ => isOff, _ => refusal is { } code ? new LeaseRefusal(code, "no") : null).SingleOrDefault();
     }
 }

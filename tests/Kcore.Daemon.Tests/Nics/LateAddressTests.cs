@@ -5,14 +5,14 @@ using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Tests.Ledger.State;
+using Kcore.Daemon.Tests.Consensus.State;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Nics;
 
 public sealed partial class LateAddressTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task A_request_waits_longer_for_its_address_while_there_is_a_quorum()
@@ -28,7 +28,7 @@ public sealed partial class LateAddressTests
         for (uint i = 0; !attaching.IsCompleted; i++)
         {
             time.Advance(TimeSpan.FromSeconds(1));
-            await node.Proposals.ProposeAsync(Commands.Release(100 + i), Patience, default);
+            await node.Proposals.ProposeAsync(Commands.Release(100 + i), Timeout, default);
         }
 
         RefusedException refused = await Assert.ThrowsAsync<RefusedException>(() => attaching);

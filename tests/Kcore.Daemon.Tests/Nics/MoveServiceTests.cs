@@ -4,13 +4,13 @@ using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Facts;
-using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Tests.Attachments;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Tests.Ledger.State;
+using Kcore.Daemon.Tests.Consensus.State;
 using Kcore.Gossip;
 using Kcore.Raft;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -20,7 +20,7 @@ namespace Kcore.Daemon.Tests.Nics;
 /// <summary>The steps by which the NICs of a running VM move, with a real log.</summary>
 public sealed class MoveServiceTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private uint _moves = 100;
 
@@ -30,10 +30,10 @@ public sealed class MoveServiceTests
         await using var node = new LoneNode();
         await node.StartAsync();
         var other = new NodeId(Commands.Id(8));
-        await node.Proposals.ProposeAsync(new LedgerCommand.NodeAdd(new MemberId(other.Value, 80), "node-b"), Patience, default);
-        await node.Proposals.ProposeAsync(Commands.Pool(), Patience, default);
-        LedgerCommand.Allocate nic = Commands.Allocate(1) with { NodeUid = node.Self.Id };
-        await node.Proposals.ProposeAsync(nic, Patience, default);
+        await node.Proposals.ProposeAsync(new ConsensusCommand.NodeAdd(new MemberId(other.Value, 80), "node-b"), Timeout, default);
+        await node.Proposals.ProposeAsync(Commands.Pool(), Timeout, default);
+        ConsensusCommand.Allocate nic = Commands.Allocate(1) with { NodeUid = node.Self.Id };
+        await node.Proposals.ProposeAsync(nic, Timeout, default);
         AttachmentTable table = node.Get<AttachmentTable>();
         table.Change(_ => AttachmentTableTests.Record(nic.Attachment.Value, nic.NicName) with { NetworkName = "private" });
         var moves = new MoveService(node.Self, node.Catalog, table, node.Proposals, node.Quorum, null!, node.Events, TimeProvider.System);
@@ -55,7 +55,7 @@ public sealed class MoveServiceTests
         {
             var move = new MoveId(Commands.Id(++_moves));
             var moving = new MovingNic(nic.Attachment, nic.Network, nic.NicName, nic.Mac, IPAddress.Parse("10.250.0.2"), node.Self.Id, other, IsLeased: true);
-            Assert.IsType<LedgerResult.Done>(await node.Proposals.ProposeAsync(new LedgerCommand.BeginMove(move, moving, 10_000), Patience, default));
+            Assert.IsType<ConsensusResult.Done>(await node.Proposals.ProposeAsync(new ConsensusCommand.BeginMove(move, moving, 10_000), Timeout, default));
             return move;
         }
     }
@@ -93,7 +93,7 @@ public sealed class MoveServiceTests
 
         reports.Status.Replace(Status(isClosed: true));
         Assert.False(await nics.OpenedAsync(nic.Name, TimeSpan.FromMilliseconds(10), default));
-        Task<bool> opened = nics.OpenedAsync(nic.Name, Patience, default);
+        Task<bool> opened = nics.OpenedAsync(nic.Name, Timeout, default);
         reports.Status.Replace(Status(isClosed: false));
         Assert.True(await opened);
 

@@ -6,12 +6,12 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Nics.Reserve;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
 using Kcore.Daemon.Tests.Attachments;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Tests.Ledger.State;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Tests.Consensus.State;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Gossip;
 using Kcore.TestKit;
 using Microsoft.Data.Sqlite;
@@ -21,18 +21,18 @@ namespace Kcore.Daemon.Tests.Nics;
 /// <summary>How many log entries and journal lines a lasting failure causes. The log is real, but the clock of the loop is simulated.</summary>
 public sealed class NicLoopTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task A_full_disk_costs_one_entry_and_one_line_and_the_nic_gets_its_address_afterwards()
     {
         await using var lab = new Lab();
         await lab.StartAsync();
-        await lab.Node.Proposals.ProposeAsync(Commands.Pool(network: 1, gateway: "10.88.0.1", subnet: "10.88.0.0/24"), Patience, default);
+        await lab.Node.Proposals.ProposeAsync(Commands.Pool(network: 1, gateway: "10.88.0.1", subnet: "10.88.0.0/24"), Timeout, default);
         lab.Attach(7);
         lab.FillDisk();
         _ = lab.Run();
-        await Until.SeenAsync(Patience, "the fault is named", () => Task.FromResult(lab.Faults.StorageFaultOf(new AttachmentId(7)) is null ? "no fault" : null));
+        await Until.SeenAsync(Timeout, "the fault is named", () => Task.FromResult(lab.Faults.StorageFaultOf(new AttachmentId(7)) is null ? "no fault" : null));
 
         ulong entries = await lab.PassAsync(TimeSpan.FromMinutes(5));
 
@@ -41,7 +41,7 @@ public sealed class NicLoopTests
 
         lab.EmptyDisk();
         await lab.PassAsync(TimeSpan.FromSeconds(10));
-        await lab.Table.Current.WhenAsync(s => s.Records[new AttachmentId(7)].Address is not null, default).WaitAsync(Patience);
+        await lab.Table.Current.WhenAsync(s => s.Records[new AttachmentId(7)].Address is not null, default).WaitAsync(Timeout);
         Assert.Equal(IPAddress.Parse("10.88.0.2"), lab.Table.Current.Current.Records[new AttachmentId(7)].Address);
         Assert.Null(lab.Faults.StorageFaultOf(new AttachmentId(7)));
     }
@@ -70,10 +70,10 @@ public sealed class NicLoopTests
         await lab.PassAsync(TimeSpan.FromMinutes(5));
 
         // The pauses between two attempts are up to half a minute long by now.
-        await lab.Node.Proposals.ProposeAsync(Commands.Pool(network: 1, gateway: "10.88.0.1", subnet: "10.88.0.0/24"), Patience, default);
-        await lab.Node.Catalog.Current.WhenAsync(s => s.View.Pools.Count > 0, default).WaitAsync(Patience);
+        await lab.Node.Proposals.ProposeAsync(Commands.Pool(network: 1, gateway: "10.88.0.1", subnet: "10.88.0.0/24"), Timeout, default);
+        await lab.Node.Catalog.Current.WhenAsync(s => s.View.Pools.Count > 0, default).WaitAsync(Timeout);
         await lab.PassAsync(TimeSpan.FromSeconds(3));
-        await lab.Table.Current.WhenAsync(s => s.Records[new AttachmentId(7)].Address is not null, default).WaitAsync(Patience);
+        await lab.Table.Current.WhenAsync(s => s.Records[new AttachmentId(7)].Address is not null, default).WaitAsync(Timeout);
     }
 
     [Fact]
@@ -89,7 +89,7 @@ public sealed class NicLoopTests
 
         lab.EmptyDisk();
         await lab.PassAsync(TimeSpan.FromMinutes(1));
-        await lab.Table.Current.WhenAsync(s => s.Records.IsEmpty, default).WaitAsync(Patience);
+        await lab.Table.Current.WhenAsync(s => s.Records.IsEmpty, default).WaitAsync(Timeout);
         Assert.Single(lab.Log.Lines);
     }
 
@@ -98,12 +98,12 @@ public sealed class NicLoopTests
     {
         await using var lab = new Lab();
         await lab.StartAsync();
-        await lab.Node.Proposals.ProposeAsync(Commands.Pool(network: 1, gateway: "10.88.0.1", subnet: "10.88.0.0/30"), Patience, default);
+        await lab.Node.Proposals.ProposeAsync(Commands.Pool(network: 1, gateway: "10.88.0.1", subnet: "10.88.0.0/30"), Timeout, default);
         _ = lab.Run();
         foreach (uint id in new uint[] { 7, 8, 9 })
         {
             lab.Table.Change(_ => AttachmentTableTests.Record(id) with { Network = new NetworkUid(Commands.Id(1)), Mac = Commands.Mac(id), Rest = TimeSpan.FromHours(1) });
-            AttachmentSet set = await lab.Table.Current.WhenAsync(s => s.Records[new AttachmentId(id)].Address is not null, default).WaitAsync(Patience);
+            AttachmentSet set = await lab.Table.Current.WhenAsync(s => s.Records[new AttachmentId(id)].Address is not null, default).WaitAsync(Timeout);
             Assert.Equal(IPAddress.Parse("10.88.0.2"), set.Records[new AttachmentId(id)].Address);
             lab.Table.Change(new AttachmentId(id), r => r with { Releasing = true });
         }
@@ -114,12 +114,12 @@ public sealed class NicLoopTests
     {
         await using var lab = new Lab();
         await lab.StartAsync();
-        await lab.Node.Proposals.ProposeAsync(Commands.Pool(network: 1, gateway: "10.88.0.1", subnet: "10.88.0.0/29"), Patience, default);
+        await lab.Node.Proposals.ProposeAsync(Commands.Pool(network: 1, gateway: "10.88.0.1", subnet: "10.88.0.0/29"), Timeout, default);
         _ = lab.Run();
         async Task<IPAddress> StartAsync(uint id)
         {
             lab.Table.Change(_ => AttachmentTableTests.Record(id) with { Network = new NetworkUid(Commands.Id(1)), Mac = Commands.Mac(id), Rest = TimeSpan.FromHours(1) });
-            return (await lab.Table.Current.WhenAsync(s => s.Records[new AttachmentId(id)].Address is not null, default).WaitAsync(Patience)).Records[new AttachmentId(id)].Address!;
+            return (await lab.Table.Current.WhenAsync(s => s.Records[new AttachmentId(id)].Address is not null, default).WaitAsync(Timeout)).Records[new AttachmentId(id)].Address!;
         }
 
         IPAddress[] addresses = [await StartAsync(1), await StartAsync(2), await StartAsync(3)];
@@ -148,7 +148,7 @@ public sealed class NicLoopTests
 
         _ = lab.Run();
 
-        AttachmentSet set = await lab.Table.Current.WhenAsync(s => !s.Records.IsEmpty, default).WaitAsync(Patience);
+        AttachmentSet set = await lab.Table.Current.WhenAsync(s => !s.Records.IsEmpty, default).WaitAsync(Timeout);
         Assert.Equal(new MoveId(9), Assert.Single(set.Records.Values).PreparedFor);
     }
 
@@ -175,7 +175,7 @@ public sealed class NicLoopTests
         _ = lab.Run();
 
         AttachmentSet set =
-            await lab.Table.Current.WhenAsync(s => s.Wanted.Any(r => r.PreparedFor == new MoveId(9)), default).WaitAsync(Patience);
+            await lab.Table.Current.WhenAsync(s => s.Wanted.Any(r => r.PreparedFor == new MoveId(9)), default).WaitAsync(Timeout);
         Assert.Null(Assert.Single(set.Wanted).NetnsIdentity);
     }
 
@@ -184,7 +184,7 @@ public sealed class NicLoopTests
         private readonly TestDatabase _test = new();
         private readonly SteppedTime _time = new();
         private readonly CancellationTokenSource _stop = new();
-        private readonly IUpkeep[] _loops;
+        private readonly IReconciler[] _loops;
         private Task _running = Task.CompletedTask;
         private uint _steps;
 
@@ -193,11 +193,11 @@ public sealed class NicLoopTests
         {
             Table = new AttachmentTable(_test.Database);
             var reserve = new ReserveStore(_test.Database, new MetaStore(_test.Database));
-            var help = new ReserveHelp(Node.Self, Table, reserve, Node.Quorum, Node.Ledger, Node.Catalog, Node.Events, _time, Log);
+            var help = new ReserveHelp(Node.Self, Table, reserve, Node.Quorum, Node.Consensus, Node.Catalog, Node.Events, _time, Log);
             var kernel = new DataplaneReports(Node.Self, Node.Events, _time, Log);
             _loops =
             [
-                new LeaseLoop(Node.Self, Table, help, Node.Proposals, Node.Ledger, Node.Catalog, Faults, Node.Events, _time, Log),
+                new LeaseLoop(Node.Self, Table, help, Node.Proposals, Node.Consensus, Node.Catalog, Faults, Node.Events, _time, Log),
                 new NicLoop(Node.Self, Node.Identity, Table, catalog ?? Node.Catalog, kernel, Node.Proposals, Node.Events, _time, Log),
             ];
         }
@@ -232,19 +232,19 @@ public sealed class NicLoopTests
         /// <returns>The number of entries that the loop has added.</returns>
         public async Task<ulong> PassAsync(TimeSpan time)
         {
-            ulong before = Node.Ledger.Status!.AppliedIndex;
+            ulong before = Node.Consensus.Status!.AppliedIndex;
             ulong own = 0;
             for (var passed = TimeSpan.Zero; passed < time; passed += TimeSpan.FromSeconds(1), own++)
             {
                 _time.Advance(TimeSpan.FromSeconds(1));
-                await Node.Proposals.ProposeAsync(Commands.Release(100 + _steps++), Patience, default);
+                await Node.Proposals.ProposeAsync(Commands.Release(100 + _steps++), Timeout, default);
             }
 
             // The status follows the answer to a proposal.
             await Until.SeenAsync(
                 "the status has all proposals",
-                () => Task.FromResult(Node.Ledger.Status!.AppliedIndex >= before + own ? null : "not yet"));
-            return Node.Ledger.Status!.AppliedIndex - before - own;
+                () => Task.FromResult(Node.Consensus.Status!.AppliedIndex >= before + own ? null : "not yet"));
+            return Node.Consensus.Status!.AppliedIndex - before - own;
         }
 
         public async ValueTask DisposeAsync()

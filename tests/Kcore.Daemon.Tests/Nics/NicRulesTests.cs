@@ -3,7 +3,7 @@ using System.Net;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Tests.Attachments;
 using Kcore.Gossip;
@@ -59,8 +59,8 @@ public sealed class NicRulesTests
         AttachmentRecord before = Fresh with { Id = new AttachmentId(6), Releasing = true };
         Assert.IsType<NicStep.Commit>(Next(Reserved));
         Assert.IsType<NicStep.Commit>(Next(Reserved, Lost));
-        Assert.IsType<NicStep.Release>(Assert.Single(Due(Set(Reserved, before))));
-        Assert.Contains(Due(Set(Reserved, before with { Network = new NetworkUid(99) })), step => step is NicStep.Commit);
+        Assert.IsType<NicStep.Release>(Assert.Single(Plan(Set(Reserved, before))));
+        Assert.Contains(Plan(Set(Reserved, before with { Network = new NetworkUid(99) })), step => step is NicStep.Commit);
     }
 
     [Fact]
@@ -73,7 +73,7 @@ public sealed class NicRulesTests
         Assert.Equal(NextHolder.SameName, Released(Leased));
         Assert.Equal(NextHolder.Anyone, Released(Leased with { Rest = TimeSpan.Zero }));
 
-        static NextHolder Released(AttachmentRecord nic) => Assert.IsType<LedgerCommand.Release>(NicRules.Command(new NicStep.Release(nic), default, 0)).Holder;
+        static NextHolder Released(AttachmentRecord nic) => Assert.IsType<ConsensusCommand.Release>(NicRules.Command(new NicStep.Release(nic), default, 0)).Holder;
     }
 
     [Fact]
@@ -82,7 +82,7 @@ public sealed class NicRulesTests
         AttachmentRecord kept = Reserved with { Releasing = true, Keep = true };
         Assert.IsType<NicStep.Commit>(Next(kept));
         Assert.IsType<NicStep.Release>(Next(kept, Refused));
-        Assert.IsType<LedgerCommand.Keep>(NicRules.Command(new NicStep.Release(kept with { Grant = null }), default, 0));
+        Assert.IsType<ConsensusCommand.Keep>(NicRules.Command(new NicStep.Release(kept with { Grant = null }), default, 0));
     }
 
     [Fact]
@@ -123,14 +123,14 @@ public sealed class NicRulesTests
     public void A_NIC_that_was_detached_right_after_its_move_is_not_created_again()
     {
         var observed = new NicObservations { TakenOver = ImmutableHashSet.Create(new MoveId(70)) };
-        Assert.IsType<NicStep.Acknowledge>(Assert.Single(NicRules.Due(B, View(Over), Set(), observed)));
+        Assert.IsType<NicStep.Acknowledge>(Assert.Single(NicRules.Plan(B, View(Over), Set(), observed)));
     }
 
     [Fact]
     public void A_NIC_that_moved_back_is_not_removed_because_of_an_older_move()
     {
         CatalogEntry back = Move(71, 5, begun: 30, handedOver: 40, from: B, to: A);
-        Assert.IsType<NicStep.Acknowledge>(NicRules.Due(A, View(Over, back), Set(Owned(since: 40)), new NicObservations()).First());
+        Assert.IsType<NicStep.Acknowledge>(NicRules.Plan(A, View(Over, back), Set(Owned(since: 40)), new NicObservations()).First());
         Assert.True(Owned(since: 40).IsHere(View(Over, back), A));
         Assert.True((Prepared with { PreparedFor = new MoveId(71) }).IsHere(View(Over, back), A));
         Assert.False(Owned().IsHere(View(Over), A));
@@ -143,7 +143,7 @@ public sealed class NicRulesTests
         CatalogEntry on = Move(71, 5, begun: 30, handedOver: 40, from: B, to: A);
         Assert.IsType<NicStep.Prepare>(Next(B, [Over, on]));
         Assert.IsType<NicStep.TakeOver>(Next(B, [Over, on], Prepared));
-        Assert.Contains(NicRules.Due(B, View(Over, on), Set(Owned(since: 20)), new NicObservations()), step => step is NicStep.LetGo);
+        Assert.Contains(NicRules.Plan(B, View(Over, on), Set(Owned(since: 20)), new NicObservations()), step => step is NicStep.LetGo);
         Assert.IsType<NicStep.Acknowledge>(Next(B, [Move(70, 5, 10, 20, targetKnows: true), on]));
     }
 
@@ -183,10 +183,10 @@ public sealed class NicRulesTests
 
     private static CatalogView View(params CatalogEntry[] entries) => CatalogViewBuilder.Build(entries);
 
-    private static IEnumerable<NicStep> Due(AttachmentSet set) => NicRules.Due(A, View(), set, new NicObservations());
+    private static IEnumerable<NicStep> Plan(AttachmentSet set) => NicRules.Plan(A, View(), set, new NicObservations());
 
-    private static NicStep? Next(AttachmentRecord nic, NicObservations? observed = null) => NicRules.Due(A, View(), Set(nic), observed ?? new NicObservations()).SingleOrDefault();
+    private static NicStep? Next(AttachmentRecord nic, NicObservations? observed = null) => NicRules.Plan(A, View(), Set(nic), observed ?? new NicObservations()).SingleOrDefault();
 
     private static NicStep? Next(NodeId node, CatalogEntry[] entries, params AttachmentRecord[] records) =>
-        NicRules.Due(node, View(entries), Set(records), new NicObservations()).SingleOrDefault();
+        NicRules.Plan(node, View(entries), Set(records), new NicObservations()).SingleOrDefault();
 }

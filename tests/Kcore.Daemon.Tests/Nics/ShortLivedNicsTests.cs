@@ -24,12 +24,12 @@ public sealed class ShortLivedNicsTests
     {
         ShortLivedNics nics = Watch();
         AttachmentRecord detached = Container with { Releasing = true };
-        Assert.Empty(Due(detached));
+        Assert.Empty(Plan(detached));
         Assert.Empty(nics.Due(Set(detached), Seconds(100)));
         Assert.Empty(nics.Due(Set(detached), Seconds(159)));
         AttachmentRecord rested = Assert.Single(nics.Due(Set(detached), Seconds(160)));
         Assert.True(rested.HasRested);
-        Assert.IsType<NicStep.Release>(Assert.Single(Due(rested)));
+        Assert.IsType<NicStep.Release>(Assert.Single(Plan(rested)));
     }
 
     [Fact]
@@ -68,13 +68,13 @@ public sealed class ShortLivedNicsTests
     public void A_reserved_address_is_reserved_again_without_a_rest()
     {
         AttachmentRecord detached = Container with { Releasing = true, Keep = true };
-        Assert.IsType<NicStep.Release>(Assert.Single(Due(detached)));
+        Assert.IsType<NicStep.Release>(Assert.Single(Plan(detached)));
         Assert.Empty(Watch().Due(Set(detached), Seconds(1000)));
     }
 
     private ShortLivedNics Watch() => new(nic => _there.Contains(nic.Netns ?? nic.Device));
 
-    private static IEnumerable<NicStep> Due(AttachmentRecord nic) => NicRules.Due(default, CatalogViewBuilder.Build([]), Set(nic), new NicObservations());
+    private static IEnumerable<NicStep> Plan(AttachmentRecord nic) => NicRules.Plan(default, CatalogViewBuilder.Build([]), Set(nic), new NicObservations());
 
     private static TimeSpan Seconds(int seconds) => TimeSpan.FromSeconds(seconds);
 

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Tests.Dataplane;
 using Kcore.Gossip;
@@ -22,8 +22,8 @@ public sealed class SubnetRulesTests
     [Fact]
     public void Nodes_that_start_together_request_different_subnets()
     {
-        var a = Assert.IsType<LedgerCommand.Allocate>(Assert.Single(Due(Start, A)));
-        var b = Assert.IsType<LedgerCommand.Allocate>(Assert.Single(Due(Start, B)));
+        var a = Assert.IsType<ConsensusCommand.Allocate>(Assert.Single(Plan(Start, A)));
+        var b = Assert.IsType<ConsensusCommand.Allocate>(Assert.Single(Plan(Start, B)));
 
         Assert.Equal(IPAddress.Parse("10.244.0.1"), a.Wanted);
         Assert.Equal(IPAddress.Parse("10.244.1.1"), b.Wanted);
@@ -34,8 +34,8 @@ public sealed class SubnetRulesTests
     {
         ImmutableArray<CatalogEntry> entries = [.. Start, Subnet(1, A, "10.244.0.1")];
 
-        Assert.Empty(Due(entries, A));
-        Assert.Equal(IPAddress.Parse("10.244.1.1"), Assert.IsType<LedgerCommand.Allocate>(Assert.Single(Due(entries, B))).Wanted);
+        Assert.Empty(Plan(entries, A));
+        Assert.Equal(IPAddress.Parse("10.244.1.1"), Assert.IsType<ConsensusCommand.Allocate>(Assert.Single(Plan(entries, B))).Wanted);
     }
 
     [Fact]
@@ -43,8 +43,8 @@ public sealed class SubnetRulesTests
     {
         ImmutableArray<CatalogEntry> entries = [.. Start, Subnet(1, A, "10.244.0.1")];
 
-        Assert.Empty(Due(entries, A, takesPart: false, isUsed: subnet => subnet == IPNetwork.Parse("10.244.0.0/24")));
-        Assert.Equal(new AttachmentId(1), Assert.IsType<LedgerCommand.Release>(Assert.Single(Due(entries, A, takesPart: false))).Attachment);
+        Assert.Empty(Plan(entries, A, takesPart: false, isUsed: subnet => subnet == IPNetwork.Parse("10.244.0.0/24")));
+        Assert.Equal(new AttachmentId(1), Assert.IsType<ConsensusCommand.Release>(Assert.Single(Plan(entries, A, takesPart: false))).Attachment);
     }
 
     [Fact]
@@ -52,7 +52,7 @@ public sealed class SubnetRulesTests
     {
         ClaimFact plain = Created(A, "plain", 1, Pods);
 
-        Assert.Empty(Due([Node(A), Claim(plain), Pool(Pods, "plain")], A));
+        Assert.Empty(Plan([Node(A), Claim(plain), Pool(Pods, "plain")], A));
     }
 
     [Fact]
@@ -90,9 +90,9 @@ public sealed class SubnetRulesTests
         FactKind.Lease,
         FactCodec.Encode(new LeaseFact(new AttachmentId(lease), new NetworkUid(Pods), IPAddress.Parse(address), Mac(1), node, SubnetRules.NameOf("node"), 5)));
 
-    private static LedgerCommand[] Due(ImmutableArray<CatalogEntry> entries, NodeId self, bool takesPart = true, Func<IPNetwork, bool>? isUsed = null)
+    private static ConsensusCommand[] Plan(ImmutableArray<CatalogEntry> entries, NodeId self, bool takesPart = true, Func<IPNetwork, bool>? isUsed = null)
     {
         CatalogView view = CatalogViewBuilder.Build(entries);
-        return [.. SubnetRules.Due(view, self, "node", takesPart, isUsed ?? (_ => false), () => new AttachmentId(99), validUntil: 100)];
+        return [.. SubnetRules.Plan(view, self, "node", takesPart, isUsed ?? (_ => false), () => new AttachmentId(99), validUntil: 100)];
     }
 }

@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Tests.Platform;
 /// <summary>Uses loopback connections with the buffers of the kernel.</summary>
 public sealed class EagerSocketTests
 {
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan WaitTimeout = Until.Timeout;
 
     [Fact]
     public async Task What_the_kernel_does_not_take_at_once_follows_in_order_and_no_writer_waits()
@@ -28,9 +28,9 @@ public sealed class EagerSocketTests
         Task flushed = near.FlushAsync(default);
         Assert.False(flushed.IsCompleted);
         byte[] read = new byte[sent.Length];
-        await far.ReadExactlyAsync(read).AsTask().WaitAsync(Patience);
+        await far.ReadExactlyAsync(read).AsTask().WaitAsync(WaitTimeout);
         Assert.True(sent.AsSpan().SequenceEqual(read));
-        await flushed.WaitAsync(Patience);
+        await flushed.WaitAsync(WaitTimeout);
         Assert.Equal(0, near.WaitingBytes);
     }
 
@@ -54,7 +54,7 @@ public sealed class EagerSocketTests
         await Task.Delay(50);
         near.Write(" two"u8);
         await near.DisposeAsync();
-        Assert.Equal("one two"u8.ToArray(), await reading.WaitAsync(Patience));
+        Assert.Equal("one two"u8.ToArray(), await reading.WaitAsync(WaitTimeout));
     }
 
     [Fact]
@@ -64,13 +64,13 @@ public sealed class EagerSocketTests
         await using EagerSocket writer = near;
         await using EagerSocket reader = far;
         far.ReadTimeout = 50;
-        await Assert.ThrowsAsync<IOException>(() => OnThread(() => far.Read(new byte[1])).WaitAsync(Patience));
+        await Assert.ThrowsAsync<IOException>(() => OnThread(() => far.Read(new byte[1])).WaitAsync(WaitTimeout));
         far.ReadTimeout = Timeout.Infinite;
         Task<int> reading = OnThread(() => far.Read(new byte[1]));
         await Task.Delay(50);
         Assert.False(reading.IsCompleted);
         far.Abort();
-        Assert.Equal(0, await reading.WaitAsync(Patience));
+        Assert.Equal(0, await reading.WaitAsync(WaitTimeout));
     }
 
     [Fact]
@@ -97,15 +97,15 @@ public sealed class EagerSocketTests
         byte[] answer = new byte[1], large = new byte[16 * 1024 * 1024];
         Task<int> reading = near.ReadAsync(answer).AsTask();
         Task writing = near.WriteAsync(large).AsTask();
-        await far.ReadExactlyAsync(large).AsTask().WaitAsync(Patience);
-        await writing.WaitAsync(Patience);
+        await far.ReadExactlyAsync(large).AsTask().WaitAsync(WaitTimeout);
+        await writing.WaitAsync(WaitTimeout);
         Assert.False(reading.IsCompleted);
 
         writing = near.WriteAsync(large).AsTask();
         far.Write([7]);
-        Assert.Equal((1, 7), (await reading.WaitAsync(Patience), answer[0]));
-        await far.ReadExactlyAsync(large).AsTask().WaitAsync(Patience);
-        await writing.WaitAsync(Patience);
+        Assert.Equal((1, 7), (await reading.WaitAsync(WaitTimeout), answer[0]));
+        await far.ReadExactlyAsync(large).AsTask().WaitAsync(WaitTimeout);
+        await writing.WaitAsync(WaitTimeout);
     }
 
     [Fact]
@@ -122,12 +122,12 @@ public sealed class EagerSocketTests
         Task<int> empty = far.ReadAsync(Memory<byte>.Empty).AsTask();
         Assert.False(empty.IsCompleted);
         near.Write([7]);
-        Assert.Equal(0, await empty.WaitAsync(Patience));
+        Assert.Equal(0, await empty.WaitAsync(WaitTimeout));
         Assert.Equal(1, await far.ReadAsync(new byte[2]));
 
         Task<int> last = far.ReadAsync(new byte[1]).AsTask();
         await far.DisposeAsync();
-        Assert.True(await Record.ExceptionAsync(async () => Assert.Equal(0, await last.WaitAsync(Patience))) is null or IOException);
+        Assert.True(await Record.ExceptionAsync(async () => Assert.Equal(0, await last.WaitAsync(WaitTimeout))) is null or IOException);
     }
 
     [Fact]
@@ -136,7 +136,7 @@ public sealed class EagerSocketTests
         using var closed = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         closed.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         await using var near = new EagerSocket(new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
-        SocketException refused = await Assert.ThrowsAsync<SocketException>(() => near.ConnectAsync(closed.LocalEndPoint!, default).WaitAsync(Patience));
+        SocketException refused = await Assert.ThrowsAsync<SocketException>(() => near.ConnectAsync(closed.LocalEndPoint!, default).WaitAsync(WaitTimeout));
         Assert.Equal(SocketError.ConnectionRefused, refused.SocketErrorCode);
     }
 
@@ -155,7 +155,7 @@ public sealed class EagerSocketTests
             far.LingerState = new LingerOption(enable: true, seconds: 0);
         }
 
-        Assert.True(socket.Poll(Patience, SelectMode.SelectRead));
+        Assert.True(socket.Poll(WaitTimeout, SelectMode.SelectRead));
         Exception? failure = Record.Exception(() => Assert.Equal(IPAddress.Loopback, near.LocalAddress));
         Assert.True(failure is null or IOException, failure?.ToString());
     }

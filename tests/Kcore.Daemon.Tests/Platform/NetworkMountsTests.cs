@@ -1,5 +1,5 @@
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 
 namespace Kcore.Daemon.Tests.Platform;
 

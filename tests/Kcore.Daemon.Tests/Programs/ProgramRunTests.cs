@@ -19,7 +19,7 @@ public sealed class ProgramRunTests : IDisposable
     [InlineData(":", 0, 0)]
     public async Task No_full_pipe_blocks_a_program(string script, int outputBytes, int errorBytes)
     {
-        ProgramRun run = new("sh", ["-c", $"{script}; exit 3"], Until.Patience, TimeProvider.System) { Input = new string('x', 1 << 20) };
+        ProgramRun run = new("sh", ["-c", $"{script}; exit 3"], Until.Timeout, TimeProvider.System) { Input = new string('x', 1 << 20) };
         (ProgramEnd end, string output) = await run.ReadAsync(default);
         Assert.Equal((3, outputBytes, errorBytes), (end.Code, output.Length, end.Error.Length));
     }

@@ -17,7 +17,7 @@ public sealed class RunningProcessTests
         Assert.False(ended.IsCompleted);
 
         seen.EndAtOnce();
-        await ended.WaitAsync(Until.Patience);
+        await ended.WaitAsync(Until.Timeout);
 
         Assert.False(seen.IsAlive);
         Assert.True(seen.EndedAsync().IsCompleted);
@@ -32,9 +32,9 @@ public sealed class RunningProcessTests
         {
             Assert.False(seen.IsStopped);
             await SignalAsync("-STOP");
-            Assert.True(SpinWait.SpinUntil(() => seen.IsStopped, Until.Patience));
+            Assert.True(SpinWait.SpinUntil(() => seen.IsStopped, Until.Timeout));
             await SignalAsync("-CONT");
-            Assert.True(SpinWait.SpinUntil(() => !seen.IsStopped, Until.Patience));
+            Assert.True(SpinWait.SpinUntil(() => !seen.IsStopped, Until.Timeout));
             Assert.True(seen.IsAlive);
         }
         finally

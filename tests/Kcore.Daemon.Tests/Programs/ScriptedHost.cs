@@ -33,7 +33,7 @@ internal sealed class ScriptedHost : TimeProvider, IDisposable
             if (File.Exists(PathOf("hangs")))
             {
                 File.Delete(PathOf("hangs"));
-                _time.Advance(hang ?? UnitCommands.Patience);
+                _time.Advance(hang ?? UnitCommands.Timeout);
             }
         }
 
@@ -45,7 +45,7 @@ internal sealed class ScriptedHost : TimeProvider, IDisposable
     public override long GetTimestamp() => _time.GetTimestamp();
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-        dueTime < UnitCommands.Patience
+        dueTime < UnitCommands.Timeout
             ? base.CreateTimer(callback, state, TimeSpan.FromMilliseconds(1), period)
             : _time.CreateTimer(callback, state, dueTime, period);
 

@@ -53,7 +53,7 @@ public sealed class SystemdReportsTests : IDisposable
         async Task WaitForAskAsync(int times)
         {
             _time.Advance(TimeSpan.FromSeconds(5));
-            using var limit = new CancellationTokenSource(Until.Patience);
+            using var limit = new CancellationTokenSource(Until.Timeout);
             while (Volatile.Read(ref asked) < times)
             {
                 limit.Token.ThrowIfCancellationRequested();
@@ -107,7 +107,7 @@ public sealed class SystemdReportsTests : IDisposable
 
         public async Task HearsAsync(string state)
         {
-            using var limit = new CancellationTokenSource(Until.Patience);
+            using var limit = new CancellationTokenSource(Until.Timeout);
             string? heard;
             while (!Heard.TryDequeue(out heard))
             {

@@ -34,7 +34,7 @@ public sealed class SystemdSupervisorTests : IDisposable
 
         Task<string?> install = _host.Systemd().InstallAsync([Server with { Lifetime = UnitLifetime.StartsAtBoot }], CancellationToken.None);
         await Until.SeenAsync("the reload has begun", () => Task.FromResult(File.Exists(_host.PathOf("begun")) ? null : "not yet"));
-        _host.Advance(4 * UnitCommands.Patience);
+        _host.Advance(4 * UnitCommands.Timeout);
         await File.WriteAllTextAsync(_host.PathOf("go"), "");
 
         Assert.Null(await install);

@@ -1,6 +1,6 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Accounts;
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Accounts;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tests.Api;
 using Kcore.TestKit;
 

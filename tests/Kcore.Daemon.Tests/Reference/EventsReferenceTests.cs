@@ -1,5 +1,5 @@
 using System.Reflection;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Tests.Architecture;
 using Kcore.TestKit;
 

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Findings;
+using Kcore.Daemon.Findings;
+using Kcore.Daemon.Operations.Health;
 using Kcore.Daemon.Reconciliation;
 using Kcore.TestKit;
 

@@ -9,7 +9,7 @@ public sealed partial class MetricsReferenceTests
     private static readonly ReferencePage Page = new("metrics");
 
     private static readonly Metric[] Metrics =
-        [.. Repository.Sources("Kcore.Daemon/Api/Metrics").Select(Repository.Read).SelectMany(In).OrderBy(m => m.Name, StringComparer.Ordinal)];
+        [.. Repository.Sources("Kcore.Daemon/Operations/Metrics").Select(Repository.Read).SelectMany(In).OrderBy(m => m.Name, StringComparer.Ordinal)];
 
     [Fact]
     public void The_page_lists_all_metrics()

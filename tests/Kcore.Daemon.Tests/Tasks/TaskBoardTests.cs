@@ -1,6 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Tasks;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -1,8 +1,9 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Consensus;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
@@ -16,7 +17,7 @@ public sealed class AddressPrecheckTests : ICatalog, IConfirmedCatalog
 
     Published<CatalogSnapshot> ICatalog.Current => _catalog;
 
-    Task<ConfirmedView> IConfirmedCatalog.ReadAsync(TimeSpan patience, CancellationToken token)
+    Task<ConfirmedView> IConfirmedCatalog.ReadAsync(TimeSpan timeout, CancellationToken token)
     {
         _catalog.Replace(WithFreeAddresses(0));
         return Task.FromResult(new ConfirmedView(_catalog.Current, null));

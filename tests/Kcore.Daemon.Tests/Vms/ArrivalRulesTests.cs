@@ -1,7 +1,7 @@
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;

@@ -2,7 +2,8 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Commands;
+using Kcore.Daemon.Vms.HighAvailability;
 
 namespace Kcore.Daemon.Tests.Vms;
 

@@ -1,7 +1,7 @@
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Tests.Vms;
 
 public sealed class LocalVmTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private readonly LoneNode _node = new();
     private readonly TestDatabase _database = new();
@@ -36,11 +36,11 @@ public sealed class LocalVmTests : IAsyncLifetime
     public async Task A_VM_that_cannot_be_processed_is_failed_with_the_reason_and_can_be_deleted()
     {
         Task running = _vm.RunAsync(StepAsync, CancellationToken.None);
-        Assert.Equal("a bug", (await _vm.Status.WhenAsync(s => s.State == VmState.Failed, CancellationToken.None).WaitAsync(Patience)).Reason);
+        Assert.Equal("a bug", (await _vm.Status.WhenAsync(s => s.State == VmState.Failed, CancellationToken.None).WaitAsync(WaitTimeout)).Reason);
 
         _table.Change(VmSample.Record, v => v with { Phase = VmPhase.Deleting });
 
-        await running.WaitAsync(Patience);
+        await running.WaitAsync(WaitTimeout);
         Assert.Null(_table.Current.Current.Find(VmSample.Record.Name));
 
         Task<TimeSpan> StepAsync(VmRecord vm)
@@ -61,11 +61,11 @@ public sealed class LocalVmTests : IAsyncLifetime
         _vm.Report(s => s with { State = VmState.Running });
         Task running = _vm.RunAsync(_ => throw new LateAnswerException("systemctl", TimeSpan.FromSeconds(10)), CancellationToken.None);
 
-        VmStatus status = await _vm.Status.WhenAsync(s => s.Reason is not null, CancellationToken.None).WaitAsync(Patience);
+        VmStatus status = await _vm.Status.WhenAsync(s => s.Reason is not null, CancellationToken.None).WaitAsync(WaitTimeout);
         Assert.Equal((VmState.Running, "this host is slow: systemctl did not answer within 10 s"), (status.State, status.Reason));
 
         _table.Remove(VmSample.Record);
-        await running.WaitAsync(Patience);
+        await running.WaitAsync(WaitTimeout);
     }
 
     [Fact]
@@ -75,6 +75,6 @@ public sealed class LocalVmTests : IAsyncLifetime
 
         _table.Change(VmSample.Record, v => v with { Phase = VmPhase.Deleting });
 
-        Assert.False(await working.WaitAsync(Patience));
+        Assert.False(await working.WaitAsync(WaitTimeout));
     }
 }

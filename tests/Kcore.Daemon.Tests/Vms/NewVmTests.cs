@@ -1,8 +1,8 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Placement;
-using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Operations.Placement;
+using Kcore.Daemon.Operations.Usage;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Gossip;

@@ -1,5 +1,5 @@
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Persistence;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms;

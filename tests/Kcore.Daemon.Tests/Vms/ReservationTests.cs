@@ -1,9 +1,9 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Departures;
-using Kcore.Daemon.Api.Placement;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Operations.Departures;
+using Kcore.Daemon.Operations.Placement;
+using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using Kcore.TestKit;

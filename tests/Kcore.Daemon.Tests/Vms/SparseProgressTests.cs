@@ -1,10 +1,10 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Tests.Vms.Protection;
-using Kcore.Daemon.Vms.Copies;
+using Kcore.Daemon.Tests.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Replication;
 
 namespace Kcore.Daemon.Tests.Vms;
 

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Records;

@@ -1,8 +1,8 @@
 using System.Text;
 using Kcore.Contracts;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 

@@ -1,11 +1,11 @@
 using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Requests;
-using Kcore.Daemon.Api.Traces;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Operations.Traces;
+using Kcore.Daemon.Requests;
 using Kcore.Fuzz.Mutators;
 using Kcore.Gossip;
 

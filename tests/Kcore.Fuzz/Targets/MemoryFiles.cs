@@ -1,4 +1,4 @@
-using Kcore.Daemon.Storage.RaftLog;
+using Kcore.Daemon.Persistence.RaftLog;
 
 namespace Kcore.Fuzz.Targets;
 

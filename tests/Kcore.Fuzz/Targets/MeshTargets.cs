@@ -5,7 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Trust;
-using Kcore.Daemon.Dataplane.MeshPaths;
+using Kcore.Daemon.Dataplane.Probes.Mesh;
 using Kcore.Fuzz.Mutators;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;

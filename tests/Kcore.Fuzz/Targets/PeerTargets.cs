@@ -1,13 +1,13 @@
 using System.Net;
-using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Discovery;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Consensus.Replication;
+using Kcore.Daemon.Consensus.Requests;
 using Kcore.Daemon.Dataplane.Hosts;
-using Kcore.Daemon.Ledger.Replication;
-using Kcore.Daemon.Ledger.Requests;
+using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Fuzz.Mutators;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
@@ -113,15 +113,15 @@ internal static class PeerTargets
 
     private static FuzzTarget Propose() => Message(
         "propose-request",
-        [new LedgerRequest(Home, new byte[40]).Encode()],
-        bytes => LedgerRequest.Decode(bytes),
-        value => ((LedgerRequest)value).Encode());
+        [new ConsensusRequest(Home, new byte[40]).Encode()],
+        bytes => ConsensusRequest.Decode(bytes),
+        value => ((ConsensusRequest)value).Encode());
 
     private static FuzzTarget Proposed() => Message(
         "propose-reply",
-        [new LedgerReply(null, new byte[40], null).Encode(), new LedgerReply(ProposeFailure.NotLeader, default, "ask another", new NodeId(5)).Encode()],
-        bytes => LedgerReply.Decode(bytes),
-        value => ((LedgerReply)value).Encode());
+        [new ConsensusReply(null, new byte[40], null).Encode(), new ConsensusReply(ProposeFailure.NotLeader, default, "ask another", new NodeId(5)).Encode()],
+        bytes => ConsensusReply.Decode(bytes),
+        value => ((ConsensusReply)value).Encode());
 
     private static FuzzTarget Forward() => Message(
         "forward-request",

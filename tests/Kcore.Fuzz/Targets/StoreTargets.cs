@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using Kcore.Daemon.Storage.RaftLog;
+using Kcore.Daemon.Persistence.RaftLog;
 using Kcore.Fuzz.Mutators;
 using Kcore.Raft;
 

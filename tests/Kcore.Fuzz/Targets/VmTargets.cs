@@ -2,15 +2,15 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Peers;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Peers;
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Replication;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Seed;
 using Kcore.Fuzz.Mutators;
@@ -166,7 +166,7 @@ internal static class VmTargets
             {
                 // The fuzzer is synchronous, and this program has no other work for the thread.
                 using var client = new RecordedClient(bytes);
-                new CopyServer(new LinuxFile(disk), Size, isSound: true).ServeAsync(client, CancellationToken.None).GetAwaiter().GetResult();
+                new ReplicationServer(new LinuxFile(disk), Size, isSound: true).ServeAsync(client, CancellationToken.None).GetAwaiter().GetResult();
                 return RandomAccess.GetLength(disk) == Size ? "served" : throw new FuzzFailureException("The size of the disk has changed.", bytes);
             })
         {

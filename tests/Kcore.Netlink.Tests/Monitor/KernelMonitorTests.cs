@@ -7,7 +7,7 @@ namespace Kcore.Netlink.Tests.Monitor;
 
 public sealed class KernelMonitorTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
 
     [Fact]
     public async Task A_deleted_forwarding_entry_is_seen()
@@ -101,7 +101,7 @@ public sealed class KernelMonitorTests
         KernelMonitor monitor, Func<KernelChange, bool> wanted, CancellationToken cancellationToken = default)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(Timeout);
         await foreach (KernelChange change in monitor.ReadAsync(limit.Token))
         {
             if (wanted(change))

@@ -11,7 +11,7 @@ namespace Kcore.RealTests.Hosts;
 internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int number)
 {
     /// <summary>The limit for every command and wait. An emulated host is about twenty times slower than this machine.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(8);
+    public static readonly TimeSpan Timeout = TimeSpan.FromMinutes(8);
 
     private const int Cards = 4;
 
@@ -100,7 +100,7 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
 
     /// <summary>Runs a script of bash as root. The first command that fails ends it.</summary>
     public Task<CommandResult> TryAsync(string script) => lan.TryAsync(
-        ["ssh", .. SshOptions, $"root@{Address}", $"set -eo pipefail\n{script}"], Patience);
+        ["ssh", .. SshOptions, $"root@{Address}", $"set -eo pipefail\n{script}"], Timeout);
 
     /// <summary>Like <see cref="TryAsync"/>, but throws if the script fails.</summary>
     /// <returns>The output without surrounding white space.</returns>
@@ -115,7 +115,7 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
     public async Task<string> UntilAsync(string script, TimeSpan? within = null)
     {
         string output = "";
-        await Until.SeenAsync(within ?? Patience, $"a command succeeds on {Name}", async () =>
+        await Until.SeenAsync(within ?? Timeout, $"a command succeeds on {Name}", async () =>
         {
             CommandResult result = await TryAsync(script);
             output = result.Stdout.Trim();
@@ -136,7 +136,7 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
     }
 
     /// <summary>Ends the shared connection of ssh. Otherwise, the next command would wait until ssh notices that the connection is dead.</summary>
-    private Task<CommandResult> DisconnectAsync() => lan.TryAsync(["ssh", .. SshOptions, "-O", "exit", $"root@{Address}"], Patience);
+    private Task<CommandResult> DisconnectAsync() => lan.TryAsync(["ssh", .. SshOptions, "-O", "exit", $"root@{Address}"], Timeout);
 
     private string FileOf(string part) => Path.Combine(lan.Directory, $"{Name}.{part}");
 }

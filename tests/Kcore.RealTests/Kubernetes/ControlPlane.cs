@@ -33,7 +33,7 @@ internal sealed class ControlPlane(RealLan lan, string programs) : IAsyncDisposa
         {
             Assert.SkipWhen((await Command.RunAsync("sh", ["-c", "command -v micromamba"])).ExitCode != 0, $"needs micromamba, or Kubernetes in ${Variable}");
             string[] packages = ["etcd", "kubernetes-server=1.34", "kubernetes-node=1.34", "kubernetes-client=1.34"];
-            (await Command.RunAsync("micromamba", ["create", "-qy", "-p", prefix, "-c", "conda-forge", .. packages], limit: RealHost.Patience)).OrThrow();
+            (await Command.RunAsync("micromamba", ["create", "-qy", "-p", prefix, "-c", "conda-forge", .. packages], limit: RealHost.Timeout)).OrThrow();
         }
 
         return Path.Combine(prefix, "bin");
@@ -65,7 +65,7 @@ internal sealed class ControlPlane(RealLan lan, string programs) : IAsyncDisposa
 
     public async Task<string> KubectlAsync(params IReadOnlyList<string> arguments) => (await lan.TryAsync(
         [ProgramOf("kubectl"), $"--kubeconfig={Configuration}", $"--cache-dir={lan.Directory}/kubectl", .. arguments],
-        RealHost.Patience)).OrThrow().Stdout.Trim();
+        RealHost.Timeout)).OrThrow().Stdout.Trim();
 
     public async ValueTask DisposeAsync()
     {
@@ -77,7 +77,7 @@ internal sealed class ControlPlane(RealLan lan, string programs) : IAsyncDisposa
     }
 
     private Task<TimeSpan> UntilAsync(params string[] arguments) =>
-        Until.SeenAsync(RealHost.Patience, $"kubectl {string.Join(' ', arguments)} succeeds", async () =>
+        Until.SeenAsync(RealHost.Timeout, $"kubectl {string.Join(' ', arguments)} succeeds", async () =>
         {
             await Task.Delay(TimeSpan.FromSeconds(1));
             await KubectlAsync(arguments);

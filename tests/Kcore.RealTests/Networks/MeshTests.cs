@@ -53,7 +53,7 @@ public sealed class MeshTests(RealCluster cluster, ITestOutputHelper output) : R
         const int Pings = 20;
         string ping = $"ip netns exec on-{from.Name} ping -i 0.2 -W 5 -M do -s 1342 {_guests[to]}";
         string large = $"src host {from.Address} and dst host {nextHop.Address} and udp dst port 51820 and greater 1400";
-        await Until.SeenAsync(RealHost.Patience, $"{from.Name} reaches {to.Name} by way of {nextHop.Name}", async () =>
+        await Until.SeenAsync(RealHost.Timeout, $"{from.Name} reaches {to.Name} by way of {nextHop.Name}", async () =>
         {
             await from.UntilAsync($"{ping} -c 1");
             string[] packets = await Cluster.Lan.CaptureAsync(large, () => from.RunAsync($"{ping} -c {Pings} | grep ' 0% packet loss'"));

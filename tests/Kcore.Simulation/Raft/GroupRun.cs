@@ -1,5 +1,5 @@
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Raft;
 using Kcore.TestKit.Disks;
 using Kcore.TestKit.Histories;
@@ -110,7 +110,7 @@ internal static class GroupRun
             throw new InvariantException($"Liveness: {clients.Waiting} clients wait after {CalmBound / Second} s of calm: {Describe(group)}");
         }
 
-        LedgerState replayed = group.Record.Replay(group.Members[0].Life!.Applied);
+        ConsensusState replayed = group.Record.Replay(group.Members[0].Life!.Applied);
         foreach (SimulatedMember member in group.Members)
         {
             if (member.Life!.State.Comparison is { IsEqual: false } comparison)

@@ -1,7 +1,7 @@
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Gossip;
 
 namespace Kcore.Simulation.Raft;
@@ -16,7 +16,7 @@ internal sealed class NaiveAllocator
     private const ulong TenMinutes = 600_000;
 
     private readonly Dictionary<NetworkUid, Pool> _pools = [];
-    private readonly Dictionary<AttachmentId, (NetworkUid Network, string Address, LedgerCommand.Allocate Request)> _leases = [];
+    private readonly Dictionary<AttachmentId, (NetworkUid Network, string Address, ConsensusCommand.Allocate Request)> _leases = [];
     private readonly HashSet<AttachmentId> _released = [];
     private readonly HashSet<AttachmentId> _orphans = [];
     private readonly HashSet<NodeId> _nodes = [];
@@ -28,7 +28,7 @@ internal sealed class NaiveAllocator
     public IReadOnlyCollection<AttachmentId> Held => _leases.Keys;
 
     /// <summary>The addresses of a pool in the order in which they are granted: from .2 to the end, then .1.</summary>
-    public static List<string> OrderOf(LedgerCommand.CreatePool spec)
+    public static List<string> OrderOf(ConsensusCommand.CreatePool spec)
     {
         byte[] network = spec.Subnet.BaseAddress.GetAddressBytes();
         int hosts = (1 << (32 - spec.Subnet.PrefixLength)) - 2;
@@ -41,32 +41,32 @@ internal sealed class NaiveAllocator
     }
 
     /// <summary>The address of a grant, or the name of the refusal, or "done".</summary>
-    public string Apply(ulong index, LedgerCommand command) => command switch
+    public string Apply(ulong index, ConsensusCommand command) => command switch
     {
-        LedgerCommand.CreatePool create => Apply(create),
-        LedgerCommand.Allocate allocate => Apply(allocate),
-        LedgerCommand.NodeAdd add => Admit(new NodeId(add.Member.NodeUid)),
-        LedgerCommand.GrantReserve grant => Apply(index, grant),
-        LedgerCommand.UseReserve use => Apply(use),
-        LedgerCommand.ReturnReserve back => Apply(index, back),
-        LedgerCommand.Release release => Apply(index, release),
-        LedgerCommand.AdvanceClock advance => Apply(advance),
-        LedgerCommand.Reclaim reclaim => Apply(index, reclaim),
-        LedgerCommand.MarkOrphaned mark => Mark(mark.Attachment, new NodeId(mark.NodeUid.Value), isOrphan: true),
-        LedgerCommand.Adopt adopt => Mark(adopt.Attachment, new NodeId(adopt.NodeUid.Value), isOrphan: false),
-        LedgerCommand.ReleaseOrphan release => Apply(index, release),
-        LedgerCommand.BeginMove begin => Apply(begin),
-        LedgerCommand.HandOver over => HandOver(over.Move),
-        LedgerCommand.AbortMove abort => Abort(abort.Move),
-        LedgerCommand.AcknowledgeMove known => Acknowledge(known),
+        ConsensusCommand.CreatePool create => Apply(create),
+        ConsensusCommand.Allocate allocate => Apply(allocate),
+        ConsensusCommand.NodeAdd add => Admit(new NodeId(add.Member.NodeUid)),
+        ConsensusCommand.GrantReserve grant => Apply(index, grant),
+        ConsensusCommand.UseReserve use => Apply(use),
+        ConsensusCommand.ReturnReserve back => Apply(index, back),
+        ConsensusCommand.Release release => Apply(index, release),
+        ConsensusCommand.AdvanceClock advance => Apply(advance),
+        ConsensusCommand.Reclaim reclaim => Apply(index, reclaim),
+        ConsensusCommand.MarkOrphaned mark => Mark(mark.Attachment, new NodeId(mark.NodeUid.Value), isOrphan: true),
+        ConsensusCommand.Adopt adopt => Mark(adopt.Attachment, new NodeId(adopt.NodeUid.Value), isOrphan: false),
+        ConsensusCommand.ReleaseOrphan release => Apply(index, release),
+        ConsensusCommand.BeginMove begin => Apply(begin),
+        ConsensusCommand.HandOver over => HandOver(over.Move),
+        ConsensusCommand.AbortMove abort => Abort(abort.Move),
+        ConsensusCommand.AcknowledgeMove known => Acknowledge(known),
         _ => "done",
     };
 
-    public static string Describe(LedgerResult result) => result switch
+    public static string Describe(ConsensusResult result) => result switch
     {
-        LedgerResult.Granted granted => granted.Address.ToString(),
-        LedgerResult.Refused refused => refused.Code.ToString(),
-        LedgerResult.Parked parked => $"{parked.Holder}: {string.Join(' ', parked.Addresses.Select(p => $"{p.Address}@{p.GrantIndex}"))}",
+        ConsensusResult.Granted granted => granted.Address.ToString(),
+        ConsensusResult.Refused refused => refused.Code.ToString(),
+        ConsensusResult.Parked parked => $"{parked.Holder}: {string.Join(' ', parked.Addresses.Select(p => $"{p.Address}@{p.GrantIndex}"))}",
         _ => "done",
     };
 
@@ -79,7 +79,7 @@ internal sealed class NaiveAllocator
     public NodeId NodeOf(AttachmentId attachment) => _nodeOf.TryGetValue(attachment, out NodeId node) ? node : _leases[attachment].Request.NodeUid;
 
     // States of a move: begun, over (handed over), source or target (acknowledged by this node only), done, given up.
-    private string Apply(LedgerCommand.BeginMove begin)
+    private string Apply(ConsensusCommand.BeginMove begin)
     {
         if (_moves.TryGetValue(begin.Move, out var known))
         {
@@ -143,7 +143,7 @@ internal sealed class NaiveAllocator
         return "done";
     }
 
-    private string Acknowledge(LedgerCommand.AcknowledgeMove known)
+    private string Acknowledge(ConsensusCommand.AcknowledgeMove known)
     {
         if (!_moves.TryGetValue(known.Move, out var move) || move.State is "done" or "given up")
         {
@@ -166,7 +166,7 @@ internal sealed class NaiveAllocator
     }
 
     // A reserve gets the numerically highest free addresses. At most half of the pool can be in reserves.
-    private string Apply(ulong index, LedgerCommand.GrantReserve grant)
+    private string Apply(ulong index, ConsensusCommand.GrantReserve grant)
     {
         if (!_nodes.Contains(grant.NodeUid) || !_pools.TryGetValue(grant.Network, out Pool? pool))
         {
@@ -211,7 +211,7 @@ internal sealed class NaiveAllocator
         static int Last(string address) => IPAddress.Parse(address).GetAddressBytes()[3];
     }
 
-    private string Apply(LedgerCommand.UseReserve use)
+    private string Apply(ConsensusCommand.UseReserve use)
     {
         string address = use.Address.ToString();
         if (_leases.TryGetValue(use.Attachment, out var held))
@@ -242,11 +242,11 @@ internal sealed class NaiveAllocator
 
         pool.Parked.Remove(address);
         pool.Granted.Add(address);
-        _leases.Add(use.Attachment, (use.Network, address, new LedgerCommand.Allocate(use.Attachment, use.Network, use.NicName, use.Mac, use.NodeUid, null, 0)));
+        _leases.Add(use.Attachment, (use.Network, address, new ConsensusCommand.Allocate(use.Attachment, use.Network, use.NicName, use.Mac, use.NodeUid, null, 0)));
         return address;
     }
 
-    private string Apply(ulong index, LedgerCommand.ReturnReserve back)
+    private string Apply(ulong index, ConsensusCommand.ReturnReserve back)
     {
         string address = back.Address.ToString();
         if (_pools.TryGetValue(back.Network, out Pool? pool) && pool.Parked.TryGetValue(address, out var row) && row == (back.NodeUid, back.GrantIndex))
@@ -270,7 +270,7 @@ internal sealed class NaiveAllocator
         return "done";
     }
 
-    private string Apply(LedgerCommand.CreatePool create)
+    private string Apply(ConsensusCommand.CreatePool create)
     {
         if (_pools.TryGetValue(create.Network, out Pool? known))
         {
@@ -281,7 +281,7 @@ internal sealed class NaiveAllocator
         return "done";
     }
 
-    private string Apply(LedgerCommand.Allocate allocate)
+    private string Apply(ConsensusCommand.Allocate allocate)
     {
         if (_leases.TryGetValue(allocate.Attachment, out var held))
         {
@@ -319,7 +319,7 @@ internal sealed class NaiveAllocator
         return address;
     }
 
-    private string Apply(ulong index, LedgerCommand.Release release)
+    private string Apply(ulong index, ConsensusCommand.Release release)
     {
         if (_leases.ContainsKey(release.Attachment))
         {
@@ -337,7 +337,7 @@ internal sealed class NaiveAllocator
         return "done";
     }
 
-    private string Apply(ulong index, LedgerCommand.ReleaseOrphan release)
+    private string Apply(ulong index, ConsensusCommand.ReleaseOrphan release)
     {
         if (_orphans.Contains(release.Attachment))
         {
@@ -378,7 +378,7 @@ internal sealed class NaiveAllocator
         }
     }
 
-    private string Apply(LedgerCommand.AdvanceClock advance)
+    private string Apply(ConsensusCommand.AdvanceClock advance)
     {
         if (advance.Millis > _clock + 3_600_000)
         {
@@ -395,7 +395,7 @@ internal sealed class NaiveAllocator
         return "done";
     }
 
-    private string Apply(ulong index, LedgerCommand.Reclaim reclaim)
+    private string Apply(ulong index, ConsensusCommand.Reclaim reclaim)
     {
         if (!_pools.TryGetValue(reclaim.Network, out Pool? pool))
         {
@@ -409,7 +409,7 @@ internal sealed class NaiveAllocator
         return "done";
     }
 
-    private sealed record Pool(LedgerCommand.CreatePool Spec, List<string> Order, HashSet<string> Granted)
+    private sealed record Pool(ConsensusCommand.CreatePool Spec, List<string> Order, HashSet<string> Granted)
     {
         private int _last = -1;
 

@@ -1,5 +1,5 @@
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Gossip;
 using Kcore.Raft;
 
@@ -142,7 +142,7 @@ internal sealed class SafetyRecord
     /// Checks that all members apply the same entry at an index, with the same result. When an entry is applied for the
     /// first time, its answer is also compared with the naive allocator.
     /// </summary>
-    public void NoteApplied(MemberId member, RaftEntry entry, LedgerResult? result)
+    public void NoteApplied(MemberId member, RaftEntry entry, ConsensusResult? result)
     {
         if (entry.Index > CommittedMax)
         {
@@ -161,7 +161,7 @@ internal sealed class SafetyRecord
         }
 
         _committed.Add(new Committed(entry, result));
-        if (entry.Kind == RaftEntryKind.Command && CommandCodec.TryDecode(entry.Data.Span, out LedgerCommand? command))
+        if (entry.Kind == RaftEntryKind.Command && CommandCodec.TryDecode(entry.Data.Span, out ConsensusCommand? command))
         {
             CheckAnswer(entry.Index, command, result!);
         }
@@ -211,9 +211,9 @@ internal sealed class SafetyRecord
     public (long Free, long Parked) Count(NetworkUid network) => _naive.Count(network);
 
     /// <summary>Computes the state from the committed log alone.</summary>
-    public LedgerState Replay(ulong upTo)
+    public ConsensusState Replay(ulong upTo)
     {
-        var state = new LedgerState();
+        var state = new ConsensusState();
         foreach (Committed committed in _committed.Take((int)upTo).Where(committed => committed.Entry.Kind == RaftEntryKind.Command))
         {
             state.Apply(committed.Entry.Index, committed.Entry.Data);
@@ -222,7 +222,7 @@ internal sealed class SafetyRecord
         return state;
     }
 
-    private void CheckAnswer(ulong index, LedgerCommand command, LedgerResult result)
+    private void CheckAnswer(ulong index, ConsensusCommand command, ConsensusResult result)
     {
         string expected = _naive.Apply(index, command);
         string answer = NaiveAllocator.Describe(result);
@@ -231,18 +231,18 @@ internal sealed class SafetyRecord
             throw new InvariantException($"A-5: entry {index} ({command}) answered {answer}; the naive allocator says {expected}.");
         }
 
-        if (result is LedgerResult.Done)
+        if (result is ConsensusResult.Done)
         {
             NoteReuse(command);
         }
 
         (NetworkUid, AttachmentId)? asked = command switch
         {
-            LedgerCommand.Allocate allocate => (allocate.Network, allocate.Attachment),
-            LedgerCommand.UseReserve use => (use.Network, use.Attachment),
+            ConsensusCommand.Allocate allocate => (allocate.Network, allocate.Attachment),
+            ConsensusCommand.UseReserve use => (use.Network, use.Attachment),
             _ => null,
         };
-        if (asked is var (network, attachment) && result is LedgerResult.Granted granted)
+        if (asked is var (network, attachment) && result is ConsensusResult.Granted granted)
         {
             string address = granted.Address.ToString();
             if (!_holders.TryAdd((network, address), attachment) && _holders[(network, address)] != attachment)
@@ -258,22 +258,22 @@ internal sealed class SafetyRecord
     }
 
     // Forgets the holders of released addresses in networks that reuse addresses. In other networks, an address keeps its holder forever.
-    private void NoteReuse(LedgerCommand command)
+    private void NoteReuse(ConsensusCommand command)
     {
-        if (command is LedgerCommand.CreatePool { Reuse: AddressReuse.Quarantine } pool)
+        if (command is ConsensusCommand.CreatePool { Reuse: AddressReuse.Quarantine } pool)
         {
             _reusing.Add(pool.Network);
         }
 
-        if (command is LedgerCommand.ReturnReserve { WasUsed: true } back && _reusing.Contains(back.Network))
+        if (command is ConsensusCommand.ReturnReserve { WasUsed: true } back && _reusing.Contains(back.Network))
         {
             _holders.Remove((back.Network, back.Address.ToString()));
         }
 
         AttachmentId? ended = command switch
         {
-            LedgerCommand.Release release => release.Attachment,
-            LedgerCommand.ReleaseOrphan release => release.Attachment,
+            ConsensusCommand.Release release => release.Attachment,
+            ConsensusCommand.ReleaseOrphan release => release.Attachment,
             _ => null,
         };
         foreach ((NetworkUid Network, string Address) held in _holders.Where(h => h.Value == ended && _reusing.Contains(h.Key.Network)).Select(h => h.Key).ToArray())
@@ -295,5 +295,5 @@ internal sealed class SafetyRecord
 
     private static ulong Mix(ulong hash, ulong value) => ((hash ^ value) * 0x9E37_79B9_7F4A_7C15UL) ^ (hash >> 29);
 
-    private readonly record struct Committed(RaftEntry Entry, LedgerResult? Result);
+    private readonly record struct Committed(RaftEntry Entry, ConsensusResult? Result);
 }

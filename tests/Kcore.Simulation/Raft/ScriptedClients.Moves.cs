@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Gossip;
 using Kcore.Raft;
 
@@ -11,10 +11,10 @@ namespace Kcore.Simulation.Raft;
 // coordinate. They repeat answered requests, and release a NIC from its current or a former node.
 internal sealed partial class ScriptedClients
 {
-    private static readonly LedgerCommand.CreatePool MovingPool = Pool(5, "moving", "10.254.0.0/24", "10.254.0.1");
+    private static readonly ConsensusCommand.CreatePool MovingPool = Pool(5, "moving", "10.254.0.0/24", "10.254.0.1");
 
-    private readonly List<(LedgerCommand.Allocate Lease, IPAddress Address)> _travellers = [];
-    private readonly List<LedgerCommand.BeginMove> _begun = [];
+    private readonly List<(ConsensusCommand.Allocate Lease, IPAddress Address)> _travellers = [];
+    private readonly List<ConsensusCommand.BeginMove> _begun = [];
     private uint _travelling;
     private uint _journeys;
 
@@ -35,7 +35,7 @@ internal sealed partial class ScriptedClients
             if (which < group.Members.Length)
             {
                 SimulatedMember member = group.Members[which];
-                Request(group.Members[0], new LedgerCommand.NodeAdd(new MemberId(member.NodeUid.Value, member.NodeUid.Value), $"node-{which}"), _ => Admit(which + 1));
+                Request(group.Members[0], new ConsensusCommand.NodeAdd(new MemberId(member.NodeUid.Value, member.NodeUid.Value), $"node-{which}"), _ => Admit(which + 1));
                 return;
             }
 
@@ -69,23 +69,23 @@ internal sealed partial class ScriptedClients
                 Begin(home);
                 break;
             case < 16 when move is { } over:
-                TellOfMove(home, new LedgerCommand.HandOver(over), result => Moved += result is LedgerResult.Done ? 1 : 0);
+                TellOfMove(home, new ConsensusCommand.HandOver(over), result => Moved += result is ConsensusResult.Done ? 1 : 0);
                 break;
             case 16 when move is { } unwanted:
-                TellOfMove(home, new LedgerCommand.AbortMove(unwanted), _ => { });
+                TellOfMove(home, new ConsensusCommand.AbortMove(unwanted), _ => { });
                 break;
             case < 20 when move is { } known:
-                TellOfMove(home, new LedgerCommand.AcknowledgeMove(known, new NodeId(SomeNode())), _ => { });
+                TellOfMove(home, new ConsensusCommand.AcknowledgeMove(known, new NodeId(SomeNode())), _ => { });
                 break;
             case 20 when move is not null:
                 // Send a late duplicate.
                 TellOfMove(home, _begun[group.Random.Next(_begun.Count)], _ => { });
                 break;
             case 21:
-                LedgerCommand.Allocate lease = _travellers[group.Random.Next(_travellers.Count)].Lease;
-                TellOfMove(home, new LedgerCommand.Release(lease.Attachment, new NodeId(SomeNode()), lease.Network), result =>
+                ConsensusCommand.Allocate lease = _travellers[group.Random.Next(_travellers.Count)].Lease;
+                TellOfMove(home, new ConsensusCommand.Release(lease.Attachment, new NodeId(SomeNode()), lease.Network), result =>
                 {
-                    if (result is LedgerResult.Done)
+                    if (result is ConsensusResult.Done)
                     {
                         _travellers.RemoveAll(t => t.Lease.Attachment == lease.Attachment);
                         _givenUp.Add(lease.Attachment);
@@ -93,7 +93,7 @@ internal sealed partial class ScriptedClients
                 });
                 break;
             case 22:
-                TellOfMove(home, new LedgerCommand.MarkOrphaned(_travellers[group.Random.Next(_travellers.Count)].Lease.Attachment, new NodeId(SomeNode())), _ => { });
+                TellOfMove(home, new ConsensusCommand.MarkOrphaned(_travellers[group.Random.Next(_travellers.Count)].Lease.Attachment, new NodeId(SomeNode())), _ => { });
                 break;
             default:
                 TellOfMove(home, _travellers[group.Random.Next(_travellers.Count)].Lease, _ => { });
@@ -106,17 +106,17 @@ internal sealed partial class ScriptedClients
     private void Depart(SimulatedMember home)
     {
         uint number = ++_travelling;
-        var lease = new LedgerCommand.Allocate(
+        var lease = new ConsensusCommand.Allocate(
             new AttachmentId(new UInt128(((ulong)number << 32) | 655360ul, 3)),
             MovingPool.Network,
             $"traveller-{number}",
             new PhysicalAddress([10, 0, (byte)(number >> 24), (byte)(number >> 16), (byte)(number >> 8), (byte)number]),
             home.NodeUid,
             null,
-            (home.Life?.Node.CommitIndex ?? 0) + LedgerState.RequestLifetime);
+            (home.Life?.Node.CommitIndex ?? 0) + ConsensusState.RequestLifetime);
         TellOfMove(home, lease, result =>
         {
-            if (result is LedgerResult.Granted granted)
+            if (result is ConsensusResult.Granted granted)
             {
                 group.Record.NoteAnswered(lease.Attachment, granted.Address.ToString());
                 _travellers.Add((lease, granted.Address));
@@ -126,17 +126,17 @@ internal sealed partial class ScriptedClients
 
     private void Begin(SimulatedMember home)
     {
-        (LedgerCommand.Allocate lease, IPAddress address) = _travellers[group.Random.Next(_travellers.Count)];
+        (ConsensusCommand.Allocate lease, IPAddress address) = _travellers[group.Random.Next(_travellers.Count)];
         NodeId from = home.Life is { } life && life.State.TryGetLease(lease.Attachment, out LeaseFact? held) ? held.Node : lease.NodeUid;
-        var begin = new LedgerCommand.BeginMove(
+        var begin = new ConsensusCommand.BeginMove(
             new MoveId(new UInt128(((ulong)++_journeys << 32) | 720896ul, 3)),
             new MovingNic(lease.Attachment, lease.Network, lease.NicName, lease.Mac, address, from, new NodeId(SomeNode()), IsLeased: true),
-            (home.Life?.Node.CommitIndex ?? 0) + LedgerState.RequestLifetime);
+            (home.Life?.Node.CommitIndex ?? 0) + ConsensusState.RequestLifetime);
         _begun.Add(begin);
         TellOfMove(home, begin, _ => { });
     }
 
-    private void TellOfMove(SimulatedMember home, LedgerCommand command, Action<LedgerResult> then) => Request(home, command, result =>
+    private void TellOfMove(SimulatedMember home, ConsensusCommand command, Action<ConsensusResult> then) => Request(home, command, result =>
     {
         then(result);
         group.Clock.After(group.Random.Next(ThinkMicros), () => NextMove(home));

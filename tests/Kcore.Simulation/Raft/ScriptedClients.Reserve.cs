@@ -1,7 +1,7 @@
 using System.Net.NetworkInformation;
 using Kcore.Daemon;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Nics.Reserve;
 using Kcore.Raft;
 
@@ -15,7 +15,7 @@ internal sealed partial class ScriptedClients
     private readonly Dictionary<UInt128, ReserveRecord> _books = [];
     private readonly HashSet<UInt128> _busy = [];
     private readonly List<Helping> _helpings = [];
-    private readonly List<LedgerCommand.Allocate> _ordinary = [];
+    private readonly List<ConsensusCommand.Allocate> _ordinary = [];
     private uint _helpNumber;
 
     public static NetworkUid Reserving { get; } = Pool(4, "reserving", "10.253.0.0/26", "10.253.0.1").Network;
@@ -34,7 +34,7 @@ internal sealed partial class ScriptedClients
 
     public void StartReserve(int clients, bool reuses)
     {
-        LedgerCommand.CreatePool pool = Pool(4, "reserving", "10.253.0.0/26", "10.253.0.1") with
+        ConsensusCommand.CreatePool pool = Pool(4, "reserving", "10.253.0.0/26", "10.253.0.1") with
         {
             Reserve = 3,
             Reuse = reuses ? AddressReuse.Quarantine : AddressReuse.Never,
@@ -47,7 +47,7 @@ internal sealed partial class ScriptedClients
             {
                 SimulatedMember member = group.Members[which];
                 _books[member.NodeUid.Value] = NewBook();
-                Request(group.Members[0], new LedgerCommand.NodeAdd(new MemberId(member.NodeUid.Value, member.NodeUid.Value), $"node-{which}"), _ => Admit(which + 1));
+                Request(group.Members[0], new ConsensusCommand.NodeAdd(new MemberId(member.NodeUid.Value, member.NodeUid.Value), $"node-{which}"), _ => Admit(which + 1));
                 return;
             }
 
@@ -73,7 +73,7 @@ internal sealed partial class ScriptedClients
         switch (home.Life is null ? 20 : group.Random.Next(20))
         {
             case < 6:
-                Upkeep(home);
+                Reconciler(home);
                 break;
             case < 13:
                 Help(home);
@@ -95,7 +95,7 @@ internal sealed partial class ScriptedClients
     }
 
     // Handles one request or settled address at a time, like the loop of a daemon.
-    private void Upkeep(SimulatedMember home)
+    private void Reconciler(SimulatedMember home)
     {
         if (!_busy.Add(home.NodeUid.Value))
         {
@@ -112,7 +112,7 @@ internal sealed partial class ScriptedClients
         {
             Request(
                 home,
-                new LedgerCommand.ReturnReserve(Reserving, home.NodeUid, Ipv4.ToAddress(open.Address), open.GrantIndex, open.Use == ReserveUse.Used),
+                new ConsensusCommand.ReturnReserve(Reserving, home.NodeUid, Ipv4.ToAddress(open.Address), open.GrantIndex, open.Use == ReserveUse.Used),
                 _ => Settle(open));
         }
         else
@@ -132,9 +132,9 @@ internal sealed partial class ScriptedClients
             _busy.Remove(home.NodeUid.Value);
         }
 
-        void Ask(UInt128 instead) => Request(home, new LedgerCommand.GrantReserve(Reserving, home.NodeUid, book.Holder, instead), result =>
+        void Ask(UInt128 instead) => Request(home, new ConsensusCommand.GrantReserve(Reserving, home.NodeUid, book.Holder, instead), result =>
         {
-            var parked = (LedgerResult.Parked)result;
+            var parked = (ConsensusResult.Parked)result;
             if (parked.Holder != book.Holder && instead != parked.Holder)
             {
                 Ask(parked.Holder);
@@ -155,17 +155,17 @@ internal sealed partial class ScriptedClients
     private void Help(SimulatedMember home)
     {
         uint number = ++_helpNumber;
-        var asked = new LedgerCommand.Allocate(
+        var asked = new ConsensusCommand.Allocate(
             new AttachmentId(new UInt128(((ulong)number << 32) | 655360ul, 3)),
             Reserving,
             $"help-{number}",
             new PhysicalAddress([10, 0, (byte)(number >> 24), (byte)(number >> 16), (byte)(number >> 8), (byte)number]),
             home.NodeUid,
             null,
-            (home.Life?.Node.CommitIndex ?? 0) + LedgerState.RequestLifetime);
+            (home.Life?.Node.CommitIndex ?? 0) + ConsensusState.RequestLifetime);
         Func<bool> giveUp = Request(home, asked, result =>
         {
-            if (result is LedgerResult.Granted granted)
+            if (result is ConsensusResult.Granted granted)
             {
                 group.Record.NoteAnswered(asked.Attachment, granted.Address.ToString());
                 _ordinary.Add(asked);
@@ -176,7 +176,7 @@ internal sealed partial class ScriptedClients
         group.Clock.After(group.Random.Next(2) * group.Random.Next(200_000), () => TakeInstead(home, asked, giveUp));
     }
 
-    private void TakeInstead(SimulatedMember home, LedgerCommand.Allocate asked, Func<bool> giveUp)
+    private void TakeInstead(SimulatedMember home, ConsensusCommand.Allocate asked, Func<bool> giveUp)
     {
         ReserveRecord book = _books[home.NodeUid.Value];
         if (home.Life is null || book.Highest(new NetworkUid(Reserving.Value), null, _ => false) is not { } row || !giveUp())
@@ -185,7 +185,7 @@ internal sealed partial class ScriptedClients
         }
 
         var attachment = new AttachmentId(new UInt128(((ulong)++_helpNumber << 32) | 720896ul, 3));
-        var helping = new Helping(home, attachment, book.Holder, new LedgerCommand.UseReserve(
+        var helping = new Helping(home, attachment, book.Holder, new ConsensusCommand.UseReserve(
             attachment, Reserving, asked.NicName, asked.Mac, home.NodeUid, Ipv4.ToAddress(row.Address), row.GrantIndex));
         _books[home.NodeUid.Value] = book.Taken(row, new AttachmentId(attachment.Value));
         _helpings.Add(helping);
@@ -193,7 +193,7 @@ internal sealed partial class ScriptedClients
         group.Record.NoteTaken(Reserving, helping.Use.Address.ToString(), attachment);
 
         // Release the first attachment, because it may have been granted an address. While it holds the MAC, the second one gets no lease.
-        Request(home, new LedgerCommand.Release(asked.Attachment, home.NodeUid, Reserving), _ =>
+        Request(home, new ConsensusCommand.Release(asked.Attachment, home.NodeUid, Reserving), _ =>
         {
             _givenUp.Add(asked.Attachment);
             if (helping is { IsDetached: false, IsForgotten: false })
@@ -203,9 +203,9 @@ internal sealed partial class ScriptedClients
         });
     }
 
-    private void Reported(Helping helping, LedgerResult result)
+    private void Reported(Helping helping, ConsensusResult result)
     {
-        if (result is LedgerResult.Granted granted)
+        if (result is ConsensusResult.Granted granted)
         {
             helping.IsCommitted = true;
             group.Record.NoteAnswered(helping.Attachment, granted.Address.ToString());
@@ -224,7 +224,7 @@ internal sealed partial class ScriptedClients
             if (_ordinary.Find(a => a.NodeUid == home.NodeUid) is { } lease)
             {
                 _ordinary.Remove(lease);
-                Request(home, new LedgerCommand.Release(lease.Attachment, home.NodeUid, Reserving), _ => _givenUp.Add(lease.Attachment));
+                Request(home, new ConsensusCommand.Release(lease.Attachment, home.NodeUid, Reserving), _ => _givenUp.Add(lease.Attachment));
             }
 
             return;
@@ -234,7 +234,7 @@ internal sealed partial class ScriptedClients
         Helping left = mine[group.Random.Next(mine.Length)];
         left.IsDetached = true;
         left.StopReport?.Invoke();
-        var release = new LedgerCommand.Release(left.Attachment, home.NodeUid, Reserving);
+        var release = new ConsensusCommand.Release(left.Attachment, home.NodeUid, Reserving);
         if (left.IsCommitted)
         {
             Request(home, release, _ => _givenUp.Add(left.Attachment));
@@ -243,7 +243,7 @@ internal sealed partial class ScriptedClients
         {
             Request(
                 home,
-                new LedgerCommand.ReturnReserve(Reserving, home.NodeUid, left.Use.Address, left.Use.GrantIndex, WasUsed: true),
+                new ConsensusCommand.ReturnReserve(Reserving, home.NodeUid, left.Use.Address, left.Use.GrantIndex, WasUsed: true),
                 _ => Request(home, release, _ => _givenUp.Add(left.Attachment)));
         }
     }
@@ -267,7 +267,7 @@ internal sealed partial class ScriptedClients
         return ReserveRecord.New(System.Buffers.Binary.BinaryPrimitives.ReadUInt128BigEndian(name));
     }
 
-    private sealed record Helping(SimulatedMember Home, AttachmentId Attachment, UInt128 Holder, LedgerCommand.UseReserve Use)
+    private sealed record Helping(SimulatedMember Home, AttachmentId Attachment, UInt128 Holder, ConsensusCommand.UseReserve Use)
     {
         public bool IsCommitted { get; set; }
 

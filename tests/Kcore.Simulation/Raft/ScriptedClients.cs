@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Raft;
 using Kcore.TestKit.Histories;
 
@@ -17,14 +17,14 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
 {
     private const long RetryMicros = 700_000;
 
-    private static readonly LedgerCommand.CreatePool[] Pools =
+    private static readonly ConsensusCommand.CreatePool[] Pools =
     [
         Pool(1, "private", "10.250.0.0/24", "10.250.0.1"),
         Pool(2, "tiny", "10.251.0.0/28", "10.251.0.1"),
     ];
 
     private readonly List<HistoryOperation> _history = [];
-    private readonly List<LedgerCommand.Allocate> _held = [];
+    private readonly List<ConsensusCommand.Allocate> _held = [];
     private uint _attachments;
 
     /// <summary>Number of requests that may still begin.</summary>
@@ -58,7 +58,7 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
         Waiting++;
         Ask(group.Members[0], Pools[which], Made, () => isMade);
 
-        void Made(LedgerResult result)
+        void Made(ConsensusResult result)
         {
             if (isMade)
             {
@@ -92,9 +92,9 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
         int dice = group.Random.Next(100);
         if (dice < 20 && _held.Count > 0)
         {
-            LedgerCommand.Allocate lease = _held[group.Random.Next(_held.Count)];
+            ConsensusCommand.Allocate lease = _held[group.Random.Next(_held.Count)];
             _held.Remove(lease);
-            Do(home, AddressAction.Release, lease, new LedgerCommand.Release(lease.Attachment, lease.NodeUid, lease.Network));
+            Do(home, AddressAction.Release, lease, new ConsensusCommand.Release(lease.Attachment, lease.NodeUid, lease.Network));
         }
         else if (dice < 40 && _attachments > 0)
         {
@@ -103,21 +103,21 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
         else
         {
             uint number = ++_attachments;
-            LedgerCommand.CreatePool pool = Pools[group.Random.Next(6) == 0 ? 1 : 0];
+            ConsensusCommand.CreatePool pool = Pools[group.Random.Next(6) == 0 ? 1 : 0];
             IPAddress? wanted = group.Random.Next(10) == 0 ? IPAddress.Parse($"10.250.0.{group.Random.Next(2, 255)}") : null;
-            var allocate = new LedgerCommand.Allocate(
+            var allocate = new ConsensusCommand.Allocate(
                 new AttachmentId(new UInt128(((ulong)number << 32) | 458752ul, 3)),
                 pool.Network,
                 $"nic-{number}",
                 new PhysicalAddress([2, 0, (byte)(number >> 24), (byte)(number >> 16), (byte)(number >> 8), (byte)number]),
                 home.NodeUid,
                 pool == Pools[0] ? wanted : null,
-                (home.Life?.Node.CommitIndex ?? 0) + LedgerState.RequestLifetime);
+                (home.Life?.Node.CommitIndex ?? 0) + ConsensusState.RequestLifetime);
             Do(home, AddressAction.Allocate, allocate, allocate);
         }
     }
 
-    private void Do(SimulatedMember home, AddressAction action, LedgerCommand.Allocate lease, LedgerCommand command)
+    private void Do(SimulatedMember home, AddressAction action, ConsensusCommand.Allocate lease, ConsensusCommand command)
     {
         int place = Begin(action, lease);
         bool isOver = false;
@@ -136,7 +136,7 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
 
         Ask(home, command, Answer, () => isOver);
 
-        void Answer(LedgerResult result)
+        void Answer(ConsensusResult result)
         {
             if (isOver)
             {
@@ -146,9 +146,9 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
             isOver = true;
             (AnswerKind kind, string? address) = result switch
             {
-                LedgerResult.Granted granted => (AnswerKind.Granted, granted.Address.ToString()),
-                LedgerResult.Refused { Code: ErrorCode.ResourceExhausted } => (AnswerKind.Exhausted, null),
-                LedgerResult.Refused => (AnswerKind.Refused, (string?)null),
+                ConsensusResult.Granted granted => (AnswerKind.Granted, granted.Address.ToString()),
+                ConsensusResult.Refused { Code: ErrorCode.ResourceExhausted } => (AnswerKind.Exhausted, null),
+                ConsensusResult.Refused => (AnswerKind.Refused, (string?)null),
                 _ => (AnswerKind.Released, null),
             };
             if (address is not null)
@@ -168,7 +168,7 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
         NetworkUid network = _history.First(operation => operation.Attachment == attachment.ToString()).Network == Pools[0].Network.ToString()
             ? Pools[0].Network
             : Pools[1].Network;
-        int place = Begin(AddressAction.Lookup, new LedgerCommand.Allocate(attachment, network, "", PhysicalAddress.None, default, null, 0));
+        int place = Begin(AddressAction.Lookup, new ConsensusCommand.Allocate(attachment, network, "", PhysicalAddress.None, default, null, 0));
         bool isOver = false;
         Try();
 
@@ -205,7 +205,7 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
     }
 
     // Repeats a request until it is answered or cancelled.
-    private void Ask(SimulatedMember home, LedgerCommand command, Action<LedgerResult> answer, Func<bool> isOver)
+    private void Ask(SimulatedMember home, ConsensusCommand command, Action<ConsensusResult> answer, Func<bool> isOver)
     {
         if (isOver())
         {
@@ -216,7 +216,7 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
         group.Hop(home, home, life => Offer(home, life, command, answer, hops: 2));
     }
 
-    private void Offer(SimulatedMember at, MemberLife life, LedgerCommand command, Action<LedgerResult> answer, int hops)
+    private void Offer(SimulatedMember at, MemberLife life, ConsensusCommand command, Action<ConsensusResult> answer, int hops)
     {
         if (life.Node.Role == RaftRole.Leader)
         {
@@ -237,7 +237,7 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
 
     private void Think(SimulatedMember home) => group.Clock.After(group.Random.Next(ThinkMicros), () => Next(home));
 
-    private int Begin(AddressAction action, LedgerCommand.Allocate lease)
+    private int Begin(AddressAction action, ConsensusCommand.Allocate lease)
     {
         Waiting++;
         _history.Add(new HistoryOperation(
@@ -252,6 +252,6 @@ internal sealed partial class ScriptedClients(SimulatedGroup group)
         _history[place] = _history[place] with { Returned = group.Clock.Now, Answer = kind, Address = address };
     }
 
-    private static LedgerCommand.CreatePool Pool(uint number, string name, string subnet, string gateway) => new(
+    private static ConsensusCommand.CreatePool Pool(uint number, string name, string subnet, string gateway) => new(
         new NetworkUid(new UInt128(((ulong)number << 32) | 589824ul, 3)), name, 4000 + number, IPNetwork.Parse(subnet), IPAddress.Parse(gateway), []);
 }

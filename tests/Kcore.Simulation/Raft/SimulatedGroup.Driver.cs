@@ -1,5 +1,5 @@
-using Kcore.Daemon.Ledger.State;
-using Kcore.Daemon.Storage.RaftLog;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Persistence.RaftLog;
 using Kcore.Raft;
 using Kcore.TestKit.Disks;
 
@@ -118,10 +118,10 @@ internal sealed partial class SimulatedGroup
             throw new InvariantException($"I-7: {life.Node.Self} applied {entry.Index} after {life.Applied}.");
         }
 
-        LedgerResult? result = entry.Kind == RaftEntryKind.Command ? life.State.Apply(entry.Index, entry.Data).Result : null;
+        ConsensusResult? result = entry.Kind == RaftEntryKind.Command ? life.State.Apply(entry.Index, entry.Data).Result : null;
         life.Applied = entry.Index;
         Record.NoteApplied(life.Node.Self, entry, result);
-        if (life.Proposals.Remove((entry.Index, entry.Term), out Action<LedgerResult>? answer))
+        if (life.Proposals.Remove((entry.Index, entry.Term), out Action<ConsensusResult>? answer))
         {
             answer(result!);
         }

@@ -1,5 +1,5 @@
-using Kcore.Daemon.Ledger.State;
-using Kcore.Daemon.Storage.RaftLog;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Persistence.RaftLog;
 using Kcore.Raft;
 
 namespace Kcore.Simulation.Raft;
@@ -167,7 +167,7 @@ internal sealed partial class SimulatedGroup
         StoreIdentity identity = member.BecomeNew(Cluster);
         if (isFounder)
         {
-            RaftStore.Found(member.Disk, identity, CommandCodec.Encode(new LedgerCommand.Found(Cluster, 1)), _profile.SegmentBytes);
+            RaftStore.Found(member.Disk, identity, CommandCodec.Encode(new ConsensusCommand.Found(Cluster, 1)), _profile.SegmentBytes);
         }
         else
         {

@@ -1,5 +1,5 @@
-using Kcore.Daemon.Ledger.State;
-using Kcore.Daemon.Storage.RaftLog;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Persistence.RaftLog;
 using Kcore.Gossip;
 using Kcore.Raft;
 using Kcore.TestKit.Disks;
@@ -49,7 +49,7 @@ internal sealed class MemberLife(RaftStore store, RaftNode node, int tickMicros)
 
     public RaftNode Node { get; } = node;
 
-    public LedgerState State { get; } = new();
+    public ConsensusState State { get; } = new();
 
     public int TickMicros { get; } = tickMicros;
 
@@ -64,7 +64,7 @@ internal sealed class MemberLife(RaftStore store, RaftNode node, int tickMicros)
     public bool IsSpaceCheckPlanned { get; set; }
 
     /// <summary>Callbacks of proposals, by the index and term at which they were appended.</summary>
-    public Dictionary<(ulong Index, ulong Term), Action<LedgerResult>> Proposals { get; } = [];
+    public Dictionary<(ulong Index, ulong Term), Action<ConsensusResult>> Proposals { get; } = [];
 
     /// <summary>Callbacks of reads by token. The argument is true if the read may be answered.</summary>
     public Dictionary<ulong, Action<bool>> Reads { get; } = [];

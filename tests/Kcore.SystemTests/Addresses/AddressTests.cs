@@ -171,9 +171,9 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
         const int rounds = 20;
         await ReadyAsync();
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "fresh", Three.NextSubnet());
-        using var a = new NodeApi(A.Socket, Until.Patience);
-        using var b = new NodeApi(B.Socket, Until.Patience);
-        using var c = new NodeApi(C.Socket, Until.Patience);
+        using var a = new NodeApi(A.Socket, Until.Timeout);
+        using var b = new NodeApi(B.Socket, Until.Timeout);
+        using var c = new NodeApi(C.Socket, Until.Timeout);
         var waited = new List<double>();
         int missed = 0;
         for (int i = 1; i <= rounds; i++)

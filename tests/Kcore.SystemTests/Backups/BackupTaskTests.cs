@@ -87,7 +87,7 @@ public sealed class BackupTaskTests(VmNodes nodes, ITestOutputHelper output) : V
     private async Task<string> CreateScheduleAsync(string name, LanNode node, TestVm vm, params string[] more)
     {
         string share = Directory.CreateDirectory(Path.Combine(node.Directory, name)).FullName;
-        await NodeLan.OneClusterAsync(Nodes.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(Nodes.Nodes, Until.Timeout);
         (await node.KctlAsync(["create", "schedule", name, "--to", share, "--new", "--vm", vm.Name, .. more])).OrThrow();
         return share;
     }

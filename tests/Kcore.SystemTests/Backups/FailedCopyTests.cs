@@ -15,7 +15,7 @@ public sealed class FailedCopyTests(ITestOutputHelper output)
     private const string Vm = "db", Schedule = "nightly";
 
     /// <summary>restic repeats a failed write for about a minute.</summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(5);
 
     [Fact]
     public Task A_repository_that_is_full_unreachable_or_has_another_password_is_a_finding_until_its_repair() => OwnLan.OnAsync(1, output, async lan =>
@@ -68,7 +68,7 @@ public sealed class FailedCopyTests(ITestOutputHelper output)
     {
         VmBackups before = await StateAsync(node), now = before;
         (await node.KctlAsync("backup", "vm", Vm, "--schedule", Schedule)).OrThrow();
-        await Until.SeenAsync(_patience, "the schedule has made a backup and tried to copy it", async () =>
+        await Until.SeenAsync(_timeout, "the schedule has made a backup and tried to copy it", async () =>
         {
             now = await StateAsync(node);
             return now.Backups > before.Backups && (now.Copied != before.Copied || now.CopyFailure?.Time > now.Latest) ? null : $"{now}";

@@ -46,11 +46,11 @@ public sealed class LostBackupNodeTests(ITestOutputHelper output)
         string share = Directory.CreateDirectory(Path.Combine(lan.Directory, "share")).FullName;
         await TestVm.CreateAsync(owner, "db", "private", image);
         TestVm old = await TestVm.CreateAsync(owner, "old", "private", image, "--stopped");
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
         (await maker.KctlAsync("create", "schedule", "nightly", "--to", share, "--new", "--node", maker.Name, "--node", owner.Name)).OrThrow();
         (await maker.KctlAsync("backup", "vm", "--all", "--schedule", "nightly", "--wait")).OrThrow();
         await old.DeleteAsync();
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
         Assert.All((await owner.SchedulesAsync()).Single().Vms, vm => Assert.Equal(maker.Name, vm.Node));
         return share;
     }

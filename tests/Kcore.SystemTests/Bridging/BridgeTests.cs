@@ -10,7 +10,7 @@ namespace Kcore.SystemTests.Bridging;
 /// <summary>Networks of type bridge, which connect guests to a physical network through a network card or a VLAN.</summary>
 public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     [Fact]
     public async Task Guests_are_on_the_uplinks_network_and_the_uplink_is_given_back_as_it_was()
@@ -72,7 +72,7 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
             await A.KctlAsync("delete", "network", "office");
         }
 
-        await Until.SeenAsync(Patience, "the node is as it was", async () =>
+        await Until.SeenAsync(Timeout, "the node is as it was", async () =>
             before.DifferencesTo(await HostSnapshot.TakeAsync(A)).Where(IsConfigured).ToArray() is { Length: > 0 } differences ? string.Join('\n', differences) : null);
         Assert.Contains("state DOWN", await Command.OutputAsync("ip", "-n", A.Namespace, "link", "show", "eth1"), StringComparison.Ordinal);
     }
@@ -103,10 +103,10 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
 
             before = await Lan.AttachAsync(A, "floor", "pc");
             await Command.OutputAsync("ip", "-n", before.Namespace, "addr", "add", "10.77.0.78/24", "dev", "eth0");
-            await Until.SeenAsync(Patience, "every node knows the NIC", async () => (await C.NicsAsync("floor")).Length == 1 ? null : "not yet");
+            await Until.SeenAsync(Timeout, "every node knows the NIC", async () => (await C.NicsAsync("floor")).Length == 1 ? null : "not yet");
             using PacketSocket heard = PacketSocket.Open(C.Namespace, "eth0", 0x8035);
             byte[] mac = PacketSocket.ParseMac(before.Nic.Mac);
-            Task<IReadOnlyList<byte[]>> announced = heard.CollectAsync(Until.Patience, f => f.AsSpan(6, 6).SequenceEqual(mac), most: 1);
+            Task<IReadOnlyList<byte[]>> announced = heard.CollectAsync(Until.Timeout, f => f.AsSpan(6, 6).SequenceEqual(mac), most: 1);
             await using ContinuousPing ping = await ContinuousPing.StartAsync(C.Namespace, "10.77.0.78", Path.Combine(Lan.Directory, "bridged.ping"));
 
             after = await Lan.MoveAsync(C, before, B, "--prepare");
@@ -145,7 +145,7 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
         {
             bool has = await HasVlansAsync();
             NetworkNode? node = null;
-            await Until.SeenAsync(Patience, "the network is settled", async () =>
+            await Until.SeenAsync(Timeout, "the network is settled", async () =>
                 (node = (await A.DescribeNetworkAsync("tagged")).Nodes.SingleOrDefault()) is { State: "Ready" or "Failed" } ? null : node?.State ?? "no node yet");
             NetworkDetail detail = await A.DescribeNetworkAsync("tagged");
             Assert.Equal((120, "eth0.120", "eth0"), (detail.Vlan, detail.VlanDevice, detail.Uplink));
@@ -165,7 +165,7 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
             (await A.KctlAsync("delete", "network", "tagged")).OrThrow();
         }
 
-        await Until.SeenAsync(Patience, "the bridge is removed", async () => await Link.FindAsync(A.Namespace, "kbr-tagged") is null ? null : "it still exists");
+        await Until.SeenAsync(Timeout, "the bridge is removed", async () => await Link.FindAsync(A.Namespace, "kbr-tagged") is null ? null : "it still exists");
     }
 
     // The kernel changes the IPv6 multicast groups of a device by itself whenever the device goes up or down.

@@ -60,9 +60,9 @@ public sealed class LanMigrationTests(ITestOutputHelper output)
         source.Pause();
         using PacketSocket heard = PacketSocket.Open(client, "eth0", Rarp);
         string[] complete = ["move", "nic", "pc", "--network", "site", "--to", target.Name, "--complete", "--force"];
-        await Until.SeenAsync(2 * Until.Patience, "the others hand the NIC over", async () =>
+        await Until.SeenAsync(2 * Until.Timeout, "the others hand the NIC over", async () =>
             await target.KctlAsync(complete) is { ExitCode: not 0 } failed ? failed.Stderr : null);
-        Assert.Equal(2, (await heard.CollectAsync(Until.Patience, _ => true, most: 2)).Count);
+        Assert.Equal(2, (await heard.CollectAsync(Until.Timeout, _ => true, most: 2)).Count);
 
         // After both announcements, the former guest draws the frames back.
         await pc.PingAsync("10.77.0.254");
@@ -79,7 +79,7 @@ public sealed class LanMigrationTests(ITestOutputHelper output)
             node.Start(new DaemonSettings());
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
         await FaultCourse.VotersAsync(lan, 3);
         LanNode first = lan.Nodes[0];
         (await first.KctlAsync("create", "network", "site", "--type", "bridge", "--all-nodes", "--uplink", "lan1", "--wait")).OrThrow();

@@ -35,7 +35,7 @@ internal sealed class NumberedFrames : IAsyncDisposable
         byte[] datagram = new byte[sizeof(int)];
         do
         {
-            await _receivers[place].ReceiveAsync(datagram).WaitAsync(Until.Patience);
+            await _receivers[place].ReceiveAsync(datagram).WaitAsync(Until.Timeout);
             number = BitConverter.ToInt32(datagram);
             _arrived.Add(number);
         }

@@ -19,7 +19,7 @@ public sealed class TrunkTests(ThreeNodes three, ITestOutputHelper output) : Sha
             guests.Add(await Lan.AttachAsync(A, "lan", "router", "--vlans", "20 - 29", "--vlans", "10"));
             Assert.Equal("0 10 20-29", await VlansAsync(A, guests[0].Nic.Device));
 
-            await NodeLan.OneClusterAsync(Lan.Nodes, Until.Patience);
+            await NodeLan.OneClusterAsync(Lan.Nodes, Until.Timeout);
             Assert.Matches("VLANs: +30\n", (await C.KctlAsync("set", "nic", "router", "--vlans", "30")).OrThrow().Stdout);
             Assert.Equal("0 30", await VlansAsync(A, guests[0].Nic.Device));
 

@@ -14,7 +14,7 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
 {
     private const int Port = 80, NatPort = 81;
 
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(90);
 
     [Fact]
     public Task All_ports_answer_at_the_address_during_a_restart_and_after_it_has_moved() => OnAsync(async (lan, client) =>
@@ -42,13 +42,13 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
         await holder.TerminateAsync();
         await EchoesAsync(open);
         holder.Start(holder.Settings);
-        await NodeLan.OneClusterAsync(lan.Nodes, _patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, _timeout);
         await EchoesAsync(open);
         Assert.Equal([holder], await OwnersAsync(lan.Nodes));
 
         // After the move, the end of the connection would not reach the server.
         open.Shutdown(SocketShutdown.Send);
-        Assert.Equal(0, await open.ReceiveAsync(new byte[1]).WaitAsync(_patience));
+        Assert.Equal(0, await open.ReceiveAsync(new byte[1]).WaitAsync(_timeout));
 
         (await holder.KctlAsync("node", "drain", holder.Name)).OrThrow();
         await MovesAsync(lan, from: holder);
@@ -70,20 +70,20 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
         output.Took("address-split", await MovesAsync(lan, from: first));
         Assert.Equal(1, await client.CountOwnersAsync());
         await client.GetsWebUiAsync();
-        await Until.SeenAsync(_patience, "the minority reports its state", async () =>
+        await Until.SeenAsync(_timeout, "the minority reports its state", async () =>
             (await first.ClusterAsync()).Address is { Node: null, Problem: { } problem } && problem.Contains("it has no quorum", StringComparison.Ordinal)
                 ? null
                 : "it does not");
 
         LanNode second = Assert.Single(await OwnersAsync(lan.Nodes));
         await lan.HealAsync();
-        await NodeLan.OneClusterAsync(lan.Nodes, _patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, _timeout);
         Assert.Equal([second], await OwnersAsync(lan.Nodes));
 
         second.Pause();
         await MovesAsync(lan, from: second);
         second.Resume();
-        await NodeLan.OneClusterAsync(lan.Nodes, _patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, _timeout);
 
         LanNode third = Assert.Single(await OwnersAsync(lan.Nodes));
         (await Netns.ExecAsync(lan.Switch, "ip", "link", "set", $"p{third.Address.Split('.')[^1]}", "down")).OrThrow();
@@ -104,14 +104,14 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
 
         (await Netns.ExecAsync(client.Namespace, "ip", "link", "set", "eth0", "address", Mac)).OrThrow();
         (await Netns.ExecAsync(client.Namespace, "ip", "address", "add", $"{ClusterAddress}/32", "dev", "eth0")).OrThrow();
-        await Until.SeenAsync(2 * _patience, "another node names the stranger", async () =>
+        await Until.SeenAsync(2 * _timeout, "another node names the stranger", async () =>
             (await other.KctlAsync("status")).Stdout is var shown && shown.Contains($"{Mac} {Uses}", StringComparison.Ordinal)
                 ? null
                 : shown);
         Assert.Equal([holder], await OwnersAsync(lan.Nodes));
 
         (await Netns.ExecAsync(client.Namespace, "ip", "address", "delete", $"{ClusterAddress}/32", "dev", "eth0")).OrThrow();
-        await Until.SeenAsync(_patience, "the finding ends", async () =>
+        await Until.SeenAsync(_timeout, "the finding ends", async () =>
             (await other.KctlAsync("status")).Stdout is var shown && shown.Contains(Uses, StringComparison.Ordinal) ? shown : null);
         await client.GetsWebUiAsync();
     });
@@ -126,10 +126,10 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
     /// <returns>The node that has the address.</returns>
     private static async Task<LanNode> SetAsync(NodeLan lan)
     {
-        KctlResult set = (await lan.Nodes[1].KctlAsync(["set", "cluster", "--address", ClusterAddress, "--https", HttpsPort], _patience)).OrThrow();
+        KctlResult set = (await lan.Nodes[1].KctlAsync(["set", "cluster", "--address", ClusterAddress, "--https", HttpsPort], _timeout)).OrThrow();
         Assert.Contains($"https://{ClusterAddress}:{HttpsPort}", set.Stdout, StringComparison.Ordinal);
         LanNode? holder = null;
-        await Until.SeenAsync(_patience, "all nodes name the same holder", async () =>
+        await Until.SeenAsync(_timeout, "all nodes name the same holder", async () =>
         {
             string?[] names = await Task.WhenAll(lan.Nodes.Select(async n => (await n.ClusterAsync()).Address?.Node));
             holder = await OwnersAsync(lan.Nodes) is [var only] && names.All(name => name == only.Name) ? only : null;
@@ -138,14 +138,14 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
         return holder!;
     }
 
-    private static Task<TimeSpan> MovesAsync(NodeLan lan, LanNode from) => Until.SeenAsync(_patience, $"the address has left {from.Name}", async () =>
+    private static Task<TimeSpan> MovesAsync(NodeLan lan, LanNode from) => Until.SeenAsync(_timeout, $"the address has left {from.Name}", async () =>
         await OwnersAsync(lan.Nodes) is var owners && owners is [var only] && only != from ? null : $"[{string.Join(", ", owners.Select(o => o.Name))}]");
 
     private static async Task PortsAnswerAsync(string netns)
     {
         foreach (int port in (int[])[Port, NatPort])
         {
-            await Until.SeenAsync(_patience, $"port {port} answers", () => Echo.AskAsync(netns, $"TCP:{ClusterAddress}:{port}"));
+            await Until.SeenAsync(_timeout, $"port {port} answers", () => Echo.AskAsync(netns, $"TCP:{ClusterAddress}:{port}"));
         }
     }
 
@@ -153,7 +153,7 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
     {
         byte[] answer = new byte[1];
         await connection.SendAsync(new byte[] { 7 });
-        Assert.Equal((1, 7), (await connection.ReceiveAsync(answer).WaitAsync(_patience), answer[0]));
+        Assert.Equal((1, 7), (await connection.ReceiveAsync(answer).WaitAsync(_timeout), answer[0]));
     }
 
     private Task OnAsync(Func<NodeLan, LanClient, Task> test) => OwnLan.OnAsync(3, output, async lan =>
@@ -163,7 +163,7 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
             node.Start(new DaemonSettings());
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, _patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, _timeout);
         await FaultCourse.VotersAsync(lan, 3);
         await test(lan, await AddAsync(lan));
     });

@@ -9,7 +9,7 @@ namespace Kcore.SystemTests.Cluster;
 /// <summary>Nodes that are removed although they still have guests, and how they rejoin.</summary>
 public sealed class ForcedDepartureTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(40);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(40);
 
     [Trait("Category", "slow")]
     [Fact]
@@ -21,8 +21,8 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
             node.Start();
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
-        await Until.SeenAsync(Patience, "all three nodes vote", async () =>
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
+        await Until.SeenAsync(Timeout, "all three nodes vote", async () =>
             (await asked.StatusAsync()).Consensus.Voters is { Length: 3 } ? null : "not yet");
         foreach (LanNode node in (LanNode[])[stays, goes])
         {
@@ -31,7 +31,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
             await node.AnswersAsync();
         }
 
-        await Until.SeenAsync(Patience, "both are seen under their new name", async () =>
+        await Until.SeenAsync(Timeout, "both are seen under their new name", async () =>
             (await asked.StatusAsync()).Members.Count(m => m is { Name: "debian", Status: "alive" }) == 2 ? null : "not yet");
         string kept = (await stays.StatusAsync()).NodeId, gone = (await goes.StatusAsync()).NodeId;
 
@@ -53,7 +53,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
             node.Start(new DaemonSettings { Mdns = true });
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         await NodeLan.SettledAsync(lan.Nodes);
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "forced", "10.68.0");
         Guest home = await lan.AttachAsync(stays, "forced", "home");
@@ -66,7 +66,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
         string left = (await leaves.StatusAsync()).NodeId;
         Assert.Contains("left Node", (await leaves.KctlAsync("node", "leave", "--force")).OrThrow().Stdout, StringComparison.Ordinal);
         await NothingOfOursAsync(leaves);
-        await NodeLan.OneClusterAsync([stays, removed], Patience);
+        await NodeLan.OneClusterAsync([stays, removed], Timeout);
         await WithoutAsync(network, leaves, stays, removed);
         Assert.DoesNotContain(await stays.NicsAsync("forced"), n => n.Name == "lost");
         await lan.RemoveGuestAsync(lost);
@@ -74,7 +74,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
         // The node rejoins with a token and a new identity, and its next guest gets a new address.
         string token = (await stays.KctlAsync("cluster", "token")).OrThrow().Stdout.Trim();
         (await leaves.KctlAsync("cluster", "join", token)).OrThrow();
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         Assert.NotEqual(left, (await leaves.StatusAsync()).NodeId);
         await network.ReadyAsync();
         Guest again = await lan.AttachAsync(leaves, "forced", "again");
@@ -87,8 +87,8 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
         KctlResult alive = await stays.KctlAsync("node", "remove", removed.Name);
         Assert.True(alive.ExitCode == 4 && alive.Stderr.Contains("is alive", StringComparison.Ordinal), alive.ToString());
         Assert.Contains("removed Node", (await stays.KctlAsync("node", "remove", removed.Name, "--force")).OrThrow().Stdout, StringComparison.Ordinal);
-        await Until.SeenAsync(Patience, "the node knows that it was removed", async () => (await removed.StatusAsync()).Phase is var phase && phase == "removed" ? null : phase);
-        await NodeLan.OneClusterAsync([stays, leaves], Patience);
+        await Until.SeenAsync(Timeout, "the node knows that it was removed", async () => (await removed.StatusAsync()).Phase is var phase && phase == "removed" ? null : phase);
+        await NodeLan.OneClusterAsync([stays, leaves], Timeout);
         await WithoutAsync(network, removed, stays, leaves);
         Assert.False(await AnswersAsync(home, cut), "A guest of a removed node still answers guests of other nodes");
         Assert.Equal(0, (await cut.ExecAsync("ping", "-n", "-c", "1", "-W", "1", network.Gateway)).ExitCode);
@@ -97,7 +97,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
         // A reset with --forget-key creates a new key and a cluster of one node, which does not find the others.
         string oldKey = await File.ReadAllTextAsync(removed.KeyPath);
         (await removed.KctlAsync("node", "reset", "--force", "--forget-key")).OrThrow();
-        await Until.SeenAsync(Patience, "the node is the only member of a new cluster", async () =>
+        await Until.SeenAsync(Timeout, "the node is the only member of a new cluster", async () =>
             (await removed.KctlAsync("status")).ExitCode == 6 ? "no answer" : await removed.StatusAsync() is { Phase: "member", Members.Length: 1 } s && s.NodeId != gone ? null : "not yet");
         Assert.NotEqual(oldKey, await File.ReadAllTextAsync(removed.KeyPath));
         Assert.NotEqual((await stays.StatusAsync()).ClusterId, (await removed.StatusAsync()).ClusterId);
@@ -106,7 +106,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
         await lan.RemoveGuestAsync(cut);
 
         (await removed.KctlAsync("cluster", "join", token)).OrThrow();
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         await network.ReadyAsync();
         Guest last = await lan.AttachAsync(removed, "forced", "last");
         Assert.Equal(5, new HashSet<string>([home.Address, cut.Address, lost.Address, again.Address, last.Address], StringComparer.Ordinal).Count);

@@ -43,7 +43,7 @@ public sealed class ForwardingTests
             there.Resume();
             return images.Contains("Unavailable", StringComparison.Ordinal) ? null : images;
         });
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
         await there.KillAsync();
         KctlResult down = await here.KctlAsync("get", "images", "--target-node", there.Name);
         Assert.Contains($"node {there.Name} cannot be reached; nothing was changed", down.Stderr, StringComparison.Ordinal);

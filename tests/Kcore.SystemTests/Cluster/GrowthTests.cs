@@ -18,7 +18,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
             node.Start(new DaemonSettings { Mdns = true });
         }
 
-        TimeSpan formed = await NodeLan.OneClusterAsync(three, Until.Patience);
+        TimeSpan formed = await NodeLan.OneClusterAsync(three, Until.Timeout);
         output.Took("formation", formed);
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, three, "growing", "10.60.0");
         await network.AttachAsync(three[0], "g1");

@@ -13,7 +13,7 @@ public sealed class JoinTests(ITestOutputHelper output)
 {
     private const string Router = "10.77.0.200";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
     private static readonly DaemonSettings OwnKey = new() { Mdns = false, SharedKey = false };
 
     [Fact]
@@ -77,14 +77,14 @@ public sealed class JoinTests(ITestOutputHelper output)
         LanNode first = lan.Nodes[0], second = lan.Nodes[1], third = lan.Nodes[2];
         LinkSwitch inner = await LinkSwitch.CreateAsync(lan, 1, lan.Nodes);
         first.Start(new DaemonSettings());
-        await first.AnswersAsync(Patience);
+        await first.AnswersAsync(Timeout);
 
         second.Start(new DaemonSettings { Join = [inner.AddressOf(first)] });
-        await NodeLan.OneClusterAsync([first, second], Patience);
+        await NodeLan.OneClusterAsync([first, second], Timeout);
         Assert.Equal([inner.AddressOf(first), inner.AddressOf(second)], (await first.StatusAsync()).Members.Select(m => m.Address));
 
         third.Start(new DaemonSettings { Join = [first.Address] });
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         Assert.Equal(lan.Nodes.Select(inner.AddressOf), (await first.StatusAsync()).Members.Select(m => m.Address));
     });
 
@@ -92,8 +92,8 @@ public sealed class JoinTests(ITestOutputHelper output)
     {
         member.Start(OwnKey);
         host.Start(OwnKey with { Join = [contact] });
-        await member.AnswersAsync(Patience);
-        await host.AnswersAsync(Patience);
+        await member.AnswersAsync(Timeout);
+        await host.AnswersAsync(Timeout);
     }
 
     private static async Task AddGuestAsync(NodeLan lan, LanNode member)
@@ -107,7 +107,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     {
         string token = (await member.KctlAsync("cluster", "token")).OrThrow().Stdout.Trim();
 
-        KctlResult install = await host.KctlAsync(["node", "install", "--token", token], Patience);
+        KctlResult install = await host.KctlAsync(["node", "install", "--token", token], Timeout);
 
         JoinRefusalInfo? refusal = (await host.StatusAsync()).JoinRefusal;
         Assert.True(install.ExitCode == 4 && refusal is not null, install.ToString());
@@ -121,7 +121,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     private static async Task JoinsWithoutChainsAsync(NodeLan lan, LanNode node)
     {
         await Command.OutputAsync("ip", "netns", "exec", node.Namespace, "nft", "delete", "table", "ip", "site");
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         StatusReport status = await lan.Nodes[1].StatusAsync();
         Assert.Null(status.JoinRefusal);
         Assert.Null(status.Mesh);

@@ -8,7 +8,7 @@ namespace Kcore.SystemTests.Consensus;
 /// <summary>Three daemons whose majority is lost, or wrongly assumed to be lost, and the recovery of the third with <c>kcored recover</c>.</summary>
 public sealed class RecoveryTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     [Trait("Category", "slow")]
     [Fact]
@@ -47,7 +47,7 @@ public sealed class RecoveryTests(ITestOutputHelper output)
 
         survivor.Start();
         await survivor.AnswersAsync();
-        await Until.SeenAsync(Patience, "the survivor leads alone", async () =>
+        await Until.SeenAsync(Timeout, "the survivor leads alone", async () =>
             (await survivor.ClusterAsync()) is { Epoch: 2, Quorum: true, Voters.Length: 1, HeldBack: > 0 } ? null : "not yet");
         Assert.Equal(9, (await survivor.KctlAsync("cluster", "status")).ExitCode);
         Assert.Equal(0, (await cluster.AttachAsync(survivor)).ExitCode);
@@ -56,7 +56,7 @@ public sealed class RecoveryTests(ITestOutputHelper output)
         // The lost nodes start with empty disks, so they are new nodes with old names.
         foreach (LanNode node in lost)
         {
-            await Until.SeenAsync(Patience, $"{node.Name} is removed", async () =>
+            await Until.SeenAsync(Timeout, $"{node.Name} is removed", async () =>
             {
                 KctlResult removed = await survivor.KctlAsync("node", "remove", node.Name, "--force");
                 return removed.ExitCode == 0 ? null : removed.Stderr;
@@ -64,8 +64,8 @@ public sealed class RecoveryTests(ITestOutputHelper output)
             node.Start();
         }
 
-        await NodeLan.OneClusterAsync(cluster.Lan.Nodes, Patience);
-        await cluster.VotersAsync(3, Patience);
+        await NodeLan.OneClusterAsync(cluster.Lan.Nodes, Timeout);
+        await cluster.VotersAsync(3, Timeout);
         await AttachEverywhereAsync(cluster, 1);
         await cluster.NoDuplicatesAsync();
         await spare.AttachAsync(lost[0], "again");
@@ -73,7 +73,7 @@ public sealed class RecoveryTests(ITestOutputHelper output)
         // The lost nodes may have used their reserves, so no address of these reserves may be allocated again.
         foreach (LanNode node in cluster.Lan.Nodes)
         {
-            await Until.SeenAsync(Patience, $"{node.Name} knows the lease that came out of the reserve", async () =>
+            await Until.SeenAsync(Timeout, $"{node.Name} knows the lease that came out of the reserve", async () =>
                 (await ReservedNetwork.SeenByAsync(node)).Leases.Any(l => l.Nic == "alone" && l.Address == alone) ? null : "not yet");
         }
 
@@ -103,7 +103,7 @@ public sealed class RecoveryTests(ITestOutputHelper output)
         await cluster.Lan.HealAsync();
         foreach (LanNode node in cluster.Lan.Nodes)
         {
-            await Until.SeenAsync(Patience, $"{node.Name} reports the conflict", async () =>
+            await Until.SeenAsync(Timeout, $"{node.Name} reports the conflict", async () =>
                 (await node.StatusAsync()) is { Phase: "conflict" } ? null : "not yet");
         }
 
@@ -117,10 +117,10 @@ public sealed class RecoveryTests(ITestOutputHelper output)
         // The old majority loses its quorum. Its remaining node joins the recovered cluster and keeps its disk, its guests and their addresses.
         await others[1].KillAsync();
         Directory.Delete(others[1].DataDirectory, recursive: true);
-        await Until.SeenAsync(Patience, $"{others[0].Name} joins the recovered cluster", async () => (await others[0].ClusterAsync()).Epoch == 2 ? null : "not yet");
+        await Until.SeenAsync(Timeout, $"{others[0].Name} joins the recovered cluster", async () => (await others[0].ClusterAsync()).Epoch == 2 ? null : "not yet");
         Assert.True(Directory.Exists(Path.Combine(others[0].DataDirectory, "raft", "outgrown")));
         string[] told = [.. cluster.Told.Keys];
-        await Until.SeenAsync(Patience, "the recovered log knows every lease of the node", async () =>
+        await Until.SeenAsync(Timeout, "the recovered log knows every lease of the node", async () =>
         {
             string[] missing = [.. (await others[0].NicsAsync(VoterCluster.Network)).Where(n => n.Node == others[0].Name).Select(n => n.AttachmentId).Except(await LeasesAsync(survivor), StringComparer.Ordinal)!];
             return missing.Length == 0 ? null : string.Join(", ", missing);

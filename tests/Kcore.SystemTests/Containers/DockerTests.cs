@@ -21,13 +21,13 @@ public sealed class DockerTests(InstalledCluster cluster) : HostsTest(cluster), 
             external: true
         """;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
 
     [Fact]
     public async Task Containers_of_two_hosts_and_a_VM_find_each_other_and_come_back_after_a_power_failure()
     {
         SystemdHost a = Cluster.Hosts[0], b = Cluster.Hosts[1], c = Cluster.Hosts[2];
-        await Cluster.AgreeAsync(Patience);
+        await Cluster.AgreeAsync(Timeout);
         await a.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1/24", "--wait");
 
         // "ip netns exec" replaces this file with that of the namespace, if it exists.
@@ -77,11 +77,11 @@ public sealed class DockerTests(InstalledCluster cluster) : HostsTest(cluster), 
         await b.RunAsync("systemctl", "daemon-reload");
         await b.RunAsync("systemctl", "restart", "kcored.service");
         await SucceedsAsync(b, ["docker", "inspect", "--format", "{{.State.Running}}", "late"], "true\n");
-        await Until.SeenAsync(Patience, "the NIC of the removed container is gone", async () =>
+        await Until.SeenAsync(Timeout, "the NIC of the removed container is gone", async () =>
             await b.RunAsync("kctl", "get", "nics") is var left && left.Contains("\ndb ", StringComparison.Ordinal) ? left : null);
 
         await a.PowerOffAsync();
-        await a.PowerOnAsync(Patience);
+        await a.PowerOnAsync(Timeout);
         await FetchedAsync(c, ["ip", "netns", "exec", "guest", .. Curl, "http://web/"]);
         Assert.Equal(Fixed, await AddressAsync(a, "web"));
     }
@@ -113,7 +113,7 @@ public sealed class DockerTests(InstalledCluster cluster) : HostsTest(cluster), 
 
     /// <param name="expected">The output of the command. Null for any.</param>
     private static Task SucceedsAsync(SystemdHost host, IReadOnlyList<string> command, string? expected = null) => Until.SeenAsync(
-        Patience,
+        Timeout,
         $"{string.Join(' ', command)} succeeds on {host.Name}",
         async () => await host.TryAsync(command) is var answer && answer.ExitCode == 0 && answer.Stdout == (expected ?? answer.Stdout)
             ? null

@@ -14,7 +14,7 @@ public abstract class PodmanTests(InstalledCluster cluster) : HostsTest(cluster)
 
     private const string Reserved = "10.250.0.50";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
 
     /// <summary>Few, because each needs about a second. <c>KCORE_TEST_CONTAINERS=1000</c> starts more containers than the subnet has addresses.</summary>
     private static readonly int ShortLived = int.Parse(Environment.GetEnvironmentVariable("KCORE_TEST_CONTAINERS") ?? "10", CultureInfo.InvariantCulture);
@@ -26,7 +26,7 @@ public abstract class PodmanTests(InstalledCluster cluster) : HostsTest(cluster)
     public async Task Containers_of_two_hosts_serve_each_other_and_leave_no_lease_after_a_power_failure()
     {
         SystemdHost a = Cluster.Hosts[0], b = Cluster.Hosts[1];
-        await Cluster.AgreeAsync(Patience);
+        await Cluster.AgreeAsync(Timeout);
         await a.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1/24", "--wait");
         await a.RunAsync("kctl", "reserve", "nic", "web", "--network", "private", "--ip", Reserved);
         foreach (SystemdHost host in (SystemdHost[])[a, b])
@@ -55,7 +55,7 @@ public abstract class PodmanTests(InstalledCluster cluster) : HostsTest(cluster)
         await PodmanAsync(a, "podman", "run", "--detach", "--name", "lost", "--network", "kcore", "--volume", Programs, "box", "sleep", "1000");
         await LeasedAsync(b, "lost", "web");
         await a.PowerOffAsync();
-        await a.PowerOnAsync(Patience);
+        await a.PowerOnAsync(Timeout);
         await LeasedAsync(b);
         await PodmanAsync(a, "podman", "start", "web");
         await LeasedAsync(b, "web");
@@ -73,7 +73,7 @@ public abstract class PodmanTests(InstalledCluster cluster) : HostsTest(cluster)
 
     private static Task FetchedAsync(SystemdHost host, params IReadOnlyList<string> command) => PrintsAsync(host, "h1", command);
 
-    private protected static Task PrintsAsync(SystemdHost host, string line, IReadOnlyList<string> command) => Until.SeenAsync(Patience, $"the page of {line}", async () =>
+    private protected static Task PrintsAsync(SystemdHost host, string line, IReadOnlyList<string> command) => Until.SeenAsync(Timeout, $"the page of {line}", async () =>
         await RunAsync(host, command) is var answer && answer.ExitCode == 0 && answer.Stdout == line + "\n" ? null : answer.ToString());
 
     /// <summary>Runs containers that end at once, two at a time.</summary>
@@ -89,7 +89,7 @@ public abstract class PodmanTests(InstalledCluster cluster) : HostsTest(cluster)
 
     /// <summary>Waits until exactly these containers have an address. The log releases one after its container has ended, and other hosts learn it later.</summary>
     private static Task LeasedAsync(SystemdHost host, params string[] containers) => Until.SeenAsync(
-        Patience,
+        Timeout,
         $"the leases on {host.Name} are those of: {string.Join(' ', containers)}",
         async () => await LeasesAsync(host) is var leases && leases.SequenceEqual(containers, StringComparer.Ordinal) ? null : string.Join(' ', leases));
 

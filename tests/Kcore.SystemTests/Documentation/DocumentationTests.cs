@@ -44,7 +44,7 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
         ("192.168.41.10", "10.77.0.1"), ("192.168.41.11", "10.77.0.2"), ("192.168.41.12", "10.77.0.3"), ("192.168.41.50", "10.77.0.50"),
     ];
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     public static TheoryData<string> Pages => new(PageScript.All.Select(p => p.Page));
 
@@ -54,7 +54,7 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
     {
         PageScript script = PageScript.All.Single(p => p.Page == page);
         SystemdHost first = Cluster.Hosts[0];
-        await Cluster.AgreeAsync(Patience);
+        await Cluster.AgreeAsync(Timeout);
         string[] lines = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, page));
         string functions = string.Join('\n', lines.Where(l => l.TrimStart().StartsWith("api()", StringComparison.Ordinal)));
         List<string> wrong = [];
@@ -129,7 +129,7 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
         ? ShellAsync(Cluster.Hosts.Single(host => host.Name == name), command)
         : ShellAsync(Cluster.Hosts[0], line);
 
-    private static Task<CommandResult> ShellAsync(SystemdHost host, string script) => host.TryAsync(["env", "--chdir=/root", "sh", "-c", script], Patience);
+    private static Task<CommandResult> ShellAsync(SystemdHost host, string script) => host.TryAsync(["env", "--chdir=/root", "sh", "-c", script], Timeout);
 
     private static string Real(string text) => _names.Aggregate(text, (all, name) => all.Replace(name.Shown, name.Real, StringComparison.Ordinal));
 

@@ -46,7 +46,7 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
     private readonly DrillShell _shell = new(lan, output);
     private LanNode[] _cutOff = [];
 
-    public static TimeSpan Patience { get; } = TimeSpan.FromMinutes(3);
+    public static TimeSpan Timeout { get; } = TimeSpan.FromMinutes(3);
 
     public NodeLan Lan => lan;
 
@@ -126,7 +126,7 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
         }
 
         // A host that was removed answers, but not as a member.
-        await Until.SeenAsync(Patience, "the daemons answer", async () =>
+        await Until.SeenAsync(Timeout, "the daemons answer", async () =>
         {
             await Task.WhenAll(nodes.Select(node => node.StatusAsync()));
             return null;
@@ -138,12 +138,12 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
     {
         await AddHostAsync(spare, VmNodes.BiosSettings with { SharedKey = false });
         await CutOffAsync([.. _cutOff.Except([spare])]);
-        await spare.AnswersAsync(Patience);
+        await spare.AnswersAsync(Timeout);
         await new AdviceFollower(_shell.RunAsync).FollowAsync(spare.Name, Commands("All hosts")[0]);
     }
 
     /// <summary>After a boot, a missing quorum is reported before a missing node, and it ends by itself.</summary>
-    public Task ReportsFailureAsync(LanNode node) => Until.SeenAsync(Patience, $"{node.Name} reports the failure", async () =>
+    public Task ReportsFailureAsync(LanNode node) => Until.SeenAsync(Timeout, $"{node.Name} reports the failure", async () =>
         (await node.StatusAsync()).Findings?.Any(f => f is { Severity: "failure", Check: not "quorum" }) == true
             ? null
             : $"{await _shell.RunAsync(node.Name, "kctl status")}");
@@ -194,7 +194,7 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
     {
         // A cluster that has a network is never dissolved into that of a later node, so the first node stays a voter.
         await AddHostAsync(A, VmNodes.BiosSettings);
-        await A.AnswersAsync(Patience);
+        await A.AnswersAsync(Timeout);
         (await A.KctlAsync("create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.94.0.1", "--wait")).OrThrow();
         foreach (LanNode node in lan.Nodes.Take(1..site.Hosts))
         {
@@ -202,7 +202,7 @@ internal sealed class Drill(NodeLan lan, DrillSite site, ITestOutputHelper outpu
         }
 
         await (site.Hosts == 3 ? FaultCourse.VotersAsync(lan, 3) : Task.CompletedTask);
-        await Until.SeenAsync(Patience, "all nodes have the log", async () =>
+        await Until.SeenAsync(Timeout, "all nodes have the log", async () =>
             await A.ClusterAsync() is var log && log.Voters.Concat(log.Learners).Count(m => m.State == "ok") == site.Hosts
                 ? null
                 : "not yet");

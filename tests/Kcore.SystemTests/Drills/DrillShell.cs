@@ -9,7 +9,7 @@ internal sealed class DrillShell(NodeLan lan, ITestOutputHelper output)
 {
     private const string KeyFile = "/etc/kcore/cluster.key";
 
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(3);
 
     private readonly HashSet<string> _shown = new(StringComparer.Ordinal);
 
@@ -49,7 +49,7 @@ internal sealed class DrillShell(NodeLan lan, ITestOutputHelper output)
                 return new CommandResult(string.Join(' ', words), await node.TerminateAsync(), "", "", TimeSpan.Zero);
             case ["systemctl", "start", "kcored"]:
                 node.Start();
-                return new CommandResult(string.Join(' ', words), 0, "", "", await node.AnswersAsync(_patience));
+                return new CommandResult(string.Join(' ', words), 0, "", "", await node.AnswersAsync(_timeout));
             case ["timedatectl", "set-ntp", "true"]:
                 WrongClock.Set(node, TimeSpan.Zero);
                 return new CommandResult(string.Join(' ', words), 0, "", "", TimeSpan.Zero);

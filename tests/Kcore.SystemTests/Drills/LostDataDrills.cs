@@ -36,6 +36,6 @@ public sealed class LostDataDrills(ITestOutputHelper output)
 
     /// <param name="query">The name of a disk. With <c>=TEXT</c>, the guest writes this text first.</param>
     private static Task<TimeSpan> ReadsAsync(ServingGuest guest, string query, string text) =>
-        Until.SeenAsync(Drill.Patience, $"the guest reads {text}", async () =>
+        Until.SeenAsync(Drill.Timeout, $"the guest reads {text}", async () =>
             await guest.AskAsync($"cgi-bin/disk?{query}") is var answer && answer.Trim() == $"16 MiB: {text}" ? null : answer);
 }

@@ -15,7 +15,7 @@ internal sealed class ServingGuest(TestVm vm, Guest observer, GuestWatch watch, 
         string image = await RequiresVms.TinyAsync();
         Guest observer = await drill.AttachAsync(drill.Lan.Nodes[^1], "observer");
         TestVm vm = await TestVm.CreateAsync(node, Drill.Vm, Drill.Network, image, replica is null ? [] : ["--copy-on", replica.Name]);
-        await vm.ServesAsync(observer, Drill.Patience);
+        await vm.ServesAsync(observer, Drill.Timeout);
         await (replica is null ? Task.CompletedTask : ProtectedCluster.ProtectedAsync(node, Drill.Vm));
         GuestWatch watch = await GuestWatch.StartAsync(observer.Namespace, vm.Address);
         return new ServingGuest(vm, observer, watch, (await watch.AskAsync()).BootId);
@@ -30,12 +30,12 @@ internal sealed class ServingGuest(TestVm vm, Guest observer, GuestWatch watch, 
         // A guest that has booted writes again only after it was asked.
         long flushed = watch.Record;
         GuestAnswer? answer = null;
-        await Until.SeenAsync(Drill.Patience, "the guest answers", async () =>
+        await Until.SeenAsync(Drill.Timeout, "the guest answers", async () =>
         {
             answer = await watch.AskAsync();
             return null;
         });
-        await watch.ReportsAsync(Drill.Patience);
+        await watch.ReportsAsync(Drill.Timeout);
         Assert.True(
             answer!.BootId == bootId ? watch.FailedWrites == 0 : answer.IsWhole && answer.Record >= flushed,
             $"the guest had flushed record {flushed}, {watch.FailedWrites} writes have failed, and it answers {answer}");

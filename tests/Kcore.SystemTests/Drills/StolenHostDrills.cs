@@ -25,7 +25,7 @@ public sealed class StolenHostDrills(ITestOutputHelper output)
         await drill.TypeAsync(drill.B, commands[1..]);
         await drill.TypeAsync(drill.C, commands[^1]);
 
-        await NodeLan.OneClusterAsync([drill.B, drill.C], Drill.Patience);
+        await NodeLan.OneClusterAsync([drill.B, drill.C], Drill.Timeout);
         await guest.HasItsDataAsync();
         await drill.AttachAsync(drill.C, "later");
         Assert.NotEqual(stolen, await KeyAsync(drill.B), StringComparer.Ordinal);

@@ -38,7 +38,7 @@ internal static class GuestProbe
     /// <summary>Returns the source address of the guest's packets as a host outside the LAN sees it.</summary>
     public static async Task<string> SourceSeenOutsideAsync(NodeLan lan, Guest guest)
     {
-        using CancellationTokenSource deadline = new(Until.Patience);
+        using CancellationTokenSource deadline = new(Until.Timeout);
 
         // Any free port. A child process that another test starts keeps the socket of the last call open until its exec.
         using Socket outside = Listen(lan.Switch, 0);

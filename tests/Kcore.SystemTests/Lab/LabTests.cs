@@ -58,7 +58,7 @@ public sealed class LabTests
         await lan.FaultAsync("icmp type echo-request icmp sequence 7 drop");
         await using ContinuousPing ping = await ContinuousPing.StartAsync(lan.Nodes[0].Namespace, lan.Nodes[1].Address, log);
         await Until.SeenAsync("ping has written its first line", () => Task.FromResult(File.Exists(log) ? null : "no file"));
-        await ping.AnsweredAsync(10, Until.Patience);
+        await ping.AnsweredAsync(10, Until.Timeout);
 
         PingReport report = await ContinuousPing.ReportUntilNowAsync(log);
 

@@ -28,7 +28,7 @@ internal sealed partial record LanClient(string Namespace)
     }
 
     /// <summary>Waits until the web UI answers at the address of the cluster.</summary>
-    public Task<TimeSpan> GetsWebUiAsync() => GetsAsync($"https://{ClusterAddress}:{HttpsPort}/", Until.Patience);
+    public Task<TimeSpan> GetsWebUiAsync() => GetsAsync($"https://{ClusterAddress}:{HttpsPort}/", Until.Timeout);
 
     public Task<TimeSpan> GetsAsync(string url, TimeSpan limit) => Until.SeenAsync(limit, $"{url} answers", async () =>
         await Netns.ExecAsync(Namespace, "curl", "-fsSk", "--noproxy", "*", "--connect-timeout", "0.5", "--max-time", "5", url) is { ExitCode: not 0 } failed

@@ -16,7 +16,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
     /// <summary>The address at which systemd-resolved answers.</summary>
     private const string Stub = "127.0.0.53";
 
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     [Fact]
     public Task Guests_of_overlay_and_nat_ask_their_own_node_which_asks_the_hosts_name_servers() => OnAsync(2, async lan =>
@@ -60,7 +60,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
         await AnswersAsync(onA, overlay.Gateway, "192.0.2.1");
         a.Start();
         await a.AnswersAsync();
-        await Until.SeenAsync(Patience, "nothing is left to do", async () => await a.KctlAsync("plan") is { ExitCode: not 0 } plan ? plan.ToString() : null);
+        await Until.SeenAsync(Timeout, "nothing is left to do", async () => await a.KctlAsync("plan") is { ExitCode: not 0 } plan ? plan.ToString() : null);
         Assert.Equal(pid, await OnlyAsync(a));
 
         // The resolver waits for the next guest, unless its networks are deleted.
@@ -70,7 +70,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
         await OnlyAsync(b);
         await nat.DisposeAsync();
         await overlay.DeleteAsync();
-        await Until.SeenAsync(Patience, "the resolver and its files are gone", async () =>
+        await Until.SeenAsync(Timeout, "the resolver and its files are gone", async () =>
             (await ResolversAsync(a)).Count > 0 ? "it runs" : Directory.Exists(Path.Combine(a.Directory, "dns")) ? "files are there" : null);
     });
 
@@ -88,7 +88,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
             one = await free.AttachAsync("one");
             other = await taken.AttachAsync("other");
             await AnswersAsync(one, free.Gateway, "192.0.2.1");
-            await Until.SeenAsync(Patience, "the status names the address", async () =>
+            await Until.SeenAsync(Timeout, "the status names the address", async () =>
                 (await node.KctlAsync("status")).Stdout is var said && said.Contains($"cannot answer at {taken.Gateway}", StringComparison.Ordinal) ? null : said);
         }
 
@@ -100,7 +100,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
         }
 
         await AnswersAsync(other, taken.Gateway, "192.0.2.1");
-        await Until.SeenAsync(Patience, "the status no longer names the address", async () =>
+        await Until.SeenAsync(Timeout, "the status no longer names the address", async () =>
             (await node.KctlAsync("status")).Stdout is var said && said.Contains("cannot answer", StringComparison.Ordinal) ? said : null);
     });
 
@@ -118,7 +118,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
     private static async Task<int> OnlyAsync(LanNode node)
     {
         int pid = 0;
-        await Until.SeenAsync(Patience, $"one resolver on {node.Name}", async () =>
+        await Until.SeenAsync(Timeout, $"one resolver on {node.Name}", async () =>
         {
             IReadOnlyList<int> running = await ResolversAsync(node);
             pid = running.Count > 0 ? running[0] : 0;

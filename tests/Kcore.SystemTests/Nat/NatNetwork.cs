@@ -51,7 +51,7 @@ internal sealed class NatNetwork : IAsyncDisposable
 
     /// <summary>Requests an address by DHCP on the guest's interface.</summary>
     public async Task<DhcpLease> AskAsync(Guest guest) =>
-        await DhcpExchange.RunAsync(guest.Namespace, "eth0", Until.Patience)
+        await DhcpExchange.RunAsync(guest.Namespace, "eth0", Until.Timeout)
             ?? throw new NotInTimeException($"Expected {guest.Name} to get an address by DHCP; no server answered");
 
     public async Task<int> ServerAsync() => (await ServersAsync()) is [var only] ? only : throw new NotInTimeException($"Expected one dnsmasq for {Name}");

@@ -11,7 +11,7 @@ namespace Kcore.SystemTests.Nat;
 /// <summary>A nat network on one node, with real DHCP, real traffic to the outside and published ports.</summary>
 public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     [Trait("Category", "short")]
     [Fact]
@@ -66,14 +66,14 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         await using NatNetwork beside = await NatNetwork.CreateAsync(Lan, A, "beside", Three.NextSubnet());
         Guest web = await lan.AttachAsync("web"), neighbour = await beside.AttachAsync("neighbour");
         await using Echo published = Echo.Tcp(web, 80, Lan.Directory), tcp = Echo.Tcp(web, 22, Lan.Directory), udp = Echo.Udp(web, 53, Lan.Directory);
-        await Until.SeenAsync(Patience, "the published port answers", () => Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:8081"));
+        await Until.SeenAsync(Timeout, "the published port answers", () => Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:8081"));
         await Command.OutputAsync("ip", "-n", Lan.Switch, "route", "add", web.Address, "via", A.Address);
         try
         {
             foreach (string port in (string[])[$"TCP:{web.Address}:22", $"UDP:{web.Address}:53"])
             {
-                await Until.SeenAsync(Patience, $"{port} answers the host", () => Echo.AskAsync(A.Namespace, port));
-                await Until.SeenAsync(Patience, $"{port} answers a guest of the host", () => Echo.AskAsync(neighbour.Namespace, port));
+                await Until.SeenAsync(Timeout, $"{port} answers the host", () => Echo.AskAsync(A.Namespace, port));
+                await Until.SeenAsync(Timeout, $"{port} answers a guest of the host", () => Echo.AskAsync(neighbour.Namespace, port));
                 Assert.NotNull(await Echo.AskAsync(Lan.Switch, port));
             }
         }
@@ -107,8 +107,8 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
 
         foreach (string from in (string[])[Lan.Switch, A.Namespace, other.Namespace, web.Namespace])
         {
-            await Until.SeenAsync(Patience, $"8080/tcp answers {from}", async () => await Echo.AskAsync(from, $"TCP:{A.Address}:8080"));
-            await Until.SeenAsync(Patience, $"5353/udp answers {from}", async () => await Echo.AskAsync(from, $"UDP:{A.Address}:5353"));
+            await Until.SeenAsync(Timeout, $"8080/tcp answers {from}", async () => await Echo.AskAsync(from, $"TCP:{A.Address}:8080"));
+            await Until.SeenAsync(Timeout, $"5353/udp answers {from}", async () => await Echo.AskAsync(from, $"UDP:{A.Address}:5353"));
         }
 
         NetworkDetail detail = await A.DescribeNetworkAsync("pub");
@@ -119,7 +119,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
 
         // Without its target NIC, the port is no longer forwarded.
         await lan.DetachAsync(web);
-        await Until.SeenAsync(Patience, "8080/tcp is closed", async () => await Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:8080") is null ? "it answers" : null);
+        await Until.SeenAsync(Timeout, "8080/tcp is closed", async () => await Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:8080") is null ? "it answers" : null);
     }
 
     [Fact]
@@ -128,7 +128,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         await ReadyAsync();
         await using BackgroundProcess service = BackgroundProcess.Start(
             "ip", ["netns", "exec", A.Namespace, "socat", "TCP-LISTEN:22,fork,reuseaddr", "EXEC:/bin/cat"], Path.Combine(Lan.Directory, "host-service.log"));
-        await Until.SeenAsync(Patience, "the host's service answers", async () => await Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:22"));
+        await Until.SeenAsync(Timeout, "the host's service answers", async () => await Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:22"));
         string named = $"socat (process {service.Pid})";
 
         KctlResult refused = await A.KctlAsync("create", "network", "jump", "--gateway-ip", "10.199.0.1", "--publish", "22:jump:80");
@@ -139,7 +139,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         Guest guest = await Lan.AttachAsync(A, "jump", "jump");
         try
         {
-            await Until.SeenAsync(Patience, "the node names the program that uses the port", async () =>
+            await Until.SeenAsync(Timeout, "the node names the program that uses the port", async () =>
                 (await A.KctlAsync("status")).Stdout is var said && said.Contains(named, StringComparison.Ordinal) ? null : said);
             Assert.Null(await Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:22"));
         }
@@ -163,7 +163,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         await using (BackgroundProcess other = await TakeAsync())
         {
             early = await lan.AttachAsync("early");
-            await Until.SeenAsync(Patience, "the program is named", async () =>
+            await Until.SeenAsync(Timeout, "the program is named", async () =>
                 (await A.KctlAsync("status")).Stdout is var said && said.Contains($"socat (process {other.Pid}) has UDP port 67", StringComparison.Ordinal) ? null : said);
         }
 
@@ -176,13 +176,13 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         Assert.Equal(web.Address, (await lan.AskAsync(web)).Address.ToString());
         await lan.DetachAsync(web);
         await lan.DetachAsync(early);
-        await Until.SeenAsync(Patience, "the server ends with the last NIC", async () => (await lan.ServersAsync()).Count == 0 ? null : "it runs");
+        await Until.SeenAsync(Timeout, "the server ends with the last NIC", async () => (await lan.ServersAsync()).Count == 0 ? null : "it runs");
 
         async Task<BackgroundProcess> TakeAsync()
         {
             BackgroundProcess other = BackgroundProcess.Start(
                 "ip", ["netns", "exec", A.Namespace, "socat", "UDP-RECV:67", "STDOUT"], Path.Combine(Lan.Directory, "host-dhcp.log"));
-            await Until.SeenAsync(Patience, "port 67 is taken", async () =>
+            await Until.SeenAsync(Timeout, "port 67 is taken", async () =>
                 (await Netns.ExecAsync(A.Namespace, "ss", "-lnup", "sport = :67")).Stdout is var said && said.Contains("socat", StringComparison.Ordinal) ? null : said);
             return other;
         }
@@ -259,7 +259,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
     {
         await ReadyAsync();
         await A.RestartAsync(locksTables: false);
-        await NodeLan.OneClusterAsync(Lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(Lan.Nodes, Until.Timeout);
         await using NatNetwork lan = await NatNetwork.CreateAsync(Lan, A, "drift", Three.NextSubnet());
         Guest web = await lan.AttachAsync("web");
         string ns = A.Namespace;
@@ -279,7 +279,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         await web.PingAsync(NodeLan.Outside);
 
         File.Delete(Path.Combine(A.Directory, "dhcp", "drift.hosts"));
-        await Until.SeenAsync(Patience, "the reservations are back", () =>
+        await Until.SeenAsync(Timeout, "the reservations are back", () =>
             Task.FromResult(File.Exists(Path.Combine(A.Directory, "dhcp", "drift.hosts")) ? null : "they are not"));
     }
 
@@ -322,13 +322,13 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         NetworkSummary row = (await A.KctlAsync("get", "networks", "-o", "json")).OrThrow()
             .Read(ApiJson.Default.ImmutableArrayNetworkSummary).Single(n => n.Name == "twin");
         Assert.Equal(("nat", false, 0, "kbr-twin"), (row.Type, row.Overlay, row.Vlan, row.Bridge));
-        await Until.SeenAsync(Patience, "two nodes are counted", async () =>
+        await Until.SeenAsync(Timeout, "two nodes are counted", async () =>
             (await A.DescribeNetworkAsync("twin")).Nodes.Length == 2 ? null : "fewer");
 
         KctlResult refused = await A.KctlAsync("delete", "network", "twin");
         Assert.True(refused.ExitCode == 4 && refused.Stderr.Contains("--target-node", StringComparison.Ordinal), refused.ToString());
         (await A.KctlAsync("delete", "network", "twin", "--target-node", B.Name)).OrThrow();
-        await Until.SeenAsync(Patience, "B has it no more", async () => await Link.FindAsync(B.Namespace, "kbr-twin") is null ? null : "it has");
+        await Until.SeenAsync(Timeout, "B has it no more", async () => await Link.FindAsync(B.Namespace, "kbr-twin") is null ? null : "it has");
         Assert.NotNull(await Link.FindAsync(A.Namespace, "kbr-twin"));
 
         // A NIC can be attached only on a node that has the network.

@@ -12,7 +12,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
     private const string Mac = "52:54:00:aa:bb:02";
     private const string Name = "guest-aabb02";
 
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     [Fact]
     public Task A_guest_of_another_program_is_a_full_member_of_the_network_and_keeps_its_address() => OwnLan.OnAsync(3, output, async lan =>
@@ -44,7 +44,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
 
         // A guest that is off keeps its address, and the node is healthy.
         await StopAsync(a, "vethone");
-        await Until.SeenAsync(Patience, "the NIC says that the guest is off", async () =>
+        await Until.SeenAsync(Timeout, "the NIC says that the guest is off", async () =>
             (await a.NicsAsync(network.Name)).Single(n => n.Name == Name) is { Reason: { } reason } && reason.Contains("is off", StringComparison.Ordinal) ? null : "not yet");
         KctlResult status = await a.KctlAsync("status");
         Assert.True(status.ExitCode == 0, $"Expected a healthy node: {status}");
@@ -57,7 +57,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
         Assert.Equal(address, await AddressAsync(moved, network));
         Assert.Equal("node-b", Assert.Single(await c.NicsAsync(network.Name), n => n.Name == Name).Node);
         await StopAsync(b, "vethsix");
-        await Until.SeenAsync(Patience, "the NIC of a guest that is off can be detached", async () =>
+        await Until.SeenAsync(Timeout, "the NIC of a guest that is off can be detached", async () =>
             await b.KctlAsync("detach", "nic", Name, "--network", network.Name) is { ExitCode: not 0 } refused ? refused.ToString() : null);
     });
 
@@ -69,17 +69,17 @@ public sealed class AdoptionTests(ITestOutputHelper output)
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "closed", "10.92.0", "--adopt", "reserved");
         await BootAsync(lan, node, network, "vethone", "one");
-        await Until.SeenAsync(Patience, "status names the device", async () =>
+        await Until.SeenAsync(Timeout, "status names the device", async () =>
             (await node.KctlAsync("status")).Stdout is var said && said.Contains("vethone on kbr-closed is not a NIC", StringComparison.Ordinal) ? null : said);
         KctlResult delete = await node.KctlAsync("delete", "network", "closed");
         Assert.True(delete.ExitCode != 0 && delete.Stderr.Contains("vethone", StringComparison.Ordinal), $"A network in use was deleted: {delete}");
 
         (await node.KctlAsync("reserve", "nic", "web", "--network", "closed", "--mac", Mac, "--ip", "10.92.0.77")).OrThrow();
-        await Until.SeenAsync(Patience, "the device is the reserved NIC", async () =>
+        await Until.SeenAsync(Timeout, "the device is the reserved NIC", async () =>
             (await node.NicsAsync("closed")).Any(n => n is { Name: "web", Address: "10.92.0.77/24", State: "Ready", Device: "vethone" }) ? null : "not yet");
-        await Until.SeenAsync(Patience, "the node is healthy", async () => await node.KctlAsync("status") is { ExitCode: not 0 } sick ? sick.ToString() : null);
+        await Until.SeenAsync(Timeout, "the node is healthy", async () => await node.KctlAsync("status") is { ExitCode: not 0 } sick ? sick.ToString() : null);
         await StopAsync(node, "vethone");
-        await Until.SeenAsync(Patience, "the NIC can be detached", async () =>
+        await Until.SeenAsync(Timeout, "the NIC can be detached", async () =>
             await node.KctlAsync("detach", "nic", "web", "--network", "closed") is { ExitCode: not 0 } refused ? refused.ToString() : null);
     });
 
@@ -98,7 +98,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
         Guest web = await network.AttachAsync(b, "web");
         Assert.Equal("10.93.0.50", web.Address);
         (await b.KctlAsync("detach", "nic", "web", "--network", "kept", "--keep")).OrThrow();
-        await Until.SeenAsync(Patience, "the other node knows that the NIC is gone", async () => (await a.NicsAsync("kept")).IsEmpty ? null : "not yet");
+        await Until.SeenAsync(Timeout, "the other node knows that the NIC is gone", async () => (await a.NicsAsync("kept")).IsEmpty ? null : "not yet");
         NicInfo again = (await a.KctlAsync("attach", "nic", "web", "--network", "kept", "-o", "json")).OrThrow().Read(ApiJson.Default.NicInfo);
         Assert.Equal(("10.93.0.50/24", web.Nic.Mac), (again.Address, again.Mac));
 
@@ -119,7 +119,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "six", "10.94.0", "--ipv6");
         Guest asks = await network.AttachAsync(b, "asks");
         string guest = await BootAsync(lan, a, network, "vethone", "one"), address = "";
-        await Until.SeenAsync(Patience, "the NIC can have an IPv6 address", async () =>
+        await Until.SeenAsync(Timeout, "the NIC can have an IPv6 address", async () =>
             (address = (await b.NicsAsync(network.Name)).FirstOrDefault(n => n.Name == Name)?.Ipv6Address ?? "").Length == 0 ? "not yet" : null);
         string name = $"{Name}.{network.Name}.kcore.internal";
         await NameIsAsync(asks, network, name, (await b.NicsAsync(network.Name)).Single(n => n.Name == Name).Address!.Split('/')[0]);
@@ -133,7 +133,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
         await Command.OutputAsync("ip", "-n", guest, "addr", "add", address, "dev", "eth0");
         await Until.SeenAsync(TimeSpan.FromSeconds(45), "the name leads to the address", async () => await PingAsync() is { ExitCode: not 0 } failed ? failed.ToString() : null);
         await StopAsync(a, "vethone");
-        await Until.SeenAsync(Patience, "the NIC can be detached", async () =>
+        await Until.SeenAsync(Timeout, "the NIC can be detached", async () =>
             await a.KctlAsync("detach", "nic", Name, "--network", network.Name) is { ExitCode: not 0 } refused ? refused.ToString() : null);
 
         Task<CommandResult> PingAsync() => Netns.ExecAsync(asks.Namespace, "ping", "-6", "-c", "1", "-W", "2", name);
@@ -162,6 +162,6 @@ public sealed class AdoptionTests(ITestOutputHelper output)
         return lease.Address.ToString();
     }
 
-    private static Task NameIsAsync(Guest asks, TestNetwork network, string name, string address) => Until.SeenAsync(Patience, $"{name} is {address}", async () =>
+    private static Task NameIsAsync(Guest asks, TestNetwork network, string name, string address) => Until.SeenAsync(Timeout, $"{name} is {address}", async () =>
         await DnsMessage.AskAsync(asks.Namespace, network.Gateway, name, System.Net.Sockets.ProtocolType.Udp, TimeSpan.FromSeconds(1)) is var said && said == address ? null : said ?? "no answer");
 }

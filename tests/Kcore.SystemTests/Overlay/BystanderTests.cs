@@ -17,11 +17,11 @@ public sealed class BystanderTests(ITestOutputHelper output)
         (LanNode source, LanNode bystander) = (lan.Nodes[0], lan.Nodes[1]);
         source.Start();
         await source.AnswersAsync();
-        await NodeLan.OneClusterAsync([source], Until.Patience);
+        await NodeLan.OneClusterAsync([source], Until.Timeout);
         bystander.Start();
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
         TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "crowd", "10.69.0");
-        using NodeApi api = new(source.Socket, Until.Patience), observed = new(bystander.Socket, Until.Patience);
+        using NodeApi api = new(source.Socket, Until.Timeout), observed = new(bystander.Socket, Until.Timeout);
         int count = 0;
         foreach (int size in (int[])[10, 200])
         {

@@ -26,7 +26,7 @@ public sealed class ClosedFirewallTests(ITestOutputHelper output)
 
     private const string ListMine = "nft list table inet mine";
 
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(3);
     private static readonly string _ufw = Path.Combine(Repository.Root, "out/tools/ufw");
 
     [Fact]
@@ -66,8 +66,8 @@ public sealed class ClosedFirewallTests(ITestOutputHelper output)
             member.Start(await InstallAsync(member));
             DaemonSettings waiting = await InstallAsync(host) with { SharedKey = false, Join = [member.Address] };
             host.Start(waiting with { Extra = [.. waiting.Extra, "--found", "never"] });
-            await member.AnswersAsync(_patience);
-            await Until.SeenAsync(_patience, "the host without a cluster admits the member", async () =>
+            await member.AnswersAsync(_timeout);
+            await Until.SeenAsync(_timeout, "the host without a cluster admits the member", async () =>
             {
                 string rules = await ShellAsync(host, ListMine);
                 return rules.Contains($"saddr {member.Address} tcp dport 7946", StringComparison.Ordinal) ? null : rules;
@@ -77,7 +77,7 @@ public sealed class ClosedFirewallTests(ITestOutputHelper output)
             string token = (await member.KctlAsync("cluster", "token", "--invite", host.Address)).OrThrow().Stdout.Trim();
             (await host.KctlAsync("cluster", "join", token)).OrThrow();
 
-            await NodeLan.OneClusterAsync([member, host], _patience);
+            await NodeLan.OneClusterAsync([member, host], _timeout);
             await ReachEachOtherAsync(lan, [member, host]);
             Assert.Contains($"saddr {host.Address} udp dport 4789", await ShellAsync(member, ListMine), StringComparison.Ordinal);
         });
@@ -90,7 +90,7 @@ public sealed class ClosedFirewallTests(ITestOutputHelper output)
             node.Start(await InstallAsync(node));
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, _patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, _timeout);
         await ReachEachOtherAsync(lan, lan.Nodes);
         string rules = await ShellAsync(lan.Nodes[1], list);
         output.WriteLine(rules);
@@ -117,14 +117,14 @@ public sealed class ClosedFirewallTests(ITestOutputHelper output)
         {
             foreach (string address in guests.Select(other => other.Address).Append("10.95.0.1"))
             {
-                await Until.SeenAsync(_patience, $"{guest.Name} reaches {address}", async () =>
+                await Until.SeenAsync(_timeout, $"{guest.Name} reaches {address}", async () =>
                 {
                     CommandResult ping = await Netns.ExecAsync(guest.Namespace, "ping", "-c", "1", "-W", "1", address);
                     return ping.ExitCode == 0 ? null : ping.ToString();
                 });
             }
 
-            await Until.SeenAsync(_patience, $"{guest.Node.Name} is healthy", async () =>
+            await Until.SeenAsync(_timeout, $"{guest.Node.Name} is healthy", async () =>
                 await guest.Node.KctlAsync("status") is { ExitCode: not 0 } bad ? $"{bad}" : null);
         }
     }

@@ -17,7 +17,7 @@ public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : Sha
     {
         await ReadyAsync();
         await A.RestartAsync(locksTables: false);
-        await NodeLan.OneClusterAsync(Lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(Lan.Nodes, Until.Timeout);
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "drift", Three.NextSubnet());
         Guest far = await network.AttachAsync(B, "far");
         await network.ForwardingIsExactAsync();

@@ -21,7 +21,7 @@ public sealed class FirewallTests(ITestOutputHelper output)
 
         """;
 
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     [Fact]
     public Task A_closed_firewall_is_opened_for_the_networks_and_closed_again_after_them() => OwnLan.OnAsync(2, output, async lan =>
@@ -37,24 +37,24 @@ public sealed class FirewallTests(ITestOutputHelper output)
         await using (TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "walled", "10.95.0"))
         {
             Guest a = await network.AttachAsync(lan.Nodes[0], "a"), b = await network.AttachAsync(lan.Nodes[1], "b");
-            await Until.SeenAsync(Patience, "the guests reach each other", async () =>
+            await Until.SeenAsync(Timeout, "the guests reach each other", async () =>
                 await Command.RunAsync("ip", ["netns", "exec", a.Namespace, "ping", "-c", "1", "-W", "1", b.Address]) is { ExitCode: not 0 } lost ? lost.ToString() : null);
-            await Until.SeenAsync(Patience, "nothing is blocked", async () => await lan.Nodes[0].KctlAsync("status") is { ExitCode: not 0 } bad ? bad.ToString() : null);
+            await Until.SeenAsync(Timeout, "nothing is blocked", async () => await lan.Nodes[0].KctlAsync("status") is { ExitCode: not 0 } bad ? bad.ToString() : null);
             const string Tunnel = "iifname \"eth0\" ip saddr 10.77.0.0/24 udp dport 4789 accept";
             Assert.Contains(Tunnel, await RulesAsync(lan.Nodes[0]), StringComparison.Ordinal);
 
             // Somebody loads his own rules again.
             await NftAsync(lan.Nodes[0], "delete table inet mine\n" + Closed);
-            await Until.SeenAsync(Patience, "the rule is there again", async () =>
+            await Until.SeenAsync(Timeout, "the rule is there again", async () =>
                 await RulesAsync(lan.Nodes[0]) is var now && now.Contains("4789", StringComparison.Ordinal) ? null : now);
 
             // The record outlives the daemon. If it may no longer change the firewall, it removes its rules.
             await lan.Nodes[1].KillAsync();
             lan.Nodes[1].Start(new DaemonSettings());
-            await Until.SeenAsync(Patience, "the rules are removed without permission", async () => await RulesAsync(lan.Nodes[1]) is var now && now == before ? null : now);
+            await Until.SeenAsync(Timeout, "the rules are removed without permission", async () => await RulesAsync(lan.Nodes[1]) is var now && now == before ? null : now);
         }
 
-        await Until.SeenAsync(Patience, "the firewall is as before", async () => await RulesAsync(lan.Nodes[0]) is var now && now == before ? null : now);
+        await Until.SeenAsync(Timeout, "the firewall is as before", async () => await RulesAsync(lan.Nodes[0]) is var now && now == before ? null : now);
         string events = (await lan.Nodes[0].KctlAsync("events")).Stdout;
         Assert.Contains("FirewallRuleAdded", events, StringComparison.Ordinal);
         Assert.Contains("FirewallRuleRemoved", events, StringComparison.Ordinal);
@@ -73,7 +73,7 @@ public sealed class FirewallTests(ITestOutputHelper output)
 
         string before = await RulesAsync(a);
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
-        (await a.KctlAsync(["set", "cluster", "--https", "8443", "--address", ClusterAddress], Patience)).OrThrow();
+        (await a.KctlAsync(["set", "cluster", "--https", "8443", "--address", ClusterAddress], Timeout)).OrThrow();
         foreach ((LanNode client, LanNode server) in new[] { (a, b), (b, a) })
         {
             await AnswersAsync(client, $"{server.Address}:8443");
@@ -86,12 +86,12 @@ public sealed class FirewallTests(ITestOutputHelper output)
         {
             await Until.SeenAsync("the other program listens", async () =>
                 await Command.OutputAsync("ip", "netns", "exec", b.Namespace, "ss", "-Hltn", "sport = 9443") == "" ? "not yet" : null);
-            (await a.KctlAsync(["set", "cluster", "--https", "9443"], Patience)).OrThrow();
+            (await a.KctlAsync(["set", "cluster", "--https", "9443"], Timeout)).OrThrow();
             await AnswersAsync(b, $"{a.Address}:9443");
             await IsAsBeforeAsync(b);
         }
 
-        (await a.KctlAsync(["set", "cluster", "--https", "off"], Patience)).OrThrow();
+        (await a.KctlAsync(["set", "cluster", "--https", "off"], Timeout)).OrThrow();
         await IsAsBeforeAsync(a);
 
         Task IsAsBeforeAsync(LanNode node) => Until.SeenAsync($"the firewall of {node.Name} is as before", async () =>

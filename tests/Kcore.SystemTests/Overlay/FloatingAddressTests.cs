@@ -15,7 +15,7 @@ public sealed class FloatingAddressTests(ThreeNodes three, ITestOutputHelper out
     private const ushort Arp = 0x0806;
     private const string VirtualMac = "00:00:5e:00:01:33";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [Fact]
     public Task A_floating_address_is_reached_from_everywhere_after_each_failover() => FailOverAsync();
@@ -60,7 +60,7 @@ public sealed class FloatingAddressTests(ThreeNodes three, ITestOutputHelper out
             await ReachedAsync(first);
 
             await network.DetachAsync(first);
-            await Until.SeenAsync(Patience, "the address has ended with its NIC", async () =>
+            await Until.SeenAsync(Timeout, "the address has ended with its NIC", async () =>
                 (await B.DescribeNetworkAsync(network.Name)).FloatingAddresses is [var left, ..] ? left.ToString() : null);
         }
         finally
@@ -73,17 +73,17 @@ public sealed class FloatingAddressTests(ThreeNodes three, ITestOutputHelper out
         async Task ReachedAsync(Guest holder)
         {
             var expected = new FloatingAddressInfo(vip, holder.Name, holder.Node.Name, "alive");
-            await Until.SeenAsync(Patience, $"{holder.Name} has the address", async () =>
+            await Until.SeenAsync(Timeout, $"{holder.Name} has the address", async () =>
                 (await C.DescribeNetworkAsync(network.Name)).FloatingAddresses is var seen && seen.Contains(expected) ? null : $"[{string.Join(' ', seen)}]");
             await Task.WhenAll(
             [
                 .. Lan.Nodes.Select(n => n.Namespace).Concat([near.Namespace, far.Namespace, Lan.Switch]).Select(from => PingsAsync(from, vip)),
-                .. Lan.Nodes.Select(n => Until.SeenAsync(Patience, $"{n.Name} forwards", () => Echo.AskAsync(Lan.Switch, $"TCP:{n.Address}:{Port}"))),
+                .. Lan.Nodes.Select(n => Until.SeenAsync(Timeout, $"{n.Name} forwards", () => Echo.AskAsync(Lan.Switch, $"TCP:{n.Address}:{Port}"))),
             ]);
         }
     }
 
-    private static Task<TimeSpan> PingsAsync(string from, string address) => Until.SeenAsync(Patience, $"{address} answers {from}", async () =>
+    private static Task<TimeSpan> PingsAsync(string from, string address) => Until.SeenAsync(Timeout, $"{address} answers {from}", async () =>
         await Netns.ExecAsync(from, "ping", "-n", "-c", "1", "-W", "0.2", address) is { ExitCode: not 0 } result ? result.ToString() : null);
 
     /// <summary>Does what keepalived does with <c>use_vmac</c>: the address is on a device with the virtual MAC of VRRP, and is announced once.</summary>

@@ -15,7 +15,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
 {
     private const int Dns = 53, Ssh = 22;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     /// <summary>Few, to keep the suite short. <c>KCORE_TEST_STARTS=1000</c> starts the guest more often.</summary>
     private static readonly int Starts = int.Parse(Environment.GetEnvironmentVariable("KCORE_TEST_STARTS") ?? "20", CultureInfo.InvariantCulture);
@@ -27,7 +27,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);
         a.Start();
         b.Start();
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "starts", "10.95.0");
         (await a.KctlAsync("create", "group", "db", "--member", "db", "--allow", $"any:{Dns}/udp")).OrThrow();
         Guest client = await network.AttachAsync(b, "client"), db = await network.AttachAsync(a, "db");
@@ -40,7 +40,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
         Task<int> knocking = Task.Run(() => Netns.Run(client.Namespace, () => Knock(IPAddress.Parse(db.Address), enough.Token)));
         try
         {
-            using NodeApi api = new(a.Socket, Patience);
+            using NodeApi api = new(a.Socket, Timeout);
             for (int i = 0; i < Starts; i++)
             {
                 Assert.Equal("", (await api.DetachAsync(network.Name, db.Name)).TestFacts);
@@ -50,14 +50,14 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
                 }
 
                 Assert.Equal("", (await api.AttachAsync(again)).TestFacts);
-                await Until.SeenAsync(Patience, "the client reaches the open port", () => Task.FromResult(open.Available > 0 ? null : "not yet"));
+                await Until.SeenAsync(Timeout, "the client reaches the open port", () => Task.FromResult(open.Available > 0 ? null : "not yet"));
             }
 
             Assert.Equal((0, false), (closed.Available, closedTcp.Poll(TimeSpan.Zero, SelectMode.SelectRead)));
 
             // The client would have succeeded without the group.
             (await a.KctlAsync("delete", "group", "db")).OrThrow();
-            await Until.SeenAsync(Patience, "the client reaches the other ports", () =>
+            await Until.SeenAsync(Timeout, "the client reaches the other ports", () =>
                 Task.FromResult(closed.Available > 0 && closedTcp.Poll(TimeSpan.Zero, SelectMode.SelectRead) ? null : "not yet"));
         }
         finally
@@ -73,7 +73,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
     {
         LanNode node = lan.Nodes[0];
         node.Start(new DaemonSettings { LocksTables = false });
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "kept", "10.95.0");
         Guest db = await network.AttachAsync(node, "db"), web = await network.AttachAsync(node, "web");
         await using Echo dns = Echo.Udp(db, Dns, lan.Directory), ssh = Echo.Tcp(db, Ssh, lan.Directory);
@@ -81,7 +81,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
         await RulesHoldAsync();
 
         (await Netns.ExecAsync(node.Namespace, "nft", "delete", "table", "bridge", "kcore")).OrThrow();
-        TimeSpan repaired = await Until.SeenAsync(Patience, "the deleted rules are back", async () =>
+        TimeSpan repaired = await Until.SeenAsync(Timeout, "the deleted rules are back", async () =>
             await Netns.ExecAsync(node.Namespace, "nft", "list", "set", "bridge", "kcore", "filtered") is var set && set.Stdout.Contains($"\"{db.Nic.Device}\"", StringComparison.Ordinal) ? null : set.ToString());
         output.WriteLine($"deleted rules are back after {repaired.TotalMilliseconds:0} ms");
         await RulesHoldAsync();
@@ -94,18 +94,18 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
         Executable.Write(broken, "#!/bin/sh\necho 'Error: Could not process rule: Cannot allocate memory' >&2\nexit 1\n");
         await Command.OutputAsync("nsenter", [.. inDaemon, "mount", "--bind", broken, "/usr/sbin/nft"]);
         (await node.KctlAsync("set", "group", "db", "--allow", $"any:{Ssh}")).OrThrow();
-        await Until.SeenAsync(Patience, "status says that nft fails", async () =>
+        await Until.SeenAsync(Timeout, "status says that nft fails", async () =>
             await node.KctlAsync("status") is var status && status.ExitCode != 0 && status.Stdout.Contains("Cannot allocate memory", StringComparison.Ordinal) ? null : status.ToString());
         await RulesHoldAsync();
 
         await Command.OutputAsync("nsenter", [.. inDaemon, "umount", "--lazy", "/usr/sbin/nft"]);
-        await Until.SeenAsync(Patience, "the new rule holds", () => Echo.AskAsync(web.Namespace, $"TCP:{db.Address}:{Ssh}"));
-        await Until.SeenAsync(Patience, "the node is healthy", async () => await node.KctlAsync("status") is { ExitCode: not 0 } status ? status.ToString() : null);
+        await Until.SeenAsync(Timeout, "the new rule holds", () => Echo.AskAsync(web.Namespace, $"TCP:{db.Address}:{Ssh}"));
+        await Until.SeenAsync(Timeout, "the node is healthy", async () => await node.KctlAsync("status") is { ExitCode: not 0 } status ? status.ToString() : null);
 
         async Task RulesHoldAsync()
         {
-            await Until.SeenAsync(Patience, "the open port answers", () => Echo.AskAsync(web.Namespace, $"UDP:{db.Address}:{Dns}"));
-            await Until.SeenAsync(Patience, "the other port is closed", async () => await Echo.AskAsync(web.Namespace, $"TCP:{db.Address}:{Ssh}") is null ? "it answers" : null);
+            await Until.SeenAsync(Timeout, "the open port answers", () => Echo.AskAsync(web.Namespace, $"UDP:{db.Address}:{Dns}"));
+            await Until.SeenAsync(Timeout, "the other port is closed", async () => await Echo.AskAsync(web.Namespace, $"TCP:{db.Address}:{Ssh}") is null ? "it answers" : null);
         }
     });
 

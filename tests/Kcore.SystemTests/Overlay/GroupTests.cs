@@ -13,7 +13,7 @@ public sealed class GroupTests(ThreeNodes three, ITestOutputHelper output) : Sha
 {
     private const int Postgres = 5432, Ssh = 22;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task The_rules_of_a_group_hold_for_everybody_and_on_every_host()
@@ -40,7 +40,7 @@ public sealed class GroupTests(ThreeNodes three, ITestOutputHelper output) : Sha
             await other.PingAsync(db.Address);
             await ReachesAsync(A.Namespace, db, Ssh);
             await ReachesAsync(B.Namespace, db, Ssh);
-            await Until.SeenAsync(Patience, "the guest receives answers", async () => await Echo.AskAsync(db.Namespace, $"UDP:{other.Address}:53"));
+            await Until.SeenAsync(Timeout, "the guest receives answers", async () => await Echo.AskAsync(db.Namespace, $"UDP:{other.Address}:53"));
 
             // A machine of the LAN is refused, also if another host passes its packets on.
             foreach (LanNode router in (LanNode[])[A, B])
@@ -59,11 +59,11 @@ public sealed class GroupTests(ThreeNodes three, ITestOutputHelper output) : Sha
             }
 
             // Publishing a port is a permission.
-            await Until.SeenAsync(Patience, "the published port answers", async () => await Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:8090"));
+            await Until.SeenAsync(Timeout, "the published port answers", async () => await Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:8090"));
 
             // The refusal is reported with a command that allows the connection.
             string next = "";
-            await Until.SeenAsync(Patience, "the refusal to be described", async () =>
+            await Until.SeenAsync(Timeout, "the refusal to be described", async () =>
             {
                 KctlResult described = (await C.KctlAsync("describe", "group", "db", "-o", "json")).OrThrow();
                 next = described.Read(ApiJson.Default.GroupDetail).Refused.FirstOrDefault(r => r.From == "web-01" && r.Port == $"tcp {Ssh}")?.Next ?? "";
@@ -74,7 +74,7 @@ public sealed class GroupTests(ThreeNodes three, ITestOutputHelper output) : Sha
             (await C.KctlAsync(next.Split(' ')[1..])).OrThrow();
             await ReachesAsync(web.Namespace, db, Ssh);
 
-            await Until.SeenAsync(Patience, "the name of the group leads to a member", async () =>
+            await Until.SeenAsync(Timeout, "the name of the group leads to a member", async () =>
                 await DnsMessage.AskAsync(other.Namespace, network.Gateway, "web.group.kcore.internal", ProtocolType.Udp, TimeSpan.FromSeconds(1)) is var address
                 && (address == web.Address || address == remoteWeb.Address) ? null : address ?? "no answer");
 
@@ -99,8 +99,8 @@ public sealed class GroupTests(ThreeNodes three, ITestOutputHelper output) : Sha
     }
 
     private static Task ReachesAsync(string from, Guest to, int port) =>
-        Until.SeenAsync(Patience, $"{from} reaches {to.Name} at port {port}", async () => await Echo.AskAsync(from, $"TCP:{to.Address}:{port}"));
+        Until.SeenAsync(Timeout, $"{from} reaches {to.Name} at port {port}", async () => await Echo.AskAsync(from, $"TCP:{to.Address}:{port}"));
 
     private static Task RefusedAsync(string from, Guest to, int port) =>
-        Until.SeenAsync(Patience, $"{from} is refused by {to.Name} at port {port}", async () => await Echo.AskAsync(from, $"TCP:{to.Address}:{port}") is null ? "it answers" : null);
+        Until.SeenAsync(Timeout, $"{from} is refused by {to.Name} at port {port}", async () => await Echo.AskAsync(from, $"TCP:{to.Address}:{port}") is null ? "it answers" : null);
 }

@@ -10,7 +10,7 @@ public sealed class Ipv6LogTests(ITestOutputHelper output)
 {
     private const int Guests = 100, AtOnce = 16;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [Trait("Category", "slow")]
     [Fact]
@@ -18,7 +18,7 @@ public sealed class Ipv6LogTests(ITestOutputHelper output)
     {
         LanNode node = lan.Nodes[0];
         node.Start();
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
 
         // Guests in namespaces get their address at once. The network is not disposed, because detaching all guests would take longer than the test.
         TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "many", "10.96.0");
@@ -28,7 +28,7 @@ public sealed class Ipv6LogTests(ITestOutputHelper output)
             namespaces.Add(await lan.AddNamespaceAsync($"box-{i}"));
         }
 
-        using NodeApi api = new(node.Socket, Patience);
+        using NodeApi api = new(node.Socket, Timeout);
         await Parallel.ForEachAsync(
             namespaces,
             new ParallelOptions { MaxDegreeOfParallelism = AtOnce },
@@ -37,7 +37,7 @@ public sealed class Ipv6LogTests(ITestOutputHelper output)
         ulong before = (await node.ClusterAsync()).Last;
 
         (await node.KctlAsync("set", "network", network.Name, "--ipv6")).OrThrow();
-        await Until.SeenAsync(Patience, "all guests have an IPv6 address", async () =>
+        await Until.SeenAsync(Timeout, "all guests have an IPv6 address", async () =>
             (await node.NicsAsync(network.Name)).Count(n => n.Ipv6Address is not null) is var count && count == Guests ? null : $"{count} have one");
         Assert.Equal(before, (await node.ClusterAsync()).Last);
 

@@ -116,7 +116,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
             node.Start(new DaemonSettings { Mdns = false, Join = [a.Address] });
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
         await ConnectAsync(a.Namespace, b.Namespace, b.Address);
         foreach ((string encryption, string subnet) in new[] { ("none", "10.250.1"), ("wireguard", "10.250.2") })
         {
@@ -153,7 +153,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         Assert.Empty(await IpAsync(node, "route flush table 27492") + await IpAsync(node, "route flush table local proto 107"));
         node.Start(node.Settings);
         await CarriesAsync(lan, "eth1");
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
         Assert.Empty(await IpAsync(node, "link set eth0 up") + await IpAsync(node, $"address add {node.Address}/24 dev eth0"));
     }
 
@@ -179,8 +179,8 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         listener.Bind(new IPEndPoint(IPAddress.Parse(address), 0));
         listener.Listen();
         Socket client = SocketIn(from);
-        await client.ConnectAsync(listener.LocalEndPoint!).WaitAsync(Until.Patience);
-        _connections.Add((client, await listener.AcceptAsync().WaitAsync(Until.Patience)));
+        await client.ConnectAsync(listener.LocalEndPoint!).WaitAsync(Until.Timeout);
+        _connections.Add((client, await listener.AcceptAsync().WaitAsync(Until.Timeout)));
     }
 
     /// <summary>Waits until both nodes route through a NIC, and sends data through all connections.</summary>
@@ -194,7 +194,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
                     : route);
         }
 
-        using var limit = new CancellationTokenSource(Until.Patience);
+        using var limit = new CancellationTokenSource(Until.Timeout);
         byte[] data = new byte[8000];
         foreach ((Socket client, Socket server) in _connections)
         {

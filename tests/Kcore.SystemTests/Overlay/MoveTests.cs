@@ -29,7 +29,7 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
         using PacketSocket heard = neighbour.OpenPacket(GuestProbe.Arp);
         byte[] mac = PacketSocket.ParseMac(Mac);
         Task<IReadOnlyList<byte[]>> announced = heard.CollectAsync(
-            Until.Patience, f => f.AsSpan(6, 6).SequenceEqual(mac) && f.AsSpan(28, 4).SequenceEqual(f.AsSpan(38, 4)), most: 1);
+            Until.Timeout, f => f.AsSpan(6, 6).SequenceEqual(mac) && f.AsSpan(28, 4).SequenceEqual(f.AsSpan(38, 4)), most: 1);
         Guest after = await network.AttachAsync(B, "mover", "--mac", Mac);
         long attached = Stopwatch.GetTimestamp();
         await network.ForwardingIsExactAsync();
@@ -83,7 +83,7 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
         using PacketSocket heard = neighbour.OpenPacket(GuestProbe.Arp);
         byte[] mac = PacketSocket.ParseMac(before.Nic.Mac);
         Task<IReadOnlyList<byte[]>> announced = heard.CollectAsync(
-            Until.Patience, f => f.AsSpan(6, 6).SequenceEqual(mac) && f.AsSpan(28, 4).SequenceEqual(f.AsSpan(38, 4)), most: 1);
+            Until.Timeout, f => f.AsSpan(6, 6).SequenceEqual(mac) && f.AsSpan(28, 4).SequenceEqual(f.AsSpan(38, 4)), most: 1);
         await using ContinuousPing through = await ContinuousPing.StartAsync(watcher.Namespace, before.Address, Path.Combine(Lan.Directory, "moved.ping"));
         long handedOver = Stopwatch.GetTimestamp();
         MovedNic moved = (await C.KctlAsync("move", "nic", "walker", "--network", network.Name, "--complete", "-o", "json")).OrThrow().Read(ApiJson.Default.MovedNic);

@@ -165,7 +165,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
             foreach (Guest from in guests)
             {
                 using PacketSocket socket = from.OpenPacket(GuestProbe.Arp);
-                Task<IReadOnlyList<byte[]>> replies = socket.CollectAsync(Until.Patience, f => f.Length >= 42 && f[21] == 2, most: Count - 1);
+                Task<IReadOnlyList<byte[]>> replies = socket.CollectAsync(Until.Timeout, f => f.Length >= 42 && f[21] == 2, most: Count - 1);
                 foreach (Guest to in guests.Where(g => g != from))
                 {
                     socket.Send(GuestProbe.ArpRequest(socket, from.Address, to.Address));

@@ -24,7 +24,7 @@ public sealed class PublicAddressTests(ITestOutputHelper output)
             node.Start(new DaemonSettings { Extra = ["--advertise", address] });
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
         await Until.SeenAsync("the public NIC is known", async () =>
             (await a.KctlAsync("describe", "node", b.Name)).Stdout.Contains("Public NICs", StringComparison.Ordinal) ? null : "it is not");
         Assert.Contains("is encrypted with WireGuard", await CreateAsync(a, "secret", "10.90.0.1"), StringComparison.Ordinal);

@@ -11,7 +11,7 @@ public sealed class PublishedPortTests(ITestOutputHelper output)
 {
     private const int Port = 443;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [Fact]
     public Task A_published_port_answers_on_every_host_and_follows_its_guest() => OwnLan.OnAsync(2, output, async lan =>
@@ -19,7 +19,7 @@ public sealed class PublishedPortTests(ITestOutputHelper output)
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);
         a.Start(new DaemonSettings());
         b.Start(new DaemonSettings());
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "shop", "10.90.0");
         Guest web = await network.AttachAsync(b, "web-01");
         (await a.KctlAsync("create", "group", "web", "--member", "web-01", "--allow", "none")).OrThrow();
@@ -51,7 +51,7 @@ public sealed class PublishedPortTests(ITestOutputHelper output)
         Assert.NotNull(await Echo.AskAsync(lan.Switch, $"TCP:{a.Address}:8443"));
 
         (await b.KctlAsync("unpublish", $"{Port}")).OrThrow();
-        await Until.SeenAsync(Patience, "the port is closed", async () => await Echo.AskAsync(lan.Switch, $"TCP:{a.Address}:{Port}") is null ? "it answers" : null);
+        await Until.SeenAsync(Timeout, "the port is closed", async () => await Echo.AskAsync(lan.Switch, $"TCP:{a.Address}:{Port}") is null ? "it answers" : null);
         (await a.KctlAsync("delete", "group", "web")).OrThrow();
     });
 
@@ -61,7 +61,7 @@ public sealed class PublishedPortTests(ITestOutputHelper output)
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);
         a.Start(new DaemonSettings());
         b.Start(new DaemonSettings());
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "shop", "10.90.0", "--ipv6");
         Guest web = await network.AttachAsync(b, "web-01"), client = await network.AttachAsync(a, "client");
         (await a.KctlAsync("create", "group", "web", "--member", "web-01", "--allow", "none")).OrThrow();
@@ -84,7 +84,7 @@ public sealed class PublishedPortTests(ITestOutputHelper output)
 
         // A rule for outgoing connections names the address of the host.
         (await a.KctlAsync("create", "group", "clients", "--member", "client", "--outgoing", "[2001:db8::a]:443")).OrThrow();
-        await Until.SeenAsync(Patience, "the client may connect to one host only", async () =>
+        await Until.SeenAsync(Timeout, "the client may connect to one host only", async () =>
             await Echo.AskAsync(client.Namespace, "TCP6:[2001:db8::b]:443") is null ? "it reaches both" : null);
         await AnswersAsync(client.Namespace, "TCP6:[2001:db8::a]:443");
 
@@ -99,5 +99,5 @@ public sealed class PublishedPortTests(ITestOutputHelper output)
 
     private static Task AnswersAsync(NodeLan lan, LanNode host, int port) => AnswersAsync(lan.Switch, $"TCP:{host.Address}:{port}");
 
-    private static Task AnswersAsync(string from, string address) => Until.SeenAsync(Patience, $"{address} answers {from}", () => Echo.AskAsync(from, address));
+    private static Task AnswersAsync(string from, string address) => Until.SeenAsync(Timeout, $"{address} answers {from}", () => Echo.AskAsync(from, address));
 }

@@ -233,7 +233,7 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
 
     private static async Task<int> ReadAsync(string from, string address, bool isSecret)
     {
-        using CancellationTokenSource limit = new(Until.Patience);
+        using CancellationTokenSource limit = new(Until.Timeout);
         using Socket socket = Netns.Run(from, () => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
         int read = 0;
         try

@@ -35,7 +35,7 @@ public sealed class BadDayTests(ITestOutputHelper output)
 
         Assert.Null(await ssh.TryConnectAsync(web.Namespace));
         await client.SendAsync(new byte[] { 7 });
-        Assert.Equal(1, await server.ReceiveAsync(new byte[1]).WaitAsync(Until.Patience));
+        Assert.Equal(1, await server.ReceiveAsync(new byte[1]).WaitAsync(Until.Timeout));
         await open.AdmitsAsync(node.Namespace);
 
         node.Start(node.Settings);
@@ -59,7 +59,7 @@ public sealed class BadDayTests(ITestOutputHelper output)
             node.Start(new DaemonSettings());
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
         await RunAsync(lan.Nodes[0], $"set cluster --address {Address}");
         string? holder = null;
         await Until.SeenAsync("a node has the address", async () =>

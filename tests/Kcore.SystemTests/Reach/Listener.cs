@@ -55,7 +55,7 @@ internal sealed class Listener : IDisposable
     }
 
     /// <summary>Returns the next connection that the kernel has completed.</summary>
-    public Task<Socket> AcceptAsync() => _socket.AcceptAsync().WaitAsync(Until.Patience);
+    public Task<Socket> AcceptAsync() => _socket.AcceptAsync().WaitAsync(Until.Timeout);
 
     /// <summary>Returns the other end of a connection without NAT. An attempt that has timed out may have connected before it.</summary>
     public async Task<Socket> AcceptAsync(Socket client)

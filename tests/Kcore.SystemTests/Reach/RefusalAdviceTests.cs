@@ -160,7 +160,7 @@ public sealed class RefusalAdviceTests(ITestOutputHelper output)
             await node.AnswersAsync();
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
         await RunAsync(lan.Nodes[0], "create network private --type vxlan --gateway-ip 10.250.0.1 --wait");
         return lan.Nodes[0];
     }

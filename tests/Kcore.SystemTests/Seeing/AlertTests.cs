@@ -26,7 +26,7 @@ public sealed class AlertTests(ITestOutputHelper output)
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "watched", "10.69.0");
         await RunAsync(a, $"create alert hook --to {AlertReceivers.UrlOf("hook")}");
         await RunAsync(c, "create alert mail --to ops@example.org");
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
 
         await lan.PartitionAsync(a);
         await a.KillAsync();
@@ -58,7 +58,7 @@ public sealed class AlertTests(ITestOutputHelper output)
         await TestVm.CreateAsync(c.A, "web", ProtectedCluster.Network, c.Image, "--firmware", "bios");
         await RunAsync(c.C, $"create alert hook --to {AlertReceivers.UrlOf("hook")}");
         await ProtectedCluster.IsAsync(c.A, "web", "Running");
-        await NodeLan.OneClusterAsync(c.Lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(c.Lan.Nodes, Until.Timeout);
 
         await c.PowerOffAsync(c.A, "db", "web");
         await ProtectedCluster.IsAsync(c.B, "db", "Running");
@@ -112,7 +112,7 @@ public sealed class AlertTests(ITestOutputHelper output)
         receivers.Accept("down");
         a.Start();
         b.Start();
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
 
         Assert.StartsWith($"Kcore failure: node {b.Name} is dead|", (await receivers.ReceivedAsync("down", 2))[1], StringComparison.Ordinal);
         await RunAsync(b, "delete alert down");
@@ -122,13 +122,13 @@ public sealed class AlertTests(ITestOutputHelper output)
     private static async Task StartAsync(NodeLan lan, DaemonSettings settings)
     {
         lan.Nodes[0].Start(settings);
-        await NodeLan.OneClusterAsync([lan.Nodes[0]], Until.Patience);
+        await NodeLan.OneClusterAsync([lan.Nodes[0]], Until.Timeout);
         foreach (LanNode node in lan.Nodes.Skip(1))
         {
             node.Start(settings);
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
     }
 
     private async Task<string> RunAsync(LanNode node, string command)

@@ -23,7 +23,7 @@ public sealed class HostTests(ITestOutputHelper output)
         ApiConnection api = new(new SocketEndpoint(node.Socket), CancellationToken.None);
         await Until.SeenAsync("the history has the packets of mDNS", () =>
         {
-            byte[] answer = api.Exchange(HttpMethod.Get, Routes.UsageHistory, null, Until.Patience);
+            byte[] answer = api.Exchange(HttpMethod.Get, Routes.UsageHistory, null, Until.Timeout);
             UsageSeries series = JsonSerializer.Deserialize(answer, ApiJson.Default.UsageSeries)!;
             return Task.FromResult(series.Points.Any(point => point.Sent > 0) ? null : string.Join('\n', series.Points));
         });

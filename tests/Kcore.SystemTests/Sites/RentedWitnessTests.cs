@@ -51,7 +51,7 @@ public sealed class RentedWitnessTests(ITestOutputHelper output)
 
     private static async Task<ImmutableArray<EventInfo>> EventsAsync(SystemdHost host)
     {
-        using var api = new NodeApi(host.PathOf(Routes.DefaultSocket), Office.Patience);
+        using var api = new NodeApi(host.PathOf(Routes.DefaultSocket), Office.Timeout);
         return await api.EventsAsync(0);
     }
 
@@ -71,10 +71,10 @@ public sealed class RentedWitnessTests(ITestOutputHelper output)
 
         Assert.Contains(" dead ", await owner.RunAsync("kctl", "get", "nodes"), StringComparison.Ordinal);
         Assert.Equal("Running", (await VmAsync(owner)).Summary.State);
-        await watch.ReportsAsync(Office.Patience);
+        await watch.ReportsAsync(Office.Timeout);
         await internet.FilterAsync(SiteSteps.OnlyMeshPort);
         await office.HealthyAsync();
-        await watch.ReportsAsync(Office.Patience);
+        await watch.ReportsAsync(Office.Timeout);
 
         output.WriteLine($"without the internet: no write for {trace.LongestStall}, no answer for {watch.LongestSilence(begun)}");
         EventInfo[] events = [.. (await EventsAsync(owner)).Where(e => e.Sequence > lastEvent)];
@@ -94,7 +94,7 @@ public sealed class RentedWitnessTests(ITestOutputHelper output)
         await office.Servers[0].PowerOffAsync();
         long flushed = watch.FaultlessRecord;
 
-        TimeSpan took = await Until.SeenAsync(Office.Patience, $"the guest answers from {survivor.Name}", async () =>
+        TimeSpan took = await Until.SeenAsync(Office.Timeout, $"the guest answers from {survivor.Name}", async () =>
         {
             VmSummary vm = (await VmAsync(survivor)).Summary;
             return vm.Node == survivor.Name && await office.ReachesAsync(Office.VmAddress) ? null : $"it is {vm.State} on {vm.Node}";

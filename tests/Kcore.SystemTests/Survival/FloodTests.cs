@@ -8,7 +8,7 @@ namespace Kcore.SystemTests.Survival;
 /// <summary>A failure that lasts is reported once. It does not fill the cluster's log, the journal or the network.</summary>
 public sealed class FloodTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(40);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(40);
 
     /// <summary>Long enough for thousands of attempts if the daemon did not back off.</summary>
     private static readonly TimeSpan Watched = TimeSpan.FromSeconds(6);
@@ -36,7 +36,7 @@ public sealed class FloodTests(ITestOutputHelper output)
             Assert.InRange(LinesOf(full) - lines, 0, 20);
 
             disk.Free();
-            await Until.SeenAsync(Patience, "NICs are attached again", async () =>
+            await Until.SeenAsync(Timeout, "NICs are attached again", async () =>
                 (await full.KctlAsync("attach", "nic", "web", "--network", "up")) is { ExitCode: 0 } ? null : "refused");
         }
         finally
@@ -55,7 +55,7 @@ public sealed class FloodTests(ITestOutputHelper output)
         await replaced.KillAsync();
         Directory.Delete(replaced.DataDirectory, recursive: true);
         replaced.Start();
-        await Until.SeenAsync(Patience, "the replaced host names the command", () =>
+        await Until.SeenAsync(Timeout, "the replaced host names the command", () =>
             Task.FromResult(CountOf(replaced, $"kctl node remove {replaced.Name}") > 0 ? null : replaced.LogTail(5)));
         ulong before = await CommittedAsync(lan.Nodes[0]);
         await Task.Delay(Watched);
@@ -63,9 +63,9 @@ public sealed class FloodTests(ITestOutputHelper output)
         Assert.InRange(await CommittedAsync(lan.Nodes[0]) - before, 0UL, 2UL);
         Assert.Equal(1, CountOf(replaced, "does not admit this node"));
 
-        await Until.SeenAsync(Patience, "the old node is removed", async () =>
+        await Until.SeenAsync(Timeout, "the old node is removed", async () =>
             (await lan.Nodes[0].KctlAsync("node", "remove", replaced.Name)) is { ExitCode: 0 } ? null : "refused");
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
     });
 
     private static async Task FormAsync(IReadOnlyList<LanNode> nodes)

@@ -159,7 +159,7 @@ public sealed class HostileTrafficTests(ThreeNodes three, ITestOutputHelper outp
                 return growth < MostGrowthBytes && used < window / 10 ? null : state;
             });
             await AnswersAsync();
-            await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+            await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
             Assert.Equal(digest, (await target.StatusAsync()).Digest);
             foreach ((LanNode node, long last) in eventsBefore)
             {

@@ -8,7 +8,7 @@ namespace Kcore.SystemTests.Survival;
 /// <summary>A host is the same before Kcore runs and after its last network is deleted. The output of network tools is compared byte for byte.</summary>
 public sealed class RestorationTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     [Fact]
     public Task A_host_that_had_networks_of_every_type_is_as_before_byte_for_byte() => OwnLan.OnAsync(2, output, async lan =>
@@ -53,7 +53,7 @@ public sealed class RestorationTests(ITestOutputHelper output)
         }
 
         Guest guest = await lan.AttachAsync(node, "inside", "web");
-        Assert.NotNull(await DhcpExchange.RunAsync(guest.Namespace, "eth0", Until.Patience));
+        Assert.NotNull(await DhcpExchange.RunAsync(guest.Namespace, "eth0", Until.Timeout));
         await guest.PingAsync(NodeLan.Outside);
         Assert.NotEqual(before, await DumpAsync(node));
         Assert.Equal("1", Netns.ReadSysctl(node.Namespace, "net/ipv4/ip_forward"));
@@ -65,15 +65,15 @@ public sealed class RestorationTests(ITestOutputHelper output)
             (await node.KctlAsync("delete", "network", network[0])).OrThrow();
         }
 
-        await Until.SeenAsync(Patience, "the daemon is the only process", async () =>
+        await Until.SeenAsync(Timeout, "the daemon is the only process", async () =>
             (await Command.OutputAsync("ip", "netns", "pids", node.Namespace)).Trim() is var processes && processes == $"{node.Pid}" ? null : processes);
-        await Until.SeenAsync(Patience, "no file of DHCP is left", () =>
+        await Until.SeenAsync(Timeout, "no file of DHCP is left", () =>
             Task.FromResult(Directory.Exists(Path.Combine(node.Directory, "dhcp")) ? "their directory is there" : null));
 
         // A running daemon is in a multicast group for discovery, so compare after it has ended.
-        await Until.SeenAsync(Patience, "nothing is left to do", async () => (await node.KctlAsync("plan")).ExitCode == 0 ? null : "something is");
+        await Until.SeenAsync(Timeout, "nothing is left to do", async () => (await node.KctlAsync("plan")).ExitCode == 0 ? null : "something is");
         await node.TerminateAsync();
-        await Until.SeenAsync(Patience, "every dump is as before", async () => HostDump.Difference(before, await DumpAsync(node)));
+        await Until.SeenAsync(Timeout, "every dump is as before", async () => HostDump.Difference(before, await DumpAsync(node)));
     });
 
     private static Task<string> DumpAsync(LanNode node) => HostDump.TakeAsync(dump => Netns.ExecAsync(node.Namespace, dump));

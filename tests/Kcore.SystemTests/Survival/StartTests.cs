@@ -9,7 +9,7 @@ namespace Kcore.SystemTests.Survival;
 /// <summary>Errors and signals while the daemon is still starting.</summary>
 public sealed class StartTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public Task A_port_that_is_in_use_is_named_with_the_program_that_has_it() => OwnLan.OnAsync(1, output, async lan =>
@@ -38,7 +38,7 @@ public sealed class StartTests(ITestOutputHelper output)
         {
             File.Delete(node.LogPath);
             node.Start();
-            await Until.SeenAsync(Patience, "the daemon starts", async () =>
+            await Until.SeenAsync(Timeout, "the daemon starts", async () =>
                 File.Exists(node.LogPath) && (await File.ReadAllTextAsync(node.LogPath)).Contains("starting: node", StringComparison.Ordinal) ? null : "not yet");
             await Task.Delay(wait);
             int exitCode = await node.TerminateAsync();

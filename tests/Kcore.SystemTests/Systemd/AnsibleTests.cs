@@ -9,7 +9,7 @@ namespace Kcore.SystemTests.Systemd;
 [Trait("Category", "slow")]
 public sealed class AnsibleTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(8);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(8);
 
     [Fact]
     public async Task Ansible_reaches_two_VMs_through_their_host_and_does_not_evaluate_their_descriptions()
@@ -24,7 +24,7 @@ public sealed class AnsibleTests
         await HypervisorFiles.InstallAsync(host);
         File.Copy(image, host.PathOf("/root/debian-test"));
         File.Copy(PackageFile.Find(), host.PathOf(InstalledCluster.PackageInHost));
-        (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], Patience)).OrThrow();
+        (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], Timeout)).OrThrow();
         await desk.RunAsync("kctl", "pull", "image", "/root/debian-test");
         await desk.RunAsync("kctl", "create", "network", "private", "--gateway-ip", "10.250.0.1");
         string[] names = ["web-01", "web-02"];
@@ -37,7 +37,7 @@ public sealed class AnsibleTests
 
         foreach (string name in names)
         {
-            await Until.SeenAsync(Patience, $"cloud-init has finished in {name}", async () =>
+            await Until.SeenAsync(Timeout, $"cloud-init has finished in {name}", async () =>
                 await host.RunAsync("kctl", "logs", name) is var log && log.Contains("finished at", StringComparison.Ordinal) ? null : log);
         }
 

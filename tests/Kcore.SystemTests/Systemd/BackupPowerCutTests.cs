@@ -15,7 +15,7 @@ public sealed class BackupPowerCutTests
     private const string Vm = "db-01";
     private const string Folder = "/srv/backup";
 
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(3);
 
     [Fact]
     public Task Earlier_backups_stay_usable_and_the_next_one_succeeds() => CutAsync(0);
@@ -40,7 +40,7 @@ public sealed class BackupPowerCutTests
         await JoinedAsync(stores);
         await File.AppendAllBytesAsync(BootSector.WriteImage(runs.PathOf("/root/sector.raw")), RandomNumberGenerator.GetBytes(32 << 20));
         await runs.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
-        (await runs.TryAsync(["kctl", .. TestVm.CreateWords(Vm, "private", "/root/sector.raw")], _patience)).OrThrow();
+        (await runs.TryAsync(["kctl", .. TestVm.CreateWords(Vm, "private", "/root/sector.raw")], _timeout)).OrThrow();
         await stores.RunAsync("mkdir", Folder);
 
         // The files of the test are no part of what it examines.
@@ -52,12 +52,12 @@ public sealed class BackupPowerCutTests
             {
                 await ChangeDiskAsync(runs);
                 Task<CommandResult> backup = TryBackUpAsync(stores, "--limit", "4M");
-                await Until.SeenAsync(_patience, "the backup writes its file", async () =>
+                await Until.SeenAsync(_timeout, "the backup writes its file", async () =>
                     Directory.GetFiles(stores.PathOf($"{Folder}/{Vm}"), "*.part").Length > 0 ? null : backup.IsCompleted ? $"{await backup}" : "not yet");
                 await Task.Delay(moment);
                 await dark.PowerOffAsync();
                 await backup;
-                await dark.PowerOnAsync(_patience);
+                await dark.PowerOnAsync(_timeout);
                 await JoinedAsync(stores);
                 await CheckAsync(stores);
                 await BackUpAsync(stores);
@@ -65,8 +65,8 @@ public sealed class BackupPowerCutTests
             }
         }
 
-        (await stores.TryAsync(["kctl", "restore", "vm", Vm, "--from", Folder, "--as", "copy"], _patience)).OrThrow();
-        (await stores.TryAsync(["kctl", "wait", "vm", "copy", "--for", "running", "--timeout", "2m"], _patience)).OrThrow();
+        (await stores.TryAsync(["kctl", "restore", "vm", Vm, "--from", Folder, "--as", "copy"], _timeout)).OrThrow();
+        (await stores.TryAsync(["kctl", "wait", "vm", "copy", "--for", "running", "--timeout", "2m"], _timeout)).OrThrow();
     }
 
     /// <summary>Gives the next backup 32 MiB to write.</summary>
@@ -75,14 +75,14 @@ public sealed class BackupPowerCutTests
         await host.RunAsync("kctl", "stop", "vm", Vm, "--force");
         string disk = JsonSerializer.Deserialize(await host.RunAsync("kctl", "get", "disks", "-o", "json"), ApiJson.Default.DiskReport)!.Disks.Single().Path;
         await host.RunAsync("dd", "if=/dev/urandom", $"of={disk}", "bs=1M", "seek=1", "count=32", "conv=notrunc,fsync");
-        (await host.TryAsync(["kctl", "start", "vm", Vm], _patience)).OrThrow();
+        (await host.TryAsync(["kctl", "start", "vm", Vm], _timeout)).OrThrow();
     }
 
     private static Task<CommandResult> TryBackUpAsync(SystemdHost host, params string[] options) =>
-        host.TryAsync(["kctl", "backup", "vm", Vm, "--to", Folder, "--new", .. options], _patience);
+        host.TryAsync(["kctl", "backup", "vm", Vm, "--to", Folder, "--new", .. options], _timeout);
 
     /// <summary>Makes a backup as soon as the VM is there again.</summary>
-    private static Task BackUpAsync(SystemdHost host) => Until.SeenAsync(_patience, "a backup succeeds", async () => (await TryBackUpAsync(host)) is { ExitCode: not 0 } failed ? failed.ToString() : null);
+    private static Task BackUpAsync(SystemdHost host) => Until.SeenAsync(_timeout, "a backup succeeds", async () => (await TryBackUpAsync(host)) is { ExitCode: not 0 } failed ? failed.ToString() : null);
 
     /// <summary>Checks each disk with a manifest, which is what a restore uses, and that there is at least one.</summary>
     private static async Task CheckAsync(SystemdHost host)
@@ -92,7 +92,7 @@ public sealed class BackupPowerCutTests
         Assert.InRange(int.Parse(count, CultureInfo.InvariantCulture), 1, int.MaxValue);
     }
 
-    private static Task JoinedAsync(SystemdHost host) => Until.SeenAsync(_patience, "both hosts are one cluster", async () =>
+    private static Task JoinedAsync(SystemdHost host) => Until.SeenAsync(_timeout, "both hosts are one cluster", async () =>
         (await host.TryAsync("kctl", "status", "-o", "json")) is var status && status.Stdout.Length > 0
             && JsonSerializer.Deserialize(status.Stdout, ApiJson.Default.StatusReport)!.Members.Count(m => m.Status == "alive") == 2 ? null : status.ToString());
 }

@@ -29,7 +29,7 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
 
     private const string ListSettings = "for kind in backups users alerts; do kctl get $kind -o name; done";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(20), Soon = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(20), Soon = TimeSpan.FromMinutes(3);
 
     [Fact]
     public async Task Three_hosts_are_upgraded_from_the_last_release_and_rebooted_while_two_guests_keep_their_connection()
@@ -67,7 +67,7 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         PackageVariant.PlanBrokenDaemon(lan);
         string broken = await PackageVariant.MakeAsync(first, "/root/new.deb", ".1", PackageVariant.BreakDaemon);
         Task<CommandResult> UpgradeAsync(string package) =>
-            first.TryAsync(["kctl", "cluster", "upgrade", "--package", package, "--reboot", "--timeout", "3m"], Patience);
+            first.TryAsync(["kctl", "cluster", "upgrade", "--package", package, "--reboot", "--timeout", "3m"], Timeout);
 
         CommandResult failed = await UpgradeAsync(broken);
 
@@ -102,7 +102,7 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         string before = await VersionsAsync(first), boot = (await GetAsync(first, $"{Web}/cgi-bin/observe")).Split(' ')[0];
         Assert.All(lan.Hosts, host => File.Copy(PackageFile.Find(), host.PathOf("/root/new.deb")));
 
-        CommandResult refused = await first.TryAsync(["kctl", "cluster", "upgrade", "--package", "/root/new.deb"], Patience);
+        CommandResult refused = await first.TryAsync(["kctl", "cluster", "upgrade", "--package", "/root/new.deb"], Timeout);
 
         output.WriteLine(refused.ToString());
         Assert.NotEqual(0, refused.ExitCode);
@@ -149,7 +149,7 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         Assert.All(owners, host => Assert.Contains($"VM 'on-{host.Name}'", refused.Stderr, StringComparison.Ordinal));
         Assert.Equal(boots, await Task.WhenAll(owners.Select(BootOfGuestAsync)));
 
-        await FollowRebootsAsync(lan, first.TryAsync(refused.Stderr.Split("Next: ")[1].Trim().Split(' '), Patience));
+        await FollowRebootsAsync(lan, first.TryAsync(refused.Stderr.Split("Next: ")[1].Trim().Split(' '), Timeout));
 
         Assert.Empty((await Task.WhenAll(owners.Select(BootOfGuestAsync))).Intersect(boots, StringComparer.Ordinal));
         await Until.SeenAsync(Soon, "no node is in maintenance mode", async () =>
@@ -215,7 +215,7 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
     {
         foreach (SystemdHost host in lan.Hosts.OrderBy(h => h == lan.Hosts[0]))
         {
-            Task ended = host.EndedAsync(Patience);
+            Task ended = host.EndedAsync(Timeout);
             if (await Task.WhenAny(ended, upgrade) == upgrade && !(await upgrade).Stderr.Contains("this host reboots now", StringComparison.Ordinal))
             {
                 Assert.Fail($"{host.Name} was not rebooted: {await upgrade}");

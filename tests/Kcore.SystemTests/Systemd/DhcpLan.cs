@@ -63,7 +63,7 @@ internal sealed class DhcpLan : IAsyncDisposable
         await Task.WhenAll(Hosts.Select(host => host.PowerOffAsync()));
         await _server!.DisposeAsync();
         File.Delete(Path.Combine(_directory, "leases"));
-        Task boots = Task.WhenAll(Hosts.Select(host => host.PowerOnAsync(Until.Patience + serverDelay)));
+        Task boots = Task.WhenAll(Hosts.Select(host => host.PowerOnAsync(Until.Timeout + serverDelay)));
         await Task.Delay(serverDelay);
         StartServer(first: 50);
         await boots;

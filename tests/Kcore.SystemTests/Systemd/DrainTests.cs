@@ -22,7 +22,7 @@ public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output
         dpkg-deb --build -Znone /root/new /root/new.deb
         """;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
 
     [Fact]
     public async Task No_VM_boots_again_while_each_host_is_drained_upgraded_and_rebooted()
@@ -57,7 +57,7 @@ public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output
 
         foreach (VmSummary vm in vms)
         {
-            await Until.SeenAsync(Patience, $"{vm.Name} has booted", async () => await BootsAsync(hosts[0], vm.Name) == 1 ? null : "no");
+            await Until.SeenAsync(Timeout, $"{vm.Name} has booted", async () => await BootsAsync(hosts[0], vm.Name) == 1 ? null : "no");
         }
 
         foreach (SystemdHost host in hosts)
@@ -75,8 +75,8 @@ public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output
             await host.RunAsync("sh", "-euc", MakeNew);
             await RunAsync(host, "dpkg", "--install", "/root/new.deb");
             await host.PowerOffAsync();
-            await host.PowerOnAsync(Patience);
-            await Cluster.AgreeAsync(Patience);
+            await host.PowerOnAsync(Timeout);
+            await Cluster.AgreeAsync(Timeout);
             await RunAsync(other, "kctl", "node", "drain", host.Name, "--undo", "--move");
 
             // Each guest must have answered again, or its last silence would not count.
@@ -119,7 +119,7 @@ public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output
     private static async Task<int> BootsAsync(SystemdHost host, string vm) =>
         (await host.RunAsync("kctl", "console", "vm", vm, "--log")).Split('\n').Count(l => l.StartsWith(TestVm.ReadyLine, StringComparison.Ordinal));
 
-    private static async Task<string> RunAsync(SystemdHost host, params string[] command) => (await host.TryAsync(command, Patience)).OrThrow().Stdout;
+    private static async Task<string> RunAsync(SystemdHost host, params string[] command) => (await host.TryAsync(command, Timeout)).OrThrow().Stdout;
 
     /// <summary>Returns the longest time between two answers in the output of ping, in seconds.</summary>
     private static double LongestSilence(string log)

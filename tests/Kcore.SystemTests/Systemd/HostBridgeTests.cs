@@ -8,7 +8,7 @@ namespace Kcore.SystemTests.Systemd;
 /// </summary>
 public sealed class HostBridgeTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
     private static readonly string Create = $"kctl create network lan --type bridge --gateway-ip {SystemdLan.Router}/24", Move = $"{Create} --move-host-ip";
 
     [Fact]
@@ -21,7 +21,7 @@ public sealed class HostBridgeTests(ITestOutputHelper output)
         File.Copy(PackageFile.Find(), host.PathOf(Package));
         CommandResult installed = await host.TryAsync(["dpkg", "--install", Package], TimeSpan.FromMinutes(2));
         Assert.True(installed.ExitCode == 0, installed.ToString());
-        await Until.SeenAsync(Patience, "the node is in a cluster", async () => await host.TryAsync("kctl", "get", "networks") is { ExitCode: not 0 } not ? not.ToString() : null);
+        await Until.SeenAsync(Timeout, "the node is in a cluster", async () => await host.TryAsync("kctl", "get", "networks") is { ExitCode: not 0 } not ? not.ToString() : null);
         string before = await ConfigurationAsync(host);
 
         // Another device has the name of the bridge.
@@ -44,8 +44,8 @@ public sealed class HostBridgeTests(ITestOutputHelper output)
         CommandResult answered = await pings;
         output.WriteLine(answered.Stdout);
         Assert.Contains(" 0% packet loss", System.Text.RegularExpressions.Regex.Replace(answered.Stdout, @" 0\.\d+% packet", " 0% packet", default, TimeSpan.FromSeconds(1)), StringComparison.Ordinal);
-        await Until.SeenAsync(Patience, "the configuration is as before", async () => await ConfigurationAsync(host) is var now && now == before ? null : now);
-        await Until.SeenAsync(Patience, "the network is gone", async () => (await host.RunAsync("kctl", "get", "networks")).Contains("lan", StringComparison.Ordinal) ? "it is there" : null);
+        await Until.SeenAsync(Timeout, "the configuration is as before", async () => await ConfigurationAsync(host) is var now && now == before ? null : now);
+        await Until.SeenAsync(Timeout, "the network is gone", async () => (await host.RunAsync("kctl", "get", "networks")).Contains("lan", StringComparison.Ordinal) ? "it is there" : null);
 
         // With a confirmation the address stays, also after a reboot, and returns with the deletion of the network.
         // Each request follows a deletion so quickly that the earlier bridge may still exist, or is just being created.
@@ -58,7 +58,7 @@ public sealed class HostBridgeTests(ITestOutputHelper output)
 
         // A new network with the same name does not keep the address on the bridge.
         await host.RunAsync("sh", "-ec", $"kctl delete network lan; {Create} --uplink none");
-        await Until.SeenAsync(Patience, "the configuration is as before", async () => await ConfigurationAsync(host) is var now && now == before ? null : now);
+        await Until.SeenAsync(Timeout, "the configuration is as before", async () => await ConfigurationAsync(host) is var now && now == before ? null : now);
         await host.RunAsync("kctl", "wait", "network", "lan");
     }
 

@@ -7,7 +7,7 @@ namespace Kcore.SystemTests.Systemd;
 /// <summary>Hosts with ufw and firewalld, as their packages configure them. Kcore adds its rules through their own commands.</summary>
 public sealed class HostFirewallTests
 {
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     [Fact]
     public async Task Guests_reach_each_other_through_ufw_and_firewalld_and_a_purge_restores_both()
@@ -34,7 +34,7 @@ public sealed class HostFirewallTests
             await InstalledCluster.InstallAsync(host, PackageFile.Find(), key);
         }
 
-        await Until.SeenAsync(Patience, "one cluster", async () => await ufw.RunAsync("kctl", "get", "nodes") is var nodes && nodes.Contains(firewalld.Name, StringComparison.Ordinal) ? null : nodes);
+        await Until.SeenAsync(Timeout, "one cluster", async () => await ufw.RunAsync("kctl", "get", "nodes") is var nodes && nodes.Contains(firewalld.Name, StringComparison.Ordinal) ? null : nodes);
         await ufw.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.96.0.1/24", "--wait");
         foreach (SystemdHost host in lan.Hosts)
         {
@@ -46,14 +46,14 @@ public sealed class HostFirewallTests
 
         foreach ((SystemdHost from, SystemdHost to) in ((SystemdHost, SystemdHost)[])[(ufw, firewalld), (firewalld, ufw)])
         {
-            await Until.SeenAsync(Patience, $"the guest of {from.Name} finds and reaches that of {to.Name}", async () =>
+            await Until.SeenAsync(Timeout, $"the guest of {from.Name} finds and reaches that of {to.Name}", async () =>
                 await from.InNetnsAsync("guest", "ping", "-c", "1", "-W", "1", to.Name) is { ExitCode: not 0 } lost ? $"{lost}\n{(await to.TryAsync("kctl", "doctor")).Stdout}\n{await to.JournalAsync("kcored.service")}\n{await RulesAsync(to)}" : null);
-            await Until.SeenAsync(Patience, $"{from.Name} is healthy", async () => await from.TryAsync("kctl", "status") is { ExitCode: not 0 } bad ? bad.ToString() : null);
+            await Until.SeenAsync(Timeout, $"{from.Name} is healthy", async () => await from.TryAsync("kctl", "status") is { ExitCode: not 0 } bad ? bad.ToString() : null);
         }
 
         Assert.Contains("# kcore", await RulesAsync(ufw), StringComparison.Ordinal);
         await firewalld.RunAsync("firewall-cmd", "--reload");
-        await Until.SeenAsync(Patience, "the port is open again after a reload", async () =>
+        await Until.SeenAsync(Timeout, "the port is open again after a reload", async () =>
             await RulesAsync(firewalld) is var now && now.Contains("port=\"4789\"", StringComparison.Ordinal) ? null : now);
 
         await Task.WhenAll(lan.Hosts.Select(async host =>

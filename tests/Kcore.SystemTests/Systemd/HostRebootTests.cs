@@ -9,7 +9,7 @@ namespace Kcore.SystemTests.Systemd;
 [Trait("Category", "slow")]
 public sealed class HostRebootTests(VmHosts cluster, ITestOutputHelper output) : HostsTest(cluster), IClassFixture<VmHosts>
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(4);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(4);
 
     private SystemdHost Desk => Cluster.Hosts[0];
 
@@ -18,7 +18,7 @@ public sealed class HostRebootTests(VmHosts cluster, ITestOutputHelper output) :
     [Fact]
     public async Task A_host_reboots_only_after_its_checks_and_gets_its_VMs_back()
     {
-        await Cluster.AgreeAsync(Patience);
+        await Cluster.AgreeAsync(Timeout);
         await KctlAsync(Desk, "create network private --type vxlan --gateway-ip 10.250.0.1 --wait");
         await KctlAsync(Target, "create network local --type nat --gateway-ip 10.251.0.1");
         BootSector.WriteImage(Target.PathOf("/root/sector.raw"));
@@ -48,11 +48,11 @@ public sealed class HostRebootTests(VmHosts cluster, ITestOutputHelper output) :
 
         await KctlAsync(Desk, next);
         await RefusedAsync("h3 --dry-run", "cannot reboot now");
-        await Target.EndedAsync(Patience);
+        await Target.EndedAsync(Timeout);
         await RefusedAsync("h3", "node h2");
-        await Target.PowerOnAsync(Patience);
+        await Target.PowerOnAsync(Timeout);
         await AtHomeAsync();
-        await Until.SeenAsync(Patience, "only the pinned VM has booted again", async () =>
+        await Until.SeenAsync(Timeout, "only the pinned VM has booted again", async () =>
             await VmsAsync() is var now && now[0].StartedAt == started[0] && now[1].StartedAt > started[1] ? null : $"{now[0]} {now[1]}");
         string events = await KctlAsync(Target, "events");
         Assert.Contains("asks its host to reboot", events, StringComparison.Ordinal);
@@ -67,7 +67,7 @@ public sealed class HostRebootTests(VmHosts cluster, ITestOutputHelper output) :
 
     private async Task<CommandResult> TryAsync(SystemdHost host, string words)
     {
-        CommandResult result = await host.TryAsync(["kctl", .. words.Split(' ')], Patience);
+        CommandResult result = await host.TryAsync(["kctl", .. words.Split(' ')], Timeout);
         output.WriteLine($"kctl {words}\n{result.Stdout}{result.Stderr}");
         return result;
     }
@@ -88,10 +88,10 @@ public sealed class HostRebootTests(VmHosts cluster, ITestOutputHelper output) :
             .OrderBy(vm => vm.Name, StringComparer.Ordinal),
     ];
 
-    private async Task ReadyAsync() => await Until.SeenAsync(Patience, "the dry run passes", async () =>
+    private async Task ReadyAsync() => await Until.SeenAsync(Timeout, "the dry run passes", async () =>
         await TryAsync(Desk, "node reboot h2 --restart-vms --dry-run") is { ExitCode: not 0 } refused ? refused.Stderr : null);
 
-    private async Task AtHomeAsync() => await Until.SeenAsync(Patience, "both VMs run on h2", async () =>
+    private async Task AtHomeAsync() => await Until.SeenAsync(Timeout, "both VMs run on h2", async () =>
         await VmsAsync() is var vms && vms.Count(vm => vm is { Node: "h2", State: "Running", StartedAt: not null }) == 2
             ? null
             : string.Join('\n', vms.AsEnumerable()));

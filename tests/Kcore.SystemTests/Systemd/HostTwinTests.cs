@@ -34,7 +34,7 @@ public sealed class HostTwinTests
         } 2>/dev/null | sed "s/$device/NIC/g"
         """;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     private static readonly CardSetup Hosted = Ifupdown(Static + """
          up ip route prepend 10.77.0.0/24 via 10.77.0.254 dev eth0
@@ -105,8 +105,8 @@ public sealed class HostTwinTests
         await ShellAsync(host, "kctl detach nic guest --network lan");
         await Task.WhenAll(both.Select(async each =>
         {
-            await each.Hosts[0].ShutDownAsync("reboot", Patience);
-            await each.Hosts[0].PowerOnAsync(Patience);
+            await each.Hosts[0].ShutDownAsync("reboot", Timeout);
+            await each.Hosts[0].PowerOnAsync(Timeout);
         }));
         await EqualAsync("a reboot", host, twin, Bridged);
 
@@ -160,13 +160,13 @@ public sealed class HostTwinTests
         await ShellAsync(host, "ip route add 172.20.0.0/16 via 10.77.0.254");
         await SeenAsync("! kctl status | grep 172.20");
 
-        Task SeenAsync(string script) => Until.SeenAsync(Patience, script, () => FailureAsync(host, script));
+        Task SeenAsync(string script) => Until.SeenAsync(Timeout, script, () => FailureAsync(host, script));
 
         Task StatusAsync(string text) => SeenAsync($"kctl status | tee /root/status | grep -F \"{text}\" || ! cat /root/status");
     }
 
     private static async Task ShellAsync(SystemdHost host, string script) =>
-        (await host.TryAsync(["sh", "-ec", script], Patience)).OrThrow();
+        (await host.TryAsync(["sh", "-ec", script], Timeout)).OrThrow();
 
     private static async Task<string?> FailureAsync(SystemdHost host, string script) =>
         await host.TryAsync("sh", "-ec", script) is { ExitCode: not 0 } failed ? failed.ToString() : null;
@@ -175,7 +175,7 @@ public sealed class HostTwinTests
 
     /// <param name="condition">A script that must succeed on the host too.</param>
     private static Task<TimeSpan> EqualAsync(string step, SystemdHost host, SystemdHost twin, string condition) =>
-        Until.SeenAsync(Patience, $"after {step}, the host equals its twin", async () =>
+        Until.SeenAsync(Timeout, $"after {step}, the host equals its twin", async () =>
         {
             // Gives the restarted clients time to change something, and leaves the CPU to the hosts.
             await Task.Delay(TimeSpan.FromSeconds(3));

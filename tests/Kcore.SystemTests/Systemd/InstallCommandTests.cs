@@ -13,7 +13,7 @@ public sealed class InstallCommandTests(ITestOutputHelper output)
 {
     private const string Package = "/root/kcore.deb", Image = "/root/tiny.raw";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
 
     [Fact]
     public async Task Two_bare_hosts_need_five_commands_until_two_VMs_reach_each_other()
@@ -38,7 +38,7 @@ public sealed class InstallCommandTests(ITestOutputHelper output)
         string[] small = ["--network", "private", "--image", Image, "--cpus", "1", "--memory", "192", "--disk", "1", "-o", "json"];
         VmSummary one = Vm(await DoAsync(first, ["kctl", "create", "vm", "web-01", .. small]));
         VmSummary two = Vm(await DoAsync(first, ["kctl", "create", "vm", "web-02", "--target-node", second.Name, .. small]));
-        await Until.SeenAsync(Patience, "both VMs answer the other host", async () =>
+        await Until.SeenAsync(Timeout, "both VMs answer the other host", async () =>
         {
             CommandResult[] pings = [await first.TryAsync("ping", "-c", "1", "-W", "1", two.Address!), await second.TryAsync("ping", "-c", "1", "-W", "1", one.Address!)];
             return Array.Find(pings, p => p.ExitCode != 0)?.ToString();
@@ -54,7 +54,7 @@ public sealed class InstallCommandTests(ITestOutputHelper output)
     private async Task<string> DoAsync(SystemdHost host, params string[] command)
     {
         long start = Stopwatch.GetTimestamp();
-        string said = (await host.TryAsync(command, Patience)).OrThrow().Stdout;
+        string said = (await host.TryAsync(command, Timeout)).OrThrow().Stdout;
         output.WriteLine($"{Stopwatch.GetElapsedTime(start).TotalSeconds:0.0} s: {string.Join(' ', command)}");
         return said;
     }

@@ -92,7 +92,7 @@ public class InstalledCluster : SharedFixture
 
     private async Task<NicInfo[]> ConnectGuestsAsync()
     {
-        await AgreeAsync(Until.Patience);
+        await AgreeAsync(Until.Timeout);
         await Hosts[0].RunAsync(
             "kctl", "create", "network", "private", "--external-ip", Hosts[0].Address.ToString(),
             "--gateway-ip", "10.250.0.1", "--internal-netmask", "255.255.255.0", "--type", "vxlan");

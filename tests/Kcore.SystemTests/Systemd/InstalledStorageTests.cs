@@ -11,7 +11,7 @@ public sealed class InstalledStorageTests
 {
     private const string Create = "kctl create vm --image /root/sector.raw --cpus 1 --memory 192 --disk 1 --firmware bios";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(10);
 
     [Fact]
     public async Task Disks_reach_new_drives_and_never_a_place_where_their_VM_would_lose_them()
@@ -150,11 +150,11 @@ public sealed class InstalledStorageTests
         (await RunAsync(host, "systemctl show --value --property=MainPID kcore-vm-db")).Trim();
 
     private static async Task<string> RunAsync(SystemdHost host, string script) =>
-        (await host.TryAsync(["sh", "-euc", script], Patience)).OrThrow().Stdout;
+        (await host.TryAsync(["sh", "-euc", script], Timeout)).OrThrow().Stdout;
 
     private static async Task<string> RefusalAsync(SystemdHost host, string script)
     {
-        CommandResult result = await host.TryAsync(["sh", "-euc", script], Patience);
+        CommandResult result = await host.TryAsync(["sh", "-euc", script], Timeout);
         Assert.True(result.ExitCode != 0, result.ToString());
         return result.Stderr;
     }

@@ -180,8 +180,8 @@ public sealed class LanFirewallTests
             sed -i 's/dport 5432/dport 3306/' /etc/nftables.conf
             systemctl reload nftables; nft list table inet filter | grep 3306
             """);
-        await host.ShutDownAsync("reboot", Until.Patience);
-        await host.PowerOnAsync(Until.Patience);
+        await host.ShutDownAsync("reboot", Until.Timeout);
+        await host.PowerOnAsync(Until.Timeout);
         await PassesAsync(host, "systemctl is-active nftables; nft list table inet filter | grep 3306; kctl status");
 
         // A mistake of the user is still an error, and a command of the user is not replaced.

@@ -45,7 +45,7 @@ public sealed class LanHostTests
         echo 1 > /proc/sys/net/ipv6/conf/kbr-lan/dad_transmits
         """;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     [Trait("Category", "slow")]
     [Fact]
@@ -132,7 +132,7 @@ public sealed class LanHostTests
 
         // The silent server holds each of the next trials.
         await ShellAsync(host, $"kctl node retry-bridge; {UntilMoved}; systemctl stop kcored");
-        await Until.SeenAsync(Patience, "the bridge is gone", async () =>
+        await Until.SeenAsync(Timeout, "the bridge is gone", async () =>
             await host.TryAsync("ip", "link", "show", Bridge) is { ExitCode: 0 } link ? link.Stdout : null);
         await HasAsync(before, Card, host);
         await ShellAsync(host, "systemctl start kcored");
@@ -141,7 +141,7 @@ public sealed class LanHostTests
         await ShellAsync(host, $"kctl node retry-bridge; {UntilMoved}; until [ -f /var/lib/dhcp/dhclient.{Bridge}.leases ]; do sleep 0.1; done");
         await host.PowerOffAsync();
         await lan.ResumeServerAsync();
-        await host.PowerOnAsync(Until.Patience);
+        await host.PowerOnAsync(Until.Timeout);
         await StatusAsync(host, "stopped during the check");
         await RestoredAsync(lan, before);
 
@@ -180,7 +180,7 @@ public sealed class LanHostTests
         await ShellAsync(host, Create);
         await SeenAsync(host, "kctl wait network lan --timeout 5s");
         await KeptAsync(lan);
-        (await host.TryAsync(["sh", "-ec", RenewTentative], Patience)).OrThrow();
+        (await host.TryAsync(["sh", "-ec", RenewTentative], Timeout)).OrThrow();
 
         await ShellAsync(host, $"printf '{setup.NewRoute}' >> {setup.File}; {setup.Apply}");
         await SeenAsync(host, $"ip route show dev {Bridge} | grep 172.31");
@@ -211,7 +211,7 @@ public sealed class LanHostTests
 
         Assert.Equal(before.Replace(Card, Bridge, StringComparison.Ordinal), await ShellAsync(host, show));
         await ShellAsync(host, "kctl delete network lan");
-        await Until.SeenAsync(Patience, before, async () =>
+        await Until.SeenAsync(Timeout, before, async () =>
             (await host.TryAsync("sh", "-c", show)).Stdout is var now && now.Trim() == before.Trim() ? null : now);
     }
 
@@ -230,7 +230,7 @@ public sealed class LanHostTests
         await KeptAsync(lan);
     }
 
-    private static Task<TimeSpan> SeenAsync(SystemdHost host, string script) => Until.SeenAsync(Patience, script, async () =>
+    private static Task<TimeSpan> SeenAsync(SystemdHost host, string script) => Until.SeenAsync(Timeout, script, async () =>
         (await host.TryAsync("sh", "-c", script)).ExitCode == 0 ? null : await LogsAsync(host));
 
     private static Task<string> ShellAsync(SystemdHost host, string script) => host.RunAsync("sh", "-ec", script);
@@ -239,14 +239,14 @@ public sealed class LanHostTests
 
     private static async Task RebootAsync(SystemdHost host)
     {
-        await host.ShutDownAsync("reboot", Until.Patience);
-        await host.PowerOnAsync(Until.Patience);
+        await host.ShutDownAsync("reboot", Until.Timeout);
+        await host.PowerOnAsync(Until.Timeout);
     }
 
     private static async Task<Dictionary<SystemdHost, string>> ConfigurationsAsync(DhcpLan lan) =>
         lan.Hosts.Zip(await Task.WhenAll(lan.Hosts.Select(host => ConfigurationAsync(host, Card)))).ToDictionary();
 
-    private static Task<TimeSpan> StatusAsync(SystemdHost host, string text) => Until.SeenAsync(Patience, $"the status has '{text}'", async () =>
+    private static Task<TimeSpan> StatusAsync(SystemdHost host, string text) => Until.SeenAsync(Timeout, $"the status has '{text}'", async () =>
         (await host.TryAsync("kctl", "status")).Stdout is var status && status.Contains(text, StringComparison.Ordinal) ? null : status);
 
     /// <summary>Waits until only this device has the configuration that the card had, and the host reaches its router with IPv4 and IPv6.</summary>
@@ -255,7 +255,7 @@ public sealed class LanHostTests
         string pings = $"ping -c 1 -W 1 {SystemdLan.Router}; ping -c 1 -W 1 {Router6}; ip -6 route show default dev {device} | grep .";
         foreach (SystemdHost host in hosts)
         {
-            await Until.SeenAsync(Patience, $"{device} of {host.Name} has\n{before[host]}", async () =>
+            await Until.SeenAsync(Timeout, $"{device} of {host.Name} has\n{before[host]}", async () =>
             {
                 (string own, string other) = (await ConfigurationAsync(host, device), await ConfigurationAsync(host, device == Card ? Bridge : Card));
                 return own == before[host] && other.Length == 0 ? null : $"{own}and the other device has\n{other}{await LogsAsync(host)}";

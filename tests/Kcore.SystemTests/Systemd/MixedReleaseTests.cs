@@ -12,7 +12,7 @@ namespace Kcore.SystemTests.Systemd;
 [Trait("Category", "slow")]
 public sealed class MixedReleaseTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     [Fact]
     public async Task A_running_VM_moves_from_Debian_12_to_13_and_is_refused_by_the_older_hypervisor()
@@ -30,7 +30,7 @@ public sealed class MixedReleaseTests
             await InstalledCluster.InstallAsync(host, PackageFile.Find(), key);
         }
 
-        await Until.SeenAsync(Patience, "both hosts are one cluster", async () =>
+        await Until.SeenAsync(Timeout, "both hosts are one cluster", async () =>
             (await older.TryAsync("kctl", "get", "nodes")) is var nodes && nodes.Stdout.Split('\n').Count(l => l.Contains("alive", StringComparison.Ordinal)) == 2 ? null : nodes.ToString());
         await older.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
         File.Copy(image, older.PathOf("/root/tiny.raw"));
@@ -40,7 +40,7 @@ public sealed class MixedReleaseTests
         await RunAsync(older, "kctl", "move", "vm", "web-01", "--to", newer.Name);
         await RunsOnAsync(newer);
 
-        CommandResult refused = await older.TryAsync(["kctl", "move", "vm", "web-01", "--to", older.Name], Patience);
+        CommandResult refused = await older.TryAsync(["kctl", "move", "vm", "web-01", "--to", older.Name], Timeout);
         Assert.True(refused.ExitCode != 0 && refused.Stderr.Contains("is older than", StringComparison.Ordinal), refused.ToString());
         await RunsOnAsync(newer);
     }
@@ -54,8 +54,8 @@ public sealed class MixedReleaseTests
         await BootedOnceAsync(host);
     }
 
-    private static Task BootedOnceAsync(SystemdHost host) => Until.SeenAsync(Patience, "the guest has booted once", async () =>
+    private static Task BootedOnceAsync(SystemdHost host) => Until.SeenAsync(Timeout, "the guest has booted once", async () =>
         await host.RunAsync("kctl", "console", "vm", "web-01", "--log") is var log && log.Split('\n').Count(l => l.StartsWith(TestVm.ReadyLine, StringComparison.Ordinal)) == 1 ? null : log);
 
-    private static async Task<string> RunAsync(SystemdHost host, params string[] command) => (await host.TryAsync(command, Patience)).OrThrow().Stdout;
+    private static async Task<string> RunAsync(SystemdHost host, params string[] command) => (await host.TryAsync(command, Timeout)).OrThrow().Stdout;
 }

@@ -13,7 +13,7 @@ namespace Kcore.SystemTests.Systemd;
 /// </summary>
 public sealed partial class NeighbourTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task Docker_libvirt_WireGuard_dnsmasq_and_another_VXLAN_work_all_the_time_and_the_purged_host_is_as_before()
@@ -44,7 +44,7 @@ public sealed partial class NeighbourTests
 
         string failures = await watch.FailuresAsync();
         Assert.True(failures.Length == 0, failures);
-        await Until.SeenAsync(Patience, "the host is as it was", async () => HostDump.Difference(before, await LookAsync(host)));
+        await Until.SeenAsync(Timeout, "the host is as it was", async () => HostDump.Difference(before, await LookAsync(host)));
     }
 
     /// <summary>Does what an administrator does, including the commands that <c>kctl status</c> shows.</summary>
@@ -79,7 +79,7 @@ public sealed partial class NeighbourTests
     private static async Task AllowAsync(SystemdHost host, params string[] networks)
     {
         string[] commands = [.. networks.SelectMany(RulesOf).Select(rule => $"iptables -I {rule}")];
-        await Until.SeenAsync(Patience, "kctl doctor lists the commands", async () =>
+        await Until.SeenAsync(Timeout, "kctl doctor lists the commands", async () =>
         {
             string report = (await host.TryAsync("kctl", "doctor")).Stdout;
             return commands.All(command => report.Contains(command, StringComparison.Ordinal)) ? null : report;
@@ -96,10 +96,10 @@ public sealed partial class NeighbourTests
         return said.Split('\n').First(l => l.StartsWith("Address:", StringComparison.Ordinal)).Split(' ')[^1].Split('/')[0];
     }
 
-    private static Task ReachesAsync(SystemdHost host, string netns, string address) => Until.SeenAsync(Patience, $"{netns} reaches {address}", async () =>
+    private static Task ReachesAsync(SystemdHost host, string netns, string address) => Until.SeenAsync(Timeout, $"{netns} reaches {address}", async () =>
         await host.InNetnsAsync(netns, "ping", "-c", "1", "-W", "1", address) is { ExitCode: not 0 } ping ? ping.ToString() : null);
 
-    private static Task SaysAsync(SystemdHost host, params string[] words) => Until.SeenAsync(Patience, $"kctl status says {string.Join(" and ", words)}", async () =>
+    private static Task SaysAsync(SystemdHost host, params string[] words) => Until.SeenAsync(Timeout, $"kctl status says {string.Join(" and ", words)}", async () =>
         (await host.TryAsync("kctl", "status")).Stdout is var said && words.All(w => said.Contains(w, StringComparison.Ordinal)) ? null : said);
 
     private static async Task<string> LookAsync(SystemdHost host)

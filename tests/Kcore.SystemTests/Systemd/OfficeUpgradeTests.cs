@@ -93,11 +93,11 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
         long before = guest.Record;
         await office.KctlAsync("backup", "vm", vm, "--schedule", "nightly", "--wait");
         string name = (await LatestAsync("--schedule", "nightly"))!;
-        await Until.SeenAsync(Office.Patience, $"the other site has backup {name} of {vm}", async () =>
+        await Until.SeenAsync(Office.Timeout, $"the other site has backup {name} of {vm}", async () =>
             await LatestAsync("--from", _offsite, "--password-file", PasswordFile) == name
                 ? null
                 : await office.KctlAsync("get", "schedules"));
-        await guest.ReportsAsync(Office.Patience);
+        await guest.ReportsAsync(Office.Timeout);
         return new Backup(vm, name, before, guest.Record);
 
         async Task<string?> LatestAsync(params string[] source)
@@ -112,7 +112,7 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
     private static async Task<long> RecordAfterBootAsync(GuestWatch guest, GuestAnswer before)
     {
         GuestAnswer found = before;
-        await Until.SeenAsync(Office.Patience, "the guest has booted again", async () =>
+        await Until.SeenAsync(Office.Timeout, "the guest has booted again", async () =>
             (found = await guest.AskAsync()).BootId == before.BootId ? $"{found}" : null);
         Assert.True(found.IsWhole, $"{found}");
         return found.Record;
@@ -230,7 +230,7 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
         await HealthyAsync(office);
         foreach (string vm in (string[])[Office.Vm, Shop])
         {
-            await Until.SeenAsync(Office.Patience, $"{vm} has booted", async () =>
+            await Until.SeenAsync(Office.Timeout, $"{vm} has booted", async () =>
                 await office.KctlAsync("console", "vm", vm, "--log") is var log
                     && log.Contains(TestVm.ReadyLine, StringComparison.Ordinal) ? null : log);
         }
@@ -246,7 +246,7 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
 
         foreach ((GuestWatch guest, GuestAnswer earlier) in guests.Zip(before))
         {
-            await guest.ReportsAsync(Office.Patience);
+            await guest.ReportsAsync(Office.Timeout);
             output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"no LAN for {guest.LongestSilence(begun).TotalSeconds:0.0} s"));
             Assert.Equal(earlier.BootId, (await guest.AskAsync()).BootId);
             Assert.Equal((0, 0), (guest.EndedConnections, guest.FailedWrites));
@@ -261,7 +261,7 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
         // The hosts reach no mirror, for which apt would wait.
         await Task.WhenAll(office.Hosts.Select(host => host.RunAsync("sh", "-c", "cd /etc/apt && rm -f sources.list sources.list.d/*")));
 
-        CommandResult upgrade = await first.TryAsync(["kctl", "cluster", "upgrade", "--package", NewPackage], 3 * Office.Patience);
+        CommandResult upgrade = await first.TryAsync(["kctl", "cluster", "upgrade", "--package", NewPackage], 3 * Office.Timeout);
 
         output.WriteLine($"{upgrade.OrThrow()}");
         await HealthyAsync(office);
@@ -280,10 +280,10 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
         await ShowAsync("node", "drain", old.Name, "--move");
         await ShowAsync("node", "leave", old.Name);
         await ShowAsync("cluster", "status");
-        (await old.TryAsync(["apt-get", "purge", "--yes", "kcore"], Office.Patience)).OrThrow();
+        (await old.TryAsync(["apt-get", "purge", "--yes", "kcore"], Office.Timeout)).OrThrow();
 
         office.Witness = rented;
-        await Until.SeenAsync(Office.Patience, "the rented witness votes instead of the old one", async () =>
+        await Until.SeenAsync(Office.Timeout, "the rented witness votes instead of the old one", async () =>
         {
             string nodes = await office.KctlAsync("get", "nodes");
             bool isReplaced = nodes.Contains("voter,witness", StringComparison.Ordinal)
@@ -296,7 +296,7 @@ public sealed class OfficeUpgradeTests(ITestOutputHelper output) : IDisposable
         Assert.Contains($" {OfficeLine.RouterAddress}:", paths, StringComparison.Ordinal);
 
         async Task ShowAsync(params string[] words) =>
-            output.WriteLine($"{(await first.TryAsync(["kctl", .. words], Office.Patience)).OrThrow()}");
+            output.WriteLine($"{(await first.TryAsync(["kctl", .. words], Office.Timeout)).OrThrow()}");
     }
 
     /// <returns>The token of the login that has set the password.</returns>

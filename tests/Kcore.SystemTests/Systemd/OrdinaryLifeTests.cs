@@ -24,7 +24,7 @@ public sealed class OrdinaryLifeTests(ITestOutputHelper output)
         dpkg-deb --build -Znone /root/next {Package}
         """;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
 
     private static readonly string[] Documented =
         [.. ((string[])["README.md", "docs/guide/maintenance.md"]).SelectMany(page => MarkdownPage.At(page).Commands).Select(c => c.Text)];
@@ -109,8 +109,8 @@ public sealed class OrdinaryLifeTests(ITestOutputHelper output)
     private async Task RebootAsync(SystemdHost host, SystemdHost typist)
     {
         Assert.Contains("systemctl reboot", Documented, StringComparer.Ordinal);
-        await host.ShutDownAsync("reboot", Patience);
-        await host.PowerOnAsync(Patience);
+        await host.ShutDownAsync("reboot", Timeout);
+        await host.PowerOnAsync(Timeout);
         await TypeAsync(typist, "kctl wait node node-b --timeout 10m", ("node-b", host.Name));
         Expect(host, vm => vm with { Boots = vm.Boots + 1 });
     }
@@ -168,13 +168,13 @@ public sealed class OrdinaryLifeTests(ITestOutputHelper output)
         Assert.Contains(command, Documented, StringComparer.Ordinal);
         (string Shown, string Real)[] all = [.. names, ("sudo ", ""), ("apt-get", "apt-get --yes")];
         string real = all.Aggregate(command, (text, name) => text.Replace(name.Shown, name.Real, StringComparison.Ordinal));
-        output.WriteLine($"{host.Name} # {real}\n{(await host.TryAsync(["env", "--chdir=/root", "sh", "-c", real], Patience)).OrThrow().Stdout}");
+        output.WriteLine($"{host.Name} # {real}\n{(await host.TryAsync(["env", "--chdir=/root", "sh", "-c", real], Timeout)).OrThrow().Stdout}");
     }
 
     private async Task StepAsync(string step, Func<Task> action)
     {
         await action();
-        await Task.WhenAll(_hosts.Select(host => Until.SeenAsync(Patience, $"after the step '{step}', all is well on {host.Name}", () => WrongOnAsync(host))));
+        await Task.WhenAll(_hosts.Select(host => Until.SeenAsync(Timeout, $"after the step '{step}', all is well on {host.Name}", () => WrongOnAsync(host))));
     }
 
     private async Task<string?> WrongOnAsync(SystemdHost host)

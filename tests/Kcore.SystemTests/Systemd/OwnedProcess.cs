@@ -10,7 +10,7 @@ namespace Kcore.SystemTests.Systemd;
 /// </summary>
 internal sealed class OwnedProcess : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private readonly Process _process;
     private readonly StringBuilder _output = new();
@@ -75,7 +75,7 @@ internal sealed class OwnedProcess : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _process.StandardInput.Close();
-        using CancellationTokenSource deadline = new(Patience);
+        using CancellationTokenSource deadline = new(Timeout);
         try
         {
             await _process.WaitForExitAsync(deadline.Token);
@@ -83,7 +83,7 @@ internal sealed class OwnedProcess : IAsyncDisposable
         catch (OperationCanceledException e)
         {
             _process.Kill(entireProcessTree: true);
-            throw new TimeoutException($"The owner of a host did not end within {Patience.TotalSeconds:0} s:\n{Output}", e);
+            throw new TimeoutException($"The owner of a host did not end within {Timeout.TotalSeconds:0} s:\n{Output}", e);
         }
         finally
         {

@@ -12,7 +12,7 @@ public sealed class PowerCutTests(ITestOutputHelper output)
 {
     private const string Firmware = "/usr/share/OVMF";
 
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(3);
 
     [Fact]
     public Task A_VM_is_back_at_its_address_after_a_power_cut_right_after_its_creation() => CutAsync(0);
@@ -32,7 +32,7 @@ public sealed class PowerCutTests(ITestOutputHelper output)
         await HypervisorFiles.InstallAsync(host, Firmware);
         File.Copy(PackageFile.Find(), host.PathOf(InstalledCluster.PackageInHost));
         File.Copy(image, host.PathOf("/root/tiny.raw"));
-        (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], _patience)).OrThrow();
+        (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], _timeout)).OrThrow();
         await host.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
 
         // The files of the test are no part of what it examines.
@@ -45,16 +45,16 @@ public sealed class PowerCutTests(ITestOutputHelper output)
                     "kctl", "create", "vm", string.Create(CultureInfo.InvariantCulture, $"after-{seconds}s"),
                     "--network", "private", "--image", "/root/tiny.raw", "--cpus", "1", "--memory", "192", "--disk", "1", "-o", "json",
                 ],
-                _patience);
+                _timeout);
             vms.Add(JsonSerializer.Deserialize(created.OrThrow().Stdout, ApiJson.Default.VmReceipt)!.Vm);
             await Task.Delay(TimeSpan.FromSeconds(seconds));
             await host.PowerOffAsync();
-            await host.PowerOnAsync(_patience);
+            await host.PowerOnAsync(_timeout);
         }
 
         try
         {
-            await Task.WhenAll(vms.Select(vm => Until.SeenAsync(_patience, $"{vm.Name} answers at {vm.Address}", async () =>
+            await Task.WhenAll(vms.Select(vm => Until.SeenAsync(_timeout, $"{vm.Name} answers at {vm.Address}", async () =>
                 (await host.TryAsync("ping", "-c", "1", "-W", "1", vm.Address!)) is { ExitCode: 0 } ? null : "no answer")));
         }
         catch (NotInTimeException)

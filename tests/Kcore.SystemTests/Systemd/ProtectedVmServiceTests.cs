@@ -23,7 +23,7 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
 
     /// <summary>Longer than a VM may run without an answer of the log.</summary>
     private static readonly TimeSpan _long = TimeSpan.FromSeconds(20);
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(3);
 
     /// <summary>A daemon that hangs for longer than the takeover takes. Otherwise, systemd may start it again before that.</summary>
     private const string NoWatchdog = "mkdir -p /run/systemd/system/kcored.service.d; printf '[Service]\\nWatchdogSec=0\\n' > /run/systemd/system/kcored.service.d/patient.conf; systemctl daemon-reload";
@@ -47,10 +47,10 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
             }));
             SystemdHost first = lan.Hosts[0];
             BootSector.WriteImage(first.PathOf("/root/sector.raw"));
-            await Until.SeenAsync(_patience, "three voters", async () =>
+            await Until.SeenAsync(_timeout, "three voters", async () =>
                 JsonSerializer.Deserialize((await first.TryAsync("kctl", "status", "-o", "json")).Stdout, ApiJson.Default.StatusReport) is { Consensus.Voters.Length: 3 } ? null : "not yet");
             await first.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
-            (await first.TryAsync(["kctl", .. TestVm.CreateWords(Vm, "private", "/root/sector.raw", "--protect")], _patience)).OrThrow();
+            (await first.TryAsync(["kctl", .. TestVm.CreateWords(Vm, "private", "/root/sector.raw", "--protect")], _timeout)).OrThrow();
 
             // The daemon stops by itself, for example for an upgrade. The VM needs neither the daemon nor its copy.
             SystemdHost host = await CompleteAsync(lan);
@@ -80,7 +80,7 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
             await Task.WhenAll(lan.Hosts.Select(h => h.PowerOffAsync()));
             foreach (SystemdHost dark in lan.Hosts.OrderBy(h => h == next))
             {
-                await dark.PowerOnAsync(_patience);
+                await dark.PowerOnAsync(_timeout);
             }
 
             await RunsOnceAsync(lan.Hosts);
@@ -104,7 +104,7 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
     private static async Task<SystemdHost> RunsOnceAsync(IReadOnlyList<SystemdHost> hosts)
     {
         SystemdHost? found = null;
-        await Until.SeenAsync(_patience, "the VM runs on one host", async () =>
+        await Until.SeenAsync(_timeout, "the VM runs on one host", async () =>
         {
             string[] processes = await Task.WhenAll(hosts.Select(ProcessAsync));
             CommandResult[] answers = await Task.WhenAll(hosts.Select(h => h.TryAsync("kctl", "describe", "vm", Vm, "-o", "json")));
@@ -124,7 +124,7 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
     private static async Task<SystemdHost> CompleteAsync(SystemdLan lan)
     {
         VmDetail? vm = null;
-        await Until.SeenAsync(_patience, "the copy is complete", async () =>
+        await Until.SeenAsync(_timeout, "the copy is complete", async () =>
         {
             CommandResult answer = await lan.Hosts[0].TryAsync("kctl", "describe", "vm", Vm, "-o", "json");
             vm = answer.ExitCode == 0 ? Read(answer) : null;

@@ -32,7 +32,7 @@ public sealed class ReadmeTests(ITestOutputHelper output)
 
     private static readonly Uri Image = new("https://cloud.debian.org/images/cloud/trixie/latest/debian-13-generic-amd64.qcow2");
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(20);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(20);
 
     /// <summary><see cref="OrdinaryLifeTests"/> has the other way to install, from a package file.</summary>
     private static IEnumerable<string> Commands => MarkdownPage.At("README.md").Section("Install it on real hosts").Commands
@@ -91,7 +91,7 @@ public sealed class ReadmeTests(ITestOutputHelper output)
             log);
     }
 
-    private static Task SeenAsync(SystemdHost host, string what, Func<VmSummary, bool> isSo) => Until.SeenAsync(Patience, what, async () =>
+    private static Task SeenAsync(SystemdHost host, string what, Func<VmSummary, bool> isSo) => Until.SeenAsync(Timeout, what, async () =>
     {
         string json = await host.RunAsync("kctl", "describe", "vm", "web-01", "-o", "json");
         return isSo(JsonSerializer.Deserialize(json, ApiJson.Default.VmDetail)!.Summary) ? null : json;
@@ -141,7 +141,7 @@ public sealed class ReadmeTests(ITestOutputHelper output)
 
     private async Task<string> TypeAsync(SystemdHost host, string command)
     {
-        CommandResult result = await host.TryAsync(["env", "--chdir=/root", "sh", "-c", command], Patience);
+        CommandResult result = await host.TryAsync(["env", "--chdir=/root", "sh", "-c", command], Timeout);
         output.WriteLine($"{host.Name} # {command}\n{result.Stderr}{result.Stdout}");
         return result.OrThrow().Stdout;
     }

@@ -12,7 +12,7 @@ public sealed class RemoteControlTests(ITestOutputHelper output)
     private const string Image = "/root/guest.img";
 
     /// <summary>Debian boots in 17 s on an idle machine.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
 
     [Fact]
     public Task A_machine_without_kcored_creates_a_VM_controls_it_and_deletes_it() => ControlAsync(debian: null);
@@ -27,13 +27,13 @@ public sealed class RemoteControlTests(ITestOutputHelper output)
         await HypervisorFiles.InstallAsync(host);
         File.Copy(debian ?? BootSector.WriteImage(host.PathOf("/root/sector.raw")), host.PathOf(Image));
         File.Copy(PackageFile.Find(), host.PathOf(InstalledCluster.PackageInHost));
-        (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], Patience)).OrThrow();
+        (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], Timeout)).OrThrow();
         await Command.OutputAsync("cp", host.PathOf("/usr/bin/kctl"), laptop.PathOf("/usr/bin/kctl"));
         await RootLogin.AllowAsync(laptop, host);
 
         async Task<string> KctlAsync(params string[] words)
         {
-            string said = (await laptop.TryAsync(["env", $"KCORE_HOST=ssh://root@{host.Address}", "kctl", .. words], Patience)).OrThrow().Stdout;
+            string said = (await laptop.TryAsync(["env", $"KCORE_HOST=ssh://root@{host.Address}", "kctl", .. words], Timeout)).OrThrow().Stdout;
             output.WriteLine($"$ kctl {string.Join(' ', words)}\n{said}");
             return said;
         }
@@ -66,7 +66,7 @@ public sealed class RemoteControlTests(ITestOutputHelper output)
             }
 
             Assert.Contains("cloud-init", await KctlAsync("logs", "web-01"), StringComparison.Ordinal);
-            await Until.SeenAsync(Patience, "the console asks for a name", async () =>
+            await Until.SeenAsync(Timeout, "the console asks for a name", async () =>
                 (await laptop.TryAsync("sh", "-c", $"echo | KCORE_HOST=ssh://root@{host.Address} kctl console vm web-01")).ToString() is var said
                     && said.Contains("login:", StringComparison.Ordinal) ? null : said);
         }

@@ -12,7 +12,7 @@ public sealed class RepositoryTests(ITestOutputHelper output)
 {
     private const string Install = "docs/guide/install.md";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(10);
 
     [Fact]
     public Task Hosts_with_Debian_12_install_run_a_VM_and_upgrade() => InstallAndUpgradeAsync(DebianRelease.Bookworm);
@@ -34,7 +34,7 @@ public sealed class RepositoryTests(ITestOutputHelper output)
         }
 
         // lintian exits with 2 if it reports an error.
-        CommandResult report = await lan.Hosts[0].TryAsync(["sh", "-c", "cd /root && lintian --allow-root --fail-on error *.deb"], Patience);
+        CommandResult report = await lan.Hosts[0].TryAsync(["sh", "-c", "cd /root && lintian --allow-root --fail-on error *.deb"], Timeout);
 
         output.WriteLine(report.ToString());
         Assert.True(report.ExitCode == 0, report.ToString());
@@ -65,7 +65,7 @@ public sealed class RepositoryTests(ITestOutputHelper output)
 
         File.Copy(image, first.PathOf("/root/tiny.raw"));
         await TypeAsync(first, Install, "kctl create network private --type vxlan --gateway-ip 10.250.0.1");
-        (await first.TryAsync(["kctl", .. TestVm.CreateWords("web-01", "private", "/root/tiny.raw")], Patience)).OrThrow();
+        (await first.TryAsync(["kctl", .. TestVm.CreateWords("web-01", "private", "/root/tiny.raw")], Timeout)).OrThrow();
         await AnswersAsync(second);
 
         await TypeAsync(first, "docs/guide/repository.md", "kctl cluster upgrade");
@@ -102,6 +102,6 @@ public sealed class RepositoryTests(ITestOutputHelper output)
     {
         Assert.Contains(command, MarkdownPage.At(page).Commands.Select(c => c.Text), StringComparer.Ordinal);
         string real = command.Replace("apt-get", "apt-get --yes", StringComparison.Ordinal);
-        output.WriteLine((await host.TryAsync(["env", "--chdir=/root", "sh", "-c", real], Patience)).OrThrow().ToString());
+        output.WriteLine((await host.TryAsync(["env", "--chdir=/root", "sh", "-c", real], Timeout)).OrThrow().ToString());
     }
 }

@@ -12,7 +12,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
 {
     private const string Unit = "kcored.service";
     private const string MeshUnit = "kcore-wireguard.service";
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     [Fact]
     public async Task A_daemon_that_somebody_ends_by_hand_comes_back_and_a_hang_up_does_not_end_it()
@@ -43,7 +43,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
             host.Crashes.Plan("9/KILL");
             await host.RunAsync("kill", "-KILL", before);
             await RestartedAsync(host, before);
-            await Cluster.AgreeAsync(Patience);
+            await Cluster.AgreeAsync(Timeout);
         });
 
         Assert.True(pings.Lost.Count == 0, pings.ToString());
@@ -76,7 +76,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
                 host.Crashes.Plan("6/ABRT");
                 await host.RunAsync("kill", "-STOP", before);
                 await RestartedAsync(host, before);
-                await Cluster.AgreeAsync(Patience);
+                await Cluster.AgreeAsync(Timeout);
             });
             Assert.True(pings.Lost.Count == 0, pings.ToString());
             Assert.Contains("Watchdog timeout", await host.JournalAsync(Unit), StringComparison.Ordinal);
@@ -111,7 +111,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
             await host.RunAsync("systemctl", "restart", Unit);
         }
 
-        await Cluster.AgreeAsync(Patience);
+        await Cluster.AgreeAsync(Timeout);
         await NothingToDoAsync(host);
     }
 
@@ -130,17 +130,17 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
 
         await host.PowerOffAsync();
         await host.PowerOnAsync(TimeSpan.FromSeconds(60));
-        await Cluster.AgreeAsync(Patience);
+        await Cluster.AgreeAsync(Timeout);
 
         // The daemon restores the TAP device with the same name by itself. The namespace belongs to the guest, so the guest must create it again.
-        await Until.SeenAsync(Patience, "the TAP is back on its bridge", async () =>
+        await Until.SeenAsync(Timeout, "the TAP is back on its bridge", async () =>
         {
             CommandResult link = await host.TryAsync("ip", "link", "show", "dev", tap.Device);
             return link.Stdout.Contains("master kbr-private", StringComparison.Ordinal) ? null : link.ToString();
         });
         await host.RunAsync("ip", "netns", "add", "guest");
         string address = InstalledCluster.AddressOf(nics[index]);
-        await Until.SeenAsync(Patience, "the guest has its interface again", async () =>
+        await Until.SeenAsync(Timeout, "the guest has its interface again", async () =>
         {
             CommandResult seen = await host.InNetnsAsync("guest", "ip", "-o", "address", "show", "dev", "eth0");
             return seen.Stdout.Contains($" {address}/24 ", StringComparison.Ordinal) ? null : seen.ToString();
@@ -171,7 +171,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         SystemdHost host = Cluster.Hosts[1], other = Cluster.Hosts[2];
         await host.RunAsync(
             "kctl", "create", "network", "secret", "--gateway-ip", "10.252.0.1", "--type", "vxlan", "--encryption", "wireguard", "--wait", "--timeout", "50s");
-        await Until.SeenAsync(Patience, "the network on the other host", async () =>
+        await Until.SeenAsync(Timeout, "the network on the other host", async () =>
             (await other.RunAsync("kctl", "get", "networks")) is var list && list.Contains("secret", StringComparison.Ordinal) ? null : list);
         string[] addresses = await Task.WhenAll(new[] { host, other }.Select(async h =>
         {
@@ -211,7 +211,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         }
 
         await host.RunAsync("kctl", "delete", "network", "secret");
-        await Until.SeenAsync(Patience, "neither unit nor device of the mesh", async () =>
+        await Until.SeenAsync(Timeout, "neither unit nor device of the mesh", async () =>
             await host.RunAsync("systemctl", "list-units", "--all", "--plain", "--no-legend", MeshUnit) + (await host.TryAsync("ip", "-o", "link", "show", "dev", "kwg0")).Stdout is { Length: > 0 } left ? left : null);
 
         Task<string> ProcessAsync() => PropertyAsync(host, "MainPID", MeshUnit);
@@ -236,7 +236,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         (await host.RunAsync("systemctl", "show", "-P", name, unit)).Trim();
 
     private static Task RestartedAsync(SystemdHost host, string before) =>
-        Until.SeenAsync(Patience, "systemd has started the daemon again", async () =>
+        Until.SeenAsync(Timeout, "systemd has started the daemon again", async () =>
         {
             string state = await host.RunAsync("systemctl", "show", "--property=ActiveState,SubState,MainPID", Unit);
             return state.Contains("SubState=running", StringComparison.Ordinal) && !state.Contains($"MainPID={before}\n", StringComparison.Ordinal)
@@ -245,6 +245,6 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         });
 
     private static Task NothingToDoAsync(SystemdHost host) =>
-        Until.SeenAsync(Patience, "an empty plan", async () =>
+        Until.SeenAsync(Timeout, "an empty plan", async () =>
             await host.TryAsync("kctl", "plan") is { ExitCode: not 0 } plan ? plan.ToString() : null);
 }

@@ -10,7 +10,7 @@ namespace Kcore.SystemTests.Systemd;
 public sealed class SmallRebootTests(ITestOutputHelper output)
 {
     private const string Create = "create vm db --image /root/sector.raw --firmware bios --memory 192 --disk 1 --shutdown-timeout 1s";
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(4);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(4);
 
     [Fact]
     public async Task The_only_host_reboots_unless_its_VM_could_not_start_again()
@@ -44,11 +44,11 @@ public sealed class SmallRebootTests(ITestOutputHelper output)
         await SeenAsync(lan.Hosts[1], "events --timeline", @"node h1 is rebooting \[planned");
 
         // A reboot without kctl is planned, too.
-        await lan.Hosts[2].TryAsync(["systemctl", "reboot"], Patience);
-        await lan.Hosts[2].EndedAsync(Patience);
+        await lan.Hosts[2].TryAsync(["systemctl", "reboot"], Timeout);
+        await lan.Hosts[2].EndedAsync(Timeout);
         await SeenAsync(lan.Hosts[1], "get nodes", "h3 .*rebooting");
         (await KctlAsync(lan.Hosts[1], "status")).OrThrow();
-        await lan.Hosts[2].PowerOnAsync(Patience);
+        await lan.Hosts[2].PowerOnAsync(Timeout);
         await SeenAsync(lan.Hosts[0], "get vms", "Running.*h1|h1.*Running");
         await SeenAsync(lan.Hosts[0], "get nodes", "voter,witness");
     }
@@ -68,19 +68,19 @@ public sealed class SmallRebootTests(ITestOutputHelper output)
 
         // The shutdown may end kctl, so its exit code does not count.
         Assert.Contains("rebooting", (await KctlAsync(host, command)).Stdout, StringComparison.Ordinal);
-        await host.EndedAsync(Patience);
-        await host.PowerOnAsync(Patience);
+        await host.EndedAsync(Timeout);
+        await host.PowerOnAsync(Timeout);
         await SeenAsync(host, "events", $"node {host.Name} has left maintenance mode");
     }
 
-    private async Task SeenAsync(SystemdHost host, string words, string pattern) => await Until.SeenAsync(Patience, pattern, async () =>
+    private async Task SeenAsync(SystemdHost host, string words, string pattern) => await Until.SeenAsync(Timeout, pattern, async () =>
         await KctlAsync(host, words) is var result && Regex.IsMatch(result.Stdout, pattern, RegexOptions.NonBacktracking)
             ? null
             : result.ToString());
 
     private async Task<CommandResult> KctlAsync(SystemdHost host, string words)
     {
-        CommandResult result = await host.TryAsync(["kctl", .. words.Split(' ')], Patience);
+        CommandResult result = await host.TryAsync(["kctl", .. words.Split(' ')], Timeout);
         output.WriteLine($"kctl {words}: {result.ExitCode}\n{result.Stdout}{result.Stderr}");
         return result;
     }

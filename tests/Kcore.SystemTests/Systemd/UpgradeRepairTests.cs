@@ -9,7 +9,7 @@ public sealed class UpgradeRepairTests
 {
     private const string Package = InstalledCluster.PackageInHost, Settings = "/etc/kcore/kcored.yaml";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
 
     [Fact]
     public async Task A_broken_package_is_taken_back_and_a_host_without_a_daemon_gets_a_corrected_one()
@@ -62,13 +62,13 @@ public sealed class UpgradeRepairTests
         (SystemdHost first, SystemdHost second) = (lan.Hosts[0], lan.Hosts[1]);
 
         Task<CommandResult> reboot = ClusterAsync(first, "reboot");
-        Task ended = second.EndedAsync(Patience);
+        Task ended = second.EndedAsync(Timeout);
         Assert.True(await Task.WhenAny(ended, reboot) == ended, reboot.IsCompleted ? $"{await reboot}" : "");
         CommandResult other = await first.TryAsync("sh", "-c", "flock --nonblock /run/kcore-upgrade.lock true || cat /run/kcore-upgrade.lock");
         Assert.StartsWith("process ", other.Stdout, StringComparison.Ordinal);
-        await second.PowerOnAsync(Patience);
-        await first.EndedAsync(Patience);
-        await first.PowerOnAsync(Patience);
+        await second.PowerOnAsync(Timeout);
+        await first.EndedAsync(Timeout);
+        await first.PowerOnAsync(Timeout);
 
         Assert.Contains("leaves maintenance mode by itself", (await reboot).Stderr, StringComparison.Ordinal);
         await Until.SeenAsync("no node is in maintenance mode, and the next boot ends none", async () =>
@@ -90,7 +90,7 @@ public sealed class UpgradeRepairTests
                 await host.RunAsync("sh", "-euc", "rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*; systemctl enable ssh");
                 await InstalledCluster.InstallAsync(host, PackageFile.Find(), key);
             }));
-            await Until.SeenAsync(Patience, "two nodes", async () =>
+            await Until.SeenAsync(Timeout, "two nodes", async () =>
                 (await lan.Hosts[0].TryAsync("kctl", "get", "nodes")).Stdout is var nodes && nodes.Split("alive").Length == 3 ? null : nodes);
             return lan;
         }
@@ -102,7 +102,7 @@ public sealed class UpgradeRepairTests
     }
 
     private static Task<CommandResult> ClusterAsync(SystemdHost host, params string[] words) =>
-        host.TryAsync(["kctl", "cluster", .. words, "--timeout", "2m"], Patience);
+        host.TryAsync(["kctl", "cluster", .. words, "--timeout", "2m"], Timeout);
 
     /// <summary>Returns the version of the running daemon.</summary>
     private static async Task<string> VersionAsync(SystemdHost host) => (await host.RunAsync("kctl", "version")).Split("kcored ")[1].Split(' ')[0];

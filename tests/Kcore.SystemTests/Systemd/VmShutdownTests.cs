@@ -16,7 +16,7 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
 
     private static readonly string[] Both = [Plain, Protected];
     private static readonly string[] Units = [.. Both.Select(UnitOf)];
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
 
     /// <summary>Longer than another host waits before it takes a protected VM over.</summary>
     private static readonly TimeSpan Takeover = TimeSpan.FromSeconds(25);
@@ -52,7 +52,7 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
     private async Task CreateAsync()
     {
         BootSector.WriteImage(Host.PathOf("/root/sector.raw"));
-        await Until.SeenAsync(Patience, "three voters", async () =>
+        await Until.SeenAsync(Timeout, "three voters", async () =>
             await Host.TryAsync("kctl", "status", "-o", "json") is var status
             && JsonSerializer.Deserialize(status.Stdout, ApiJson.Default.StatusReport) is { Consensus.Voters.Length: 3 } ? null : status.ToString());
         await RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
@@ -90,18 +90,18 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
 
     private async Task HostShutsDownAsync()
     {
-        await Host.ShutDownAsync("reboot", Patience);
-        await Host.PowerOnAsync(Patience);
+        await Host.ShutDownAsync("reboot", Timeout);
+        await Host.PowerOnAsync(Timeout);
         await RunAgainAsync(boots: 3, Both);
 
-        await Host.ShutDownAsync("poweroff", Patience);
+        await Host.ShutDownAsync("poweroff", Timeout);
         await Task.Delay(Takeover);
         foreach (SystemdHost other in Cluster.Hosts.Skip(1))
         {
             Assert.Equal("0\n", await ProcessesAsync(other, UnitOf(Protected)));
         }
 
-        await Host.PowerOnAsync(Patience);
+        await Host.PowerOnAsync(Timeout);
         await RunAgainAsync(boots: 4, Both);
     }
 
@@ -115,12 +115,12 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
 
             // Any key makes this guest switch itself off.
             await console.SendAsync("x"u8.ToArray());
-            await Until.SeenAsync(Patience, "the guest is off", async () =>
+            await Until.SeenAsync(Timeout, "the guest is off", async () =>
                 (await Host.TryAsync("systemctl", "is-active", UnitOf(Plain))).Stdout is var state && state == "inactive\n" ? null : state);
         }
 
-        await Host.ShutDownAsync("reboot", Patience);
-        await Host.PowerOnAsync(Patience);
+        await Host.ShutDownAsync("reboot", Timeout);
+        await Host.PowerOnAsync(Timeout);
         await RunAgainAsync(boots: 5, Protected);
         await SeenAsync(Plain, "off", v => v.Summary is { State: "Stopped", Reason: null });
         await RunAsync("kctl", "start", "vm", Plain);
@@ -156,8 +156,8 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
 
         // A key makes the guest switch itself off. The shutdown may end the command before it exits.
         await Host.TryAsync("sh", "-c", $"echo | kctl console vm {Slow}");
-        await Host.EndedAsync(Patience);
-        await Host.PowerOnAsync(Patience);
+        await Host.EndedAsync(Timeout);
+        await Host.PowerOnAsync(Timeout);
         await HasTimeoutAsync(Host, "20min");
     }
 
@@ -175,7 +175,7 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
             await SeenAsync(vm, "running", v =>
                 v.Summary.State == "Running" && v.Summary.Node == Host.Name && (vm == Plain || v.Copy is { IsComplete: true }));
             string[] lines = [];
-            await Until.SeenAsync(Patience, $"{vm} has booted {boots} times", async () =>
+            await Until.SeenAsync(Timeout, $"{vm} has booted {boots} times", async () =>
             {
                 lines = (await RunAsync("cat", $"/var/lib/kcore-vm/vms/{vm}/console.log")).Split('\n');
                 return lines.Count(l => l.Contains(TestVm.ReadyLine, StringComparison.Ordinal)) == boots ? null : string.Join('\n', lines);
@@ -187,13 +187,13 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
         }
     }
 
-    private Task<TimeSpan> SeenAsync(string vm, string what, Func<VmDetail, bool> isSeen) => Until.SeenAsync(Patience, $"{vm} is {what}", async () =>
+    private Task<TimeSpan> SeenAsync(string vm, string what, Func<VmDetail, bool> isSeen) => Until.SeenAsync(Timeout, $"{vm} is {what}", async () =>
     {
         CommandResult answer = await Host.TryAsync("kctl", "describe", "vm", vm, "-o", "json");
         return answer.ExitCode == 0 && isSeen(JsonSerializer.Deserialize(answer.Stdout, ApiJson.Default.VmDetail)!) ? null : answer.ToString();
     });
 
-    private async Task<string> RunAsync(params string[] command) => (await Host.TryAsync(command, Patience)).OrThrow().Stdout;
+    private async Task<string> RunAsync(params string[] command) => (await Host.TryAsync(command, Timeout)).OrThrow().Stdout;
 
     private static Task<string> ProcessesAsync(SystemdHost host, params string[] units) =>
         host.RunAsync(["systemctl", "show", "--value", "--property=MainPID", .. units]);

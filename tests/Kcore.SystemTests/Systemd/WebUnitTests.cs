@@ -7,7 +7,7 @@ namespace Kcore.SystemTests.Systemd;
 /// <summary>The web process as a unit, on a host with the package.</summary>
 public sealed class WebUnitTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     [Trait("Category", "slow")]
     [Fact]
@@ -17,7 +17,7 @@ public sealed class WebUnitTests
         await using SystemdLan lan = await SystemdLan.BootAsync(1);
         SystemdHost host = lan.Hosts[0];
         File.Copy(PackageFile.Find(), host.PathOf(InstalledCluster.PackageInHost));
-        (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], Patience)).OrThrow();
+        (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], Timeout)).OrThrow();
         Assert.Equal("0", await ProcessAsync());
 
         await SucceedsAsync("kctl", "set", "cluster", "--https", "8443");
@@ -34,13 +34,13 @@ public sealed class WebUnitTests
             "setpriv", "--reuid=kcore-web", "--regid=kcore-web", "--init-groups", "sh", "-c",
             "test -w /run/kcore/kcored.web/api && ! test -w /run/kcore/kcored.sock && ! test -r /etc/kcore/cluster.key && ! test -x /var/lib/kcore");
 
-        (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], Patience)).OrThrow();
+        (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], Timeout)).OrThrow();
         await ServesAsync(8443);
         Assert.NotEqual(first, await ProcessAsync());
 
         await SucceedsAsync("kctl", "set", "cluster", "--https", "443");
         await ServesAsync(443);
-        (await host.TryAsync(["dpkg", "--remove", "kcore"], Patience)).OrThrow();
+        (await host.TryAsync(["dpkg", "--remove", "kcore"], Timeout)).OrThrow();
         Assert.Equal("0", await ProcessAsync());
 
         async Task<string> ProcessAsync() => (await host.RunAsync("systemctl", "show", "--property=MainPID", "--value", "kcore-web.service")).Trim();

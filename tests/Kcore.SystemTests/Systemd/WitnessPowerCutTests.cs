@@ -17,7 +17,7 @@ public sealed class WitnessPowerCutTests(ITestOutputHelper output)
     /// <summary>The guest writes rising numbers to the first disk all the time, and one number to the second disk during each outage.</summary>
     private const string Busy = "busy", Quiet = "quiet";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     private string _address = "";
     private volatile int _flushed;
@@ -53,15 +53,15 @@ public sealed class WitnessPowerCutTests(ITestOutputHelper output)
         await Task.WhenAll(HypervisorFiles.InstallAsync(first), HypervisorFiles.InstallAsync(second));
         await RootLogin.AllowAsync(first, second, witness);
         File.Copy(package ?? PackageFile.Find(), first.PathOf(Package));
-        (await first.TryAsync(["apt-get", "install", "--yes", Package], Patience)).OrThrow();
-        (await first.TryAsync(["kctl", "node", "install", "--ssh", $"root@{second.Address}", "--package", Package], Patience)).OrThrow();
+        (await first.TryAsync(["apt-get", "install", "--yes", Package], Timeout)).OrThrow();
+        (await first.TryAsync(["kctl", "node", "install", "--ssh", $"root@{second.Address}", "--package", Package], Timeout)).OrThrow();
         string target = $"root@{witnessAddress ?? witness.Address.ToString()}";
-        (await first.TryAsync(["kctl", "node", "install", "--ssh", target, "--package", Package, "--witness"], Patience)).OrThrow();
-        await Until.SeenAsync(Patience, "the witness votes", async () =>
+        (await first.TryAsync(["kctl", "node", "install", "--ssh", target, "--package", Package, "--witness"], Timeout)).OrThrow();
+        await Until.SeenAsync(Timeout, "the witness votes", async () =>
             await first.RunAsync("kctl", "get", "nodes") is var nodes && nodes.Contains("voter,witness", StringComparison.Ordinal) ? null : nodes);
     }
 
-    private static Task<TimeSpan> ProtectedAsync(SystemdHost host) => Until.SeenAsync(Patience, $"the VM runs on {host.Name} and is protected", async () =>
+    private static Task<TimeSpan> ProtectedAsync(SystemdHost host) => Until.SeenAsync(Timeout, $"the VM runs on {host.Name} and is protected", async () =>
     {
         CommandResult answer = await host.TryAsync("kctl", "describe", "vm", Vm, "-o", "json");
         VmDetail? vm = answer.ExitCode == 0 ? JsonSerializer.Deserialize(answer.Stdout, ApiJson.Default.VmDetail) : null;
@@ -71,7 +71,7 @@ public sealed class WitnessPowerCutTests(ITestOutputHelper output)
     private async Task CreateAsync(SystemdHost host)
     {
         await host.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
-        CommandResult created = await host.TryAsync(["kctl", .. TestVm.CreateWords(Vm, "private", Image, "--wait", "-o", "json")], Patience);
+        CommandResult created = await host.TryAsync(["kctl", .. TestVm.CreateWords(Vm, "private", Image, "--wait", "-o", "json")], Timeout);
         _address = JsonSerializer.Deserialize(created.OrThrow().Stdout, ApiJson.Default.VmReceipt)!.Vm.Address!;
         foreach (string disk in (string[])[Busy, Quiet])
         {
@@ -100,22 +100,22 @@ public sealed class WitnessPowerCutTests(ITestOutputHelper output)
 
         // A server that returns must get this write, which nothing repeats.
         await AskAsync(survivor, $"{Quiet}={++_outages}");
-        await Until.SeenAsync(Patience, $"{victim.Name} is missed", async () =>
+        await Until.SeenAsync(Timeout, $"{victim.Name} is missed", async () =>
             await survivor.RunAsync("kctl", "get", "nodes") is var nodes && nodes.Contains(" dead ", StringComparison.Ordinal) ? null : nodes);
-        await victim.PowerOnAsync(Patience);
+        await victim.PowerOnAsync(Timeout);
         await ProtectedAsync(survivor);
     }
 
     private async Task PowerOffAsync(SystemdHost host, int afterWrite)
     {
-        await Until.SeenAsync(Patience, "the guest writes", () => Task.FromResult(_flushed >= afterWrite ? null : $"{_flushed} writes"));
+        await Until.SeenAsync(Timeout, "the guest writes", () => Task.FromResult(_flushed >= afterWrite ? null : $"{_flushed} writes"));
         await host.PowerOffAsync();
     }
 
     private async Task<int> AskAsync(SystemdHost from, string query)
     {
         int? number = null;
-        await Until.SeenAsync(Patience, $"the guest answers '{query}'", async () => (number = await TryAskAsync(from, query)) is null ? "no answer" : null);
+        await Until.SeenAsync(Timeout, $"the guest answers '{query}'", async () => (number = await TryAskAsync(from, query)) is null ? "no answer" : null);
         return number.GetValueOrDefault();
     }
 

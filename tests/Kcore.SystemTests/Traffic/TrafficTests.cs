@@ -55,7 +55,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "segments", Three.NextSubnet());
         Guest guest = await network.AttachAsync(A, "gs");
         (await guest.ExecAsync("ip", "route", "replace", "default", "via", network.Gateway, "advmss", "1460")).OrThrow();
-        using CancellationTokenSource deadline = new(Until.Patience);
+        using CancellationTokenSource deadline = new(Until.Timeout);
         using Socket site = Netns.Run(Lan.Switch, () => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
         site.Bind(new IPEndPoint(IPAddress.Any, 7003));
         site.Listen();
@@ -138,7 +138,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
 
     private static async Task<string> TcpEchoAsync(Guest client, Guest server, string text)
     {
-        using CancellationTokenSource deadline = new(Until.Patience);
+        using CancellationTokenSource deadline = new(Until.Timeout);
         using Socket listener = Netns.Run(server.Namespace, () =>
         {
             Socket s = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -156,7 +156,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
 
     private static async Task<string> UdpBroadcastAsync(Guest from, Guest to, string address, string text)
     {
-        using CancellationTokenSource deadline = new(Until.Patience);
+        using CancellationTokenSource deadline = new(Until.Timeout);
         using Socket receiver = GuestProbe.Listen(to.Namespace, 7001);
         using Socket sender = Netns.Run(from.Namespace, () => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp) { EnableBroadcast = true });
         await sender.SendToAsync(Encoding.UTF8.GetBytes(text), new IPEndPoint(IPAddress.Parse(address), 7001), deadline.Token);

@@ -41,7 +41,7 @@ public sealed class TunnelGuardTests(ThreeNodes three, ITestOutputHelper output)
 
             // The same packet from a member's own address arrives. The packets above were therefore dropped only because of their source.
             Assert.True(
-                await GuestProbe.TunnelFrameArrivesAsync(B.Namespace, network.Vni, guest, 5, wait: Until.Patience),
+                await GuestProbe.TunnelFrameArrivesAsync(B.Namespace, network.Vni, guest, 5, wait: Until.Timeout),
                 "A frame in a tunnel packet of a member did not reach the guest");
         }
         finally

@@ -12,7 +12,7 @@ namespace Kcore.SystemTests.Ui;
 internal sealed class Browser : IAsyncDisposable
 {
     /// <summary>Long enough for a machine that is busy with other tests.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    public static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
 
     /// <summary>Functions for all scripts. A user can only operate the uppermost menu or dialog.</summary>
     private const string Prelude = """
@@ -47,7 +47,7 @@ internal sealed class Browser : IAsyncDisposable
         ChromeDriver driver;
         try
         {
-            driver = Chromium.Start(Patience);
+            driver = Chromium.Start(Timeout);
         }
         catch
         {
@@ -70,16 +70,16 @@ internal sealed class Browser : IAsyncDisposable
 
     /// <summary>Opens a link in a network namespace.</summary>
     public static async Task<Browser> OpenInAsync(string netns, string directory, string link) =>
-        await new Browser(Chromium.Start(Patience, Chromium.InNamespace(netns, directory)), server: null, link).EnterAsync();
+        await new Browser(Chromium.Start(Timeout, Chromium.InNamespace(netns, directory)), server: null, link).EnterAsync();
 
     /// <summary>Opens a link on the loopback address of this machine.</summary>
-    public static Task<Browser> OpenLinkAsync(string link) => new Browser(Chromium.Start(Patience), server: null, link).EnterAsync();
+    public static Task<Browser> OpenLinkAsync(string link) => new Browser(Chromium.Start(Timeout), server: null, link).EnterAsync();
 
     /// <summary>Lets <c>kctl ui</c> end in an orderly way, as after Ctrl-C, and starts it again.</summary>
     public async Task RestartServerAsync(string socket, string directory, int port)
     {
         _server!.Signal(Signal.Terminate);
-        Assert.Equal(0, await _server.WaitForExitAsync(Patience));
+        Assert.Equal(0, await _server.WaitForExitAsync(Timeout));
         await _server.DisposeAsync();
         (_server, _) = await ServeAsync(socket, directory, port);
     }
@@ -199,7 +199,7 @@ internal sealed class Browser : IAsyncDisposable
 
     /// <summary>Repeats a script until it returns true.</summary>
     /// <param name="what">The expectation, as a clause.</param>
-    public Task UntilAsync(string what, string script, params object[] arguments) => Until.SeenAsync(Patience, what, () =>
+    public Task UntilAsync(string what, string script, params object[] arguments) => Until.SeenAsync(Timeout, what, () =>
     {
         try
         {
@@ -246,7 +246,7 @@ internal sealed class Browser : IAsyncDisposable
         try
         {
             string? address = null;
-            await Until.SeenAsync(Patience, "kctl ui prints its address", async () =>
+            await Until.SeenAsync(Timeout, "kctl ui prints its address", async () =>
             {
                 string text = await File.ReadAllTextAsync(log);
                 address = text.Split(' ', '\n').FirstOrDefault(word => word.StartsWith("http://127.0.0.1:", StringComparison.Ordinal));

@@ -17,7 +17,7 @@ internal static class Chromium
         Executable.Write(Path.Combine(directory, Path.GetFileName(Program)), $"#!/bin/sh\nexec ip netns exec {netns} {Program} \"$@\"\n");
 
     /// <summary>The driver uses a pipe, because it could not reach a port in another namespace. The browser accepts all certificates.</summary>
-    public static ChromeDriver Start(TimeSpan patience, string program = Program)
+    public static ChromeDriver Start(TimeSpan timeout, string program = Program)
     {
         ChromeOptions options = new() { BinaryLocation = program, AcceptInsecureCertificates = true };
         options.AddArguments(
@@ -28,8 +28,8 @@ internal static class Chromium
 
         // Selenium would probe an ephemeral port and release it before the driver binds it.
         service.Port = TestPorts.Reserve();
-        ChromeDriver driver = new(service, options, 2 * patience);
-        driver.Manage().Timeouts().AsynchronousJavaScript = patience;
+        ChromeDriver driver = new(service, options, 2 * timeout);
+        driver.Manage().Timeouts().AsynchronousJavaScript = timeout;
         return driver;
     }
 }

@@ -180,7 +180,7 @@ public sealed class HttpsTests(ITestOutputHelper output)
         + $"Sec-WebSocket-Key: {Convert.ToBase64String(new byte[16])}\r\nSec-WebSocket-Protocol: kcore, {token}\r\n";
 
     /// <summary>Waits until the server closes or resets the connection.</summary>
-    private static async Task EndAsync(StreamReader connection) => await Task.WhenAny(connection.ReadToEndAsync()).WaitAsync(Until.Patience);
+    private static async Task EndAsync(StreamReader connection) => await Task.WhenAny(connection.ReadToEndAsync()).WaitAsync(Until.Timeout);
 
     private async Task RefusesBadClientsAsync()
     {
@@ -255,6 +255,6 @@ public sealed class HttpsTests(ITestOutputHelper output)
     private async Task<int> StatusAsync(string request, string headers, string body = "")
     {
         using StreamReader answer = await SendAsync(request, headers, body);
-        return int.Parse((await answer.ReadLineAsync().WaitAsync(Until.Patience))!.Split(' ')[1], CultureInfo.InvariantCulture);
+        return int.Parse((await answer.ReadLineAsync().WaitAsync(Until.Timeout))!.Split(' ')[1], CultureInfo.InvariantCulture);
     }
 }

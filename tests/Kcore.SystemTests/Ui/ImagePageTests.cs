@@ -24,13 +24,13 @@ public sealed class ImagePageTests : PageTest
         (Cluster.Delay, Cluster.Reply) = (answer.Task, new { Id = "1@node-b", Node = "node-b", ReceivedBytes = 0 });
         await Page.PressAsync("Upload");
         await Page.ChooseFileAsync(file);
-        await Until.SeenAsync(Browser.Patience, "the upload begins", () => Task.FromResult(NamesItsNode() is [false] ? null : "no"));
+        await Until.SeenAsync(Browser.Timeout, "the upload begins", () => Task.FromResult(NamesItsNode() is [false] ? null : "no"));
 
         // Shortens the pauses between the attempts.
         Page.Run("const later = setTimeout; window.setTimeout = (act, pause) => later(act, pause / 50)");
         Cluster.Refusal = new Problem(ErrorCode.Unavailable, "node node-b cannot be reached", [], null);
         answer.SetResult();
-        await Until.SeenAsync(Browser.Patience, "the upload tries its node, and then any", () =>
+        await Until.SeenAsync(Browser.Timeout, "the upload tries its node, and then any", () =>
             Task.FromResult(NamesItsNode() is [false, true, .., false] ? null : string.Join('\n', Cluster.Changes)));
         Assert.All(Page.Errors(), error => Assert.Contains(Routes.FileUploads, error, StringComparison.Ordinal));
     }

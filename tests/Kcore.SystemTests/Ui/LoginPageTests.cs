@@ -101,7 +101,7 @@ public sealed class LoginPageTests(ITestOutputHelper output)
         await using Browser page = await EnterAsync(lan);
         await FaultCourse.VotersAsync(lan, 3);
         Authenticator app = await EnrolAsync(page, lan);
-        (await lan.Nodes[0].KctlAsync(["set", "cluster", "--address", LanClient.ClusterAddress], Browser.Patience)).OrThrow();
+        (await lan.Nodes[0].KctlAsync(["set", "cluster", "--address", LanClient.ClusterAddress], Browser.Timeout)).OrThrow();
         await page.VisitAsync($"https://{LanClient.ClusterAddress}:{LanClient.HttpsPort}/");
         await page.FillAsync(("name", "admin"), ("password", WebCluster.Password));
         await page.PressAsync("Log in");
@@ -135,7 +135,7 @@ public sealed class LoginPageTests(ITestOutputHelper output)
             node.Start(new DaemonSettings());
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Browser.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Browser.Timeout);
         return await WebCluster.EnterAsync(lan);
     }
 

@@ -106,7 +106,7 @@ internal sealed class MadeUpCluster : IAsyncDisposable
     }
 
     /// <summary>Waits until the page has asked for a change. The order of the members in the body does not matter.</summary>
-    public Task ChangedAsync(string request, string body = "") => Until.SeenAsync(Browser.Patience, $"{request} {body}", () =>
+    public Task ChangedAsync(string request, string body = "") => Until.SeenAsync(Browser.Timeout, $"{request} {body}", () =>
     {
         bool IsWanted(string change) => change.StartsWith(request + " ", StringComparison.Ordinal)
             && JsonNode.DeepEquals(Parse(change[(request.Length + 1)..]), Parse(body));

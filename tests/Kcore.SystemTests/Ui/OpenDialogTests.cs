@@ -132,7 +132,7 @@ public sealed partial class OpenDialogTests(ITestOutputHelper output)
             await Command.OutputAsync("xorriso", "-as", "mkisofs", "-quiet", "-V", iso, "-o", InDirectory(lan, $"DIR/{iso}.iso"), key);
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Browser.Patience);
+        await NodeLan.OneClusterAsync(lan.Nodes, Browser.Timeout);
         await TestNetwork.CreateAsync(lan, lan.Nodes, "inner", "10.97.0");
         await TestNetwork.CreateAsync(lan, lan.Nodes, "outer", "10.98.0");
         await TestVm.CreateAsync(lan.Nodes[1], "pet", "inner", BootSector.WriteImage(InDirectory(lan, "DIR/a.raw")), "--stopped");
@@ -190,7 +190,7 @@ public sealed partial class OpenDialogTests(ITestOutputHelper output)
         string submit = page.Text("dialog [type=submit]");
         await page.PressAsync(one.Confirmation is null ? [] : [submit]);
         await page.FinishAsync(one.Confirmation ?? submit);
-        await Until.SeenAsync(Browser.Patience, $"{one.Form} leaves {string.Join(" and ", one.Found)}", async () =>
+        await Until.SeenAsync(Browser.Timeout, $"{one.Form} leaves {string.Join(" and ", one.Found)}", async () =>
         {
             string json = JsonNode.Parse(await KctlAsync(lan, $"{one.Read} -o json"))!.ToJsonString().Replace('"', '\'');
             return one.Found.All(part => json.Contains(part, StringComparison.Ordinal)) ? null : json;

@@ -110,7 +110,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         async Task CloseTabUntilAsync(string what, Func<VmSummary, bool> isDone)
         {
             page.CloseTab();
-            await Until.SeenAsync(Browser.Patience, what, async () =>
+            await Until.SeenAsync(Browser.Timeout, what, async () =>
             {
                 string[] open =
                 [

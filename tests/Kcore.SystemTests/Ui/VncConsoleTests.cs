@@ -52,7 +52,7 @@ public sealed class VncConsoleTests(ITestOutputHelper output)
         await page.PressAsync("Power", "Start");
         await page.SeesAsync("Connected.", "main");
 
-        Task EchoedAsync(string text) => Until.SeenAsync(Browser.Patience, $"the guest writes {text}", async () =>
+        Task EchoedAsync(string text) => Until.SeenAsync(Browser.Timeout, $"the guest writes {text}", async () =>
             await vm.ConsoleAsync() is var log && log.Contains(text, StringComparison.Ordinal) ? null : log);
     });
 }

@@ -186,7 +186,7 @@ public sealed class WeekTests(ITestOutputHelper output)
         await _page.PressAsync("Set password");
         await _page.SeesAsync("tom via", ".sidebar");
 
-        await NodeLan.OneClusterAsync(_lan.Nodes, Browser.Patience);
+        await NodeLan.OneClusterAsync(_lan.Nodes, Browser.Timeout);
         await _page.VisitAsync(WebCluster.AddressOf(_lan.Nodes[2]));
         await _page.FillAsync(("name", "tom"), ("password", "another long password"));
         await _page.PressAsync("Log in");
@@ -200,7 +200,7 @@ public sealed class WeekTests(ITestOutputHelper output)
     private async Task SwitchOffByKeyAsync(string vm)
     {
         _page.AssertNoErrors();
-        await Until.SeenAsync(Browser.Patience, $"{vm} receives a key", async () =>
+        await Until.SeenAsync(Browser.Timeout, $"{vm} receives a key", async () =>
         {
             new Actions(_page.Driver).SendKeys("x").Perform();
             return (await _lan.Nodes[0].VmAsync(vm)).Summary is { State: not "Stopped" } running ? running.ToString() : null;

@@ -8,7 +8,7 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>Backups that the daemons make themselves.</summary>
 public sealed class BackupScheduleTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
 
     [Fact]
     public async Task Another_node_makes_the_backups_when_the_first_one_fails_or_is_down()
@@ -32,7 +32,7 @@ public sealed class BackupScheduleTests(VmNodes nodes, ITestOutputHelper output)
         string moved = folder + "-away";
         Directory.Move(folder, moved);
         (await a.KctlAsync("backup", "vm", vm.Name, "--schedule", "nightly")).OrThrow();
-        await Until.SeenAsync(Patience, "both nodes report the missing directory", async () =>
+        await Until.SeenAsync(Timeout, "both nodes report the missing directory", async () =>
             (await a.KctlAsync("doctor")).Stdout is var doctor && doctor.Contains($"failed on node {b.Name}", StringComparison.Ordinal) && doctor.Contains($"failed on node {c.Name}", StringComparison.Ordinal) ? null : doctor);
         Directory.Move(moved, folder);
         await BackUpAsync(a, vm, b);
@@ -54,7 +54,7 @@ public sealed class BackupScheduleTests(VmNodes nodes, ITestOutputHelper output)
     {
         DateTimeOffset before = DateTimeOffset.UtcNow;
         (await here.KctlAsync("backup", "vm", vm.Name, "--schedule", "nightly")).OrThrow();
-        await Until.SeenAsync(Patience, $"{maker.Name} backs up {vm.Name}", async () =>
+        await Until.SeenAsync(Timeout, $"{maker.Name} backs up {vm.Name}", async () =>
         {
             KctlResult answer = (await here.KctlAsync("get", "backups", "-o", "json")).OrThrow();
             VmBackups found = answer.Read(ApiJson.Default.ImmutableArrayBackupSummary).Single().Vms.Single();

@@ -9,7 +9,7 @@ namespace Kcore.SystemTests.Vms;
 [Trait("Category", "long")]
 public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(8);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(8);
 
     /// <summary>A VM of the first node could not migrate, because the others lack its firmware.</summary>
     private string[] OnTwoNodes => ["--node", Nodes.B.Name, "--node", Nodes.C.Name];
@@ -67,17 +67,17 @@ public sealed class ClusterTestTests(VmNodes nodes, ITestOutputHelper output) : 
         string[] words = ["--socket", Nodes.B.Socket, "cluster", "test", "--image", Nodes.Image, .. OnTwoNodes];
         await using (BackgroundProcess test = BackgroundProcess.Start(Binaries.Ctl, words, Path.Combine(Nodes.Lan.Directory, "test.log")))
         {
-            await Until.SeenAsync(Patience, "a VM of the test", async () =>
+            await Until.SeenAsync(Timeout, "a VM of the test", async () =>
                 (await Nodes.B.VmsAsync()).Any(vm => vm.Name.StartsWith("kctest-", StringComparison.Ordinal)) ? null : "none");
             (await Command.RunAsync("kill", ["-KILL", $"{test.Pid}"])).OrThrow();
-            await Until.SeenAsync(Patience, "the cluster is as before", async () =>
+            await Until.SeenAsync(Timeout, "the cluster is as before", async () =>
                 await InventoryAsync() is var now && now == before ? null : now);
         }
     }
 
     private async Task<KctlResult> TestAsync(params string[] options)
     {
-        KctlResult result = await Nodes.B.KctlAsync(["cluster", "test", "--image", Nodes.Image, .. options], Patience);
+        KctlResult result = await Nodes.B.KctlAsync(["cluster", "test", "--image", Nodes.Image, .. options], Timeout);
         Output.WriteLine(result.ToString());
         return result;
     }

@@ -9,8 +9,8 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>Guests that get disks, write to them, move with them and lose them.</summary>
 public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    private static readonly TimeSpan Patience = Until.Patience;
-    private static readonly TimeSpan MovePatience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = Until.Timeout;
+    private static readonly TimeSpan MoveTimeout = TimeSpan.FromMinutes(3);
 
     [Fact]
     public async Task A_running_guest_gets_a_disk_which_outlives_the_daemon_and_the_VM()
@@ -31,16 +31,16 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
         // The daemon ends while it detaches the disk. The next one completes this.
         await KillDuringAsync(node, () => SeesAsync(vm, "data", "no disk"), "detach", "disk", vm.Name, "data");
         DiskInfo? kept = null;
-        await Until.SeenAsync(Patience, "the disk is kept", async () => (kept = (await DisksAsync(node)).SingleOrDefault(d => d is { State: "Kept", Name: "store-data" })) is null ? "it is not" : null);
+        await Until.SeenAsync(Timeout, "the disk is kept", async () => (kept = (await DisksAsync(node)).SingleOrDefault(d => d is { State: "Kept", Name: "store-data" })) is null ? "it is not" : null);
         await SeesAsync(vm, "data", "no disk");
 
         // The same while it attaches the disk.
         await KillDuringAsync(
             node,
-            () => Until.SeenAsync(Patience, "the disk has moved", () => Task.FromResult(File.Exists(kept!.Path) ? kept.Path : null)),
+            () => Until.SeenAsync(Timeout, "the disk has moved", () => Task.FromResult(File.Exists(kept!.Path) ? kept.Path : null)),
             "attach", "disk", vm.Name, "--from", kept!.Name, "--name", "again");
         await SeesAsync(vm, "again", "2048 MiB: written-before");
-        await load.ReportsAsync(Patience);
+        await load.ReportsAsync(Timeout);
         Assert.Equal((0, 0), (load.EndedConnections, load.FailedWrites));
 
         Assert.Contains("store-again", (await node.KctlAsync("delete", "vm", vm.Name, "--force")).OrThrow().Stdout, StringComparison.Ordinal);
@@ -66,11 +66,11 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
             Assert.Equal("Attached", await StateAsync(Nodes.A, "attach", "disk", vm.Name, "--size", "2G", "--name", "log", "--storage", "fast"));
             Assert.Equal("Attached", await StateAsync(Nodes.A, "attach", "disk", vm.Name, "--size", "1G", "--name", "old"));
             await StateAsync(Nodes.A, "detach", "disk", vm.Name, "old");
-            await Until.SeenAsync(Patience, "the disk is kept", async () => (await DisksAsync(Nodes.A)).Any(d => d is { State: "Kept", Name: "carrier-old" }) ? null : "it is not");
+            await Until.SeenAsync(Timeout, "the disk is kept", async () => (await DisksAsync(Nodes.A)).Any(d => d is { State: "Kept", Name: "carrier-old" }) ? null : "it is not");
             await SeesAsync(vm, "data=one", "1024 MiB: one");
             await SeesAsync(vm, "log=two", "2048 MiB: two");
 
-            KctlResult offline = (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name, "--offline"], MovePatience)).OrThrow();
+            KctlResult offline = (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name, "--offline"], MoveTimeout)).OrThrow();
             Output.WriteLine(offline.ToString());
             Assert.Contains($"node {Nodes.C.Name} has no storage 'fast'", offline.Stderr, StringComparison.Ordinal);
             Assert.Contains($"detached disks stay on node {Nodes.B.Name}: carrier-old", offline.Stderr, StringComparison.Ordinal);
@@ -86,9 +86,9 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
             using (GuestWatch watch = await GuestWatch.StartAsync(Nodes.Guest.Namespace, vm.Address))
             {
                 string boot = (await watch.AskAsync()).BootId;
-                Output.WriteLine((await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.B.Name], MovePatience)).OrThrow().ToString());
+                Output.WriteLine((await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.B.Name], MoveTimeout)).OrThrow().ToString());
                 await DetachAndAttachAsync(vm, "late", "1024 MiB: five");
-                await watch.ReportsAsync(MovePatience);
+                await watch.ReportsAsync(MoveTimeout);
                 Assert.Equal(boot, (await watch.AskAsync()).BootId);
                 Assert.Equal((0, 0), (watch.EndedConnections, watch.FailedWrites));
             }
@@ -132,7 +132,7 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
     {
         string kept = $"{vm.Name}-{disk}";
         await StateAsync(Nodes.A, "detach", "disk", vm.Name, disk);
-        await Until.SeenAsync(Patience, "the disk is kept", async () => (await DisksAsync(Nodes.A)).Any(d => d.State == "Kept" && d.Name == kept) ? null : "it is not");
+        await Until.SeenAsync(Timeout, "the disk is kept", async () => (await DisksAsync(Nodes.A)).Any(d => d.State == "Kept" && d.Name == kept) ? null : "it is not");
         await SeesAsync(vm, disk, "no disk");
         Assert.Equal("Attached", await StateAsync(Nodes.A, "attach", "disk", vm.Name, "--from", kept, "--name", disk));
         await SeesAsync(vm, disk, content);
@@ -145,7 +145,7 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
     {
         await node.TerminateAsync();
         node.Start(settings);
-        await NodeLan.OneClusterAsync(Nodes.Lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(Nodes.Lan.Nodes, Timeout);
     }
 
     private static async Task<string> StateAsync(LanNode node, params string[] command) => (await node.KctlAsync([.. command, "-o", "json"])).OrThrow().Read(ApiJson.Default.DiskInfo).State;
@@ -153,6 +153,6 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
     private static async Task<DiskInfo[]> DisksAsync(LanNode node) => [.. (await node.KctlAsync("get", "disks", "-o", "json")).OrThrow().Read(ApiJson.Default.DiskReport).Disks];
 
     /// <summary>Waits until the guest answers a question about its disk in the expected way.</summary>
-    private Task SeesAsync(TestVm vm, string question, string expected) => Until.SeenAsync(Patience, $"{question}: {expected}", async () =>
+    private Task SeesAsync(TestVm vm, string question, string expected) => Until.SeenAsync(Timeout, $"{question}: {expected}", async () =>
         (await vm.GetAsync(Nodes.Guest, "cgi-bin/disk?" + question, TimeSpan.FromSeconds(10))).Stdout.Trim() is var said && said == expected ? null : said);
 }

@@ -64,7 +64,7 @@ public sealed class DriverTests(ITestOutputHelper output)
         {
             LanNode node = lan.Nodes[0];
             node.Start();
-            await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
+            await NodeLan.OneClusterAsync(lan.Nodes, Until.Timeout);
             ImmutableArray<DeviceModel> controllers = DeviceModels.Controllers, nics = DeviceModels.Nics;
             foreach (int nic in Enumerable.Range(0, nics.Length))
             {

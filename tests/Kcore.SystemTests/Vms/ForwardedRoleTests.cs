@@ -1,4 +1,4 @@
-using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Accounts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;

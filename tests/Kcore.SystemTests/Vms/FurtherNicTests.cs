@@ -9,8 +9,8 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>A guest that gets a NIC, moves with it, and loses its first one while it runs.</summary>
 public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan MovePatience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan MoveTimeout = TimeSpan.FromMinutes(3);
 
     [Trait("Category", "slow")]
     [Fact]
@@ -26,7 +26,7 @@ public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : V
 
         // The daemon ends while it attaches the NIC. The next one completes this, and the repeated command returns the same NIC.
         Task<KctlResult> attaching = Nodes.B.KctlAsync("attach", "nic", "--vm", vm.Name, "--network", network.Name);
-        await Task.WhenAny(attaching, Until.SeenAsync(Patience, "the NIC is recorded", async () => (await Nodes.B.VmAsync(vm.Name)).Nics.Length == 2 ? null : "it is not"));
+        await Task.WhenAny(attaching, Until.SeenAsync(Timeout, "the NIC is recorded", async () => (await Nodes.B.VmAsync(vm.Name)).Nics.Length == 2 ? null : "it is not"));
         await RestartAsync(Nodes.B);
         await attaching;
         NicInfo nic = await ChangeAsync(Nodes.A, "attach", "nic", "--vm", vm.Name, "--network", network.Name);
@@ -37,7 +37,7 @@ public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : V
         // A second NIC on the same overlay moves too, and its link stays down.
         NicInfo spare = await ChangeAsync(Nodes.A, "attach", "nic", "--vm", vm.Name, "--network", network.Name, "--mac", "02:00:00:00:68:02");
         (await Nodes.A.KctlAsync("set", "vm", vm.Name, "--link", "down", "--network", spare.Mac)).OrThrow();
-        (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name], MovePatience)).OrThrow();
+        (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name], MoveTimeout)).OrThrow();
         await AnswersAsync(visitor, nic);
         VmDetail there = await Nodes.A.VmAsync(vm.Name);
         Assert.Equal(
@@ -45,7 +45,7 @@ public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : V
             there.Nics.Select(n => (n.Network, n.State, n.Link)));
         Assert.NotEqual(0, (await visitor.ExecAsync("ping", "-n", "-c", "1", "-W", "1", AddressOf(spare))).ExitCode);
         await ChangeAsync(Nodes.A, "detach", "nic", "--vm", vm.Name, spare.Mac);
-        await Until.SeenAsync(Patience, "the second NIC is detached", async () => (await Nodes.A.VmAsync(vm.Name)).Nics.Length == 2 ? null : "it is not");
+        await Until.SeenAsync(Timeout, "the second NIC is detached", async () => (await Nodes.A.VmAsync(vm.Name)).Nics.Length == 2 ? null : "it is not");
 
         // The address is released only after the guest has released the device. The daemon ends in between.
         Task<KctlResult> detaching = Nodes.C.KctlAsync("detach", "nic", "--vm", vm.Name, network.Name);
@@ -54,7 +54,7 @@ public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : V
         await detaching;
         await FreeAsync(network.Name, vm);
         await SeesAsync(vm, nic.Mac, isThere: false);
-        await load.ReportsAsync(Patience);
+        await load.ReportsAsync(Timeout);
         Assert.Equal((0, 0), (load.EndedConnections, load.FailedWrites));
         KctlResult last = await Nodes.A.KctlAsync("detach", "nic", "--vm", vm.Name, VmNodes.Network);
         Assert.Contains($"only the one on network '{VmNodes.Network}'", last.Stderr, StringComparison.Ordinal);
@@ -87,18 +87,18 @@ public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : V
         await node.AnswersAsync();
     }
 
-    private static Task AnswersAsync(Guest visitor, NicInfo nic) => Until.SeenAsync(Patience, $"{AddressOf(nic)} answers", async () =>
+    private static Task AnswersAsync(Guest visitor, NicInfo nic) => Until.SeenAsync(Timeout, $"{AddressOf(nic)} answers", async () =>
         (await visitor.ExecAsync("ping", "-n", "-c", "1", "-W", "2", AddressOf(nic))) is { ExitCode: not 0 } silent ? silent.Stdout : null);
 
     /// <summary>Waits until no NIC of the VM has an address on the network.</summary>
-    private Task FreeAsync(string network, TestVm vm) => Until.SeenAsync(Patience, $"{vm.Name} has no address on {network}", async () =>
+    private Task FreeAsync(string network, TestVm vm) => Until.SeenAsync(Timeout, $"{vm.Name} has no address on {network}", async () =>
     {
         NetworkAddresses addresses = (await Nodes.A.KctlAsync("get", "ips", "--network", network, "-o", "json")).OrThrow().Read(ApiJson.Default.NetworkAddresses);
         return addresses.Leases.FirstOrDefault(l => l.Nic == vm.Name)?.Address;
     });
 
     /// <summary>Waits until the guest has a NIC or has lost it. The guest configures a new one by DHCP.</summary>
-    private Task SeesAsync(TestVm vm, string mac, bool isThere) => Until.SeenAsync(Patience, $"the guest has {(isThere ? "a" : "no")} NIC {mac}", async () =>
+    private Task SeesAsync(TestVm vm, string mac, bool isThere) => Until.SeenAsync(Timeout, $"the guest has {(isThere ? "a" : "no")} NIC {mac}", async () =>
     {
         string said = (await vm.GetAsync(Nodes.Guest, "cgi-bin/nic?" + mac, TimeSpan.FromSeconds(15))).Stdout.Trim();
         return said.StartsWith(isThere ? "eth" : "no NIC", StringComparison.Ordinal) ? null : said;

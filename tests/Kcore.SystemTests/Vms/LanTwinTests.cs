@@ -48,6 +48,6 @@ public sealed class LanTwinTests(ITestOutputHelper output)
         await cluster.PowerOffAsync(node, Vm);
         await cluster.Lan.HealAsync();
         node.Start();
-        await node.AnswersAsync(ProtectedCluster.Patience);
+        await node.AnswersAsync(ProtectedCluster.Timeout);
     }
 }

@@ -13,7 +13,7 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>VMs that move to another node while they run. They use the second and the third node, because the first one boots its VMs by UEFI.</summary>
 public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     [Fact]
     public async Task A_running_VM_moves_there_and_back_without_losing_a_connection_or_a_write()
@@ -69,7 +69,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
 
         open.Shutdown(SocketShutdown.Send);
         byte[] answer = new byte[100];
-        Assert.Equal("received\n"u8.ToArray(), answer[..await open.ReceiveAsync(answer).WaitAsync(Patience)]);
+        Assert.Equal("received\n"u8.ToArray(), answer[..await open.ReceiveAsync(answer).WaitAsync(Timeout)]);
         GuestAnswer after = await watch.AskAsync();
         Assert.True(after.BootId == asked.BootId && after.Uptime > asked.Uptime, $"{asked} became {after}");
         Assert.Equal((0, 0, 0), (watch.EndedConnections, watch.FailedWrites, watch.RepeatedBeats));
@@ -89,24 +89,24 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
         await ReadyAsync();
         TestVm vm = await CreateAsync("hesitant");
         using GuestWatch watch = await GuestWatch.StartAsync(Nodes.Guest.Namespace, vm.Address);
-        Task<KctlResult> move = Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name, "--bandwidth", "1M"], Patience);
+        Task<KctlResult> move = Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name, "--bandwidth", "1M"], Timeout);
         TransferProgress? first = null;
-        await Until.SeenAsync(Patience, "the disk is copied",
+        await Until.SeenAsync(Timeout, "the disk is copied",
             async () => (first = (await Nodes.B.VmAsync(vm.Name)).Progress) is null && !move.IsCompleted ? "no progress" : null);
         Assert.True(first?.TotalBytes > 0, first?.ToString());
-        (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.B.Name], Patience)).OrThrow();
+        (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.B.Name], Timeout)).OrThrow();
         KctlResult cancelled = await move;
         Assert.True(cancelled.ExitCode != 0 && cancelled.Stderr.Contains("cancelled", StringComparison.Ordinal), cancelled.ToString());
 
         // The disk and the memory need about a minute at this rate.
-        KctlResult late = await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name, "--bandwidth", "1M", "--timeout", "4s"], Patience);
+        KctlResult late = await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name, "--bandwidth", "1M", "--timeout", "4s"], Timeout);
         Assert.True(late.ExitCode != 0 && late.Stderr.Contains("was undone: it took longer than its time-out of 4 s", StringComparison.Ordinal),
             late.ToString());
         VmSummary now = await vm.SummaryAsync();
         Assert.Equal((Nodes.B.Name, "Running"), (now.Node, now.State));
-        await watch.ReportsAsync(Patience);
+        await watch.ReportsAsync(Timeout);
         Assert.Equal((0, 0, 0), (watch.EndedConnections, watch.FailedWrites, watch.RepeatedBeats));
-        await Until.SeenAsync(Patience, "the other node has nothing of the VM", async () =>
+        await Until.SeenAsync(Timeout, "the other node has nothing of the VM", async () =>
             (await Nodes.C.HypervisorsAsync(vm.Name)).Count == 0 && !Directory.Exists(Path.Combine(Nodes.C.VmDirectory, "vms", vm.Name)) ? null : "it has");
         await vm.DeleteAsync();
     }
@@ -133,7 +133,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
     {
         await node.TerminateAsync();
         node.Start(settings);
-        await NodeLan.OneClusterAsync(Nodes.Lan.Nodes, Patience);
+        await NodeLan.OneClusterAsync(Nodes.Lan.Nodes, Timeout);
     }
 
     private async Task<TestVm> CreateAsync(string name, params string[] more)
@@ -146,9 +146,9 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
     /// <summary>Opens a connection to the port of the tiny guest that answers when the other side has sent everything.</summary>
     private static async Task<Socket> ConnectAsync(Guest from, string address)
     {
-        await Until.SeenAsync(Patience, $"{address} answers {from.Name}", async () => await from.ExecAsync("ping", "-n", "-c", "1", "-W", "1", address) is { ExitCode: not 0 } ping ? ping.ToString() : null);
+        await Until.SeenAsync(Timeout, $"{address} answers {from.Name}", async () => await from.ExecAsync("ping", "-n", "-c", "1", "-W", "1", address) is { ExitCode: not 0 } ping ? ping.ToString() : null);
         Socket socket = Netns.Run(from.Namespace, () => new Socket(AddressFamily.InterNetworkV6, SocketType.Stream, ProtocolType.Tcp));
-        await socket.ConnectAsync(IPAddress.Parse(address), 9).WaitAsync(Patience);
+        await socket.ConnectAsync(IPAddress.Parse(address), 9).WaitAsync(Timeout);
         return socket;
     }
 
@@ -162,9 +162,9 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
     private async Task MoveAsync(LanNode asked, TestVm vm, LanNode to, GuestWatch watch)
     {
         long begun = Stopwatch.GetTimestamp();
-        Output.WriteLine((await asked.KctlAsync(["move", "vm", vm.Name, "--to", to.Name], Patience)).OrThrow().Stdout);
+        Output.WriteLine((await asked.KctlAsync(["move", "vm", vm.Name, "--to", to.Name], Timeout)).OrThrow().Stdout);
         TimeSpan took = Stopwatch.GetElapsedTime(begun);
-        await watch.ReportsAsync(Patience);
+        await watch.ReportsAsync(Timeout);
         Output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{vm.Name} moved to {to.Name} in {took.TotalSeconds:0.0} s and was silent for {watch.LongestSilence(begun).TotalMilliseconds:0} ms"));
     }
 

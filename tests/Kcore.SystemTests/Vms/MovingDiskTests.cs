@@ -16,7 +16,7 @@ public sealed class MovingDiskTests(ITestOutputHelper output)
     /// <summary>The stride spreads the records over the disk, so that they land before and behind the position of the move.</summary>
     private const int DiskMiB = 16, BlockBytes = 4096, Blocks = (DiskMiB << 20) / BlockBytes, Stride = 1021;
 
-    private static readonly TimeSpan Patience = ProtectedCluster.Patience;
+    private static readonly TimeSpan Timeout = ProtectedCluster.Timeout;
 
     /// <summary>Adds a line to <c>count</c> for each flushed record. After a failed write, <c>done</c> never appears.</summary>
     private static readonly string Writer = $"""
@@ -115,7 +115,7 @@ public sealed class MovingDiskTests(ITestOutputHelper output)
     private static async Task WritesAsync(TestVm vm)
     {
         int wanted = await CountAsync(vm) + 10;
-        await Until.SeenAsync(Patience, "the guest writes", async () => await CountAsync(vm) >= wanted ? null : "too few records");
+        await Until.SeenAsync(Timeout, "the guest writes", async () => await CountAsync(vm) >= wanted ? null : "too few records");
     }
 
     private static async Task<int> CountAsync(TestVm vm) =>

@@ -9,7 +9,7 @@ namespace Kcore.SystemTests.Vms;
 
 public sealed class NicQueueTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
 
     [Trait("Category", "slow")]
     [Fact]
@@ -25,7 +25,7 @@ public sealed class NicQueueTests(VmNodes nodes, ITestOutputHelper output) : VmT
 
         // The setting is for the next start, so the guest must arrive with the queues that it has.
         (await Nodes.A.KctlAsync("set", "vm", vm.Name, "--cpus", "1")).OrThrow();
-        (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name], Patience)).OrThrow();
+        (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name], Timeout)).OrThrow();
         await HasQueuesAsync(Nodes.C, vm, visitor, 2);
 
         (await Nodes.A.KctlAsync("restart", "vm", vm.Name, "--force")).OrThrow();
@@ -38,7 +38,7 @@ public sealed class NicQueueTests(VmNodes nodes, ITestOutputHelper output) : VmT
     {
         await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);
         VmDetail detail = await node.VmAsync(vm.Name);
-        await Until.SeenAsync(Patience, $"the second NIC answers and both have {queues} queues", async () =>
+        await Until.SeenAsync(Timeout, $"the second NIC answers and both have {queues} queues", async () =>
         {
             // The guest configures a new NIC by DHCP when it is asked for it.
             await vm.GetAsync(Nodes.Guest, "cgi-bin/nic?" + detail.Nics[1].Mac, TimeSpan.FromSeconds(15));

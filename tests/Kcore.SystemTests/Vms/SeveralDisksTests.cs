@@ -7,7 +7,7 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>A snapshot of a VM with a data disk, whose content the guest sees afterwards.</summary>
 public sealed class SeveralDisksTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     [Fact]
     public async Task A_snapshot_moves_with_its_VM_and_a_roll_back_returns_all_disks()
@@ -38,6 +38,6 @@ public sealed class SeveralDisksTests(VmNodes nodes, ITestOutputHelper output) :
     }
 
     /// <summary>Waits until the guest answers a question about its disk in the expected way.</summary>
-    private Task SeesAsync(TestVm vm, string question, string expected) => Until.SeenAsync(Patience, $"{question}: {expected}", async () =>
+    private Task SeesAsync(TestVm vm, string question, string expected) => Until.SeenAsync(Timeout, $"{question}: {expected}", async () =>
         (await vm.GetAsync(Nodes.Guest, "cgi-bin/disk?" + question, TimeSpan.FromSeconds(10))).Stdout.Trim() is var said && said == expected ? null : said);
 }

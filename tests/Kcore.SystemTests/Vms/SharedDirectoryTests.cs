@@ -7,7 +7,7 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>Two nodes whose storage is one directory. A link plays the share, so that it can be mounted late.</summary>
 public sealed class SharedDirectoryTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    private const string Vm = "ledger";
+    private const string Vm = "consensus";
 
     [Fact]
     public async Task A_share_that_is_mounted_over_a_replica_keeps_the_disk_and_takes_no_move_or_replica()
@@ -80,6 +80,6 @@ public sealed class SharedDirectoryTests(VmNodes nodes, ITestOutputHelper output
 
         await node.TerminateAsync();
         node.Start(settings);
-        await NodeLan.OneClusterAsync(Nodes.Lan.Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(Nodes.Lan.Nodes, Until.Timeout);
     }
 }

@@ -10,7 +10,7 @@ namespace Kcore.SystemTests.Vms;
 
 public sealed class VmDoctorTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = ProtectedCluster.Patience;
+    private static readonly TimeSpan Timeout = ProtectedCluster.Timeout;
 
     [Fact]
     public async Task Another_node_and_its_web_UI_name_a_guest_that_saturates_its_drive_and_one_without_CPU_time()
@@ -24,7 +24,7 @@ public sealed class VmDoctorTests(ITestOutputHelper output)
             await using SmallDisk drive = await SmallDisk.MountAsync(owner, slow);
             owner.Start(VmNodes.BiosSettings with { Variables = VmNodes.BiosSettings.Variables.Add("KCORE_STORAGE__SLOW", slow) });
             asked.Start(VmNodes.BiosSettings);
-            await NodeLan.OneClusterAsync(lan.Nodes, Patience);
+            await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
             (await owner.KctlAsync("create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.92.0.1", "--wait")).OrThrow();
             await CreateAsync(owner, "web", tiny);
             TestVm writer = await CreateAsync(owner, "writer", tiny), busy = await CreateAsync(owner, "busy", tiny);
@@ -72,7 +72,7 @@ public sealed class VmDoctorTests(ITestOutputHelper output)
     private static async Task ShowsAsync(Browser page, string vm, string verdict)
     {
         await page.GoAsync($"vms/{vm}");
-        await Until.SeenAsync(Patience, verdict, async () =>
+        await Until.SeenAsync(Timeout, verdict, async () =>
         {
             await page.PressAsync("Check this VM");
             await page.SeesAsync("Verdict", "#doctor");
@@ -85,7 +85,7 @@ public sealed class VmDoctorTests(ITestOutputHelper output)
     private static Task<TestVm> CreateAsync(LanNode node, string name, string image) =>
         TestVm.CreateAsync(node, name, "private", image, "--firmware", "bios");
 
-    private Task<TimeSpan> SaysAsync(LanNode node, string words, string text) => Until.SeenAsync(Patience, text, async () =>
+    private Task<TimeSpan> SaysAsync(LanNode node, string words, string text) => Until.SeenAsync(Timeout, text, async () =>
     {
         KctlResult result = await node.KctlAsync(words.Split(' '));
         output.WriteLine(result.Stdout);

@@ -58,7 +58,7 @@ public sealed class VmNodes : SharedFixture
             node.Start(node == A ? UsualSettings : BiosSettings);
         }
 
-        await NodeLan.OneClusterAsync(Nodes, Until.Patience);
+        await NodeLan.OneClusterAsync(Nodes, Until.Timeout);
         _guest ??= await (await TestNetwork.CreateAsync(Lan, Nodes, Network, "10.99.0")).AttachAsync(B, "visitor");
     }
 

@@ -57,7 +57,7 @@ public sealed class VmReachTests(VmNodes nodes, ITestOutputHelper output) : VmTe
         VmDetail after = await web.DetailAsync();
         Assert.Equal(("Running", 0), (after.Summary.State, after.Restarts));
         Assert.Equal(before.Summary.Address, after.Summary.Address);
-        await web.ServesAsync(Nodes.Guest, Until.Patience);
+        await web.ServesAsync(Nodes.Guest, Until.Timeout);
     }
 
     /// <summary>The hypervisor is missing while its package is being upgraded, or after it was removed.</summary>

@@ -35,20 +35,20 @@ public sealed record SwapReport(string Gone, string Successor, TimeSpan After, I
 /// </summary>
 public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Random random, Action<string> say) : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
-    private static readonly TimeSpan CallPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(30);
 
     // A detach returns when the log has ended the lease, but without a quorum it returns after three seconds anyway. An earlier answer therefore shows
     // that the lease has ended.
     private static readonly TimeSpan ReleasedBefore = TimeSpan.FromSeconds(2);
 
     // A voter is replaced after five minutes of silence, which is checked once a second. Two changes of the voters are a minute apart.
-    private static readonly TimeSpan SwapPatience = TimeSpan.FromMinutes(8);
+    private static readonly TimeSpan SwapTimeout = TimeSpan.FromMinutes(8);
     private static readonly TimeSpan RefusedPause = TimeSpan.FromMilliseconds(250);
     private const int SlowWritesPerSecond = 6;
 
     private readonly HashSet<LanNode> _gone = [];
-    private readonly NodeApi[] _apis = [.. lan.Nodes.Select(n => new NodeApi(n.Socket, CallPatience))];
+    private readonly NodeApi[] _apis = [.. lan.Nodes.Select(n => new NodeApi(n.Socket, CallTimeout))];
     private int _phases;
 
     /// <summary>All faults that this machine can produce.</summary>
@@ -60,8 +60,8 @@ public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Ran
     /// <summary>Waits until the daemons are one cluster with this number of healthy voters.</summary>
     public static async Task VotersAsync(NodeLan lan, int voters)
     {
-        await NodeLan.OneClusterAsync(lan.Nodes, Patience);
-        await Until.SeenAsync(Patience, $"{voters} healthy voters", async () =>
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
+        await Until.SeenAsync(Timeout, $"{voters} healthy voters", async () =>
         {
             ClusterReport report = await lan.Nodes[0].ClusterAsync();
             return report is { Source: "leader", Changing: false } && report.Voters.Length == voters && report.Voters.All(v => v.State == "ok")
@@ -112,7 +112,7 @@ public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Ran
             await over.CancelAsync();
         }
 
-        await Task.WhenAll(working).WaitAsync(Patience);
+        await Task.WhenAll(working).WaitAsync(Timeout);
         await over.CancelAsync();
         lan.ThrowIfCrashed();
         (ImmutableArray<string> violations, int released) = await CheckAsync(network, subnet, [.. calls]);
@@ -137,7 +137,7 @@ public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Ran
     {
         // Wait for the leader's own report, because other nodes may not know the names of all voters.
         ClusterReport before = null!;
-        await Until.SeenAsync(Patience, "the leader reports healthy voters and their names", async () =>
+        await Until.SeenAsync(Timeout, "the leader reports healthy voters and their names", async () =>
         {
             before = await lan.Nodes[0].ClusterAsync();
             return before is { Source: "leader", Changing: false } && before.Voters.All(v => v.State == "ok" && lan.Nodes.Any(n => n.Name == v.Name))
@@ -154,9 +154,9 @@ public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Ran
         ClusterReport now;
         do
         {
-            if (Stopwatch.GetElapsedTime(ended) > SwapPatience)
+            if (Stopwatch.GetElapsedTime(ended) > SwapTimeout)
             {
-                throw new NotInTimeException($"{gone.Name} still votes after {SwapPatience}");
+                throw new NotInTimeException($"{gone.Name} still votes after {SwapTimeout}");
             }
 
             phases.Add(await RunAsync([], TimeSpan.Zero, clients, operations));
@@ -377,9 +377,9 @@ public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Ran
     /// <summary>Waits until the NICs on all hosts match the leases in the log. Returns these NICs.</summary>
     private async Task<NicInfo[]> SettledAsync(string network)
     {
-        await NodeLan.OneClusterAsync(Present, Patience);
+        await NodeLan.OneClusterAsync(Present, Timeout);
         NicInfo[] nics = [];
-        await Until.SeenAsync(Patience, "every NIC has its address and every lease its NIC, on all nodes", async () =>
+        await Until.SeenAsync(Timeout, "every NIC has its address and every lease its NIC, on all nodes", async () =>
         {
             // Ask each node only about its own NICs.
             List<NicInfo> own = [];
@@ -422,14 +422,14 @@ public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Ran
             }
         }
 
-        await Until.SeenAsync(Patience, $"{network} is deleted", async () =>
+        await Until.SeenAsync(Timeout, $"{network} is deleted", async () =>
         {
             KctlResult deleted = await Present[0].KctlAsync("delete", "network", network);
             return deleted.ExitCode is 0 or 3 ? null : deleted.Command.Stderr;
         });
         foreach (LanNode node in Present)
         {
-            await Until.SeenAsync(Patience, $"no device of {network} is left on {node.Name}", async () =>
+            await Until.SeenAsync(Timeout, $"no device of {network} is left on {node.Name}", async () =>
             {
                 string[] left = [.. (await Link.AllAsync(node.Namespace)).Where(l => l.Name == "kbr-" + network || l.Master == "kbr-" + network).Select(l => l.Name)];
                 return left.Length == 0 ? null : string.Join(", ", left);

@@ -28,18 +28,18 @@ public static class DhcpExchange
     private static readonly byte[] Broadcast = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff];
 
     /// <summary>Requests an address. Returns null if no server grants one in time.</summary>
-    public static async Task<DhcpLease?> RunAsync(string netns, string device, TimeSpan patience)
+    public static async Task<DhcpLease?> RunAsync(string netns, string device, TimeSpan timeout)
     {
         using PacketSocket socket = PacketSocket.Open(netns, device, IPv4);
         uint id = BinaryPrimitives.ReadUInt32BigEndian(System.Security.Cryptography.RandomNumberGenerator.GetBytes(4));
-        DhcpLease? offer = await AskAsync(socket, id, Discover, Offer, null, patience);
-        return offer is null ? null : await AskAsync(socket, id, Request, Acknowledge, offer, patience);
+        DhcpLease? offer = await AskAsync(socket, id, Discover, Offer, null, timeout);
+        return offer is null ? null : await AskAsync(socket, id, Request, Acknowledge, offer, timeout);
     }
 
-    private static async Task<DhcpLease?> AskAsync(PacketSocket socket, uint id, byte question, byte answer, DhcpLease? offer, TimeSpan patience)
+    private static async Task<DhcpLease?> AskAsync(PacketSocket socket, uint id, byte question, byte answer, DhcpLease? offer, TimeSpan timeout)
     {
         long begun = System.Diagnostics.Stopwatch.GetTimestamp();
-        while (System.Diagnostics.Stopwatch.GetElapsedTime(begun) < patience)
+        while (System.Diagnostics.Stopwatch.GetElapsedTime(begun) < timeout)
         {
             socket.Send(PacketSocket.Frame(Broadcast, socket.Mac, IPv4, Packet(Message(socket.Mac, id, question, offer))));
             IReadOnlyList<byte[]> heard = await socket.CollectAsync(TimeSpan.FromSeconds(1), f => Read(f, id, answer) is not null, most: 1);

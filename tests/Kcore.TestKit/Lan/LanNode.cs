@@ -50,7 +50,7 @@ public sealed record DaemonSettings
 /// <summary>One host of the lab: a network namespace, a state directory and a daemon.</summary>
 public sealed class LanNode : IAsyncDisposable
 {
-    private static readonly TimeSpan AnswerPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(30);
 
     private readonly string _sharedKey;
     private readonly CrashRecord _crashes;
@@ -189,7 +189,7 @@ public sealed class LanNode : IAsyncDisposable
 
     /// <summary>Waits until the daemon answers as a member of a cluster.</summary>
     public Task<TimeSpan> AnswersAsync(TimeSpan? within = null) => Until.SeenAsync(
-        within ?? Until.Patience,
+        within ?? Until.Timeout,
         $"{Name} answers kctl status as a member",
         async () =>
         {
@@ -216,7 +216,7 @@ public sealed class LanNode : IAsyncDisposable
         "ip",
         ["netns", "exec", Namespace, Binaries.Ctl, .. arguments],
         Settings.Variables.Add("KCORE_SOCKET", Socket).Add("NO_COLOR", "1"),
-        limit: 3 * Until.Patience));
+        limit: 3 * Until.Timeout));
 
     // Nearly every wait repeats these calls, so they use the API directly. A kctl process for each call would use more processor time than the daemons.
     public Task<StatusReport> StatusAsync() => AskAsync(api => api.StatusAsync());
@@ -248,7 +248,7 @@ public sealed class LanNode : IAsyncDisposable
 
     private async Task<T> AskAsync<T>(Func<NodeApi, Task<T>> ask)
     {
-        using NodeApi api = new(Socket, AnswerPatience);
+        using NodeApi api = new(Socket, AnswerTimeout);
         try
         {
             return await ask(api);

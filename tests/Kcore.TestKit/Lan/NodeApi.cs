@@ -19,7 +19,7 @@ public sealed class NodeApi : IDisposable
 {
     private readonly HttpClient _client;
 
-    public NodeApi(string socketPath, TimeSpan patience)
+    public NodeApi(string socketPath, TimeSpan timeout)
     {
         var handler = new SocketsHttpHandler
         {
@@ -38,7 +38,7 @@ public sealed class NodeApi : IDisposable
                 }
             },
         };
-        _client = new HttpClient(handler) { BaseAddress = new Uri("http://kcore"), Timeout = patience };
+        _client = new HttpClient(handler) { BaseAddress = new Uri("http://kcore"), Timeout = timeout };
     }
 
     public Task<ApiAnswer<NicInfo>> AttachAsync(string network, string name) => AttachAsync(new AttachNicRequest { Name = name, Network = network });

@@ -29,7 +29,7 @@ public sealed record TokenClient(string SocketPath, string? Token = null)
     /// <param name="meanwhile">Runs between the headers and the body of the answer.</param>
     public async Task<RawAnswer> SendAsync(string line, Func<Task>? meanwhile = null)
     {
-        using var limit = new CancellationTokenSource(Until.Patience);
+        using var limit = new CancellationTokenSource(Until.Timeout);
         using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         await socket.ConnectAsync(new UnixDomainSocketEndPoint(SocketPath), limit.Token);
 

@@ -6,7 +6,7 @@ namespace Kcore.TestKit.Processes;
 /// <summary>A program that runs in the background of a test. Its output is written to a file, line by line.</summary>
 public sealed partial class BackgroundProcess : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     private readonly Process _process;
     private readonly Task _output;
@@ -56,7 +56,7 @@ public sealed partial class BackgroundProcess : IAsyncDisposable
     /// <returns>The exit code, or 128 + signal number if a signal ended the process.</returns>
     public async Task<int> WaitForExitAsync(TimeSpan? limit = null)
     {
-        using CancellationTokenSource deadline = new(limit ?? Patience);
+        using CancellationTokenSource deadline = new(limit ?? Timeout);
         try
         {
             await _process.WaitForExitAsync(deadline.Token);
@@ -64,7 +64,7 @@ public sealed partial class BackgroundProcess : IAsyncDisposable
         catch (OperationCanceledException e)
         {
             throw new TimeoutException(
-                $"Still running after {(limit ?? Patience).TotalSeconds:0.#} s (pid {Pid}): {Line}", e);
+                $"Still running after {(limit ?? Timeout).TotalSeconds:0.#} s (pid {Pid}): {Line}", e);
         }
 
         await _output;

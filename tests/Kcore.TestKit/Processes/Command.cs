@@ -8,7 +8,7 @@ namespace Kcore.TestKit.Processes;
 /// <summary>Runs a program without a shell and waits until it ends.</summary>
 public static class Command
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     /// <summary>Runs the program and returns its output and its exit code, also if that is not 0.</summary>
     /// <param name="limit">The program is killed after this time, and the call throws. Null means 60 s.</param>
@@ -38,7 +38,7 @@ public static class Command
             // The program ended without reading its input. Its exit code shows whether that is an error.
         }
 
-        using CancellationTokenSource deadline = new(limit ?? Patience);
+        using CancellationTokenSource deadline = new(limit ?? Timeout);
         try
         {
             await process.WaitForExitAsync(deadline.Token).ConfigureAwait(false);
@@ -46,7 +46,7 @@ public static class Command
         catch (OperationCanceledException e)
         {
             process.Kill();
-            throw new TimeoutException($"Not finished after {(limit ?? Patience).TotalSeconds:0.#} s: {line}", e);
+            throw new TimeoutException($"Not finished after {(limit ?? Timeout).TotalSeconds:0.#} s: {line}", e);
         }
 
         TimeSpan elapsed = Stopwatch.GetElapsedTime(begun);

@@ -17,7 +17,7 @@ public static class GuestImages
     private const int Cannot = 77;
 
     /// <summary>A busy machine needs ten times as long for Debian as an idle one.</summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(15);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(15);
 
     private static readonly Lazy<Task<GuestImage>> _tiny = new(() => BuildAsync("tiny"));
     private static readonly Lazy<Task<GuestImage>> _debian = new(() => BuildAsync("debian"));
@@ -83,7 +83,7 @@ public static class GuestImages
 
     private static async Task<GuestImage> BuildAsync(string guest)
     {
-        CommandResult built = await Command.RunAsync(Path.Combine(Repository.Root, "tests/guests/build"), [guest], limit: _patience);
+        CommandResult built = await Command.RunAsync(Path.Combine(Repository.Root, "tests/guests/build"), [guest], limit: _timeout);
         return built.ExitCode == Cannot ? new GuestImage(null, built.Stderr.Trim().Split('\n')[^1]) : new GuestImage(built.OrThrow().Stdout.Trim(), null);
     }
 }

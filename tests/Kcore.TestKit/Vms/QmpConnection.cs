@@ -7,7 +7,7 @@ namespace Kcore.TestKit.Vms;
 /// <summary>The control connection of a QEMU process (docs/interop/qmp-spec.txt of QEMU). For one caller at a time.</summary>
 public sealed class QmpConnection : IDisposable
 {
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(10);
 
     private readonly StreamReader _reader;
     private readonly NetworkStream _stream;
@@ -23,7 +23,7 @@ public sealed class QmpConnection : IDisposable
     public static async Task<QmpConnection> OpenAsync(string path)
     {
         Socket? connected = null;
-        await Until.SeenAsync(_patience, $"QEMU listens on {path}", async () =>
+        await Until.SeenAsync(_timeout, $"QEMU listens on {path}", async () =>
         {
             Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
             try
@@ -106,5 +106,5 @@ public sealed class QmpConnection : IDisposable
     }
 
     private async Task<JsonNode> ReadAsync() =>
-        JsonNode.Parse(await _reader.ReadLineAsync().WaitAsync(_patience) ?? throw new IOException("QEMU has ended"))!;
+        JsonNode.Parse(await _reader.ReadLineAsync().WaitAsync(_timeout) ?? throw new IOException("QEMU has ended"))!;
 }

@@ -1,5 +1,5 @@
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.VmSimulation.Nodes;
@@ -102,7 +102,7 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
     private static bool HasFailedRequest(SimulatedNode node, SimulatedQemu guest)
     {
         VmRecord? vm = node.Daemon is null ? null : node.Find(guest.Vm);
-        return vm is { Protection.IsAlone: false } && node.Daemon!.Get<LocalVms>().Of(vm).DiskMark.Error is not null;
+        return vm is { Protection.IsDegraded: false } && node.Daemon!.Get<LocalVms>().Of(vm).DiskMark.Error is not null;
     }
 
     /// <summary>A guest without HA waits for these drives too. The fault of any other drive is no excuse.</summary>
@@ -183,7 +183,7 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
         return guest.State is "io-error" or "shutdown" || (isStarting && _unwanted.Contains(guest))
             || HasFaultyDrive(node, vm)
             || (isStarting && (node.Daemon is null || !hasQuorum))
-            || (!protection.IsAlone && !hasQuorum && !IsStopOrderly)
+            || (!protection.IsDegraded && !hasQuorum && !IsStopOrderly)
             || (cluster.Log.Protections.GetValueOrDefault(vm.Id) is { } row && (row.Owner != node.Id || row.IsDeleted))
             || node.Daemon?.Get<VmJobs>().Has(vm.Name, Job.Failover) == true;
     }
@@ -192,7 +192,7 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
     private void CheckFailover(ProtectionFact row)
     {
         (SimulatedNode owner, SimulatedNode peer) = (cluster[row.Owner], cluster[row.Copy]);
-        bool isDue = row is { IsComplete: true, Ending: CopyEnding.None } && !owner.Machine.IsOn && cluster.Members.Contains(owner)
+        bool isDue = row is { IsComplete: true, Ending: ReplicationEnd.None } && !owner.Machine.IsOn && cluster.Members.Contains(owner)
             && peer.Hears(peer) && cluster.Log.HasQuorum(peer) && promises.HasIntactReplica(peer, row.Vm)
             && (owner.StoppedAt is not { } stopped || (Now - stopped > StoppingNodes.Grace && peer.Find(row.Name) is { IsWanted: true }));
         if (!isDue)

@@ -1,6 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Vms.Records;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Qemu;
@@ -143,19 +143,19 @@ internal sealed class Coverage(SimulatedCluster cluster)
         }
     }
 
-    public void Proposed(SimulatedNode node, LedgerCommand command)
+    public void Proposed(SimulatedNode node, ConsensusCommand command)
     {
         switch (command)
         {
-            case LedgerCommand.HandOver:
+            case ConsensusCommand.HandOver:
                 Note(
                     Situation.TargetClaimsGuest,
                     node.Records.All(vm => vm.Phase != VmPhase.Leaving) && node.Records.Any(vm => vm is { Phase: VmPhase.Arriving, Move.IsReceived: true }));
                 break;
-            case LedgerCommand.TakeOver takeOver:
+            case ConsensusCommand.FailOver takeOver:
                 _takingOver.Add((node.Daemon, takeOver.Vm));
                 break;
-            case LedgerCommand.PutProtection { Row: var row }:
+            case ConsensusCommand.PutProtection { Row: var row }:
                 Note(
                     Situation.RecoveredLogLacksMove,
                     cluster.Log.State.Epoch > 1 && row.Owner == node.Id && cluster.Log.Protections.GetValueOrDefault(row.Vm)?.Owner is { } named
@@ -179,7 +179,7 @@ internal sealed class Coverage(SimulatedCluster cluster)
         bool isMissing = refusal.Problem.Code == ErrorCode.NotFound;
         Note(Situation.TargetLacksVm, isMissing && request == nameof(PeerCalls.TakeOverAsync));
         Note(Situation.OldOwnerIsRefused, isMissing && request == nameof(PeerCalls.ConnectAsync) && caller.Records.Any(vm =>
-            vm.Protection is { IsAlone: false } && IsTakingOver(server, vm.Id) && cluster.Log.Protections.GetValueOrDefault(vm.Id) is { IsClaimed: true }));
+            vm.Protection is { IsDegraded: false } && IsTakingOver(server, vm.Id) && cluster.Log.Protections.GetValueOrDefault(vm.Id) is { IsClaimed: true }));
     }
 
     /// <summary>Call this at least once a second.</summary>
@@ -191,7 +191,7 @@ internal sealed class Coverage(SimulatedCluster cluster)
             {
                 Note(
                     Situation.FrozenGuestContinues,
-                    guest.Runs && guest.Blocks.Disks.All(disk => disk.HasQuorum) && node.Find(guest.Vm)?.Protection is { IsAlone: false });
+                    guest.Runs && guest.Blocks.Disks.All(disk => disk.HasQuorum) && node.Find(guest.Vm)?.Protection is { IsDegraded: false });
             }
         }
     }

@@ -1,10 +1,11 @@
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
@@ -211,7 +212,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
         Wishes.Where(wish => wish.Exists).Select(w => Unsettled(w) is { } text ? $"{text} ({w.Vm})" : null).FirstOrDefault(t => t is not null);
 
     public static bool IsProtected(SimulatedNode node, VmRecord vm) =>
-        vm is { IsHere: true, Protection.IsAlone: false } && node.Daemon!.Process.Run(() => node.Daemon.Get<ProtectionService>().Describe(vm))!.IsComplete;
+        vm is { IsHere: true, Protection.IsDegraded: false } && node.Daemon!.Process.Run(() => node.Daemon.Get<ProtectionService>().Describe(vm))!.IsComplete;
 
     private string? Unsettled(Wish wish)
     {
@@ -266,7 +267,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
             .SelectMany(node => node.Records.Where(r => r.Phase != VmPhase.Standby || cluster.Log.Protections.GetValueOrDefault(r.Id)?.Owner == node.Id))
             .FirstOrDefault(record => Wish.FirstNameOf(record.Name) == wish.Vm);
         return vm is null ? "no node has the VM"
-            : cluster.Log.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row && cluster[row.Copy] is { DiedAt: null } peer
+            : cluster.Log.Protections.GetValueOrDefault(vm.Id) is { Ending: ReplicationEnd.None } row && cluster[row.Copy] is { DiedAt: null } peer
                 && HasIntactReplica(peer, vm.Id) && vm.Phase == VmPhase.Ready && peer.Find(vm.Name)?.Disks.SequenceEqual(vm.Disks) == true
                 ? $"its host stays dead, and nothing that the survivors suggest starts the VM with its replica on {peer.Name}"
             : null;

@@ -1,5 +1,5 @@
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Storage;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.VmSimulation.Machines;
 

@@ -2,7 +2,7 @@ using System.Net.Sockets;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.VmSimulation.Runtime;
 
 namespace Kcore.VmSimulation.Machines;

@@ -1,7 +1,7 @@
 using System.Net;
 using Kcore.Daemon;
 using Kcore.Daemon.Cluster.Addressing;
-using Kcore.Daemon.Dataplane.Links;
+using Kcore.Daemon.Dataplane.Probes.Links;
 using Kcore.Daemon.Reconciliation;
 using Kcore.VmSimulation.Runtime;
 

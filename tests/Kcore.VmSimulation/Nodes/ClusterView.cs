@@ -8,11 +8,11 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
-using Kcore.Daemon.Ledger;
-using Kcore.Daemon.Ledger.Requests;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus;
+using Kcore.Daemon.Consensus.Requests;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
 using Kcore.Gossip;
 using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Runtime;
@@ -33,7 +33,7 @@ internal sealed class ClusterView(SimulatedNode node, SimulatedProcess daemon) :
 
     public Published<ClusterState> State { get; } = new(new ClusterState(ClusterPhase.Member, new ClusterRef(9, 1), [], null));
 
-    /// <summary>As <see cref="ClusterLedger.Votes"/>.</summary>
+    /// <summary>As <see cref="ClusterConsensus.Votes"/>.</summary>
     public Published<StrongBox<bool>> Votes { get; } = new(new StrongBox<bool>(node.Cluster.Log.Voters.Contains(node)));
 
     public Detours Detours { get; } = new();
@@ -136,9 +136,9 @@ internal sealed class ClusterView(SimulatedNode node, SimulatedProcess daemon) :
         }
     }
 
-    public async Task<ConfirmedView> ReadAsync(TimeSpan patience, CancellationToken token)
+    public async Task<ConfirmedView> ReadAsync(TimeSpan timeout, CancellationToken token)
     {
-        Publication? confirmed = await AskAsync(() => Log.Facts, patience, token);
+        Publication? confirmed = await AskAsync(() => Log.Facts, timeout, token);
         if (confirmed is not null)
         {
             Learn(NodeId.Raft, confirmed);
@@ -148,10 +148,10 @@ internal sealed class ClusterView(SimulatedNode node, SimulatedProcess daemon) :
         return new ConfirmedView(Current.Current, confirmed is null ? "no quorum of the voters confirmed it" : null);
     }
 
-    public async Task<LedgerResult> ProposeAsync(LedgerCommand command, TimeSpan patience, CancellationToken token)
+    public async Task<ConsensusResult> ProposeAsync(ConsensusCommand command, TimeSpan timeout, CancellationToken token)
     {
         daemon.Deliver(() => node.Cluster.Coverage.Proposed(node, command));
-        return await AskAsync(() => Log.Apply(command), patience, token) ?? throw NoQuorum("the log does not answer", "");
+        return await AskAsync(() => Log.Apply(command), timeout, token) ?? throw NoQuorum("the log does not answer", "");
     }
 
     public RefusedException NoQuorum(string what, string last, string? give = null) =>

@@ -1,10 +1,11 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Placement;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Dataplane.Links;
+using Kcore.Daemon.Dataplane.Probes.Links;
+using Kcore.Daemon.Operations.Placement;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 using Kcore.VmSimulation.Qemu;
@@ -46,7 +47,7 @@ internal static class LinkServices
     }
 
     /// <summary>Moves the VMs of its own node, without a task.</summary>
-    private sealed class LocalMover(SimulatedNode self, VmMoves moves, LocalVms locals) : IVmMover
+    private sealed class LocalMover(SimulatedNode self, VmMigrations moves, LocalVms locals) : IVmMover
     {
         public Task MoveAsync(
             string vm, MoveVmRequest request, ApiCaller? caller, Func<VmProgress, Task> report, CancellationToken token)

@@ -5,10 +5,11 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Copies;
-using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Commands;
+using Kcore.Daemon.Vms.HighAvailability;
+using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Replication;
 using Kcore.Gossip;
 using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Runtime;
@@ -43,7 +44,7 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
         OpenAsync(node, call => call.Get<VmArrivals>().ServeAsync(vm, connection, call.AcceptAsync, call.Aborted), null, token);
 
     public Task<VmReceipt> TakeOverAsync(NodeId node, UInt128 vm, UInt128 attempt, CancellationToken token) => CallAsync(
-        node, async call => await call.Get<VmMoves>().TakeOverAsync(await call.Get<VmArrivals>().TakeOverAsync(vm, attempt, call.Aborted), call.Aborted),
+        node, async call => await call.Get<VmMigrations>().TakeOverAsync(await call.Get<VmArrivals>().TakeOverAsync(vm, attempt, call.Aborted), call.Aborted),
         token);
 
     public Task ForgetAsync(NodeId node, UInt128 vm, CancellationToken token) => SendAsync(node, call => call.Get<VmArrivals>().ForgetAsync(vm), null, token);

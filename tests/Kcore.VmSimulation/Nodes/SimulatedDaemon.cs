@@ -1,26 +1,28 @@
-using Kcore.Daemon.Api.Placement;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Composition;
+using Kcore.Daemon.Consensus;
+using Kcore.Daemon.Consensus.Requests;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Hosts;
-using Kcore.Daemon.Dataplane.Links;
+using Kcore.Daemon.Dataplane.Probes.Links;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
-using Kcore.Daemon.Ledger;
-using Kcore.Daemon.Ledger.Requests;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Operations.Placement;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Rooms;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
+using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.VmSimulation.Machines;
@@ -97,7 +99,7 @@ internal sealed class SimulatedDaemon : ILogger
 
         // The endpoints need these. They remove unfinished files or note the time when they are created.
         _ = (Get<VmSnapshots>(), Get<DiskWriter>(), Get<VmFailover>());
-        IUpkeep[] upkeeps =
+        IReconciler[] upkeeps =
         [
             Get<StartGate>(), Get<SimulatedNics>(), Get<NicLoop>(), Get<VmLoop>(), Get<ProtectionLoop>(), Get<ComparisonLoop>(),
             Get<VmFacts>(), Get<DriveWatch>(), Get<DriveFacts>(), Get<RootWatch>(), Get<DiskErrorLoop>(), Get<LeftSnapshotLoop>(),
@@ -155,7 +157,7 @@ internal sealed class SimulatedDaemon : ILogger
             _stopping.Token);
 
         static string Describe(VmRecord vm) => $"stores {vm.Name} {vm.Phase}{(vm.Move is { } move ? $" {move.Stage}" : "")}{(vm.IsWanted ? "" : ", off")}"
-            + (vm.Protection is not { } p ? "" : p.IsAlone ? ", alone" : vm.IsHere ? ", bound" : p.FlushedSinceBoot is null ? ", unsound" : ", sound");
+            + (vm.Protection is not { } p ? "" : p.IsDegraded ? ", alone" : vm.IsHere ? ", bound" : p.FlushedSinceBoot is null ? ", unsound" : ", sound");
     }
 
     /// <summary>The simulated users create no groups, ports, schedules or start orders.</summary>

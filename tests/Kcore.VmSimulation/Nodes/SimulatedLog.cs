@@ -2,9 +2,9 @@ using System.Collections.Immutable;
 using System.Net;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Members;
-using Kcore.Daemon.Ledger.State;
-using Kcore.Daemon.Ledger.Upkeep;
-using Kcore.Daemon.Ledger.Voters;
+using Kcore.Daemon.Consensus.Maintenance;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Consensus.Voters;
 using Kcore.Gossip;
 using Kcore.Raft;
 
@@ -20,13 +20,13 @@ internal sealed record Publication(LogMark Mark, ImmutableArray<CatalogEntry> En
 /// <summary>The replicated log with its real state machine and its real choice of voters. Raft itself has its own simulation.</summary>
 internal sealed class SimulatedLog(SimulatedCluster cluster)
 {
-    private readonly List<LedgerCommand> _entries = [];
+    private readonly List<ConsensusCommand> _entries = [];
     private readonly MoveWatch _moves = new();
     private Configuration _group = null!;
     private Publication? _facts;
     private Dictionary<UInt128, ProtectionFact>? _protections;
 
-    public LedgerState State { get; private set; } = new();
+    public ConsensusState State { get; private set; } = new();
 
     public ImmutableArray<SimulatedNode> Voters { get; private set; } = [];
 
@@ -38,17 +38,17 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
 
     public Publication Facts => _facts ??= new Publication(
         new LogMark(State.Epoch, State.AppliedIndex),
-        [.. State.EnumerateAll().OfType<LedgerChange.Put>().Select(put => Publication.Entry(NodeId.Raft, FactCodec.Publish(put.Fact)))]);
+        [.. State.EnumerateAll().OfType<ConsensusChange.Put>().Select(put => Publication.Entry(NodeId.Raft, FactCodec.Publish(put.Fact)))]);
 
     /// <summary>The committed rows of protected VMs.</summary>
     public Dictionary<UInt128, ProtectionFact> Protections =>
-        _protections ??= State.EnumerateAll().OfType<LedgerChange.Put>().Select(put => put.Fact).OfType<ProtectionFact>().ToDictionary(row => row.Vm);
+        _protections ??= State.EnumerateAll().OfType<ConsensusChange.Put>().Select(put => put.Fact).OfType<ProtectionFact>().ToDictionary(row => row.Vm);
 
     public void Found()
     {
-        Apply(new LedgerCommand.Found(9, 1));
-        cluster.Nodes.ForEach(node => Apply(new LedgerCommand.NodeAdd(node.MemberId, node.Name)));
-        Apply(new LedgerCommand.CreatePool(
+        Apply(new ConsensusCommand.Found(9, 1));
+        cluster.Nodes.ForEach(node => Apply(new ConsensusCommand.NodeAdd(node.MemberId, node.Name)));
+        Apply(new ConsensusCommand.CreatePool(
             SimulatedNics.Claim.Uid, SimulatedNics.Claim.Name, 14416, IPNetwork.Parse("10.250.0.0/16"), SimulatedNics.Claim.Spec!.Gateway!, []));
         Configure(Configuration.Of([.. cluster.Nodes.Take(3).Select(node => node.MemberId)]));
     }
@@ -56,18 +56,18 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
     public bool HasQuorum(SimulatedNode node) =>
         !IsElecting && !cluster.Wiring.HasNewCut(node) && Voters.Count(voter => voter.CanVote && node.Hears(voter)) > Voters.Length / 2;
 
-    public LedgerResult Apply(LedgerCommand command)
+    public ConsensusResult Apply(ConsensusCommand command)
     {
-        if (OvertakesClaim && command is LedgerCommand.PutProtection { Row.IsClaimed: true } claim)
+        if (OvertakesClaim && command is ConsensusCommand.PutProtection { Row.IsClaimed: true } claim)
         {
             OvertakesClaim = false;
             Apply(claim with { Row = claim.Row with { IsClaimed = false } });
         }
 
         _entries.Add(command);
-        LedgerResult result = State.Apply((ulong)_entries.Count, CommandCodec.Encode(command)).Result;
+        ConsensusResult result = State.Apply((ulong)_entries.Count, CommandCodec.Encode(command)).Result;
         (_facts, _protections) = (null, null);
-        cluster.Scheduler.Note($"log {_entries.Count}: {Describe(command)} {(result as LedgerResult.Refused)?.Text}");
+        cluster.Scheduler.Note($"log {_entries.Count}: {Describe(command)} {(result as ConsensusResult.Refused)?.Text}");
         cluster.Nodes.ForEach(node => node.HasLogStopped |= !node.CanVote);
         cluster.Spread();
         return result;
@@ -76,8 +76,8 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
     /// <summary>Continues with the part of the log that one node has, as <c>kcored recover</c> does.</summary>
     public void Recover(SimulatedNode survivor)
     {
-        LedgerCommand[] known = [.. _entries.Take((int)survivor.Known[NodeId.Raft].Mark.Index), new LedgerCommand.Recover(State.Epoch + 1)];
-        State = new LedgerState();
+        ConsensusCommand[] known = [.. _entries.Take((int)survivor.Known[NodeId.Raft].Mark.Index), new ConsensusCommand.Recover(State.Epoch + 1)];
+        State = new ConsensusState();
         _entries.Clear();
         Array.ForEach(known, command => Apply(command));
         Configure(Configuration.Of([survivor.MemberId]));
@@ -104,7 +104,7 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
         }
     }
 
-    private static string Describe(LedgerCommand command) => command is not LedgerCommand.PutProtection { Row: var row } ? command.GetType().Name
+    private static string Describe(ConsensusCommand command) => command is not ConsensusCommand.PutProtection { Row: var row } ? command.GetType().Name
         : $"{row.Name} on n{row.Owner.Value}, {(row.IsClaimed ? "claimed" : row.IsComplete ? "complete" : "incomplete")} copy on n{row.Copy.Value}";
 
     private void Configure(Configuration group) => (_group, Voters) = (group, [.. cluster.Nodes.Where(node => group.IsVoter(node.MemberId))]);

@@ -8,8 +8,8 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Dataplane.Links;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Dataplane.Probes.Links;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -22,7 +22,7 @@ namespace Kcore.VmSimulation.Nodes;
 internal sealed class SimulatedNics(
     SimulatedNode node, ClusterView view, AttachmentTable table, NodeIdentity identity, Published<LinkStatus> links, TimeProvider time,
     ILogger logger)
-    : Upkeep<NicStep.OfLease>("the leases", time, logger), INics
+    : Reconciler<NicStep.OfLease>("the leases", time, logger), INics
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
     private static readonly ClaimStamp Stamp = new(1, new NodeId(1), 7);
@@ -85,7 +85,7 @@ internal sealed class SimulatedNics(
 
     protected override object KeyOf(NicStep.OfLease step) => step.Key;
 
-    protected override IEnumerable<NicStep.OfLease> Due(Watch read)
+    protected override IEnumerable<NicStep.OfLease> Plan(Watch read)
     {
         CatalogView catalog = read.Read(view.Current, now => now.Gossip.Log).View;
         AttachmentSet set = read.Read(table.Current);
@@ -104,22 +104,22 @@ internal sealed class SimulatedNics(
         view.Publish(
             entry => (FactKind)entry.Kind is not (FactKind.Vm or FactKind.Drive or FactKind.Step or FactKind.Advertised),
             facts.Select(FactCodec.Publish));
-        return NicRules.Due(node.Id, catalog, set, new NicObservations()).OfType<NicStep.OfLease>();
+        return NicRules.Plan(node.Id, catalog, set, new NicObservations()).OfType<NicStep.OfLease>();
     }
 
     protected override async Task<StepFailure?> DoAsync(NicStep.OfLease step, CancellationToken token)
     {
-        LedgerResult result = await view.ProposeAsync(NicRules.Command(step, node.Id, view.KnownIndex + LedgerState.RequestLifetime), Limit, token);
+        ConsensusResult result = await view.ProposeAsync(NicRules.Command(step, node.Id, view.KnownIndex + ConsensusState.RequestLifetime), Limit, token);
         if (step is NicStep.Release)
         {
             table.Remove(step.Nic.Id);
         }
-        else if (result is LedgerResult.Granted granted)
+        else if (result is ConsensusResult.Granted granted)
         {
             table.Change(step.Nic.Id, nic => nic with { Address = granted.Address });
         }
 
-        return result is LedgerResult.Refused refused ? new StepFailure(refused.Text) : null;
+        return result is ConsensusResult.Refused refused ? new StepFailure(refused.Text) : null;
     }
 
     private NicFact FactOf(AttachmentRecord nic)

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using Kcore.Raft;

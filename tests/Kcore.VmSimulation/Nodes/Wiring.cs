@@ -1,4 +1,4 @@
-using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Peers.Forwarding;
 using Kcore.VmSimulation.Runtime;
 
 namespace Kcore.VmSimulation.Nodes;

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Copies;
+using Kcore.Daemon.Vms.Replication;
 using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;

@@ -1,5 +1,5 @@
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.VmSimulation.Checks;

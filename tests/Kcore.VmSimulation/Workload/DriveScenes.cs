@@ -1,7 +1,7 @@
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Nodes;
@@ -64,7 +64,7 @@ internal sealed class DriveScenes(SimulatedCluster cluster, Wish wish, Simulated
         {
             await users.GiveAsync(Command.Stop, wish, owner, peer);
             await DemandAsync(
-                () => owner.Find(wish.Vm) is { } vm && (vm.Protection!.IsAlone || peer.Find(wish.Vm)!.IsWanted == vm.IsWanted), 30,
+                () => owner.Find(wish.Vm) is { } vm && (vm.Protection!.IsDegraded || peer.Find(wish.Vm)!.IsWanted == vm.IsWanted), 30,
                 "a replica that counts has an old configuration");
         });
 

@@ -1,5 +1,5 @@
-using Kcore.Daemon.Ledger.State;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Vms.Records;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Machines;
@@ -209,7 +209,7 @@ internal sealed partial class Faults(
                 _isLosingHost = false;
                 if (cluster.Nodes.Exists(cluster.Log.HasQuorum))
                 {
-                    cluster.Log.Apply(new LedgerCommand.NodeRemove(node.Id, ReleaseLeases: true, NextHolder.SameName));
+                    cluster.Log.Apply(new ConsensusCommand.NodeRemove(node.Id, ReleaseLeases: true, NextHolder.SameName));
                     promises.NoteLoss();
                 }
 

@@ -1,5 +1,6 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Runtime;

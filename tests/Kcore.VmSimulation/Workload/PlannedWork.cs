@@ -1,7 +1,7 @@
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Replication;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Qemu;

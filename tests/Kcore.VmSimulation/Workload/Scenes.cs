@@ -1,4 +1,4 @@
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.VmSimulation.Checks;
@@ -135,7 +135,7 @@ internal sealed partial class Scenes(
         Scene.OwnerStopsLast => StopOwnerLastAsync(),
         Scene.OwnerStopsWithoutQuorum => StopWithoutQuorumAsync(),
         Scene.FrozenGuestMoves => InterruptMoveAsync(
-            (source, _) => source is { Phase: VmPhase.Leaving, Protection.IsAlone: false },
+            (source, _) => source is { Phase: VmPhase.Leaving, Protection.IsDegraded: false },
             async _ =>
             {
                 await StopWithoutQuorumAsync();
@@ -327,7 +327,7 @@ internal sealed partial class Scenes(
         for (int move = 0; move < 10 && await Scheduler.UntilAsync(IsProtected, 60); move++)
         {
             await InterruptMoveAsync(
-                (source, _) => source is { Phase: VmPhase.Leaving, Protection.IsAlone: true },
+                (source, _) => source is { Phase: VmPhase.Leaving, Protection.IsDegraded: true },
                 _ => users.GiveAsync(Command.Move, wish, owner, owner));
             await Scheduler.DelayAsync(TimeSpan.FromSeconds(5));
         }

@@ -256,7 +256,7 @@ internal sealed class Story : IDisposable
         && Promises.Store.Of(vm).All(disk => node.Machine.Find(disk.Path)?.Content.Length >= disk.Spec.Bytes);
 
     private static bool IsOffWithBadSector((SimulatedNode Node, VmRecord Vm) holder) =>
-        holder.Vm is { IsWanted: false, Protection.IsAlone: true }
+        holder.Vm is { IsWanted: false, Protection.IsDegraded: true }
         && Promises.Store.Of(holder.Vm).Any(disk => holder.Node.Machine.Find(disk.Path) is { Content.BadPages.IsEmpty: false });
 
     private void Look()

@@ -2,9 +2,10 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Running;
@@ -95,7 +96,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             .MoveAsync(vm, disk.Name, new MoveDiskRequest(disk.Storage is null ? Machine.Storage : StorageUsage.Default), _ => { }, token);
 
     private static Task MoveAsync(SimulatedDaemon daemon, string vm, MoveVmRequest request, CancellationToken token) =>
-        daemon.Get<VmMoves>().MoveAsync(daemon.Get<LocalVms>().Find(vm), request, Ignore, token);
+        daemon.Get<VmMigrations>().MoveAsync(daemon.Get<LocalVms>().Find(vm), request, Ignore, token);
 
     private async Task RelocateAsync(SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
     {
@@ -239,7 +240,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         IEnumerable<NodeUsage> usage = cluster.Nodes.Select(n => new NodeUsage(n.Name, 1, 0, daemon.Process.AvailableMemory, 0, 0, 0, []));
         var placement = VmPlacement.Of(vm, node.Id, usage, daemon.View.Current.Current);
         NodeId to = placement.Nodes is [var first, ..] ? first : throw VmPlacement.Refusal(vm, placement.Refusing);
-        await daemon.Get<VmMoves>().AnnounceAsync(vm, to, isOffline: false, token);
+        await daemon.Get<VmMigrations>().AnnounceAsync(vm, to, isOffline: false, token);
         await MoveAsync(daemon, vm.Name, new MoveVmRequest { To = cluster[to].Name, Draining = true }, token);
     }
 

@@ -1,6 +1,6 @@
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Machines;

@@ -1,8 +1,8 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Api.Access;
-using Kcore.Daemon.Api.Accounts;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Vms.Commands;
 using Kcore.TestKit;

@@ -35,7 +35,7 @@ public sealed class PlainHttpTests
         };
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { Args = [] });
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
-            kestrel.Listen(IPAddress.Loopback, 0, listen => PlainHttp.Bypass(listen, Until.Patience, () => listen.UseHttps(tls))));
+            kestrel.Listen(IPAddress.Loopback, 0, listen => PlainHttp.Bypass(listen, Until.Timeout, () => listen.UseHttps(tls))));
         await using WebApplication server = builder.Build();
         server.Run(context => context.Request.IsHttps ? context.Response.WriteAsync($"secure {context.Request.Path}") : PlainHttp.AnswerAsync(context));
         await server.StartAsync();

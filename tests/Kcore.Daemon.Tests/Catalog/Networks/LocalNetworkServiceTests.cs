@@ -203,7 +203,7 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
     {
         using CancellationTokenSource stop = new();
         Task keeping = _service.RunAsync(stop.Token);
-        await _node.Catalog.Current.WhenAsync(s => s.View.LocalNetworks.Length == 1, default).WaitAsync(Until.Patience);
+        await _node.Catalog.Current.WhenAsync(s => s.View.LocalNetworks.Length == 1, default).WaitAsync(Until.Timeout);
         Network first = View.LocalNetworks[0];
         Assert.Equal(("default", NetworkType.Nat, 24), (first.Name, first.Spec.Type, first.Spec.PrefixLength));
         Assert.Contains(first.Spec.Gateway, NetworkService.DefaultGateways());
@@ -214,7 +214,7 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
         using CancellationTokenSource again = new();
         using NetworkService without = _node.Networks(vxlanDisabled: false, hasDefault: false);
         keeping = without.RunAsync(again.Token);
-        await _node.Catalog.Current.WhenAsync(s => s.View.LocalNetworks.IsEmpty, default).WaitAsync(Until.Patience);
+        await _node.Catalog.Current.WhenAsync(s => s.View.LocalNetworks.IsEmpty, default).WaitAsync(Until.Timeout);
         await again.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => keeping);
     }

@@ -99,7 +99,7 @@ public sealed class NetworkServiceTests : IAsyncLifetime
     {
         var other = new NodeId(77);
         await _node.Cluster.PutAsync([FactCodec.Publish(TestFacts.Created(_node.Self.Id, "prod", 1, 5, TestFacts.Overlay() with { Nodes = NodeSelection.OnlyOn(other) }))], default);
-        await _node.Catalog.Current.WhenAsync(s => s.View.Networks.ContainsKey("prod"), default).WaitAsync(Until.Patience);
+        await _node.Catalog.Current.WhenAsync(s => s.View.Networks.ContainsKey("prod"), default).WaitAsync(Until.Timeout);
 
         // Without a target, the network stays where it is. With one, it also becomes present there.
         Assert.Equal("unchanged", (await _service.CreateAsync(Prod, updates: false, default)).Verb);
@@ -207,7 +207,7 @@ public sealed class NetworkServiceTests : IAsyncLifetime
         UInt128 network = View.Find("prod", _node.Self.Id).Uid.Value;
         NicFact nic = TestFacts.NicFact(5, network, "web-01", 1, "10.88.0.2");
         await _node.Cluster.PutAsync([new LocalWrite(FactKeys.Nic(new AttachmentId(5)), (ushort)FactKind.Nic, FactCodec.Encode(nic))], default);
-        await _node.Catalog.Current.WhenAsync(s => s.View.Nics.Any(), default).WaitAsync(Until.Patience);
+        await _node.Catalog.Current.WhenAsync(s => s.View.Nics.Any(), default).WaitAsync(Until.Timeout);
 
         await RefusedAsync(ErrorCode.FailedPrecondition, "in use", () => _service.DeleteAsync("prod", null, default), "NIC web-01 on node node-a");
     }
@@ -242,7 +242,7 @@ public sealed class NetworkServiceTests : IAsyncLifetime
         await RefusedAsync(ErrorCode.InvalidArgument, "no setting", () => SetAsync(null));
         var newer = new SettingFact(SettingFact.Encryption, "macsec", new ClaimStamp(9, _node.Self.Id, 0));
         await _node.Cluster.PutAsync([new LocalWrite(FactKeys.Setting(newer.Name), (ushort)FactKind.Setting, FactCodec.Encode(newer))], default);
-        await _node.Catalog.Current.WhenAsync(s => !s.View.Settings.IsEmpty, default).WaitAsync(Until.Patience);
+        await _node.Catalog.Current.WhenAsync(s => !s.View.Settings.IsEmpty, default).WaitAsync(Until.Timeout);
 
         await RefusedAsync(ErrorCode.FailedPrecondition, "macsec", () => _service.CreateAsync(Prod, updates: false, default));
         Assert.Equal("created", (await _service.CreateAsync(Prod with { Encryption = "wireguard" }, updates: false, default)).Verb);
@@ -262,7 +262,7 @@ public sealed class NetworkServiceTests : IAsyncLifetime
     {
         var host = new NodeFact("node-a", IPAddress.Parse("10.88.0.77"), false, "0.1.0", 1500, "eth0", false);
         await _node.Cluster.PutAsync([new LocalWrite(FactKeys.Node, (ushort)FactKind.Node, FactCodec.Encode(host))], default);
-        await _node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count == 1, default).WaitAsync(Until.Patience);
+        await _node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count == 1, default).WaitAsync(Until.Timeout);
 
         await RefusedAsync(ErrorCode.FailedPrecondition, "10.88.0.77/32", () => _service.CreateAsync(Prod, updates: false, default), "10.88.0.0/24", "node-a");
     }
@@ -377,7 +377,7 @@ public sealed class NetworkServiceTests : IAsyncLifetime
             [new LocalWrite(FactKeys.Node, (ushort)FactKind.Node, FactCodec.Encode(
                 new NodeFact("node-a", IPAddress.Loopback, false, "0.1.0", 1500, "lo", true)))],
             default);
-        await _node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count > 0, default).WaitAsync(Until.Patience);
+        await _node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count > 0, default).WaitAsync(Until.Timeout);
         await _service.CreateAsync(new CreateNetworkRequest { Name = "lan", GatewayIp = "10.99.0.1", Publish = ["8080:web:80"] }, updates: false, default);
         await _service.CreateAsync(Prod, updates: false, default);
 

@@ -180,6 +180,6 @@ public sealed class PublicNetworkTests : IAsyncLifetime
         LocalWrite write = FactCodec.Publish(fact);
         await _node.Cluster.PutAsync([write], default);
         await _node.Catalog.Current.WhenAsync(s => fact is NodeFact ? s.View.Nodes.Count == 1 : s.View.Networks.Count == 1, default)
-            .WaitAsync(Until.Patience);
+            .WaitAsync(Until.Timeout);
     }
 }

@@ -2,7 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Ledger.Upkeep;
+using Kcore.Daemon.Consensus.Maintenance;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
@@ -68,6 +68,6 @@ public sealed class LocalNetworkViewTests
         CatalogView view = CatalogViewBuilder.Build(
             [Claim(Created(A, "prod", 1, uid: 1)), Pool(1, "prod"), Claim(Local(A, "prod", B, 2, 2)), Claim(Deleted(A, Local(A, "prod", C, 1, 3), 3))]);
 
-        Assert.Empty(PoolLoop.Due(view));
+        Assert.Empty(PoolLoop.Plan(view));
     }
 }

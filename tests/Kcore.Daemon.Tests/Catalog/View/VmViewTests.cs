@@ -1,8 +1,8 @@
-using Kcore.Daemon.Api.Departures;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Members;
+using Kcore.Daemon.Operations.Departures;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 

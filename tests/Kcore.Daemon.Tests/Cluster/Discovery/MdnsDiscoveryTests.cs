@@ -64,17 +64,17 @@ public sealed class MdnsDiscoveryTests
         await using var a = new Running(hosts.NetworkOf(hosts.A), NodeA);
         await using var b = new Running(hosts.NetworkOf(hosts.B), NodeB);
 
-        DiscoveredPeer seenByA = await a.NextAsync(peer => peer.Node == NodeB, Until.Patience);
-        DiscoveredPeer seenByB = await b.NextAsync(peer => peer.Node == NodeA, Until.Patience);
+        DiscoveredPeer seenByA = await a.NextAsync(peer => peer.Node == NodeB, Until.Timeout);
+        DiscoveredPeer seenByB = await b.NextAsync(peer => peer.Node == NodeA, Until.Timeout);
         Assert.Equal([IPAddress.Parse("10.77.0.2")], seenByA.Addresses.ToArray());
         Assert.Equal([IPAddress.Parse("10.77.0.1")], seenByB.Addresses.ToArray());
         Assert.Equal("eth0", seenByA.Interface);
 
         Announcement founded = NodeB with { ClusterId = 5, ClusterEpoch = 1 };
         b.Discovery.Announce(founded);
-        await a.NextAsync(peer => peer.Node == founded, Until.Patience);
+        await a.NextAsync(peer => peer.Node == founded, Until.Timeout);
         await b.StopAsync();
-        await a.NextAsync(peer => peer.IsGoodbye && peer.Node == founded, Until.Patience);
+        await a.NextAsync(peer => peer.IsGoodbye && peer.Node == founded, Until.Timeout);
     }
 
     [Fact]
@@ -85,8 +85,8 @@ public sealed class MdnsDiscoveryTests
         await Task.Delay(TimeSpan.FromSeconds(3));
         await using var b = new Running(hosts.NetworkOf(hosts.B), NodeB);
 
-        await a.NextAsync(peer => peer.Node == NodeB, Until.Patience);
-        await b.NextAsync(peer => peer.Node == NodeA, Until.Patience);
+        await a.NextAsync(peer => peer.Node == NodeB, Until.Timeout);
+        await b.NextAsync(peer => peer.Node == NodeA, Until.Timeout);
     }
 
     [Fact]
@@ -96,8 +96,8 @@ public sealed class MdnsDiscoveryTests
         await using var a = new Running(hosts.NetworkOf(hosts.A), NodeA);
         await using var b = new Running(hosts.NetworkOf(hosts.A), NodeB);
 
-        await a.NextAsync(peer => peer.Node == NodeB, Until.Patience);
-        await b.NextAsync(peer => peer.Node == NodeA, Until.Patience);
+        await a.NextAsync(peer => peer.Node == NodeB, Until.Timeout);
+        await b.NextAsync(peer => peer.Node == NodeA, Until.Timeout);
     }
 
     [Fact]
@@ -106,13 +106,13 @@ public sealed class MdnsDiscoveryTests
         using Namespaces hosts = Namespaces.MakeOrSkip();
         await using var a = new Running(hosts.NetworkOf(hosts.A), NodeA);
         await using var b = new Running(hosts.NetworkOf(hosts.B), NodeB);
-        await a.NextAsync(peer => peer.Node == NodeB, Until.Patience);
+        await a.NextAsync(peer => peer.Node == NodeB, Until.Timeout);
 
         Namespaces.Ip($"-n {hosts.B} addr flush dev eth0");
         Namespaces.Ip($"-n {hosts.B} addr add 10.88.0.9/24 dev eth0");
         await a.NextAsync(
             peer => peer.Node == NodeB && peer.Addresses.SequenceEqual([IPAddress.Parse("10.88.0.9")]),
-            MdnsDiscovery.ScanInterval + Until.Patience);
+            MdnsDiscovery.ScanInterval + Until.Timeout);
     }
 
     [Fact]
@@ -134,9 +134,9 @@ public sealed class MdnsDiscoveryTests
         });
         await using var a = new Running(hosts.NetworkOf(hosts.A), NodeA);
         await using var b = new Running(hosts.NetworkOf(hosts.B), NodeB);
-        await a.NextAsync(peer => peer.Node == NodeB, Until.Patience);
+        await a.NextAsync(peer => peer.Node == NodeB, Until.Timeout);
 
-        using var limit = new CancellationTokenSource(Until.Patience);
+        using var limit = new CancellationTokenSource(Until.Timeout);
         var heard = new HashSet<UInt128>();
         byte[] buffer = new byte[9_000];
         while (heard.Count < 2)
@@ -182,9 +182,9 @@ public sealed class MdnsDiscoveryTests
         await using var node = new Running(hosts.NetworkOf(hosts.A), NodeA);
         discovery.QueryServiceInstances("_kcore._udp");
 
-        DiscoveredPeer peer = await node.NextAsync(peer => peer.Node == NodeB, Until.Patience);
+        DiscoveredPeer peer = await node.NextAsync(peer => peer.Node == NodeB, Until.Timeout);
         Assert.Equal([IPAddress.Parse("10.77.0.2")], peer.Addresses.ToArray());
-        Message answer = await found.Task.WaitAsync(Until.Patience);
+        Message answer = await found.Task.WaitAsync(Until.Timeout);
         ResourceRecord[] records = [.. answer.Answers, .. answer.AdditionalRecords];
         SRVRecord place = Assert.Single(records.OfType<SRVRecord>());
         Assert.Equal(NodeA.GossipPort, place.Port);
@@ -290,7 +290,7 @@ public sealed class MdnsDiscoveryTests
                 // The kernel can report a link as running up to one second after its other end is up (linkwatch). Discovery ignores the link until then.
                 foreach (string host in (string[])[made.A, made.B])
                 {
-                    Assert.True(SpinWait.SpinUntil(() => made.NetworkOf(host).Scan().Any(), Until.Patience), $"the card of {host} has no link");
+                    Assert.True(SpinWait.SpinUntil(() => made.NetworkOf(host).Scan().Any(), Until.Timeout), $"the card of {host} has no link");
                 }
 
                 return made;

@@ -13,14 +13,14 @@ public sealed class DissolutionTests
         await node.StartAsync();
         UInt128 first = node.Identity.Cluster!.Value.Id;
 
-        await node.Ledger.DissolveAsync(7, default);
+        await node.Consensus.DissolveAsync(7, default);
 
         await Until.SeenAsync(TimeSpan.FromMinutes(2), "the node leads a new cluster, and its events say why", () =>
         {
             string[] events = [.. node.Events.Since(0, 100).Select(e => e.Type).Where(t => t is "ClusterDissolved" or "ClusterFounded")];
-            bool leads = node.Cluster.State.Current.Cluster?.Id != first && node.Ledger is { Leads: true, KnowsUse: true };
+            bool leads = node.Cluster.State.Current.Cluster?.Id != first && node.Consensus is { Leads: true, KnowsUse: true };
             return Task.FromResult(leads && events is ["ClusterDissolved", "ClusterFounded"] ? null : string.Join(' ', events));
         });
-        Assert.Null(node.Ledger.DissolvedInto);
+        Assert.Null(node.Consensus.DissolvedInto);
     }
 }

@@ -1,9 +1,9 @@
 using System.Net;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Persistence;
+using Kcore.Daemon.Tests.Persistence;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Cluster.Founding;

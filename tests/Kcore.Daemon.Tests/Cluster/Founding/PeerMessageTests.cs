@@ -2,8 +2,8 @@ using System.Net;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
-using Kcore.Daemon.Ledger.Replication;
-using Kcore.Daemon.Ledger.Requests;
+using Kcore.Daemon.Consensus.Replication;
+using Kcore.Daemon.Consensus.Requests;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 using Kcore.Gossip.Wire.Sealing;
@@ -40,7 +40,7 @@ public sealed class PeerMessageTests
         // A released version writes the cluster of a hello, its keys 3 and 4, behind the endpoint and the start.
         HelloMessage hello = HelloMessage.Decode(Convert.FromHexString(
             "8901a66e6f64652d6102c305af3139322e302e322e31303a37393436064d09020a0803c41000112233445566778899aabbccddeeff04030bc3"));
-        LedgerRequest request = LedgerRequest.Decode(Convert.FromHexString("84040903c403010203020301c41000112233445566778899aabbccddeeff"));
+        ConsensusRequest request = ConsensusRequest.Decode(Convert.FromHexString("84040903c403010203020301c41000112233445566778899aabbccddeeff"));
 
         Assert.Equal(new HelloMessage("node-a", Home, true, Endpoint) { BootNonce = 77, Known = new KnownStart(2, 8), Removed = true }, hello);
         Assert.Equal((Home, 9ul), (request.Cluster, request.Number));
@@ -58,9 +58,9 @@ public sealed class PeerMessageTests
             ($"8401a66e6f64652d6102{Id}030704a5312e322e33", new JoinRequest("node-a", Home.Id, new NodeSoftware(7, "1.2.3")).Encode()),
             ($"8301{Id}02030391a3613a31", new JoinReply(Home, ["a:1"], null).Encode()),
             ($"8201{Id}0209", new KeyRequest(Home.Id, 9).Encode()),
-            ($"8401{Id}020303c4030102030409", new LedgerRequest(Home, new byte[] { 1, 2, 3 }, 9).Encode()),
-            ("8203c40204050509", new LedgerReply(null, new byte[] { 4, 5 }, null, null, 9).Encode()),
-            ($"84010102a26e6f04{Id}0509", new LedgerReply((ProposeFailure)1, default, "no", new NodeId(Home.Id), 9).Encode()),
+            ($"8401{Id}020303c4030102030409", new ConsensusRequest(Home, new byte[] { 1, 2, 3 }, 9).Encode()),
+            ("8203c40204050509", new ConsensusReply(null, new byte[] { 4, 5 }, null, null, 9).Encode()),
+            ($"84010102a26e6f04{Id}0509", new ConsensusReply((ProposeFailure)1, default, "no", new NodeId(Home.Id), 9).Encode()),
         ];
 
         Assert.All(messages, m => Assert.Equal(m.Released, Convert.ToHexStringLower(m.Now.Span)));
@@ -165,19 +165,19 @@ public sealed class PeerMessageTests
     [Fact]
     public void A_proposal_and_its_answers_are_read_as_they_were_sent()
     {
-        LedgerRequest request = LedgerRequest.Decode(new LedgerRequest(Home, new byte[] { 1, 2, 3 }).Encode());
-        LedgerReply done = LedgerReply.Decode(new LedgerReply(null, new byte[] { 4, 5 }, null).Encode());
-        LedgerReply failed = LedgerReply.Decode(new LedgerReply(ProposeFailure.UnknownOutcome, default, "time ran out").Encode());
+        ConsensusRequest request = ConsensusRequest.Decode(new ConsensusRequest(Home, new byte[] { 1, 2, 3 }).Encode());
+        ConsensusReply done = ConsensusReply.Decode(new ConsensusReply(null, new byte[] { 4, 5 }, null).Encode());
+        ConsensusReply failed = ConsensusReply.Decode(new ConsensusReply(ProposeFailure.UnknownOutcome, default, "time ran out").Encode());
 
         Assert.Equal(Home, request.Cluster);
         Assert.Equal([1, 2, 3], request.Command.ToArray());
         Assert.Null(done.Failure);
         Assert.Equal([4, 5], done.Result.ToArray());
         Assert.Equal((ProposeFailure.UnknownOutcome, "time ran out", null), (failed.Failure, failed.Text, failed.Leader));
-        Assert.Equal(new NodeId(5), LedgerReply.Decode(new LedgerReply(ProposeFailure.NotLeader, default, "", new NodeId(5)).Encode()).Leader);
+        Assert.Equal(new NodeId(5), ConsensusReply.Decode(new ConsensusReply(ProposeFailure.NotLeader, default, "", new NodeId(5)).Encode()).Leader);
     }
 
     [Fact]
     public void A_command_too_large_for_the_log_is_not_read() =>
-        Assert.Throws<WireFormatException>(() => LedgerRequest.Decode(new LedgerRequest(Home, new byte[(64 * 1024) + 1]).Encode()));
+        Assert.Throws<WireFormatException>(() => ConsensusRequest.Decode(new ConsensusRequest(Home, new byte[(64 * 1024) + 1]).Encode()));
 }

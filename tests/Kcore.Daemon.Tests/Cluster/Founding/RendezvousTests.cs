@@ -4,9 +4,9 @@ using Kcore.Daemon.Cluster.Discovery;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Persistence;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Gossip.Wire.Sealing;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -1,6 +1,6 @@
 using Kcore.Daemon.Cluster.Members;
-using Kcore.Daemon.Storage.Events;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Gossip;
 using Kcore.TestKit;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Members;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Persistence;
+using Kcore.Daemon.Tests.Persistence;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Cluster.Members;
@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Tests.Cluster.Members;
 /// <summary>When the end of a write job wakes the gossip loop.</summary>
 public sealed class GossipWriterTests : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
     private static readonly GossipJob Job = new(null, new CatalogBatch(), ["192.0.2.1:7946"]);
     private readonly TestDatabase _test = new();
     private readonly SemaphoreSlim _woken = new(0);
@@ -26,7 +26,7 @@ public sealed class GossipWriterTests : IDisposable
     public async Task The_end_of_a_job_that_is_waited_for_wakes()
     {
         _writer.Begin(Job, isAwaited: true);
-        Assert.True(await _woken.WaitAsync(Patience));
+        Assert.True(await _woken.WaitAsync(Timeout));
         Assert.True(_writer.TryTakeOutcome(out StorageException? failure));
         Assert.Null(failure);
     }
@@ -38,13 +38,13 @@ public sealed class GossipWriterTests : IDisposable
         long begun = Stopwatch.GetTimestamp();
         while (!_writer.TryTakeOutcome(out _))
         {
-            Assert.True(Stopwatch.GetElapsedTime(begun) < Patience);
+            Assert.True(Stopwatch.GetElapsedTime(begun) < Timeout);
             await Task.Yield();
         }
 
         // If the previous job could still wake the loop, it would do so before the next job ends.
         _writer.Begin(Job, isAwaited: true);
-        Assert.True(await _woken.WaitAsync(Patience));
+        Assert.True(await _woken.WaitAsync(Timeout));
         Assert.Equal(0, _woken.CurrentCount);
     }
 
@@ -56,7 +56,7 @@ public sealed class GossipWriterTests : IDisposable
             _writer.Begin(Job, isAwaited: false);
             Thread.SpinWait(i * 100);
             _writer.Expect(isUrgent: i % 2 == 0);
-            Assert.True(await _woken.WaitAsync(Patience), $"round {i}");
+            Assert.True(await _woken.WaitAsync(Timeout), $"round {i}");
             while (!_writer.TryTakeOutcome(out _))
             {
                 await Task.Yield();
@@ -74,7 +74,7 @@ public sealed class GossipWriterTests : IDisposable
     {
         _test.Database.Read(c => SqlStatement.Query(c, "PRAGMA query_only=1", _ => 0));
         _writer.Begin(Job, isAwaited: false);
-        Assert.True(await _woken.WaitAsync(Patience));
+        Assert.True(await _woken.WaitAsync(Timeout));
         Assert.True(_writer.TryTakeOutcome(out StorageException? failure));
         Assert.NotNull(failure);
     }

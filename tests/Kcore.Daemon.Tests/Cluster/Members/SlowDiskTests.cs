@@ -1,4 +1,4 @@
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Persistence;
 using Kcore.Gossip;
 using Kcore.TestKit;
 
@@ -51,7 +51,7 @@ public sealed class SlowDiskTests
         {
             foreach (string key in (string[])["first", "second"])
             {
-                await Assert.ThrowsAsync<StorageException>(() => pair.A.PutAsync(key).WaitAsync(Until.Patience));
+                await Assert.ThrowsAsync<StorageException>(() => pair.A.PutAsync(key).WaitAsync(Until.Timeout));
                 await pair.B.SeesAsync(_ => pair.B.Shows(pair.A.Id, key));
             }
         }
@@ -92,7 +92,7 @@ public sealed class SlowDiskTests
     {
         await using var pair = new GossipPair();
         await pair.MeetAsync();
-        using CancellationTokenSource stop = new(Until.Patience);
+        using CancellationTokenSource stop = new(Until.Timeout);
         Task writing = WriteAsync(pair.A, stop.Token);
         int looks = 0;
         Task shortest = Task.Delay(TimeSpan.FromSeconds(4));

@@ -90,7 +90,7 @@ public sealed class PeerRelayTests : IAsyncLifetime
         _connector.Detours.RequestProbes([_target.Id]);
         _running.Add(loop.RunAsync(_stop.Token));
 
-        await _connector.Detours.Requested.WhenAsync(requested => requested.IsEmpty, default).WaitAsync(Until.Patience);
+        await _connector.Detours.Requested.WhenAsync(requested => requested.IsEmpty, default).WaitAsync(Until.Timeout);
         Assert.Equal(new Detour(_relay.Id, IsCut: true), _connector.Detours.All.Current[_target.Id]);
     }
 
@@ -103,12 +103,12 @@ public sealed class PeerRelayTests : IAsyncLifetime
         Assert.Empty(loop.Findings);
 
         _running.Add(loop.RunAsync(_stop.Token));
-        await _connector.Detours.All.WhenAsync(all => all[_target.Id].IsCut, default).WaitAsync(Until.Patience);
+        await _connector.Detours.All.WhenAsync(all => all[_target.Id].IsCut, default).WaitAsync(Until.Timeout);
         Assert.Matches("node n2 .* only through node n4", Assert.Single(loop.Findings).Text);
         Assert.False(_connector.Detours.IsOutdated(_target.Id, stream.Relay));
 
         known = _target;
-        await _connector.Detours.All.WhenAsync(all => all.IsEmpty, default).WaitAsync(Until.Patience);
+        await _connector.Detours.All.WhenAsync(all => all.IsEmpty, default).WaitAsync(Until.Timeout);
         Assert.Empty(loop.Findings);
         Assert.True(_connector.Detours.IsOutdated(_target.Id, stream.Relay));
     }
@@ -136,7 +136,7 @@ public sealed class PeerRelayTests : IAsyncLifetime
 
         _time.Advance(StaggeredAttempts.HeadStart);
 
-        Assert.Same(preferred, await race.WaitAsync(Until.Patience));
+        Assert.Same(preferred, await race.WaitAsync(Until.Timeout));
         Assert.Equal((true, false), (preferred.CanRead, other.CanRead));
 
         Task<MemoryStream> Second(CancellationToken token)
@@ -182,7 +182,7 @@ public sealed class PeerRelayTests : IAsyncLifetime
 
     private async Task<PeerStream> OpenAsync()
     {
-        PeerStream stream = await _connector.OpenAsync(_unreachable.RaftEndpoint, _target.Id, Until.Patience, default);
+        PeerStream stream = await _connector.OpenAsync(_unreachable.RaftEndpoint, _target.Id, Until.Timeout, default);
         _owned.Add(stream);
         return stream;
     }

@@ -15,7 +15,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
 {
     private static readonly NodeId Server = new(0xA);
     private static readonly NodeId Client = new(0xB);
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     private readonly SteppedTime _time = new();
     private readonly CancellationTokenSource _stop = new();
@@ -152,7 +152,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
             await Task.WhenAny(closed, Task.Delay(10));
         }
 
-        Assert.Equal(0, await closed.WaitAsync(Patience));
+        Assert.Equal(0, await closed.WaitAsync(Timeout));
     }
 
     [Fact]
@@ -165,13 +165,13 @@ public sealed class PeerStreamTests : IAsyncLifetime
             held.Add(ReadAsync(await OpenAsync(attacker)));
         }
 
-        Assert.Equal(0, await ReadAsync(await OpenAsync(attacker)).WaitAsync(Patience));
+        Assert.Equal(0, await ReadAsync(await OpenAsync(attacker)).WaitAsync(Timeout));
         Assert.DoesNotContain(held, h => h.IsCompleted);
         await CallAsync(Tls(1, Client), StreamKind.Hello, [1]);
 
         // A closed connection makes room for a new one.
         _time.Advance(TimeSpan.FromSeconds(10));
-        await Task.WhenAll(held).WaitAsync(Patience);
+        await Task.WhenAll(held).WaitAsync(Timeout);
         Task<int> later = ReadAsync(await OpenAsync(attacker));
         Assert.NotSame(later, await Task.WhenAny(later, Task.Delay(200)));
     }
@@ -184,7 +184,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
             await OpenAsync(new IPAddress([127, 0, 1, (byte)(1 + (i / 32))]));
         }
 
-        Assert.Equal(0, await ReadAsync(await OpenAsync(IPAddress.Parse("127.0.2.1"))).WaitAsync(Patience));
+        Assert.Equal(0, await ReadAsync(await OpenAsync(IPAddress.Parse("127.0.2.1"))).WaitAsync(Timeout));
     }
 
     [Fact]
@@ -195,7 +195,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
         // One address may have 32 other connections.
         for (int i = 0; i < 40; i++)
         {
-            PeerStream stream = await Connector(tls).OpenAsync(_endpoint, Server, Patience, default);
+            PeerStream stream = await Connector(tls).OpenAsync(_endpoint, Server, Timeout, default);
             _owned.Add(stream);
             await StreamFrame.WriteAsync(stream, new StreamFrame(StreamKind.Replica, Last: true, new byte[] { 1 }), default);
             Assert.NotNull(await StreamFrame.ReadAsync(stream, default));
@@ -212,14 +212,14 @@ public sealed class PeerStreamTests : IAsyncLifetime
 
         await _stop.CancelAsync();
 
-        await _listening.WaitAsync(Patience);
-        Assert.Equal(0, await read.WaitAsync(Patience));
+        await _listening.WaitAsync(Timeout);
+        Assert.Equal(0, await read.WaitAsync(Timeout));
     }
 
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
-        await _listening.WaitAsync(Patience);
+        await _listening.WaitAsync(Timeout);
         foreach (IDisposable owned in _owned)
         {
             owned.Dispose();
@@ -259,7 +259,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
     private PeerConnector Connector(ClusterTls tls) => new(tls, new SteppedTime());
 
     private async Task<(NodeId Peer, ReadOnlyMemory<byte> Body)> CallAsync(ClusterTls tls, StreamKind kind, byte[] body) =>
-        await Connector(tls).CallAsync(_endpoint, kind, body, default).WaitAsync(Patience);
+        await Connector(tls).CallAsync(_endpoint, kind, body, default).WaitAsync(Timeout);
 
     private async Task<Socket> OpenAsync(IPAddress from)
     {

@@ -5,7 +5,7 @@ namespace Kcore.Daemon.Tests.Cluster.Trust;
 
 public sealed class KeyLoopTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [Trait("Category", "long")]
     [Fact]
@@ -20,11 +20,11 @@ public sealed class KeyLoopTests
 
         Assert.Null(node.Get<KeyRequests>().Rotate(TimeSpan.Zero));
         Assert.Equal("a rotation is under way", node.Get<KeyRequests>().Rotate(TimeSpan.Zero)?.Text);
-        KeyStatus after = await keys.Status.WhenAsync(s => s.Content.Keys.Length == 1, default).WaitAsync(Patience);
+        KeyStatus after = await keys.Status.WhenAsync(s => s.Content.Keys.Length == 1, default).WaitAsync(Timeout);
 
         Assert.NotEqual(first, after.Content.Active);
         await node.Cluster.View.WhenAsync(v => v.Entries.Select(KeyHolding.Read).Any(h => after.Content.Holding.Equals(h)), default)
-            .WaitAsync(Patience);
+            .WaitAsync(Timeout);
 
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);

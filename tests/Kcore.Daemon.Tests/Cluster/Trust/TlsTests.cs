@@ -218,7 +218,7 @@ public sealed class TlsTests
             return "client";
         }
 
-        Exception? refused = await Record.ExceptionAsync(() => server.WaitAsync(Until.Patience));
+        Exception? refused = await Record.ExceptionAsync(() => server.WaitAsync(Until.Timeout));
         Assert.True(refused is null or AuthenticationException or IOException, refused?.ToString());
         return refused is null ? null : "server";
     }

@@ -5,8 +5,8 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster.Addressing;
-using Kcore.Daemon.Dataplane.Cards;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.HostNics;
 using Kcore.Daemon.Dataplane.Hosts;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 

@@ -1,8 +1,8 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Dataplane.Facts;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Persistence;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Gossip;
 using Kcore.TestKit;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -2,6 +2,7 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Tests.Dataplane.Facts;

@@ -62,7 +62,7 @@ public sealed class EchoTests
         Assert.SkipWhen(socket is null, $"no ICMP socket here: {refusal}");
 
         // Listens before it sends, like the prober.
-        using var limit = new CancellationTokenSource(Until.Patience);
+        using var limit = new CancellationTokenSource(Until.Timeout);
         Task<IPAddress?> listening = socket.ReceiveAsync(limit.Token);
         Assert.True(socket.TrySend(IPAddress.Loopback));
         IPAddress? answer = await listening;

@@ -4,12 +4,12 @@ using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Consensus.Maintenance;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Mesh;
-using Kcore.Daemon.Ledger.State;
-using Kcore.Daemon.Ledger.Upkeep;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
@@ -95,9 +95,9 @@ public sealed class MeshFactsTests
     public void The_log_is_asked_for_the_address_of_every_node_that_it_has_admitted()
     {
         Assert.Equal(
-            [new LedgerCommand.JoinMesh(new NodeId(B.Value)), new LedgerCommand.JoinMesh(new NodeId(C.Value))],
-            PoolLoop.Due(Snapshot([Keyed(A), Keyed(B), Node(C), Admitted(A), Admitted(B), Admitted(C), Inside(A)]).View));
-        Assert.Empty(PoolLoop.Due(Snapshot([Keyed(B)]).View));
+            [new ConsensusCommand.JoinMesh(new NodeId(B.Value)), new ConsensusCommand.JoinMesh(new NodeId(C.Value))],
+            PoolLoop.Plan(Snapshot([Keyed(A), Keyed(B), Node(C), Admitted(A), Admitted(B), Admitted(C), Inside(A)]).View));
+        Assert.Empty(PoolLoop.Plan(Snapshot([Keyed(B)]).View));
     }
 
     [Fact]

@@ -39,7 +39,7 @@ public sealed class MeshProcessKernelTests
         Task loop = mesh.RunAsync(stop.Token);
         try
         {
-            await status.WhenAsync(s => s.IsUp, stop.Token).WaitAsync(Until.Patience);
+            await status.WhenAsync(s => s.IsUp, stop.Token).WaitAsync(Until.Timeout);
             Assert.SkipWhen(TunnelProcess.FindAll(ns).Count == 0, "this kernel has WireGuard of its own");
             TunnelProcess first = TunnelProcess.FindAll(ns)[0];
 
@@ -105,7 +105,7 @@ public sealed class MeshProcessKernelTests
             Task loop = mesh.RunAsync(stop.Token);
             try
             {
-                await status.WhenAsync(expected, stop.Token).WaitAsync(Until.Patience);
+                await status.WhenAsync(expected, stop.Token).WaitAsync(Until.Timeout);
                 await Task.Delay(longer);
                 Assert.False(status.Current.IsUp);
             }

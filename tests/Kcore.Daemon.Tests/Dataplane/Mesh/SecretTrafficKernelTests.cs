@@ -3,7 +3,7 @@ using System.Net.Sockets;
 using System.Text.RegularExpressions;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Mesh;
-using Kcore.Daemon.Dataplane.Paths;
+using Kcore.Daemon.Dataplane.Probes.Tunnels;
 using Kcore.Gossip;
 using Kcore.Netlink.Namespaces;
 

@@ -1,6 +1,7 @@
 using System.Net;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Nics.Learning;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;

@@ -1,6 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Ledger.Upkeep;
+using Kcore.Daemon.Consensus.Maintenance;
 using Kcore.Daemon.Nics.Reserve;
 using Kcore.Daemon.Tests.Catalog;
 
@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Tests.Nics.Reserve;
 
 public sealed class ReserveLoopTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task A_node_fills_its_reserve_and_returns_it_when_it_is_drained()
@@ -21,9 +21,9 @@ public sealed class ReserveLoopTests
             new CreateNetworkRequest { Name = "spare", Type = "vxlan", GatewayIp = "10.91.0.1", EmergencyReserve = 3 }, updates: false, default);
         ReserveStore reserve = node.Get<ReserveStore>();
 
-        await reserve.Current.WhenAsync(r => r.Rows.Values.Count(a => a.Use == ReserveUse.Available) == 3, default).WaitAsync(Patience);
+        await reserve.Current.WhenAsync(r => r.Rows.Values.Count(a => a.Use == ReserveUse.Available) == 3, default).WaitAsync(Timeout);
         node.Identity.Duty = Duty.Drained;
-        await reserve.Current.WhenAsync(r => r.Rows.IsEmpty, default).WaitAsync(Patience);
+        await reserve.Current.WhenAsync(r => r.Rows.IsEmpty, default).WaitAsync(Timeout);
 
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);

@@ -1,7 +1,7 @@
 using System.Net;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Nics.Reserve;
 
 namespace Kcore.Daemon.Tests.Nics.Reserve;

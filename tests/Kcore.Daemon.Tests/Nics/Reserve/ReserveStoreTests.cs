@@ -2,9 +2,9 @@ using System.Net;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Nics.Reserve;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Tests.Attachments;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Tests.Persistence;
 
 namespace Kcore.Daemon.Tests.Nics.Reserve;
 

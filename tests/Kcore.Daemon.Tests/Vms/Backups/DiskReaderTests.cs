@@ -2,7 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;

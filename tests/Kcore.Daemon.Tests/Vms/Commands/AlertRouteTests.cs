@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Requests;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Commands;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
@@ -20,7 +21,7 @@ public sealed class CancelCommandTests
         using var silent = new TcpListener(IPAddress.Loopback, 0);
         silent.Start();
         Task<KctlResult> pull = bench.TryAsync($"pull image https://{silent.LocalEndpoint}/disk.raw --sha256 {new string('a', 64)}");
-        using TcpClient connection = await silent.AcceptTcpClientAsync().WaitAsync(Until.Patience);
+        using TcpClient connection = await silent.AcceptTcpClientAsync().WaitAsync(Until.Timeout);
 
         await bench.RunAsync($"cancel task {(await LastTaskAsync(bench)).Id}");
 

@@ -65,13 +65,13 @@ public sealed class DeleteBackupTests
         await using VmBench bench = await VmBench.StartAsync();
         BackupSchedules schedules = bench.Services.GetRequiredService<BackupSchedules>();
         CatalogHub catalog = bench.Services.GetRequiredService<CatalogHub>();
-        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(2));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(2));
 
         // The first change of each fact causes its withdrawal, which the second one meets.
         for (int i = 0; i < 100; i++)
         {
             var vm = new VmIdentity($"vm-{i / 2}", null);
-            await schedules.UpdateAsync("gone", [vm], fact => fact with { Deletions = fact.Deletions + 1 }, patience.Token);
+            await schedules.UpdateAsync("gone", [vm], fact => fact with { Deletions = fact.Deletions + 1 }, timeout.Token);
         }
 
         await Until.SeenAsync(

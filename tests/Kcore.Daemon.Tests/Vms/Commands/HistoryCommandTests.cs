@@ -106,7 +106,7 @@ public sealed class HistoryCommandTests
     {
         string events = (await bench.RunAsync("events")).Stdout;
         string? missing = patterns.FirstOrDefault(
-            p => !Regex.IsMatch(events, $@"{p} \(by (\S+ as )?root on node-a\)$", RegexOptions.Multiline, Until.Patience));
+            p => !Regex.IsMatch(events, $@"{p} \(by (\S+ as )?root on node-a\)$", RegexOptions.Multiline, Until.Timeout));
         return missing is null ? null : $"{missing} is not in:\n{events}";
     });
 }

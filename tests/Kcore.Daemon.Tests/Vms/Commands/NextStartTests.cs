@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Commands;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;

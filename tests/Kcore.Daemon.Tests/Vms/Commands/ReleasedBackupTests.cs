@@ -22,7 +22,7 @@ public sealed class ReleasedBackupTests
     public async Task A_new_cluster_checks_restores_and_continues_the_backups(string version, int count)
     {
         await using VmBench bench = await VmBench.StartAsync();
-        string archive = Path.Combine(Repository.Root, $"tests/Kcore.Daemon.Tests/Storage/Released/{version}.tar.xz"), share = bench.PathOf("backup");
+        string archive = Path.Combine(Repository.Root, $"tests/Kcore.Daemon.Tests/Persistence/Released/{version}.tar.xz"), share = bench.PathOf("backup");
         await Command.OutputAsync("tar", "-xJf", archive, "-C", bench.PathOf(""), "backup");
 
         // The backups bring their own network of this name.
@@ -55,7 +55,7 @@ public sealed class ReleasedBackupTests
     public async Task A_new_cluster_restores_and_continues_the_offsite_copy()
     {
         await using VmBench bench = await VmBench.StartAsync();
-        string archive = Path.Combine(Repository.Root, "tests/Kcore.Daemon.Tests/Storage/Released/b4e8cc8.tar.xz");
+        string archive = Path.Combine(Repository.Root, "tests/Kcore.Daemon.Tests/Persistence/Released/b4e8cc8.tar.xz");
         await Command.OutputAsync("tar", "-xJf", archive, "-C", bench.PathOf(""), "offsite", "offsite.password");
         string offsite = $"local:{bench.PathOf("offsite")} --password-file {bench.PathOf("offsite.password")}";
         await bench.RunAsync($"delete network {VmBench.Network}");

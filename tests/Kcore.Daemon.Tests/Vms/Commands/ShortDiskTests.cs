@@ -1,5 +1,5 @@
 using System.Net.Sockets;
-using Kcore.Daemon.Tests.Vms.Protection;
+using Kcore.Daemon.Tests.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;

@@ -3,14 +3,14 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Ctl;
 using Kcore.Daemon.Api;
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Composition;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Rooms;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Dataplane;
@@ -181,7 +181,7 @@ internal sealed class VmBench : IAsyncDisposable
         WebApplicationBuilder builder = ApiHost.NewBuilder();
 
         // The other loops of the data plane would use the network namespace of this process.
-        LoneNode.AddRooms(builder.Services, _options, _data, _log)
+        LoneNode.AddModules(builder.Services, _options, _data, _log)
             .WithoutLoops(room => room.AddDataplane(_options))
             .AddSingleton(new HomeNamespace(NetworkNamespace.Named(_namespace)))
             .AddLoop<DataplaneLoop>((kernel, token) => kernel.RunAsync(token))
@@ -193,7 +193,7 @@ internal sealed class VmBench : IAsyncDisposable
             .AddSingleton(WorkerProgram.Own with { Path = Path.Combine(AppContext.BaseDirectory, "kcored") });
         _daemon = builder.Build();
         _daemon.MapApi();
-        _daemon.Services.ConnectLedger();
+        _daemon.Services.ConnectConsensus();
         await _daemon.StartAsync();
         await Until.SeenAsync("the node leads its cluster", async () =>
             await TryAsync("status -o json") is var status && status.Read(ApiJson.Default.StatusReport) is { Phase: "member", Consensus.Quorum: true }
@@ -216,7 +216,7 @@ internal sealed class VmBench : IAsyncDisposable
     private KctlResult Invoke(string command)
     {
         using StringWriter output = new(), error = new();
-        using CancellationTokenSource limit = new(2 * Until.Patience);
+        using CancellationTokenSource limit = new(2 * Until.Timeout);
         Surroundings around = new(
             output, error, name => name == "KCORE_SOCKET" ? Socket : null, TimeProvider.System, Thread.Sleep, false, false, () => Stream.Null, limit.Token);
         long begun = Stopwatch.GetTimestamp();

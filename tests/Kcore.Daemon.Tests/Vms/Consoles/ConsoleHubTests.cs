@@ -11,7 +11,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
 {
     private const string Vm = "web-01";
 
-    private static readonly TimeSpan Patience = Until.Patience;
+    private static readonly TimeSpan Timeout = Until.Timeout;
 
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-console-").FullName;
     private readonly ConsoleHub _hub = new(TimeProvider.System, NullLogger.Instance);
@@ -79,7 +79,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
             await quick.SeesAsync(sent + flood.Length);
         }
 
-        await slow.Served.WaitAsync(Patience);
+        await slow.Served.WaitAsync(Timeout);
         Assert.False(quick.Served.IsCompleted);
     }
 
@@ -97,7 +97,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
         await Task.Delay(50);
         await File.AppendAllTextAsync(LogPath, "second boot\n");
         Listen();
-        using Socket again = await _listening.AcceptAsync().WaitAsync(Patience);
+        using Socket again = await _listening.AcceptAsync().WaitAsync(Timeout);
         await again.SendAsync("login: "u8.ToArray());
 
         await user.SeesAsync("first boot\nsecond boot\nlogin: ");
@@ -113,7 +113,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
 
         _hub.Forget(Vm);
 
-        await user.Served.WaitAsync(Patience);
+        await user.Served.WaitAsync(Timeout);
         await user.SeesAsync("reboot: Power down\n");
         Assert.Null(_hub.Find(Vm));
         Assert.Equal("reboot: Power down\n", await File.ReadAllTextAsync(LogPath));
@@ -127,7 +127,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
         using Socket guest = await StartAsync(writesLog: false);
         await guest.SendAsync("x"u8.ToArray());
 
-        await Until.SeenAsync(Patience, "the log was rotated", () => Task.FromResult(new FileInfo(LogPath).Length == 0 ? null : "a long log"));
+        await Until.SeenAsync(Timeout, "the log was rotated", () => Task.FromResult(new FileInfo(LogPath).Length == 0 ? null : "a long log"));
 
         Assert.Equal(ConsoleLog.MaxBytes + 1, new FileInfo(LogPath + ".1").Length);
     }
@@ -162,7 +162,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
     {
         _hub.Watch(Vm, SocketPath, LogPath, writesLog);
         _hub.Watch(Vm, SocketPath, LogPath, writesLog);
-        Socket guest = await _listening.AcceptAsync().WaitAsync(Patience);
+        Socket guest = await _listening.AcceptAsync().WaitAsync(Timeout);
         _owned.Add(guest);
         return guest;
     }
@@ -171,7 +171,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
     {
         using var stream = new NetworkStream(socket);
         byte[] read = new byte[bytes];
-        await stream.ReadExactlyAsync(read).AsTask().WaitAsync(Patience);
+        await stream.ReadExactlyAsync(read).AsTask().WaitAsync(Timeout);
         return Encoding.UTF8.GetString(read);
     }
 
@@ -211,7 +211,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
 
         public Task Served { get; }
 
-        public Task SeesAsync(string text) => Until.SeenAsync(Patience, $"the user sees '{text}'", () =>
+        public Task SeesAsync(string text) => Until.SeenAsync(Timeout, $"the user sees '{text}'", () =>
         {
             lock (_seen)
             {
@@ -220,7 +220,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
             }
         });
 
-        public Task SeesAsync(int bytes) => Until.SeenAsync(Patience, $"the user sees {bytes} bytes", () =>
+        public Task SeesAsync(int bytes) => Until.SeenAsync(Timeout, $"the user sees {bytes} bytes", () =>
         {
             lock (_seen)
             {
@@ -231,8 +231,8 @@ public sealed class ConsoleHubTests : IAsyncLifetime
         public async ValueTask DisposeAsync()
         {
             await Typed.DisposeAsync();
-            await Served.WaitAsync(Patience);
-            await _reading.WaitAsync(Patience);
+            await Served.WaitAsync(Timeout);
+            await _reading.WaitAsync(Timeout);
             _client.Dispose();
             _server.Dispose();
         }

@@ -1,3 +1,4 @@
+using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Devices;

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Daemon.Tests.Vms.Monitors;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;

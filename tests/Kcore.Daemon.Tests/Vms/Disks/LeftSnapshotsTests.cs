@@ -1,7 +1,7 @@
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Tests.Vms.Protection;
+using Kcore.Daemon.Tests.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
@@ -192,17 +192,17 @@ public sealed class LeftSnapshotsTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(CopyEnding.None, true, null, "Stay")]
-    [InlineData(CopyEnding.None, true, "Standby", "Stay")]
-    [InlineData(CopyEnding.None, false, "Arriving", "Stay")]
-    [InlineData(CopyEnding.Unprotected, true, null, "Stay")]
-    [InlineData(CopyEnding.Unprotected, false, "Ready", "Return")]
-    [InlineData(CopyEnding.None, false, null, "DetachIfLost")]
-    [InlineData(CopyEnding.Deleted, true, "Standby", "Delete")]
-    [InlineData(CopyEnding.DeletedKeepingDisks, true, "Ready", "Detach")]
+    [InlineData(ReplicationEnd.None, true, null, "Stay")]
+    [InlineData(ReplicationEnd.None, true, "Standby", "Stay")]
+    [InlineData(ReplicationEnd.None, false, "Arriving", "Stay")]
+    [InlineData(ReplicationEnd.Unprotected, true, null, "Stay")]
+    [InlineData(ReplicationEnd.Unprotected, false, "Ready", "Return")]
+    [InlineData(ReplicationEnd.None, false, null, "DetachIfLost")]
+    [InlineData(ReplicationEnd.Deleted, true, "Standby", "Delete")]
+    [InlineData(ReplicationEnd.DeletedKeepingDisks, true, "Ready", "Detach")]
     [InlineData(null, true, null, "Stay")]
     [InlineData(null, false, null, "DetachIfLost")]
-    public void Only_the_deletion_of_the_VM_deletes_its_left_snapshots(CopyEnding? ending, bool isListed, string? phase, string fate)
+    public void Only_the_deletion_of_the_VM_deletes_its_left_snapshots(ReplicationEnd? ending, bool isListed, string? phase, string fate)
     {
         var row = new ProtectionFact(_vm.Id, _vm.Name, TestFacts.B, TestFacts.A, false, false);
         VmPhase? here = phase is null ? null : Enum.Parse<VmPhase>(phase);

@@ -4,7 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Images;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 

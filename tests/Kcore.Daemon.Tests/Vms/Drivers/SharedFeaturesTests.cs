@@ -1,7 +1,7 @@
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Gossip.Wire;

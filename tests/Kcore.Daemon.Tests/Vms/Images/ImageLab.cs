@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using System.Text;
 using Kcore.Contracts;
+using Kcore.Daemon.Events;
+using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit.Processes;

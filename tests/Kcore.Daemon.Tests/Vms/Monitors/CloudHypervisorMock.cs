@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Requests;
 using Kcore.Daemon.Vms.Drivers;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;

@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Tests.Vms.Monitors;
 
 public sealed class CloudHypervisorMonitorTests : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-ch-").FullName;
 
@@ -30,7 +30,7 @@ public sealed class CloudHypervisorMonitorTests : IDisposable
         await monitor.PressPowerButtonAsync(CancellationToken.None);
 
         Assert.True(File.Exists(Path.Combine(_directory, VmSockets.GuestOff)));
-        Assert.Equal(GuestEnd.Unknown, await monitor.Ended.WaitAsync(Patience));
+        Assert.Equal(GuestEnd.Unknown, await monitor.Ended.WaitAsync(Timeout));
         await Assert.ThrowsAsync<IOException>(() => monitor.ReportAsync(CancellationToken.None));
     }
 

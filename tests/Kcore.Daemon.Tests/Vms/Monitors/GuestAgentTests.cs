@@ -10,7 +10,7 @@ public sealed class GuestAgentTests : IAsyncLifetime
 {
     private const string Freeze = "guest-fsfreeze-freeze", Thaw = "guest-fsfreeze-thaw", Status = "guest-fsfreeze-status", Sync = "guest-sync";
 
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(1);
 
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-agent-").FullName;
     private readonly SteppedTime _time = new();
@@ -43,7 +43,7 @@ public sealed class GuestAgentTests : IAsyncLifetime
 
     public async ValueTask DisposeAsync()
     {
-        await _agent.ForgetAsync().WaitAsync(_patience);
+        await _agent.ForgetAsync().WaitAsync(_timeout);
         await _monitor.DisposeAsync();
         _qemu.Dispose();
         _guest.Dispose();
@@ -63,7 +63,7 @@ public sealed class GuestAgentTests : IAsyncLifetime
     {
         _slow = Freeze;
         Task<bool> backup = FreezeAsync();
-        await _stuck.Task.WaitAsync(_patience);
+        await _stuck.Task.WaitAsync(_timeout);
         _time.Advance(TimeSpan.FromSeconds(55));
         _released.SetResult();
 
@@ -76,13 +76,13 @@ public sealed class GuestAgentTests : IAsyncLifetime
     {
         _slow = Freeze;
         Task<bool> backup = FreezeAsync();
-        await _stuck.Task.WaitAsync(_patience);
+        await _stuck.Task.WaitAsync(_timeout);
         Assert.False(await OutwaitAsync(backup));
         Assert.Contains("may still be frozen", await OutwaitAsync(TurnAsync()), StringComparison.Ordinal);
 
         // The agent thaws without a further turn, and only because its answer to the freeze still has a reader.
         _released.SetResult();
-        await Until.SeenAsync(_patience, "the agent thaws", () => Task.FromResult(Done.Contains(Thaw) ? null : "not yet"));
+        await Until.SeenAsync(_timeout, "the agent thaws", () => Task.FromResult(Done.Contains(Thaw) ? null : "not yet"));
         Assert.Null(await TurnAsync());
         Assert.False(_isFrozen);
     }
@@ -102,7 +102,7 @@ public sealed class GuestAgentTests : IAsyncLifetime
     {
         (_isFrozen, _losesCommands) = (true, true);
         await OutwaitAsync(TurnAsync());
-        await Until.SeenAsync(_patience, "the request is lost", () => Task.FromResult(_done.Contains(Sync) ? null : "not yet"));
+        await Until.SeenAsync(_timeout, "the request is lost", () => Task.FromResult(_done.Contains(Sync) ? null : "not yet"));
         _losesCommands = false;
         _time.Advance(TimeSpan.FromMinutes(1));
 
@@ -132,7 +132,7 @@ public sealed class GuestAgentTests : IAsyncLifetime
     {
         _slow = Sync;
         Task<bool> backup = FreezeAsync();
-        await _stuck.Task.WaitAsync(_patience);
+        await _stuck.Task.WaitAsync(_timeout);
         Assert.False(await OutwaitAsync(backup));
         Assert.Null(await OutwaitAsync(TurnAsync()));
         _released.SetResult();
@@ -166,7 +166,7 @@ public sealed class GuestAgentTests : IAsyncLifetime
     {
         _losesCommands = true;
         Task request = ShutDownAsync();
-        await Until.SeenAsync(_patience, "the request is lost", () => Task.FromResult(_done.Contains(Sync) ? null : "not yet"));
+        await Until.SeenAsync(_timeout, "the request is lost", () => Task.FromResult(_done.Contains(Sync) ? null : "not yet"));
         await await OutwaitAsync(Task.WhenAny([request]));
         _losesCommands = false;
 
@@ -174,11 +174,11 @@ public sealed class GuestAgentTests : IAsyncLifetime
         Assert.Equal([Thaw], Done);
     }
 
-    private Task ShutDownAsync() => GuestAgent.AskToShutDownAsync(_monitor, Socket, _time, default).WaitAsync(_patience);
+    private Task ShutDownAsync() => GuestAgent.AskToShutDownAsync(_monitor, Socket, _time, default).WaitAsync(_timeout);
 
-    private Task<bool> FreezeAsync() => _agent.FrozenAsync(_monitor, Socket, () => Task.Run(() => _done.Enqueue("work")), default).WaitAsync(_patience);
+    private Task<bool> FreezeAsync() => _agent.FrozenAsync(_monitor, Socket, () => Task.Run(() => _done.Enqueue("work")), default).WaitAsync(_timeout);
 
-    private Task<string?> TurnAsync() => _agent.TurnAsync(_monitor, Socket, default).WaitAsync(_patience);
+    private Task<string?> TurnAsync() => _agent.TurnAsync(_monitor, Socket, default).WaitAsync(_timeout);
 
     /// <summary>Lets time pass until a call has given up on the agent.</summary>
     private async Task<T> OutwaitAsync<T>(Task<T> call)

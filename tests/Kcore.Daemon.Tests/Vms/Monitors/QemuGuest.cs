@@ -17,7 +17,7 @@ internal sealed class QemuGuest : IAsyncDisposable
 {
     public const long DiskBytes = 64 << 20;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     private readonly Process _process;
     private readonly Task<string> _errors;
@@ -66,7 +66,7 @@ internal sealed class QemuGuest : IAsyncDisposable
     public async Task<IVmMonitor> ConnectAsync(string socket = VmSockets.Control)
     {
         IVmMonitor? monitor = null;
-        await Until.SeenAsync(Patience, $"QEMU listens on {socket}", async () =>
+        await Until.SeenAsync(Timeout, $"QEMU listens on {socket}", async () =>
         {
             try
             {
@@ -82,13 +82,13 @@ internal sealed class QemuGuest : IAsyncDisposable
     }
 
     public static Task<TimeSpan> ReportsAsync(IVmMonitor monitor, GuestState state) => Until.SeenAsync(
-        Patience, $"the guest is {state}", async () => await monitor.ReportAsync(CancellationToken.None) is var report && report.State == state ? null : report.ToString());
+        Timeout, $"the guest is {state}", async () => await monitor.ReportAsync(CancellationToken.None) is var report && report.State == state ? null : report.ToString());
 
     public void End() => Hypervisor.End();
 
     public async Task<int> ExitCodeAsync()
     {
-        await _process.WaitForExitAsync().WaitAsync(Patience);
+        await _process.WaitForExitAsync().WaitAsync(Timeout);
         return _process.ExitCode;
     }
 

@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Tests.Vms.Monitors;
 public sealed class QmpMonitorTests : IDisposable
 {
     private const string Greeting = """{"QMP": {"version": {"qemu": {"micro": 22, "minor": 2, "major": 7}, "package": ""}, "capabilities": ["oob"]}}""";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-qmp-").FullName;
     private readonly Socket _listener = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
@@ -54,7 +54,7 @@ public sealed class QmpMonitorTests : IDisposable
         await commands.ReadLineAsync();
         await answers.WriteAsync("{\"return\": {}, \"id\": 2}\r\n{\"event\": \"STOP\"}\r\n{\"return\": {\"status\": \"paused\"}, \"id\": 3}\r\n");
 
-        Assert.Equal(new GuestReport(GuestState.Paused, "QEMU reports 'paused'", "QEMU 7.2.22"), await report.WaitAsync(Patience));
+        Assert.Equal(new GuestReport(GuestState.Paused, "QEMU reports 'paused'", "QEMU 7.2.22"), await report.WaitAsync(Timeout));
     }
 
     [Theory]
@@ -78,8 +78,8 @@ public sealed class QmpMonitorTests : IDisposable
             await answers.WriteAsync(answer == "long" ? new string('a', QmpReader.MaxMessage + 1) : answer + "\r\n");
         }
 
-        await Assert.ThrowsAsync<IOException>(() => call.WaitAsync(Patience));
-        Assert.Equal(GuestEnd.Unknown, await monitor.Ended.WaitAsync(Patience));
+        await Assert.ThrowsAsync<IOException>(() => call.WaitAsync(Timeout));
+        Assert.Equal(GuestEnd.Unknown, await monitor.Ended.WaitAsync(Timeout));
         await Assert.ThrowsAsync<IOException>(() => monitor.ContinueAsync(CancellationToken.None));
     }
 
@@ -92,11 +92,11 @@ public sealed class QmpMonitorTests : IDisposable
         await answers.WriteAsync(Greeting + "\r\n");
         Assert.Equal("""{"execute":"qmp_capabilities","id":1,"arguments":{"enable":["oob"]}}""", await commands.ReadLineAsync());
         await answers.WriteAsync("{\"return\": {}, \"id\": 1}\r\n");
-        return (await connecting.WaitAsync(Patience), commands, answers);
+        return (await connecting.WaitAsync(Timeout), commands, answers);
     }
 
     /// <summary>Advances time until the call ends.</summary>
-    private Task PassesAsync(Task call) => Until.SeenAsync(Patience, "the call ends", () =>
+    private Task PassesAsync(Task call) => Until.SeenAsync(Timeout, "the call ends", () =>
     {
         _time.Advance(TimeSpan.FromSeconds(5));
         return Task.FromResult(call.IsCompleted ? null : "it waits");

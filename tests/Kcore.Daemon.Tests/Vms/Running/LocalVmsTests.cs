@@ -1,5 +1,5 @@
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms.Running;

@@ -1,4 +1,4 @@
-using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Tests.Persistence;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
@@ -41,6 +41,6 @@ public sealed class ShortDiskWatchTests : IDisposable
         Assert.False(turn.IsCompleted);
         disk.SetLength(Bytes / 2);
 
-        await turn.WaitAsync(Until.Patience);
+        await turn.WaitAsync(Until.Timeout);
     }
 }

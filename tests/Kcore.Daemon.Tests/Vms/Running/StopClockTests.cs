@@ -32,7 +32,7 @@ public sealed class StopClockTests
     }
 
     [Fact]
-    public void Patience_that_ends_during_a_stop_kills_at_the_next_look()
+    public void Timeout_that_ends_during_a_stop_kills_at_the_next_look()
     {
         StopClock clock = new(Begun);
 

@@ -28,7 +28,7 @@ public sealed class SshKeysTests
     [InlineData("command=\"greet \\\" " + Ecdsa + "\" " + Ed25519, false)]
     public void A_VM_with_joined_keys_has_a_warning(string line, bool isJoined) => Assert.Equal(
         isJoined ? 1 : 0,
-        Daemon.Vms.VmReports.WarningsOf(VmSample.Record.With(s => s with { SshKeys = SshKeys.Parse(line, "sshKeys") })).Length);
+        Daemon.Vms.Commands.VmReports.WarningsOf(VmSample.Record.With(s => s with { SshKeys = SshKeys.Parse(line, "sshKeys") })).Length);
 
     [Fact]
     public void Files_have_comments_blank_lines_other_line_endings_and_duplicates() => Assert.Equal(

@@ -133,7 +133,7 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
                 : ProtectedCluster.ProtectedAsync(Victim, db.Name));
         }
 
-        await NodeLan.OneClusterAsync(drill.Survivors, Drill.Patience);
+        await NodeLan.OneClusterAsync(drill.Survivors, Drill.Timeout);
         await ExpectPresentDataAsync(_vms.Where(vm => row.IsPartial || vm.Home != Victim || (vm == _protected && row.ReplicaSurvives)));
     }
 
@@ -209,13 +209,13 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
     private async Task OutlastAsync()
     {
         bool isDrive = row.First == FirstMishap.DriveHangs;
-        await Until.SeenAsync(Drill.Patience, "the status names the part", async () =>
+        await Until.SeenAsync(Drill.Timeout, "the status names the part", async () =>
             await NamesPartAsync(Other) ? null : $"{await Other.KctlAsync("status")}");
         await Task.Delay(_quiet);
         await ExpectPresentDataAsync(isDrive ? _vms.Except(Hit) : _vms);
         await (isDrive && row.ReplicaSurvives ? _protected!.FlushesAsync(Other) : Task.CompletedTask);
         await (isDrive ? drill.DriveOf(Victim).ThawAsync() : drill.Lan.HealAsync());
-        await Until.SeenAsync(Drill.Patience, "all nodes have noticed the repair", async () =>
+        await Until.SeenAsync(Drill.Timeout, "all nodes have noticed the repair", async () =>
             (await Task.WhenAll(drill.Survivors.Select(NamesPartAsync))).Contains(true) ? "not yet" : null);
 
         async Task<bool> NamesPartAsync(LanNode node) => ((await node.StatusAsync()).Findings ?? [])
@@ -228,7 +228,7 @@ internal sealed class DrillDriver(Drill drill, DrillCase row)
     private Task<TimeSpan> VictimRunsNoVmAsync()
     {
         var without = Stopwatch.StartNew();
-        return Until.SeenAsync(Drill.Patience, $"{Victim.Name} runs none of its former VMs", async () =>
+        return Until.SeenAsync(Drill.Timeout, $"{Victim.Name} runs none of its former VMs", async () =>
         {
             if ((await Task.WhenAll(Hit.Select(vm => vm.HostsAsync(drill)))).Any(hosts => hosts.Contains(Victim)))
             {

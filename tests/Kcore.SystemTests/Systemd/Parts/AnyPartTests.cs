@@ -51,7 +51,7 @@ public sealed class AnyPartTests(ITestOutputHelper output)
     /// <summary>Starts the probe in the guest that has booted on the other host, and checks its disk.</summary>
     private static async Task ContinueAsync(Office office, GuestWatch watch, GuestTrace trace)
     {
-        await Until.SeenAsync(Office.Patience, "the guest boots on the other host", async () =>
+        await Until.SeenAsync(Office.Timeout, "the guest boots on the other host", async () =>
             trace.Moves > 0 && await office.ReachesAsync(Office.VmAddress) ? null : $"its last frame came from {trace.Host.Name}");
         long flushed = Math.Max(trace.Flushed, watch.FaultlessRecord);
         await Until.SeenAsync("the guest reads its disk", async () =>
@@ -65,7 +65,7 @@ public sealed class AnyPartTests(ITestOutputHelper output)
     private static async Task WorksAsync(Office office, GuestTrace trace, bool hasLan)
     {
         long flushed = trace.Flushed;
-        await Until.SeenAsync(Office.Patience, "the guest works", async () =>
+        await Until.SeenAsync(Office.Timeout, "the guest works", async () =>
             trace.Flushed < flushed + 2 ? $"it has not written for {trace.Stall}"
             : hasLan && !await office.ReachesAsync(Office.VmAddress) ? "the LAN does not reach it"
             : hasLan && !await office.ReachesAsync(Office.ClusterAddress) ? "the LAN does not reach the address of the cluster"
@@ -93,7 +93,7 @@ public sealed class AnyPartTests(ITestOutputHelper output)
         await part.ReturnAsync();
         await office.HealthyAsync();
         await WorksAsync(office, trace, hasLan: true);
-        await watch.ReportsAsync(Office.Patience);
+        await watch.ReportsAsync(Office.Timeout);
 
         output.WriteLine(string.Create(
             CultureInfo.InvariantCulture,

@@ -19,7 +19,7 @@ internal sealed class Office(SystemdLan lan) : IAsyncDisposable
 
     public const string Image = "/root/tiny.raw";
 
-    public static TimeSpan Patience { get; } = TimeSpan.FromMinutes(4);
+    public static TimeSpan Timeout { get; } = TimeSpan.FromMinutes(4);
 
     public static string VmAddress { get; } = $"{SystemdLan.AddressOf(120)}";
 
@@ -71,14 +71,14 @@ internal sealed class Office(SystemdLan lan) : IAsyncDisposable
 
     /// <summary>Runs a command that has to succeed on the first server, and returns its output.</summary>
     public async Task<string> KctlAsync(params string[] words) =>
-        (await Servers[0].TryAsync(["kctl", .. words], Patience)).OrThrow().Stdout;
+        (await Servers[0].TryAsync(["kctl", .. words], Timeout)).OrThrow().Stdout;
 
     /// <summary>Runs <c>ip link</c> in the namespace of the switch.</summary>
     public Task LinkAsync(params string[] words) => Command.OutputAsync("ip", ["-n", Users, "link", .. words]);
 
     public async Task BootAsync(SystemdHost host)
     {
-        await host.PowerOnAsync(Patience);
+        await host.PowerOnAsync(Timeout);
         await (host == Witness ? Task.CompletedTask : PlugInAsync(host));
     }
 
@@ -86,7 +86,7 @@ internal sealed class Office(SystemdLan lan) : IAsyncDisposable
         (await Netns.ExecAsync(Users, "ping", "-c", "1", "-W", "0.5", address)).ExitCode == 0;
 
     /// <summary>A link that has failed twice is on probation for ten minutes.</summary>
-    public Task UsesCableAsync() => Until.SeenAsync(Patience + TimeSpan.FromMinutes(10), "the servers use the direct cable", async () =>
+    public Task UsesCableAsync() => Until.SeenAsync(Timeout + TimeSpan.FromMinutes(10), "the servers use the direct cable", async () =>
     {
         // In the mesh, a node advertises another address than that of its host.
         StatusReport status = JsonSerializer.Deserialize(await KctlAsync("status", "-o", "json"), ApiJson.Default.StatusReport)!;
@@ -96,7 +96,7 @@ internal sealed class Office(SystemdLan lan) : IAsyncDisposable
     });
 
     /// <summary>Waits until any part may fail: the VM is protected, and no host has a failure.</summary>
-    public Task HealthyAsync(string name = Vm) => Until.SeenAsync(Patience, "the office is healthy", async () =>
+    public Task HealthyAsync(string name = Vm) => Until.SeenAsync(Timeout, "the office is healthy", async () =>
     {
         await Task.Delay(TimeSpan.FromSeconds(2));
         foreach (SystemdHost host in Hosts)

@@ -1,0 +1,95 @@
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Ctl.Output;
+
+namespace Kcore.Ctl.Commands.Vms;
+
+/// <summary>Waits until the guest of a VM answers a ping from its node. If the wait fails, the VM continues to run.</summary>
+internal static class AnswerWait
+{
+    /// <summary>Enough time for the first boot on a host without KVM.</summary>
+    public const string DefaultTimeout = "10m";
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    /// <summary>Maximum time to wait for the address of a running VM, if its node gives a reason why it will not learn it.</summary>
+    private static readonly TimeSpan AddressMax = TimeSpan.FromSeconds(30);
+
+    /// <returns>The address that has answered.</returns>
+    public static string? Run(Session session, string vm, TimeSpan timeout)
+    {
+        Surroundings surroundings = session.Surroundings;
+        long start = surroundings.Time.GetTimestamp();
+        using var progress = new ProgressText(surroundings);
+        string waitingFor = "kcored";
+        long? unaddressed = null;
+        while (true)
+        {
+            try
+            {
+                VmPing ping = session.Client.PingVm(vm).Value;
+                if (ping.Answers)
+                {
+                    return ping.Address;
+                }
+
+                if (ping.State is "Failed" or "Stopped" or "Deleting")
+                {
+                    throw new CommandFailure(new Problem(
+                        ErrorCode.FailedPrecondition, $"VM '{vm}' exists but does not run: {ping.Reason ?? ping.State}", [],
+                        Remedy.ShowVm(vm)));
+                }
+
+                waitingFor = ping.Address is { } address ? $"an answer from {address}" : "its address";
+                unaddressed = ping is { Address: null, State: "Running", Reason: not null }
+                    ? unaddressed ?? surroundings.Time.GetTimestamp()
+                    : null;
+                if (unaddressed is { } since && surroundings.Time.GetElapsedTime(since) >= AddressMax)
+                {
+                    throw new CommandFailure(
+                        new Problem(
+                            ErrorCode.Unavailable,
+                            $"VM '{vm}' runs, but its node cannot ping it: {ping.Reason}", [],
+                            Remedy.OpenConsole(vm)),
+                        ExitCode.TimedOut);
+                }
+            }
+            catch (ProblemException failure) when (failure.ExitCode == ExitCode.NotReachable)
+            {
+                // Continue to wait, because a restart of the daemon does not affect the VM.
+                waitingFor = $"kcored: {failure.Problem.Message}";
+            }
+            catch (OperationCanceledException)
+            {
+                throw Interrupted(vm);
+            }
+
+            TimeSpan elapsed = surroundings.Time.GetElapsedTime(start);
+            if (elapsed >= timeout)
+            {
+                throw new CommandFailure(
+                    new Problem(
+                        ErrorCode.Unavailable,
+                        $"VM '{vm}' does not answer after {timeout.TotalSeconds:0.#} s; the VM runs on",
+                        [$"waited for {waitingFor}"],
+                        Remedy.OpenConsole(vm)),
+                    ExitCode.TimedOut);
+            }
+
+            if (LongRequest.ShowsProgress(session))
+            {
+                progress.Show($"VM '{vm}': waiting for {waitingFor}, {elapsed.TotalSeconds:0} s");
+            }
+
+            surroundings.Pause(Interval);
+            if (surroundings.Interrupted.IsCancellationRequested)
+            {
+                throw Interrupted(vm);
+            }
+        }
+    }
+
+    private static CommandFailure Interrupted(string vm) => new(
+        new Problem(ErrorCode.Unavailable, $"interrupted while waiting; VM '{vm}' runs on", [], Remedy.ShowState(vm)),
+        ExitCode.Interrupted);
+}

@@ -1,0 +1,427 @@
+using System.Net;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Dataplane.Probes.Mesh;
+
+/// <summary>The endpoints that a node should probe now.</summary>
+/// <param name="IsSearch">True if the peer should probe this node's candidates too.</param>
+internal readonly record struct Questions(IPEndPoint[] Endpoints, bool IsSearch);
+
+/// <summary>
+/// Chooses the endpoint of one peer. A path fails only relative to another one that answers, so a peer whose daemon is stopped or busy
+/// keeps its endpoint. Pure.
+/// </summary>
+internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key, TimeSpan created)
+{
+    private const int TrialsMax = 32;
+
+    /// <summary>
+    /// A better path needs this many answers in a row. Each recent failure doubles the number, so that a bad path does not flap.
+    /// </summary>
+    private const int Steady = 3, DoublingsMax = 5;
+
+    /// <summary>After traffic has undone this many returns to a direct path, the next one pauses the relay.</summary>
+    private const int CrossingsMax = 3;
+
+    private static readonly TimeSpan SearchPauseMax = TimeSpan.FromSeconds(5);
+
+    /// <summary>The longest pause between two searches for a private path while a public one works.</summary>
+    private static readonly TimeSpan ImprovePauseMax = TimeSpan.FromMinutes(5);
+
+    /// <summary>Failures are forgotten after a direct path has lasted this long.</summary>
+    private static readonly TimeSpan FailureMemory = TimeSpan.FromMinutes(5);
+
+    /// <summary>For this long, packets on the former path can make WireGuard return to it. That is no failure of the new path.</summary>
+    private static readonly TimeSpan CrossingTime = TimeSpan.FromSeconds(3);
+
+    /// <summary>A NAT router keeps a mapping at least this long.</summary>
+    private static readonly TimeSpan MappingTime = TimeSpan.FromSeconds(15);
+
+    /// <summary>An endpoint that is no candidate is probed for this long after its last packet.</summary>
+    private static readonly TimeSpan CallerMemory = TimeSpan.FromMinutes(2);
+
+    /// <summary>After this time without an answer, WireGuard gets a guess. It may work although the peer's daemon is down.</summary>
+    private static readonly TimeSpan GuessAfter = TimeSpan.FromSeconds(5);
+
+    private readonly Dictionary<IPEndPoint, Trial> _trials = [];
+    private readonly List<Trial> _due = [];
+    private ValueList<IPEndPoint> _published = [];
+    private ValueList<IPEndPoint> _told = [];
+    private TimeSpan _searchSince = created;
+    private TimeSpan _searchAt = created;
+    private TimeSpan _chosenAt = created;
+    private bool _isLost = true;
+    private int _failures;
+    private int _crossings;
+    private (Trial Path, TimeSpan Until, bool IsApplied)? _pause;
+    private Summary _summary;
+
+    /// <summary>The state of the path, as far as the relays and the routes of this node depend on it.</summary>
+    private readonly record struct Summary(
+        Trial? Current, IPAddress Address, int DirectPaths, bool IsLate, bool Answers, IPAddress? PausedRelay, int Choice);
+
+    public NodeId Node => node;
+
+    public IPAddress Address { get; set; } = address;
+
+    public WireguardKey? Key { get; set; } = key;
+
+    /// <summary>The WireGuard port of the peer, for paths through relays.</summary>
+    public int Port { get; set; }
+
+    public Trial? Current { get; private set; }
+
+    /// <summary>Counts the decisions. It does not change when WireGuard follows the peer by itself.</summary>
+    public int Choice { get; private set; }
+
+    /// <summary>Whether the device of the peer knows this node.</summary>
+    public bool IsReady { get; set; }
+
+    /// <summary>Whether the device of this node has reported the peer.</summary>
+    public bool IsInDevice { get; set; }
+
+    /// <summary>True from the replacement of an endpoint until the peer has been sent a packet through the new one.</summary>
+    public bool MustLead { get; set; }
+
+    /// <inheritdoc cref="MeshProbe.DirectPaths"/>
+    public int DirectPaths { get; set; }
+
+    public TimeSpan AnsweredAt { get; private set; } = created;
+
+    /// <summary>
+    /// A relay from which the device must accept nothing for one round trip. With steady traffic in both directions, the packets that
+    /// are on their way through it would otherwise undo each return to the direct path. Other peers of this relay lose packets meanwhile.
+    /// </summary>
+    public IPAddress? PausedRelay => _pause?.Path.Relay;
+
+    public bool IsDirect => Current is { Relay: null };
+
+    public bool Answers(TimeSpan now) => Current is { AnsweredAt: not null } && !Current.HasFailed(now);
+
+    /// <summary>Returns true if the path or its state has changed since the last call.</summary>
+    public bool TakeChange(TimeSpan now)
+    {
+        if (now >= _pause?.Until)
+        {
+            _pause = null;
+        }
+
+        Summary before = _summary;
+        _summary = new Summary(Current, Address, DirectPaths, Current?.IsLate(now) == true, Answers(now), PausedRelay, Choice);
+        return _summary != before;
+    }
+
+    /// <summary>Takes the candidates from the catalog.</summary>
+    public void NoteCandidates(ValueList<IPEndPoint> published, TimeSpan now)
+    {
+        if (!published.Equals(_published))
+        {
+            _published = published;
+            Hurry(now);
+        }
+    }
+
+    /// <summary>Probes the present path in the next round, and starts the search for a better one again.</summary>
+    public void Hurry(TimeSpan now)
+    {
+        _searchSince = _searchAt = now;
+        Queue(Current, now);
+    }
+
+    /// <summary>Probes every endpoint that works, even if it was asked just now, because the peer waits for news of this node.</summary>
+    public void Repeat(TimeSpan now) => _due.AddRange(_trials.Values.Where(t => t == Current || t.Works(now)).Except(_due).ToArray());
+
+    /// <summary>Probes the public IPv4 candidates from time to time, only to learn how this node looks from there.</summary>
+    public void AskForSeen(TimeSpan now)
+    {
+        foreach (IPEndPoint candidate in _published.Where(Trial.IsPublicIpv4))
+        {
+            Trial trial = TrialOf(candidate);
+            if (!trial.WasAskedWithin(SearchPauseMax, now))
+            {
+                Queue(trial, now);
+            }
+        }
+    }
+
+    /// <summary>Returns the endpoints from which the peer receives this node's questions on direct paths.</summary>
+    public IEnumerable<IPEndPoint> Seen(TimeSpan now) =>
+        from trial in _trials.Values
+        let isRecent = trial == Current ? Answers(now) : now - trial.AnsweredAt < 2 * SearchPauseMax
+        where trial.Relay is null && trial.Seen is not null && isRecent
+        select trial.Seen;
+
+    /// <summary>Takes the endpoint to which WireGuard has followed the peer.</summary>
+    public void NoteRoaming(IPEndPoint endpoint, TimeSpan now)
+    {
+        if (_pause is { IsApplied: false } pause)
+        {
+            // A relayed packet may have arrived between the change of the endpoint and the pause, so the choice is repeated.
+            _pause = (pause.Path, now + (pause.Path.RoundTrip ?? Trial.Pace) + Trial.Pace, IsApplied: true);
+            Choice++;
+            return;
+        }
+
+        if (endpoint.Equals(Current?.Endpoint))
+        {
+            return;
+        }
+
+        Trial next = TrialOf(endpoint);
+        if (next.Kind > Current?.Kind)
+        {
+            bool hasCrossed = now - _chosenAt < CrossingTime;
+            _crossings = hasCrossed ? _crossings + 1 : 0;
+            _failures += hasCrossed ? 0 : 1;
+        }
+
+        Use(next, now);
+        Queue(Current, now);
+    }
+
+    /// <param name="candidates">Not empty if the peer searches.</param>
+    public void NoteQuestion(IPEndPoint source, ValueList<IPEndPoint> candidates, TimeSpan now)
+    {
+        Trial trial = TrialOf(source);
+        trial.HeardAt = now;
+        if (AwaitsDevices(trial, now))
+        {
+            return;
+        }
+
+        if (_isLost || trial.Kind < Current?.Kind || (trial != Current && candidates is not []))
+        {
+            Queue(trial, now);
+        }
+
+        if (candidates is not [])
+        {
+            // The peer may have lost the present path, and this node may not ask it for a long time.
+            _told = candidates;
+            Queue(Current, now);
+            foreach (Trial told in candidates.Select(TrialOf))
+            {
+                if (_isLost || (told.Kind <= Current?.Kind && !told.WasAskedWithin(MappingTime, now)))
+                {
+                    Queue(told, now);
+                }
+            }
+        }
+    }
+
+    public Trial NoteAnswer(IPEndPoint asked, TimeSpan askedAt, TimeSpan now)
+    {
+        Trial trial = TrialOf(asked);
+        trial.NoteAnswer(askedAt, now);
+        AnsweredAt = now;
+        return trial;
+    }
+
+    /// <summary>Forgets an address that this node no longer has outside of its NAT.</summary>
+    public void ForgetSeen(IPAddress old)
+    {
+        foreach (Trial trial in _trials.Values.Where(t => old.Equals(t.Seen?.Address)))
+        {
+            trial.Seen = null;
+        }
+    }
+
+    /// <summary>Chooses the endpoint, and returns what must be probed.</summary>
+    /// <param name="interval">The pause between two probes of a path that works.</param>
+    /// <param name="relays">The nodes that can relay for this node.</param>
+    public Questions Advance(TimeSpan now, TimeSpan interval, IReadOnlyList<IPAddress> relays)
+    {
+        bool isLost = Current is null || Current.IsLate(now);
+        if (isLost && !_isLost)
+        {
+            // Earlier answers on other paths say nothing now: the peer's daemon may have stopped since.
+            ResetStreaks();
+            _searchSince = _searchAt = now;
+        }
+
+        _isLost = isLost;
+        if (Current is { Relay: null } && !isLost && now - _chosenAt >= FailureMemory)
+        {
+            _failures = 0;
+        }
+
+        bool isSearch = now >= _searchAt && (isLost || Current!.Kind != PathKind.Private);
+        if (isSearch)
+        {
+            Search(now, interval, relays);
+        }
+
+        Decide(now, relays);
+        if (Current is not null && !_isLost && !Current.WasAskedWithin(interval, now))
+        {
+            Queue(Current, now);
+        }
+
+        if (_due.Count == 0)
+        {
+            return new Questions([], IsSearch: false);
+        }
+
+        foreach (Trial trial in _due)
+        {
+            trial.NoteQuestion(now);
+        }
+
+        IPEndPoint[] due = [.. _due.Select(trial => trial.Endpoint)];
+        _due.Clear();
+        return new Questions(due, isSearch);
+    }
+
+    private void Search(TimeSpan now, TimeSpan interval, IReadOnlyList<IPAddress> relays)
+    {
+        TimeSpan longest = !_isLost && IsDirect ? ImprovePauseMax : Max(SearchPauseMax, interval);
+        TimeSpan pause = Max(Trial.Pace, (now - _searchSince) / 2);
+        _searchAt = now + (pause < longest ? pause : longest);
+
+        IPEndPoint[] callers = [.. _trials.Values.Where(t => t.Relay is null && now - t.HeardAt < CallerMemory).Select(t => t.Endpoint)];
+        IPEndPoint[] relayed = Port == 0 || MeshAddresses.IsTemporary(Address) || _trials.Values.Any(t => AwaitsDevices(t, now))
+            ? []
+            : [.. relays.Where(relay => !relay.Equals(Address)).Select(relay => new IPEndPoint(MeshAddresses.Via(relay, Address), Port))];
+        IPEndPoint[] wanted = [.. _published.Concat(_told).Concat(callers).Concat(relayed).Where(IsWorthAsking)];
+        foreach (IPEndPoint endpoint in wanted)
+        {
+            Queue(TrialOf(endpoint), now);
+        }
+
+        // The question on the present path tells the peer to probe at the same time, which opens two NAT routers for each other.
+        if (_isLost || wanted.Length > 0)
+        {
+            Queue(Current, now);
+        }
+
+        bool IsWorthAsking(IPEndPoint endpoint) => _isLost || Trial.KindOf(endpoint) < Current!.Kind;
+    }
+
+    private void Decide(TimeSpan now, IReadOnlyList<IPAddress> relays)
+    {
+        Trial? best = BestOther(now, relays);
+        if (best is null)
+        {
+            IPEndPoint? guess = Current is null && now - AnsweredAt >= GuessAfter ? _published.FirstOrDefault(IsPublic) : null;
+            if (guess is not null)
+            {
+                Choose(TrialOf(guess), now);
+            }
+
+            return;
+        }
+
+        bool isProven = Current switch
+        {
+            // After a restart of the daemon, the device may still have an endpoint that works.
+            // A relay waits for the direct path, because two ends that begin on different paths follow each other back and forth.
+            null => IsReady && IsInDevice && (best.Relay is null || best.Streak >= Steady),
+
+            // A daemon that has just returned answers on all paths, and one lost question on the present path must not decide.
+            _ when _isLost => Current.HasFailed(now) && best.Streak >= Steady,
+            _ => best.Streak >= Steady << Math.Min(_failures, DoublingsMax),
+        };
+        if (isProven)
+        {
+            Choose(best, now);
+            return;
+        }
+
+        if (AwaitsDevices(best, now))
+        {
+            return;
+        }
+
+        Queue(best, now);
+        if (_isLost)
+        {
+            Queue(Current, now);
+        }
+
+        static bool IsPublic(IPEndPoint endpoint) => Trial.KindOf(endpoint) == PathKind.Public;
+    }
+
+    /// <summary>
+    /// Returns true if a first, direct path works, and only a device lacks its peer. Each end reports that (<see cref="Repeat"/>).
+    /// If all nodes polled each other at the change to the mesh, a large cluster would have no CPU time left to create the devices.
+    /// </summary>
+    private bool AwaitsDevices(Trial trial, TimeSpan now) => Current is null && trial.Relay is null && trial.Works(now);
+
+    private Trial? BestOther(TimeSpan now, IReadOnlyList<IPAddress> relays)
+    {
+        Trial? best = null;
+        foreach (Trial trial in _trials.Values)
+        {
+            bool isOption = trial != Current && trial.Works(now) && (trial.Relay is null || relays.Contains(trial.Relay))
+                && (_isLost || trial.Kind < Current!.Kind);
+            if (isOption && (best is null || (trial.Kind, trial.RoundTrip).CompareTo((best.Kind, best.RoundTrip)) < 0))
+            {
+                best = trial;
+            }
+        }
+
+        return best;
+    }
+
+    private void Choose(Trial trial, TimeSpan now)
+    {
+        if (trial.Kind > Current?.Kind)
+        {
+            (_failures, _crossings) = (_failures + 1, 0);
+        }
+
+        if (Current?.Relay is not null && trial.Relay is null && _crossings >= CrossingsMax)
+        {
+            (_pause, _crossings) = ((Current, now + CrossingTime, IsApplied: false), 0);
+        }
+
+        MustLead = Current is not null;
+        Use(trial, now);
+        Choice++;
+    }
+
+    private void Use(Trial next, TimeSpan now)
+    {
+        Current = next;
+        ResetStreaks();
+        _isLost = next.IsLate(now);
+        _chosenAt = _searchSince = now;
+        _searchAt = now + Trial.Pace;
+    }
+
+    /// <summary>Makes the other endpoints prove anew that they work.</summary>
+    private void ResetStreaks()
+    {
+        foreach (Trial other in _trials.Values.Where(t => t != Current))
+        {
+            other.Streak = 0;
+        }
+    }
+
+    private void Queue(Trial? trial, TimeSpan now)
+    {
+        if (trial is not null && !trial.WasAskedWithin(Trial.Pace, now) && !_due.Contains(trial))
+        {
+            _due.Add(trial);
+        }
+    }
+
+    private Trial TrialOf(IPEndPoint endpoint)
+    {
+        if (_trials.TryGetValue(endpoint, out Trial? known))
+        {
+            return known;
+        }
+
+        if (_trials.Count >= TrialsMax)
+        {
+            _trials.Remove(_trials.Values.Where(t => t != Current).MinBy(t => (t.AnsweredAt, t.HeardAt))!.Endpoint);
+        }
+
+        return _trials[endpoint] = new Trial(endpoint);
+    }
+
+    private static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;
+}

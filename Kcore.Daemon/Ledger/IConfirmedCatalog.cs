@@ -1,8 +1,0 @@
-namespace Kcore.Daemon.Ledger;
-
-/// <summary>Reads the catalog without missing anything that the log has committed.</summary>
-internal interface IConfirmedCatalog
-{
-    /// <inheritdoc cref="ConfirmedCatalog.ReadAsync"/>
-    Task<ConfirmedView> ReadAsync(TimeSpan patience, CancellationToken token);
-}

@@ -1,0 +1,129 @@
+using System.Net;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Dataplane.Mesh.Membership;
+using Kcore.Gossip;
+using static Kcore.Daemon.Tests.Catalog.TestFacts;
+
+namespace Kcore.Daemon.Tests.Dataplane.Mesh.Membership;
+
+/// <summary>Node A decides, and is always ready. The tests vary node B.</summary>
+public sealed class MeshChangeTests
+{
+    private const ulong Step = 10;
+
+    [Theory]
+    [InlineData("Preparing", "Entering")]
+    [InlineData("Entering", "On")]
+    [InlineData("Testing", "Leaving")]
+    [InlineData("Leaving", "Off")]
+    [InlineData("Undoing", "Off")]
+    public void The_next_step_follows_when_all_nodes_are_ready(string from, string to)
+    {
+        MeshSetting setting = At(from);
+
+        Assert.Equal(At(to) with { Step = Step + 2 }, MeshChange.Next(setting, CatalogWith(setting), TimeSpan.Zero));
+    }
+
+    [Theory]
+    [InlineData("Preparing", "Off", "node node-b has not tested the new addresses")]
+    [InlineData("Entering", "Undoing", "node node-b has not changed its address")]
+    [InlineData("Testing", "On", "node node-b has not tested the new addresses")]
+    [InlineData("Leaving", "On", "node node-b has not changed its address")]
+    public void A_step_is_undone_after_the_timeout_or_when_a_node_is_lost(string from, string to, string obstacle)
+    {
+        MeshSetting setting = At(from), undone = At(to) with { Step = Step + 1 };
+        CatalogSnapshot behind = CatalogWith(setting, isReady: false);
+
+        Assert.Null(MeshChange.Next(setting, behind, MeshChange.StepTimeout / 2));
+        Assert.Null(MeshChange.Next(setting, CatalogWith(setting, status: MemberStatus.Suspect), TimeSpan.Zero));
+        Assert.Equal(undone with { Failure = obstacle }, MeshChange.Next(setting, behind, MeshChange.StepTimeout));
+        Assert.Equal(
+            undone with { Failure = "node node-b was lost" },
+            MeshChange.Next(setting, CatalogWith(setting, status: MemberStatus.Dead), TimeSpan.Zero));
+    }
+
+    [Fact]
+    public void A_failed_test_becomes_the_reason()
+    {
+        MeshSetting setting = At("Preparing");
+
+        Assert.Equal("no path", MeshChange.Next(setting, CatalogWith(setting, obstacle: "no path"), MeshChange.StepTimeout)?.Failure);
+    }
+
+    [Fact]
+    public void The_mesh_stays_up_for_a_lost_node_and_the_reason_outlives_the_undo()
+    {
+        MeshSetting setting = At("Undoing") with { Failure = "node node-b was lost" };
+
+        Assert.Null(MeshChange.Next(setting, CatalogWith(setting, status: MemberStatus.Dead), 10 * MeshChange.StepTimeout));
+        Assert.Equal(setting.Failure, MeshChange.Next(setting, CatalogWith(setting), TimeSpan.Zero)?.Failure);
+    }
+
+    [Fact]
+    public void A_node_that_has_left_is_no_obstacle()
+    {
+        MeshSetting setting = At("Entering");
+
+        Assert.Equal(MeshMode.On, MeshChange.Next(setting, CatalogWith(setting, isReady: false, MemberStatus.Left), TimeSpan.Zero)?.Mode);
+    }
+
+    [Fact]
+    public void Only_the_first_active_node_writes_and_only_during_a_change()
+    {
+        var first = new NodeId(1);
+
+        Assert.Null(MeshChange.Next(At("Entering"), Snapshot([], Member(first), Member(A)), MeshChange.StepTimeout));
+        Assert.NotNull(MeshChange.Next(At("Entering"), Snapshot([], Member(first, MemberStatus.Dead), Member(A)), TimeSpan.Zero));
+        Assert.Null(MeshChange.Next(At("On"), CatalogWith(At("On")), MeshChange.StepTimeout));
+        Assert.Null(MeshChange.Next(At("Off"), CatalogWith(At("Off")), MeshChange.StepTimeout));
+    }
+
+    [Theory]
+    [InlineData("Preparing")]
+    [InlineData("Entering")]
+    [InlineData("Testing")]
+    [InlineData("Leaving")]
+    public void The_undo_of_a_node_that_has_missed_the_success_loses(string from)
+    {
+        MeshSetting setting = At(from);
+        MeshSetting success = MeshChange.Next(setting, CatalogWith(setting), TimeSpan.Zero)!;
+        MeshSetting undo = MeshChange.Next(setting, CatalogWith(setting, status: MemberStatus.Dead), TimeSpan.Zero)!;
+        string name = MeshSetting.NameFor(1);
+
+        // B would win between equal counters.
+        CatalogSnapshot merged = Snapshot([Setting(A, success.Value, success.Step, name), Setting(B, undo.Value, undo.Step, name)]);
+
+        Assert.Equal(success, MeshSetting.Of(merged.View, cluster: 1));
+    }
+
+    private static MeshSetting At(string mode) => new(Enum.Parse<MeshMode>(mode), Step);
+
+    private static CatalogSnapshot CatalogWith(
+        MeshSetting setting, bool isReady = true, MemberStatus status = MemberStatus.Alive, string? obstacle = null)
+    {
+        bool isInMesh = setting.IsAdvertised == isReady;
+        var test = new MeshTestFact(isReady ? Step : Step - 1, obstacle);
+        return Snapshot(
+            [.. FactsOf(A, setting.IsAdvertised, new MeshTestFact(Step, Obstacle: null)), .. FactsOf(B, isInMesh, test)],
+            MemberAt(A, setting.IsAdvertised, MemberStatus.Alive),
+            MemberAt(B, isInMesh, status));
+    }
+
+    private static IPAddress AddressOf(NodeId node, bool isInMesh) =>
+        IPAddress.Parse($"{(isInMesh ? "198.18.0" : "192.0.2")}.{node.Value}");
+
+    private static Member MemberAt(NodeId node, bool isInMesh, MemberStatus status) =>
+        Member(node, status) with { Endpoint = new IPEndPoint(AddressOf(node, isInMesh), 7946) };
+
+    private static IEnumerable<CatalogEntry> FactsOf(NodeId node, bool isInMesh, MeshTestFact test)
+    {
+        var fact = new NodeFact(Member(node).Name, AddressOf(node, isInMesh), false, "0.4.0", 1500, "eth0", false)
+        {
+            AddressBesideMesh = isInMesh ? AddressOf(node, isInMesh: false) : null,
+        };
+        return new object[] { fact, test }.Select(FactCodec.Publish)
+            .Select(write => Entry(node, write.Key, (FactKind)write.Kind, write.Value));
+    }
+}
