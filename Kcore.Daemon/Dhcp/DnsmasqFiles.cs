@@ -1,3 +1,5 @@
+using Kcore.Transfers.Formats;
+
 namespace Kcore.Daemon.Dhcp;
 
 /// <summary>
@@ -7,9 +9,6 @@ namespace Kcore.Daemon.Dhcp;
 internal sealed class DnsmasqFiles(string directory)
 {
     private const int LogBytesMax = 256 * 1024, LogLinesKept = 200;
-
-    private const UnixFileMode ForAllToRead =
-        UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
 
     public string Directory => directory;
 
@@ -47,15 +46,7 @@ internal sealed class DnsmasqFiles(string directory)
     public void Write(string path, params ReadOnlySpan<string> parts)
     {
         System.IO.Directory.CreateDirectory(directory);
-        Replace(path, path + ".new", string.Concat(parts));
-    }
-
-    /// <summary>Replaces a file atomically by way of a temporary one. The directory must exist.</summary>
-    public static void Replace(string path, string temporary, string text)
-    {
-        File.WriteAllText(temporary, text);
-        File.SetUnixFileMode(temporary, ForAllToRead);
-        File.Move(temporary, path, overwrite: true);
+        DurableFile.WriteUnflushed(path, string.Concat(parts), DurableFile.ForAllToRead);
     }
 
     /// <summary>Cuts a long log to its last lines, because /run is memory. The file stays the same, so dnsmasq keeps appending.</summary>

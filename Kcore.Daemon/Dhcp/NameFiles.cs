@@ -1,5 +1,6 @@
 using System.Globalization;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Dhcp;
 
@@ -149,5 +150,5 @@ internal sealed class NameFiles(DnsmasqFiles files, int writesPerGeneration = Na
     }
 
     private void Write(string file, string text) =>
-        DnsmasqFiles.Replace(Path.Combine(_directory, file), Path.Combine(_directory, TemporaryFile), text);
+        DurableFile.WriteUnflushed(Path.Combine(_directory, file), text, DurableFile.ForAllToRead, Path.Combine(_directory, TemporaryFile));
 }

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Kcore.Transfers.Formats;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Offsite;
@@ -44,8 +45,7 @@ internal sealed record KnownRepository(string[] Ids, int Read = 0, int Parts = 0
         string path = PathOf(directory, repository);
         try
         {
-            File.WriteAllText($"{path}.new", JsonSerializer.Serialize(this, ResticJson.Default.KnownRepository));
-            File.Move($"{path}.new", path, overwrite: true);
+            DurableFile.WriteUnflushed(path, JsonSerializer.Serialize(this, ResticJson.Default.KnownRepository));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands.Nodes;
 
@@ -65,8 +66,7 @@ internal static class DaemonFiles
         }
 
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        File.WriteAllText(path + ".new", text);
-        File.Move(path + ".new", path, overwrite: true);
+        DurableFile.WriteUnflushed(path, text);
     }
 
     /// <summary>The unit has the type <c>notify</c>, so the restart succeeds only after the daemon has accepted its settings.</summary>

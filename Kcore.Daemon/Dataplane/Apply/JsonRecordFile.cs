@@ -34,14 +34,6 @@ internal sealed class JsonRecordFile<T>(string path, JsonTypeInfo<T> type)
             return;
         }
 
-        string unfinished = path + ".new";
-        using (FileStream stream = new(unfinished, FileMode.Create, FileAccess.Write))
-        {
-            JsonSerializer.Serialize(stream, record, type);
-            FileSync.Flush(stream);
-        }
-
-        // The directory is not flushed. A power failure that loses the rename also resets the host.
-        File.Move(unfinished, path, overwrite: true);
+        DurableFile.Write(path, JsonSerializer.SerializeToUtf8Bytes(record, type));
     }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Kcore.Daemon.Programs;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Dataplane.HostBridges;
 
@@ -91,13 +92,8 @@ internal sealed class HostBridgeScript(string directory, UnitCommands commands)
         Directory.CreateDirectory(directory);
         foreach (string name in new[] { "host-bridge-kernel.sh", "host-bridge-dhcp.sh", "host-bridge-networkd.sh", Resource })
         {
-            using (Stream source = typeof(HostBridgeScript).Assembly.GetManifestResourceStream(name)!)
-            using (FileStream target = File.Create(Script + ".new"))
-            {
-                source.CopyTo(target);
-            }
-
-            File.Move(Script + ".new", Path.Combine(directory, name), overwrite: true);
+            using var source = new StreamReader(typeof(HostBridgeScript).Assembly.GetManifestResourceStream(name)!);
+            DurableFile.WriteUnflushed(Path.Combine(directory, name), source.ReadToEnd());
         }
 
         _isInstalled = true;
