@@ -6,7 +6,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Commands.Help;
 using Kcore.Ctl.Commands.Typos;
 using Kcore.Ctl.Output;
 using Kcore.Transfers.Formats;

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Arguments;
 
 namespace Kcore.Ctl.Containers;

@@ -4,7 +4,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Clocks;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Accounts;
 

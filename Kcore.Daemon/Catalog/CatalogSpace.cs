@@ -1,7 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 

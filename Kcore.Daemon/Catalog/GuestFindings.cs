@@ -3,7 +3,6 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Catalog;
 

@@ -18,7 +18,6 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Peers;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Persistence;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 using Microsoft.Extensions.DependencyInjection;

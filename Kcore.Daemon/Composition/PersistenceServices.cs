@@ -3,7 +3,6 @@ using Kcore.Daemon.Events;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Persistence;
-using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Kcore.Daemon.Composition;

@@ -1,5 +1,3 @@
-using Kcore.Daemon.Reconciliation;
-
 namespace Kcore.Daemon.Findings;
 
 internal static partial class FindingKinds

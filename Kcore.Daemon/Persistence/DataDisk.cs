@@ -1,7 +1,6 @@
 using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Persistence;
 

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using Kcore.Contracts;
-using Kcore.Daemon.Findings;
 
 namespace Kcore.Daemon.Reconciliation;
 

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Help;
 using static Kcore.Ctl.Tests.FakeDaemon;
 

@@ -1,7 +1,6 @@
 using FsCheck;
 using FsCheck.Fluent;
 using Kcore.Client;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Arguments;
 using Kcore.Ctl.Output;
 

@@ -1,6 +1,5 @@
 using System.Text;
 using Kcore.Contracts;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Clusters;
 
 namespace Kcore.Ctl.Tests;

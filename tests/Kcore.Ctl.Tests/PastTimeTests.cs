@@ -1,5 +1,4 @@
 using System.Globalization;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Arguments;
 
 namespace Kcore.Ctl.Tests;

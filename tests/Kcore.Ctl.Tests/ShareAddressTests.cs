@@ -1,5 +1,4 @@
 using Kcore.Client;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Backups;
 using Kcore.Transfers.Shares;
 

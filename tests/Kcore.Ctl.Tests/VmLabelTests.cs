@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
 using Kcore.Contracts;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Arguments;
 using Kcore.Transfers.Manifests;
 using static Kcore.Ctl.Tests.FakeDaemon;

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Commands.Help;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands.Arguments;

@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Globalization;
 using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Commands.Help;
 using Kcore.Ctl.Commands.Vms;
 
 namespace Kcore.Ctl.Commands.Backups;

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands.Arguments;
-using Kcore.Ctl.Commands.Help;
 using Kcore.Ctl.Upgrades;
 
 namespace Kcore.Ctl.Commands.Clusters;

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands.Arguments;
-using Kcore.Ctl.Commands.Help;
 
 namespace Kcore.Ctl.Commands.Images;
 

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands.Arguments;
-using Kcore.Ctl.Commands.Vms;
 using Kcore.Transfers.Clones;
 using Kcore.Transfers.Manifests;
 

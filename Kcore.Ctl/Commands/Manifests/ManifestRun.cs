@@ -4,7 +4,6 @@ using System.Text.Json;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands.Arguments;
-using Kcore.Ctl.Commands.Networks;
 using Kcore.Ctl.Commands.Vms;
 using Kcore.Ctl.Output;
 using Kcore.Transfers.Manifests;

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Commands.Help;
 
 namespace Kcore.Ctl.Commands.Vms;
 

@@ -4,7 +4,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Gossip;
 using static Kcore.Daemon.Requests.Audience;

@@ -6,7 +6,6 @@ using Kcore.Daemon.Operations.Reports;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Schedules;
 using Microsoft.AspNetCore.Http;

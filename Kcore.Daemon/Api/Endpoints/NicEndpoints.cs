@@ -5,7 +5,6 @@ using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using static Kcore.Daemon.Requests.Audience;
 using static Kcore.Daemon.Requests.Declaration;

@@ -4,7 +4,6 @@ using Kcore.Daemon.Events;
 using Kcore.Daemon.Operations.Placement;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using static Kcore.Daemon.Requests.Audience;
 using static Kcore.Daemon.Requests.Declaration;

@@ -6,7 +6,6 @@ using Kcore.Daemon.Operations.Diagnosis;
 using Kcore.Daemon.Operations.Placement;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;

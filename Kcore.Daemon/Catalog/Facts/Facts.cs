@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.NetworkInformation;
-using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Gossip;

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 

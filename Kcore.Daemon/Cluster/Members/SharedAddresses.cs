@@ -1,6 +1,5 @@
 using System.Net;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Members;

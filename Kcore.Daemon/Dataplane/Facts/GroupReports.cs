@@ -8,7 +8,6 @@ using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Dataplane.Facts;
 

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Net;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Dataplane.Floating;

@@ -3,7 +3,6 @@ using System.Text.Json.Serialization;
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Operations.Alerts;
 

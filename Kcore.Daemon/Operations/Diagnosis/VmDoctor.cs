@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Nics.Learning;
 using Kcore.Daemon.Operations.Usage;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;

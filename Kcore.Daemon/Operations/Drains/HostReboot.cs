@@ -7,7 +7,6 @@ using Kcore.Daemon.Events;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Microsoft.Extensions.Hosting;
 

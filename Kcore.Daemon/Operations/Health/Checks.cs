@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Operations.Health;
 

@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Operations.Health;
 

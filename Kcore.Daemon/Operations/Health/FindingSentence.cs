@@ -1,5 +1,4 @@
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Operations.Health;
 

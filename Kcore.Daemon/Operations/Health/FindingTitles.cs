@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Operations.Health;

@@ -4,9 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Commands;
+using Kcore.Daemon.Vms.Health;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Gossip;
 

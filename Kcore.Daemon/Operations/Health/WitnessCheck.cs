@@ -8,7 +8,6 @@ using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Persistence;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 

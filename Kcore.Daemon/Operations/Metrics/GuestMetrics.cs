@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Operations.Usage;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;

@@ -4,7 +4,6 @@ using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Schedules;

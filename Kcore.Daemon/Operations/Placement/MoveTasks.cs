@@ -7,7 +7,6 @@ using Kcore.Daemon.Events;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;

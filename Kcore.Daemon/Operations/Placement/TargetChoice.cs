@@ -5,7 +5,6 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Operations.Usage;
 using Kcore.Daemon.Requests;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;

@@ -10,7 +10,6 @@ using Kcore.Daemon.Consensus.Replication;
 using Kcore.Daemon.Consensus.Requests;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Raft;
 

@@ -5,7 +5,6 @@ using Kcore.Daemon.Dataplane.Probes.Links;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
 using Kcore.Daemon.Operations.Networks;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;

@@ -1,8 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Commands;
+using Kcore.Daemon.Vms.Health;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Gossip;
 

@@ -4,7 +4,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Operations.Timeline;
 

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Daemon.Nics.Learning;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Netlink.Route;

@@ -2,7 +2,6 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Requests;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Gossip;

@@ -7,6 +7,7 @@ using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Health;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;

@@ -7,6 +7,7 @@ using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Health;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;

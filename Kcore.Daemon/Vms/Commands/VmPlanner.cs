@@ -5,6 +5,7 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Health;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;

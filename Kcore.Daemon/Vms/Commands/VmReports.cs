@@ -15,6 +15,7 @@ using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Health;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;

@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 

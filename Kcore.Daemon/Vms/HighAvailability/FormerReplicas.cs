@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;

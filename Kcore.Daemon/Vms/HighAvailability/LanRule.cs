@@ -17,7 +17,7 @@ internal sealed class LanRule(NodeId self, Func<NodeId, bool> isCut)
     private static readonly TimeSpan Steady = TimeSpan.FromSeconds(30);
 
     private readonly HoldingSince<Target> _working = new();
-    private Dictionary<UInt128, Downtime> _uplinks = [];
+    private Dictionary<UInt128, RecentOutages> _uplinks = [];
     private TimeSpan? _faultAt;
 
     /// <summary>Whether this node has had a fault recently. Only then must <see cref="Next"/> be called regularly.</summary>
@@ -34,14 +34,14 @@ internal sealed class LanRule(NodeId self, Func<NodeId, bool> isCut)
         {
             _faultAt = time;
         }
-        else if (time - _faultAt > Downtime.Window)
+        else if (time - _faultAt > RecentOutages.Window)
         {
             _faultAt = null;
         }
 
         (VmRecord Vm, Member? To)[] watched = IsWatching ? [.. vms.Select(vm => (vm, WorkingPeerOf(vm, now)))] : [];
         _working.Update(watched.Where(next => next.To is not null).Select(next => Target.Of(next.Vm, next.To!)), time);
-        _uplinks = watched.ToDictionary(next => next.Vm.Id, next => _uplinks.GetValueOrDefault(next.Vm.Id) ?? new Downtime());
+        _uplinks = watched.ToDictionary(next => next.Vm.Id, next => _uplinks.GetValueOrDefault(next.Vm.Id) ?? new RecentOutages());
 
         List<LanMove> moves = [];
         string? lostNetwork = AdvertisedNetwork.IsIsolated(self, now) ? AdvertisedNetwork.FaultOf(self, now) : null;

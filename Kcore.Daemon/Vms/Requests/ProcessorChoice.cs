@@ -3,7 +3,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
@@ -104,7 +103,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
     private static string NamesOf(IEnumerable<(string Name, ProcessorFact Fact)> nodes) =>
         string.Join(", ", nodes.Select(node => node.Name).Order(StringComparer.Ordinal));
 
-    private string? LowerLevel((string Name, ProcessorFact Fact)[] nodes)
+    private static string? LowerLevel((string Name, ProcessorFact Fact)[] nodes)
     {
         int lowest = nodes.Min(LevelOf);
         return nodes.Any(node => node.Fact.Features is null) || lowest == nodes.Max(LevelOf)

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Seed;
 

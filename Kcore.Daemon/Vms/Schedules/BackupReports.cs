@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Vms.Schedules;
 

@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Vms.Schedules;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using System.Globalization;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Help;
 using Kcore.TestKit;
 

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Help;
 
 namespace Kcore.Ctl.Tests.Remedies;

@@ -3,7 +3,6 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.RegularExpressions;
 using Kcore.Contracts;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Help;
 using Kcore.Ctl.Commands.Typos;
 using Kcore.TestKit;

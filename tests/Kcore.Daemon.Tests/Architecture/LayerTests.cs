@@ -1,5 +1,4 @@
 using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Commands;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Architecture;
@@ -13,7 +12,7 @@ public sealed class LayerTests
         ["Vms"] =
         [
             "Records", "Files", "Images", "Seed", "Disks", "Drivers", "Devices", "Requests", "Monitors", "Consoles", "Running", "Backups", "Snapshots",
-            "Replication", "Migration", "HighAvailability", "Schedules", "Commands", "Vms",
+            "Replication", "Migration", "HighAvailability", "Schedules", "Health", "Commands", "Vms",
         ],
         ["Peers"] = ["Forwarding", "Peers"],
         ["Operations"] =

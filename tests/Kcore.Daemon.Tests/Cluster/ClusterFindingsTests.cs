@@ -1,6 +1,5 @@
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Tests.Cluster;
 

@@ -1,7 +1,6 @@
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Dataplane;

@@ -1,6 +1,5 @@
 using System.Reflection;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tests.Architecture;
 
 namespace Kcore.Daemon.Tests.Findings;

@@ -125,7 +125,8 @@ public sealed class StateDatabaseTests : IDisposable
             await File.WriteAllTextAsync(ballast, "");
             Insert(database, "after");
 
-            Assert.Equal(["after", "before"], database.Read(c => SqlStatement.Query(c, "SELECT key FROM meta ORDER BY key", r => r.GetString(0))));
+            const string Inserted = "SELECT key FROM meta WHERE key NOT LIKE 'migration/%' ORDER BY key";
+            Assert.Equal(["after", "before"], database.Read(c => SqlStatement.Query(c, Inserted, r => r.GetString(0))));
         }
         finally
         {

@@ -2,7 +2,6 @@ using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Reference;

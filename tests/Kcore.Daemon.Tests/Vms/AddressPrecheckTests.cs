@@ -2,7 +2,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Consensus;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;

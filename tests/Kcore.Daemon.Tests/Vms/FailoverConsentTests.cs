@@ -1,7 +1,6 @@
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.HighAvailability;
 

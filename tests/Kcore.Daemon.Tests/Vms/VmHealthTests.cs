@@ -1,7 +1,6 @@
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Health;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 

@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;

@@ -8,7 +8,6 @@ using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Fuzz.Mutators;
 using Kcore.Gossip;

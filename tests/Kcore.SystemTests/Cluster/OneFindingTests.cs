@@ -49,7 +49,7 @@ public sealed class OneFindingTests(ITestOutputHelper output)
     }
 
     private static Task ShowsAsync(LanNode node, Func<FindingSummary[], bool> isWanted) =>
-        Until.SeenAsync(ProtectedCluster.Timeout, $"the findings of {node.Name}", async () =>
+        Until.SeenAsync(ProtectedCluster.WaitTimeout, $"the findings of {node.Name}", async () =>
         {
             FindingSummary[] all = [.. (await node.StatusAsync()).Summary ?? []];
             return isWanted(all) ? null : string.Join('\n', all.Select(f => $"{f.Category}: {f.Title}"));

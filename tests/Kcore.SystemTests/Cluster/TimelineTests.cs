@@ -26,7 +26,7 @@ public sealed class TimelineTests(ITestOutputHelper output)
         string[] lines = await ShowsAsync(other, "ended after", "--timeline");
         output.WriteLine(string.Join('\n', await LinesAsync(other, "--timeline", "-o", "wide")));
         Assert.InRange(lines.Length - before, 1, 5);
-        await Until.SeenAsync(ProtectedCluster.Timeout, "all nodes show the same timeline", async () =>
+        await Until.SeenAsync(ProtectedCluster.WaitTimeout, "all nodes show the same timeline", async () =>
         {
             string[][] all = await Task.WhenAll(cluster.Lan.Nodes.Select(node => LinesAsync(node, "--timeline", "-o", "json")));
             return all.All(one => one.SequenceEqual(all[0])) ? null : "they differ";
@@ -45,7 +45,7 @@ public sealed class TimelineTests(ITestOutputHelper output)
     private static async Task<string[]> ShowsAsync(LanNode node, string text, params string[] options)
     {
         string[] lines = [];
-        await Until.SeenAsync(ProtectedCluster.Timeout, $"kctl events {string.Join(' ', options)} shows {text}", async () =>
+        await Until.SeenAsync(ProtectedCluster.WaitTimeout, $"kctl events {string.Join(' ', options)} shows {text}", async () =>
         {
             lines = await LinesAsync(node, options);
             return lines.Any(line => line.Contains(text, StringComparison.Ordinal)) ? null : string.Join('\n', lines);

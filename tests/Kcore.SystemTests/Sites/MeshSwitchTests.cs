@@ -15,7 +15,7 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
         LanNode a = await internet.AddBehindAsync("node-a", office, 1), b = await internet.AddBehindAsync("node-b", office, 2);
         LanNode home = await AddHomeAsync(internet);
         await Task.WhenAll(StartAsync(a, new()), StartAsync(b, new()), StartAsync(home, Fresh with { Join = [a.Address] }));
-        await NodeLan.OneClusterAsync([a, b], Timeout);
+        await NodeLan.OneClusterAsync([a, b], WaitTimeout);
         await CreateNetworkAsync(a);
         Guest left = await AttachAsync(lan, a), right = await AttachAsync(lan, b);
         int[] nics = await NicIndexesAsync(left, right);
@@ -28,7 +28,7 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
 
         KctlResult on = (await SetMeshAsync(a, "on")).OrThrow();
         Assert.Contains("changes from 1450 to 1370", on.Stderr, StringComparison.Ordinal);
-        await NodeLan.OneClusterAsync([a, b, home], Timeout);
+        await NodeLan.OneClusterAsync([a, b, home], WaitTimeout);
         Assert.All((await AddressesAsync(a)).Values, address => Assert.StartsWith("198.18.", address, StringComparison.Ordinal));
         Guest far = await AttachAsync(lan, home);
         await TransferAsync(left, right);
@@ -36,8 +36,8 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
 
         AssertRefused(await SetMeshAsync(a, "off"), "node home is behind NAT");
         await lan.DetachAsync(far);
-        (await home.KctlAsync(["node", "leave"], Timeout)).OrThrow();
-        await NodeLan.OneClusterAsync([a, b], Timeout);
+        (await home.KctlAsync(["node", "leave"], WaitTimeout)).OrThrow();
+        await NodeLan.OneClusterAsync([a, b], WaitTimeout);
         (await SetMeshAsync(a, "off")).OrThrow();
         await UseHostAddressesAsync(a, b);
         await TransferAsync(left, right);
@@ -56,7 +56,7 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
         KctlResult installed = (await InstallAsync(rented, await TokenAsync(home, "--invite", rented.Address))).OrThrow();
 
         Assert.Contains("has changed to the mesh", installed.Stdout, StringComparison.Ordinal);
-        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
+        await NodeLan.OneClusterAsync(lan.Nodes, WaitTimeout);
         Assert.Equal(cluster, (await rented.StatusAsync()).ClusterId);
     });
 
@@ -64,7 +64,7 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
         await internet.AddBehindAsync("home", await internet.AddRouterAsync("203.0.113.77", "192.168.1", Translation.Masquerade));
 
     private static Task<KctlResult> SetMeshAsync(LanNode node, string value) =>
-        node.KctlAsync(["set", "cluster", "--mesh", value], Timeout);
+        node.KctlAsync(["set", "cluster", "--mesh", value], WaitTimeout);
 
     /// <summary>The index of a NIC changes if the NIC is created again.</summary>
     private static Task<int[]> NicIndexesAsync(params Guest[] guests) =>
@@ -76,7 +76,7 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
         string chain = $"chain closed {{ type filter hook prerouting priority -400; udp dport {MeshPort} drop; }}";
         await Netns.NftAsync(lost.Namespace, $"table ip hold {{\n{chain}\n}}\n");
         Task<KctlResult> change = SetMeshAsync(asked, "on");
-        await Until.SeenAsync(Timeout, $"{lost.Name} has begun the change", async () =>
+        await Until.SeenAsync(WaitTimeout, $"{lost.Name} has begun the change", async () =>
         {
             if (change.IsCompleted)
             {
@@ -96,10 +96,10 @@ public sealed class MeshSwitchTests(ITestOutputHelper output)
 
     private static async Task UseHostAddressesAsync(params LanNode[] nodes)
     {
-        await NodeLan.OneClusterAsync(nodes, Timeout);
+        await NodeLan.OneClusterAsync(nodes, WaitTimeout);
         foreach (LanNode node in nodes)
         {
-            await Until.SeenAsync(Timeout, $"nothing of the mesh is left on {node.Name}", async () =>
+            await Until.SeenAsync(WaitTimeout, $"nothing of the mesh is left on {node.Name}", async () =>
                 await Link.FindAsync(node.Namespace, "kwg0") is null ? null : "it has kwg0");
             Assert.Equal(MeshInfo.Off, (await node.StatusAsync()).Mesh?.State ?? MeshInfo.Off);
             Assert.Equal(nodes.ToDictionary(n => n.Name, n => n.Address), await AddressesAsync(node));

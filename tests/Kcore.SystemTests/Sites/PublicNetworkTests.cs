@@ -16,13 +16,13 @@ public sealed class PublicNetworkTests(ITestOutputHelper output)
         Router office = await internet.AddRouterAsync("203.0.113.88", "10.1.0", Translation.None);
         LanNode a = await internet.AddBehindAsync("node-a", office, 1), rented = await internet.AddRentedAsync("rented", "198.51.100.10");
         await Task.WhenAll(StartAsync(a, Fresh), StartAsync(rented, Fresh with { Join = [a.Address] }));
-        (await a.KctlAsync(["create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait"], Timeout)).OrThrow();
+        (await a.KctlAsync(["create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait"], WaitTimeout)).OrThrow();
         Guest near = await AttachAsync(lan, a);
         await using CanaryWatch watch = internet.Watch();
 
         // Broadcasts go to every node of the network, also to one without guests.
         Task<KctlResult> install = InstallAsync(rented, await TokenAsync(a));
-        await Until.SeenAsync(Timeout, "the mesh is on", async () =>
+        await Until.SeenAsync(WaitTimeout, "the mesh is on", async () =>
         {
             await Netns.ExecAsync(near.Namespace, "ping", "-b", "-c5", "-i0.05", "-W0.1", "-p", CanaryWatch.Canary, "10.250.0.255");
             return (await a.StatusAsync()).Mesh?.State == MeshInfo.On ? null : "it is not";
@@ -38,7 +38,7 @@ public sealed class PublicNetworkTests(ITestOutputHelper output)
         string[] advice = ["set", "network", Network, "--encryption", "wireguard"];
         AssertRefused(await a.KctlAsync("set", "cluster", "--mesh", "off"), $"Next: kctl {string.Join(' ', advice)}");
         (await a.KctlAsync(advice)).OrThrow();
-        (await a.KctlAsync(["set", "cluster", "--mesh", "off"], Timeout)).OrThrow();
+        (await a.KctlAsync(["set", "cluster", "--mesh", "off"], WaitTimeout)).OrThrow();
     });
 
     [Fact]
@@ -48,11 +48,11 @@ public sealed class PublicNetworkTests(ITestOutputHelper output)
         LanNode a = await internet.AddRentedAsync("node-a", "198.51.100.10"), b = await internet.AddRentedAsync("node-b", "203.0.113.20");
         await Task.WhenAll(StartAsync(a, Fresh), StartAsync(b, Fresh with { Join = [a.Address] }));
         (await InstallAsync(b, await TokenAsync(a))).OrThrow();
-        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
+        await NodeLan.OneClusterAsync(lan.Nodes, WaitTimeout);
         await internet.FilterAsync($"udp dport {MeshPort} drop");
 
         Assert.Contains("the cluster switches the mesh on", (await a.KctlAsync(Pods)).OrThrow().Stdout, StringComparison.Ordinal);
-        await Until.SeenAsync(Timeout, "the status names the port and the command", async () =>
+        await Until.SeenAsync(WaitTimeout, "the status names the port and the command", async () =>
         {
             string status = (await b.KctlAsync("status")).Stdout;
             bool isNamed = status.Contains("pods needs", StringComparison.Ordinal)
@@ -64,16 +64,16 @@ public sealed class PublicNetworkTests(ITestOutputHelper output)
         Assert.All(waiting.Nodes, node => Assert.StartsWith("waits for the mesh, but", node.Reason, StringComparison.Ordinal));
         string[] more = ["create", "network", "more", "--type", "routed", "--pod-cidr", "10.245.0.0/16"];
         AssertRefused(await b.KctlAsync(more), $"at UDP port {MeshPort}");
-        (await b.KctlAsync([.. more, "--encryption", "none", "--wait"], Timeout)).OrThrow();
+        (await b.KctlAsync([.. more, "--encryption", "none", "--wait"], WaitTimeout)).OrThrow();
 
         await internet.FilterAsync();
-        (await b.KctlAsync(["set", "cluster", "--mesh", "on"], Timeout)).OrThrow();
-        (await b.KctlAsync([.. Pods, "--wait"], Timeout)).OrThrow();
+        (await b.KctlAsync(["set", "cluster", "--mesh", "on"], WaitTimeout)).OrThrow();
+        (await b.KctlAsync([.. Pods, "--wait"], WaitTimeout)).OrThrow();
         Assert.Equal(1370, (await b.DescribeNetworkAsync("pods")).Mtu);
         Assert.DoesNotContain("needs the encryption", (await b.KctlAsync("status")).Stdout, StringComparison.Ordinal);
 
         AssertRefused(await b.KctlAsync("set", "cluster", "--mesh", "off"), "kctl set network pods --encryption none");
         (await b.KctlAsync("set", "network", "pods", "--encryption", "none")).OrThrow();
-        (await b.KctlAsync(["set", "cluster", "--mesh", "off"], Timeout)).OrThrow();
+        (await b.KctlAsync(["set", "cluster", "--mesh", "off"], WaitTimeout)).OrThrow();
     });
 }

@@ -27,14 +27,14 @@ public sealed partial class RelayHostTests(ITestOutputHelper output)
             (await InstallAsync(two, token)).OrThrow();
             await RelayedAsync(one);
 
-            (await two.KctlAsync(["node", "leave"], Timeout)).OrThrow();
-            (await two.KctlAsync(["node", "reset", "--forget-key"], Timeout)).OrThrow();
-            await NodeLan.OneClusterAsync([hub, one], Timeout);
-            await NodeLan.OneClusterAsync([two], Timeout);
-            await Until.SeenAsync(Timeout, "the mesh is gone from the reset host", async () =>
+            (await two.KctlAsync(["node", "leave"], WaitTimeout)).OrThrow();
+            (await two.KctlAsync(["node", "reset", "--forget-key"], WaitTimeout)).OrThrow();
+            await NodeLan.OneClusterAsync([hub, one], WaitTimeout);
+            await NodeLan.OneClusterAsync([two], WaitTimeout);
+            await Until.SeenAsync(WaitTimeout, "the mesh is gone from the reset host", async () =>
                 await Link.FindAsync(two.Namespace, "kwg0") is null ? null : "it has kwg0");
             (await InstallAsync(two, token)).OrThrow();
-            await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
+            await NodeLan.OneClusterAsync(lan.Nodes, WaitTimeout);
             await RelayedAsync(one);
         });
 
@@ -47,7 +47,7 @@ public sealed partial class RelayHostTests(ITestOutputHelper output)
     private static async Task RunAsync(LanNode node, string script) =>
         (await Netns.ExecAsync(node.Namespace, "sh", "-ec", script)).OrThrow();
 
-    private static Task<TimeSpan> FollowDoctorAsync(LanNode hub) => Until.SeenAsync(Timeout, "kctl doctor names a rule", async () =>
+    private static Task<TimeSpan> FollowDoctorAsync(LanNode hub) => Until.SeenAsync(WaitTimeout, "kctl doctor names a rule", async () =>
     {
         string report = (await hub.KctlAsync("doctor")).Stdout;
         string[] commands = [.. RelayRule.Matches(report).Select(match => match.Value).Distinct()];
@@ -55,7 +55,7 @@ public sealed partial class RelayHostTests(ITestOutputHelper output)
         return commands is [] ? report : null;
     });
 
-    private static Task<TimeSpan> RelayedAsync(LanNode from) => Until.SeenAsync(Timeout, "the path leads through the hub", async () =>
+    private static Task<TimeSpan> RelayedAsync(LanNode from) => Until.SeenAsync(WaitTimeout, "the path leads through the hub", async () =>
     {
         string table = (await from.KctlAsync("get", "nodes", "-o", "wide")).OrThrow().Stdout;
         return table.Contains(" via:hub ", StringComparison.Ordinal) ? null : table;

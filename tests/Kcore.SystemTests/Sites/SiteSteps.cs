@@ -18,7 +18,7 @@ internal static class SiteSteps
 
     private const int Refused = 4;
 
-    public static TimeSpan Timeout { get; } = TimeSpan.FromMinutes(3);
+    public static TimeSpan WaitTimeout { get; } = TimeSpan.FromMinutes(3);
 
     /// <summary>A host as the package leaves it: it has its own key and its own cluster.</summary>
     public static DaemonSettings Fresh { get; } = new() { SharedKey = false };
@@ -35,14 +35,14 @@ internal static class SiteSteps
     public static Task StartAsync(LanNode node, DaemonSettings settings)
     {
         node.Start(settings);
-        return node.AnswersAsync(Timeout);
+        return node.AnswersAsync(WaitTimeout);
     }
 
     public static async Task<string> TokenAsync(LanNode member, params string[] options) =>
         (await member.KctlAsync(["cluster", "token", .. options])).OrThrow().Stdout.Trim();
 
     public static Task<KctlResult> InstallAsync(LanNode host, string token) =>
-        host.KctlAsync(["node", "install", "--token", token], Timeout);
+        host.KctlAsync(["node", "install", "--token", token], WaitTimeout);
 
     public static void AssertRefused(KctlResult result, string text) =>
         Assert.True(result.ExitCode == Refused && result.Stderr.Contains(text, StringComparison.Ordinal), result.ToString());
@@ -51,7 +51,7 @@ internal static class SiteSteps
     public static async Task CreateNetworkAsync(LanNode node)
     {
         string[] options = ["--type", "vxlan", "--gateway-ip", "10.250.0.1", "--encryption", "none", "--wait"];
-        (await node.KctlAsync(["create", "network", Network, .. options], Timeout)).OrThrow();
+        (await node.KctlAsync(["create", "network", Network, .. options], WaitTimeout)).OrThrow();
     }
 
     public static Task<Guest> AttachAsync(NodeLan lan, LanNode node) => lan.AttachAsync(node, Network, $"on-{node.Name}");
@@ -62,7 +62,7 @@ internal static class SiteSteps
 
     /// <summary>Repeats <see cref="TryTransferAsync"/> until it succeeds.</summary>
     public static Task<TimeSpan> TransferAsync(Guest from, Guest to) =>
-        Until.SeenAsync(Timeout, $"TCP works between {from.Name} and {to.Name}", () => TryTransferAsync(from, to));
+        Until.SeenAsync(WaitTimeout, $"TCP works between {from.Name} and {to.Name}", () => TryTransferAsync(from, to));
 
     /// <summary>Sends <see cref="TransferBytes"/> of the canary each way, in a new connection. Returns the failure, or null.</summary>
     private static async Task<string?> TryTransferAsync(Guest from, Guest to)

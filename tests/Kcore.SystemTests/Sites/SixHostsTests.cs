@@ -48,7 +48,7 @@ public sealed class SixHostsTests(ITestOutputHelper output)
         await RemoveAsync(office, hub);
     });
 
-    private static Task<TimeSpan> HealthyAsync(IReadOnlyList<LanNode> nodes) => Until.SeenAsync(Timeout, "all are healthy", async () =>
+    private static Task<TimeSpan> HealthyAsync(IReadOnlyList<LanNode> nodes) => Until.SeenAsync(WaitTimeout, "all are healthy", async () =>
     {
         foreach (LanNode node in nodes)
         {
@@ -71,15 +71,15 @@ public sealed class SixHostsTests(ITestOutputHelper output)
     {
         Dictionary<string, string> others = await AddressesAsync(hub);
         others.Remove(removed.Name);
-        await Until.SeenAsync(Timeout, $"{removed.Name} reaches all members", () => ExpectAsync(others.Count));
+        await Until.SeenAsync(WaitTimeout, $"{removed.Name} reaches all members", () => ExpectAsync(others.Count));
         await removed.KillAsync();
-        await Until.SeenAsync(Timeout, $"{removed.Name} is dead", async () =>
+        await Until.SeenAsync(WaitTimeout, $"{removed.Name} is dead", async () =>
             (await hub.StatusAsync()).Members.Any(m => m.Name == removed.Name && m.Status == "dead") ? null : "it is not");
-        await Until.SeenAsync(Timeout, "the mesh outlives the daemon", () => ExpectAsync(others.Count));
+        await Until.SeenAsync(WaitTimeout, "the mesh outlives the daemon", () => ExpectAsync(others.Count));
 
-        (await hub.KctlAsync(["node", "remove", removed.Name, "--force"], Timeout)).OrThrow();
+        (await hub.KctlAsync(["node", "remove", removed.Name, "--force"], WaitTimeout)).OrThrow();
 
-        await Until.SeenAsync(Timeout, $"no member answers {removed.Name}", () => ExpectAsync(0));
+        await Until.SeenAsync(WaitTimeout, $"no member answers {removed.Name}", () => ExpectAsync(0));
 
         async Task<string?> ExpectAsync(int count)
         {
@@ -100,7 +100,7 @@ public sealed class SixHostsTests(ITestOutputHelper output)
             Assert.Contains(expected, installed.Stdout, StringComparison.Ordinal);
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
+        await NodeLan.OneClusterAsync(lan.Nodes, WaitTimeout);
     }
 
     /// <summary>A pair is direct if the internet has carried all its data straight between the two sites.</summary>
@@ -108,7 +108,7 @@ public sealed class SixHostsTests(ITestOutputHelper output)
     {
         (Guest One, Guest Other)[] pairs = [.. guests.SelectMany((one, index) => guests.Skip(index + 1).Select(other => (one, other)))];
         List<string> relayed = [];
-        await Until.SeenAsync(Timeout, $"{DirectPairs} pairs are direct", async () =>
+        await Until.SeenAsync(WaitTimeout, $"{DirectPairs} pairs are direct", async () =>
         {
             relayed.Clear();
             foreach ((Guest one, Guest other) in pairs)
@@ -135,6 +135,6 @@ public sealed class SixHostsTests(ITestOutputHelper output)
             node.Start();
         }
 
-        output.WriteLine($"after the power cut, one cluster in {await NodeLan.OneClusterAsync(lan.Nodes, Timeout)}");
+        output.WriteLine($"after the power cut, one cluster in {await NodeLan.OneClusterAsync(lan.Nodes, WaitTimeout)}");
     }
 }

@@ -45,7 +45,7 @@ public sealed class GuideExampleTests(ITestOutputHelper output)
             Assert.Equal((address!.ToString(), "web"), (vm.Summary.Address, Assert.Single(vm.Groups!.Value).Name));
         }
 
-        (await cluster.C.KctlAsync(["move", "vm", "web-1"], ProtectedCluster.Timeout)).OrThrow();
+        (await cluster.C.KctlAsync(["move", "vm", "web-1"], ProtectedCluster.WaitTimeout)).OrThrow();
         await tofu.AssertNoChangesAsync();
 
         await tofu.DestroyAsync();

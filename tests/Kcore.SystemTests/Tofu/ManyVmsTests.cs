@@ -26,7 +26,7 @@ public sealed class ManyVmsTests(ITestOutputHelper output)
 
         await using (BackgroundProcess apply = tofu.BeginApply())
         {
-            await Until.SeenAsync(ProtectedCluster.Timeout, "the first VM exists", async () => (await cluster.C.VmsAsync()).IsEmpty ? "none" : null);
+            await Until.SeenAsync(ProtectedCluster.WaitTimeout, "the first VM exists", async () => (await cluster.C.VmsAsync()).IsEmpty ? "none" : null);
             apply.Signal(Signal.Kill);
             Assert.Equal(128 + (int)Signal.Kill, await apply.WaitForExitAsync());
         }

@@ -25,7 +25,7 @@ public sealed class MovingVmTests(ITestOutputHelper output)
         await KctlAsync("restore", "vm", "db", "--from", backups, "--replace", "--force");
         await tofu.AssertNoChangesAsync();
 
-        async Task KctlAsync(params string[] words) => (await cluster.C.KctlAsync(words, Timeout)).OrThrow();
+        async Task KctlAsync(params string[] words) => (await cluster.C.KctlAsync(words, WaitTimeout)).OrThrow();
     });
 
     [Fact]
@@ -37,7 +37,7 @@ public sealed class MovingVmTests(ITestOutputHelper output)
         await ProtectedAsync(cluster.A, "db");
 
         await cluster.PowerOffAsync(cluster.A, "db", "plain");
-        await Until.SeenAsync(Timeout, "the VM runs on the node of its replica", async () =>
+        await Until.SeenAsync(WaitTimeout, "the VM runs on the node of its replica", async () =>
             await cluster.C.VmsAsync() is var vms && vms.Any(vm => (vm.Name, vm.Node, vm.State) == ("db", cluster.B.Name, "Running"))
             && vms.Any(vm => (vm.Name, vm.State) == ("plain", "Unknown")) ? null : string.Join('\n', vms));
 
@@ -50,7 +50,7 @@ public sealed class MovingVmTests(ITestOutputHelper output)
         await cluster.Lan.HealAsync();
         cluster.A.Start();
         await IsAsync(cluster.B, "db", "Running");
-        await Until.SeenAsync(Timeout, "the first node is back", async () =>
+        await Until.SeenAsync(WaitTimeout, "the first node is back", async () =>
             await cluster.C.VmsAsync() is var vms && vms.All(vm => vm.State == "Running") ? null : string.Join('\n', vms));
         await tofu.AssertNoChangesAsync();
     });

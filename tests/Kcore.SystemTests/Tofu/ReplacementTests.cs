@@ -30,7 +30,7 @@ public sealed class ReplacementTests(ITestOutputHelper output)
         await tofu.ApplyAsync();
         await ProtectedAsync(cluster.A, "db");
         await MarkAsync(cluster);
-        (await cluster.C.KctlAsync(["snapshot", "vm", "db", "--name", "before"], Timeout)).OrThrow();
+        (await cluster.C.KctlAsync(["snapshot", "vm", "db", "--name", "before"], WaitTimeout)).OrThrow();
 
         await tofu.ConfigureAsync(Vm(next, more) + app);
         string planned = await tofu.RunAsync("plan", "-out=saved"), applied = await tofu.RunAsync("apply", "saved");

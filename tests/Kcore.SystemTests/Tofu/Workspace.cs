@@ -113,7 +113,7 @@ internal sealed class Workspace(string netns, string directory, ITestOutputHelpe
 
     private async Task<CommandResult> TryAsync(params string[] words)
     {
-        CommandResult result = await Command.RunAsync("ip", Line(words), Variables, limit: ProtectedCluster.Timeout);
+        CommandResult result = await Command.RunAsync("ip", Line(words), Variables, limit: ProtectedCluster.WaitTimeout);
         output.WriteLine(result.ToString());
         return result;
     }

@@ -18,7 +18,7 @@ public sealed class PowerCutPageTests(ITestOutputHelper output)
         await TestVm.CreateAsync(a, "wiki", ProtectedCluster.Network, cluster.Image, "--firmware", "bios");
         string share = Directory.CreateDirectory(Path.Combine(cluster.Lan.Directory, "share")).FullName;
         (await b.KctlAsync("create", "schedule", "nightly", "--to", share, "--new", "--node", b.Name)).OrThrow();
-        (await b.KctlAsync(["backup", "vm", "wiki", "--schedule", "nightly", "--wait"], ProtectedCluster.Timeout)).OrThrow();
+        (await b.KctlAsync(["backup", "vm", "wiki", "--schedule", "nightly", "--wait"], ProtectedCluster.WaitTimeout)).OrThrow();
         await using Browser page = await WebCluster.EnterAsync(cluster.Lan);
         await page.SeesAsync("2 of 2", "#counts");
 

@@ -35,7 +35,7 @@ internal static class WebCluster
     }
 
     /// <summary>Waits until all nodes serve the web UI with the same certificate. A change of the certificate could end a request.</summary>
-    private static Task ServesAsync(IReadOnlyList<LanNode> nodes) => Until.SeenAsync(ProtectedCluster.Timeout, "all nodes serve the web UI", async () =>
+    private static Task ServesAsync(IReadOnlyList<LanNode> nodes) => Until.SeenAsync(ProtectedCluster.WaitTimeout, "all nodes serve the web UI", async () =>
     {
         foreach (LanNode node in nodes)
         {

@@ -33,7 +33,7 @@ public sealed class AbandonedVmTests(ITestOutputHelper output)
         long lastEvent = await ReturnAsync(c);
 
         await IsAsync(c.A, "other", "Running");
-        await Until.SeenAsync(Timeout, "the host has kept the disks of all three VMs", async () =>
+        await Until.SeenAsync(WaitTimeout, "the host has kept the disks of all three VMs", async () =>
             (await c.A.EventsAsync(lastEvent)).Count(e => e.Type == "VmCopyKept" && e.Message.Contains("restored elsewhere", StringComparison.Ordinal)) == 3
                 ? null : c.A.LogTail(10));
         Assert.Equal(
@@ -45,7 +45,7 @@ public sealed class AbandonedVmTests(ITestOutputHelper output)
         // The boot disk and the data disk, and both again from the snapshot.
         Assert.Equal(4, kept.Count(disk => disk.Name.StartsWith("db-", StringComparison.Ordinal) && disk.Node == c.A.Name));
         Assert.Contains(kept, disk => TextIn(disk.Path) == "after the backup");
-        await NodeLan.OneClusterAsync(c.Lan.Nodes, Timeout);
+        await NodeLan.OneClusterAsync(c.Lan.Nodes, WaitTimeout);
         Assert.Equal([$"db {c.C.Name} Ready", $"other {c.A.Name} Ready"], (await c.A.NicsAsync(Network)).Select(n => $"{n.Name} {n.Node} {n.State}"));
         Assert.All(await c.A.NicsAsync("local"), nic => Assert.Equal(c.C.Name, nic.Node));
         Assert.All(await c.A.NicsAsync("default"), nic => Assert.Equal(c.C.Name, nic.Node));
@@ -78,7 +78,7 @@ public sealed class AbandonedVmTests(ITestOutputHelper output)
     private static async Task<string> AbandonAsync(LanNode node, string vm, string query = "") =>
         (await new TokenClient(node.Socket).SendAsync($"POST {Routes.Vms}/{vm}{Routes.Abandon}{query}")).Text;
 
-    private static Task<TimeSpan> DeadAsync(LanNode asked) => Until.SeenAsync(Timeout, $"{asked.Name} takes the node for dead", async () =>
+    private static Task<TimeSpan> DeadAsync(LanNode asked) => Until.SeenAsync(WaitTimeout, $"{asked.Name} takes the node for dead", async () =>
         (await asked.VmsAsync()).All(vm => vm.State == "Unknown") ? null : "not yet");
 
     /// <summary>Creates VMs on an overlay, a nat network and the default network, and backs them up. The VM 'other' is not restored.</summary>
@@ -88,7 +88,7 @@ public sealed class AbandonedVmTests(ITestOutputHelper output)
         {
             await node.TerminateAsync();
             node.Start(node.Settings with { DefaultNetwork = true });
-            await NodeLan.OneClusterAsync(c.Lan.Nodes, Timeout);
+            await NodeLan.OneClusterAsync(c.Lan.Nodes, WaitTimeout);
         }
 
         (await c.A.KctlAsync("create", "network", "local", "--type", "nat", "--gateway-ip", "10.94.0.1", "--wait")).OrThrow();
@@ -100,7 +100,7 @@ public sealed class AbandonedVmTests(ITestOutputHelper output)
         await TestVm.CreateAsync(c.A, "plain", "default", c.Image, "--disk", "16M");
         await TestVm.CreateAsync(c.A, "other", Network, c.Image, "--disk", "16M");
         (await c.A.KctlAsync("backup", "vm", "--all", "--to", share, "--new")).OrThrow();
-        await NodeLan.OneClusterAsync(c.Lan.Nodes, Timeout);
+        await NodeLan.OneClusterAsync(c.Lan.Nodes, WaitTimeout);
     }
 
     /// <returns>The number of the last event before the daemon has started.</returns>
@@ -109,7 +109,7 @@ public sealed class AbandonedVmTests(ITestOutputHelper output)
         DateTimeOffset now = DateTimeOffset.UtcNow;
         await c.Lan.HealAsync();
         c.A.Start();
-        await c.A.AnswersAsync(Timeout);
+        await c.A.AnswersAsync(WaitTimeout);
         return (await c.A.EventsAsync()).Where(e => e.Time < now).Max(e => e.Sequence);
     }
 }

@@ -23,7 +23,7 @@ public sealed class CutTests(ITestOutputHelper output)
 
         await StatusSaysAsync(third, $"no direct connection between nodes {c.A.Name} and {leader.Name}");
         await SucceedsAsync(leader, "set", "vm", "db", "--label", "env=prod");
-        await Until.SeenAsync(Timeout, "the third node has the replica", async () =>
+        await Until.SeenAsync(WaitTimeout, "the third node has the replica", async () =>
             (await c.A.VmAsync("db")).Copy is var copy && copy is { IsComplete: true } && copy.Node == third.Name ? null : $"{copy}");
         await IsAsync(c.A, "db", "Running");
         Assert.Equal([guest], await c.A.HypervisorsAsync("db"));
@@ -43,10 +43,10 @@ public sealed class CutTests(ITestOutputHelper output)
             node.Start();
         }
 
-        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
+        await NodeLan.OneClusterAsync(lan.Nodes, WaitTimeout);
         await SucceedsAsync(lan.Nodes[0], "create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.92.0.1", "--wait");
         ClusterReport log = null!;
-        await Until.SeenAsync(Timeout, "five voters have a leader", async () =>
+        await Until.SeenAsync(WaitTimeout, "five voters have a leader", async () =>
             (log = await lan.Nodes[0].ClusterAsync()) is { Voters.Length: 5, Leader: not null } ? null : $"{log}");
         LanNode leader = lan.Nodes.Single(node => node.Name == log.Leader);
         IEnumerable<LanNode> followers = lan.Nodes.Where(node => node != leader && log.Voters.Any(voter => voter.Name == node.Name));
@@ -57,7 +57,7 @@ public sealed class CutTests(ITestOutputHelper output)
         foreach (LanNode node in cutOff)
         {
             await lan.AttachAsync(node, Network, $"on-{node.Name}");
-            await Until.SeenAsync(Timeout, $"a quorum confirms a read of {node.Name}", async () =>
+            await Until.SeenAsync(WaitTimeout, $"a quorum confirms a read of {node.Name}", async () =>
                 await node.KctlAsync("get", "ips", "--network", Network) is var read && read is { ExitCode: 0, Stderr: "" }
                     ? null
                     : $"{read}");
@@ -67,6 +67,6 @@ public sealed class CutTests(ITestOutputHelper output)
     });
 
     private static Task<TimeSpan> SucceedsAsync(LanNode node, params string[] command) => Until.SeenAsync(
-        Timeout, $"kctl {string.Join(' ', command)} succeeds on {node.Name}",
+        WaitTimeout, $"kctl {string.Join(' ', command)} succeeds on {node.Name}",
         async () => await node.KctlAsync(command) is { ExitCode: not 0 } failed ? $"{failed}" : null);
 }

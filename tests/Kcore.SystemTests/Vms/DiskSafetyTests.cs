@@ -29,7 +29,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         (await c.B.KctlAsync("move", "vm", "moved", "--to", c.C.Name)).OrThrow();
         (await c.B.KctlAsync("set", "vm", "plain", "--protect", "false")).OrThrow();
         (await c.B.KctlAsync("delete", "vm", "deleted")).OrThrow();
-        await Until.SeenAsync(Timeout, "the name of the deleted VM is free", async () =>
+        await Until.SeenAsync(WaitTimeout, "the name of the deleted VM is free", async () =>
             (await c.C.NicsAsync(Network)).Any(nic => nic.Name == "deleted") || (await c.C.VmsAsync()).Any(vm => vm.Name == "deleted")
                 ? "it is listed"
                 : null);
@@ -39,7 +39,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         c.A.Start();
         await Task.WhenAll(vms.Select(vm => IsAsync(c.A, vm, "Paused")));
         await c.Lan.HealAsync();
-        await Until.SeenAsync(Timeout, "the first node has given all VMs up", async () =>
+        await Until.SeenAsync(WaitTimeout, "the first node has given all VMs up", async () =>
             (await c.A.EventsAsync()).Count(e => e.Type == "VmGivenUp") is var count && count == vms.Length ? null : $"{count}");
 
         await IsAsync(c.C, "moved", "Stopped");
@@ -62,7 +62,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         await Command.OutputAsync(Binaries.Daemon, "recover", "--data-dir", c.A.DataDirectory, "--lost", c.B.Name, "--lost", c.C.Name, "--yes");
         await c.Lan.HealAsync();
         c.A.Start();
-        await c.A.AnswersAsync(Timeout);
+        await c.A.AnswersAsync(WaitTimeout);
 
         c.B.Start();
 
@@ -86,7 +86,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         c.B.Start();
         c.A.Start();
 
-        await c.A.AnswersAsync(Timeout);
+        await c.A.AnswersAsync(WaitTimeout);
         await UntilAsync("the newer disks are detached", () => KeptOn(c.B).Length == vms.Length);
 
         // The wait outlasts the daemon.
@@ -130,7 +130,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         Write(c.A, "db", "damaged");
         File.SetLastWriteTimeUtc(DiskOf(c.A, "db"), written);
         c.A.Start();
-        await c.A.AnswersAsync(Timeout);
+        await c.A.AnswersAsync(WaitTimeout);
         await ProtectedAsync(c.A, "db");
 
         (await c.A.KctlAsync("set", "vm", "db", "--disk", "2")).OrThrow();
@@ -154,8 +154,8 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         await c.Lan.HealAsync();
         c.A.Start();
 
-        await c.A.AnswersAsync(Timeout);
-        await NodeLan.OneClusterAsync(c.Lan.Nodes, Timeout);
+        await c.A.AnswersAsync(WaitTimeout);
+        await NodeLan.OneClusterAsync(c.Lan.Nodes, WaitTimeout);
         await UntilAsync("the former disk is gone", () => !File.Exists(DiskOf(c.A, "db")));
         Assert.Equal("good", TextIn(Path.Combine(c.A.VmDirectory, "kept", "db-disk0-blocks.raw")));
         Assert.Contains("old blocks of a replica", (await c.A.KctlAsync("get", "disks")).OrThrow().Stdout, StringComparison.Ordinal);
@@ -224,7 +224,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         (await c.A.KctlAsync("delete", "vm", "gone", "--keep-disk")).OrThrow();
         VmDetail current = await c.A.VmAsync("db"), outdated = await c.A.VmAsync("late");
         KctlResult[] results = await Task.WhenAll(
-            c.C.KctlAsync(["failover", "vm", "db"], Timeout), c.C.KctlAsync(["failover", "vm", "late", "--force"], Timeout));
+            c.C.KctlAsync(["failover", "vm", "db"], WaitTimeout), c.C.KctlAsync(["failover", "vm", "late", "--force"], WaitTimeout));
 
         Assert.StartsWith($"failed over VM 'db' on node {c.B.Name}", results[0].OrThrow().Stdout, StringComparison.Ordinal);
         results[1].OrThrow();
@@ -247,13 +247,13 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         await ProtectedAsync(c.A, "db");
 
         // At this rate, the data of the image holds the move for more than a minute.
-        Task<KctlResult> moving = c.A.KctlAsync(["move", "vm", "db", "--to", c.C.Name, "--bandwidth", "1M"], Timeout);
-        await Until.SeenAsync(Timeout, "the disk is being sent", async () =>
+        Task<KctlResult> moving = c.A.KctlAsync(["move", "vm", "db", "--to", c.C.Name, "--bandwidth", "1M"], WaitTimeout);
+        await Until.SeenAsync(WaitTimeout, "the disk is being sent", async () =>
             moving.IsCompleted ? $"{await moving}" : await c.A.VmAsync("db") is { Progress: null } ? "no progress" : null);
         await IsAsync(c.A, "db", "Moving");
         Assert.Contains("is being moved", (await c.A.KctlAsync("set", "vm", "db", "--protect", "false")).Stderr, StringComparison.Ordinal);
         Assert.Equal("data", TextIn(DiskOf(c.B, "db")));
-        (await c.A.KctlAsync(["move", "vm", "db", "--to", c.A.Name], Timeout)).OrThrow();
+        (await c.A.KctlAsync(["move", "vm", "db", "--to", c.A.Name], WaitTimeout)).OrThrow();
         Assert.Contains("was cancelled", (await moving).Stderr, StringComparison.Ordinal);
         await ProtectedAsync(c.A, "db");
 
@@ -279,8 +279,8 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         {
             for (int i = 0; i < 3; i++)
             {
-                await Until.SeenAsync(Timeout, string.Join(' ', command(i)), async () =>
-                    await c.C.KctlAsync(command(i), Timeout) is { ExitCode: not 0 } refused ? refused.Stderr : null);
+                await Until.SeenAsync(WaitTimeout, string.Join(' ', command(i)), async () =>
+                    await c.C.KctlAsync(command(i), WaitTimeout) is { ExitCode: not 0 } refused ? refused.Stderr : null);
             }
         }
     });

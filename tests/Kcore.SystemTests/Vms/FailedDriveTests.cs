@@ -42,7 +42,7 @@ public sealed class FailedDriveTests(ITestOutputHelper output)
         await FailsOverAsync(owner, replica.Node, owner.Drive.FreezeAsync, "does not answer");
 
         // The former owner cannot vote, so the VM would not survive the loss of its new host.
-        await Until.SeenAsync(Timeout, "only the quorum is missing", async () =>
+        await Until.SeenAsync(WaitTimeout, "only the quorum is missing", async () =>
         {
             string? reason = (await replica.Node.VmAsync(Vm)).Copy?.Reason;
             return reason?.Contains("no quorum would be left", StringComparison.Ordinal) == true ? null : reason ?? "protected";
@@ -65,7 +65,7 @@ public sealed class FailedDriveTests(ITestOutputHelper output)
         await replica.Drive.FreezeAsync();
 
         await IsNamedAsync(replica.Node, owner.Node, "does not answer");
-        await Until.SeenAsync(Timeout, "the third node has the replica", async () =>
+        await Until.SeenAsync(WaitTimeout, "the third node has the replica", async () =>
             (await owner.Node.VmAsync(Vm)).Copy is var copy && copy is { IsComplete: true } && copy.Node == third.Name ? null : $"{copy}");
         await FlushesAsync(owner.Node);
         await replica.Drive.ThawAsync();
@@ -97,7 +97,7 @@ public sealed class FailedDriveTests(ITestOutputHelper output)
     }
 
     private static Task IsNamedAsync(LanNode failed, LanNode asked, string fault) =>
-        Until.SeenAsync(Timeout, "the only failure names the drive", async () =>
+        Until.SeenAsync(WaitTimeout, "the only failure names the drive", async () =>
         {
             KctlResult status = await asked.KctlAsync("status", "-o", "json");
             FindingSummary[] failures =
@@ -109,7 +109,7 @@ public sealed class FailedDriveTests(ITestOutputHelper output)
 
     private static async Task RecoversAsync(LanNode failed, LanNode owner)
     {
-        await Until.SeenAsync(Timeout, $"{failed.Name} is healthy", async () =>
+        await Until.SeenAsync(WaitTimeout, $"{failed.Name} is healthy", async () =>
             await failed.KctlAsync("status") is { ExitCode: not 0 } status ? status.Stdout : null);
         await UntilAsync("the outdated disk is deleted", () => !File.Exists(DiskOf(failed, Vm)));
         Assert.Empty(await failed.HypervisorsAsync(Vm));

@@ -23,12 +23,12 @@ public sealed partial class FailingDiskTests(ITestOutputHelper output)
                 await MountThinAsync(pool, to.VmDirectory);
                 from.Start(VmNodes.BiosSettings);
                 to.Start(VmNodes.BiosSettings);
-                await NodeLan.OneClusterAsync(lan.Nodes, ProtectedCluster.Timeout);
+                await NodeLan.OneClusterAsync(lan.Nodes, ProtectedCluster.WaitTimeout);
                 (await from.KctlAsync("create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.93.0.1", "--wait")).OrThrow();
                 await File.WriteAllTextAsync(image, new string('x', 160 << 20));
                 await TestVm.CreateAsync(from, "db", "private", image, "--stopped");
 
-                KctlResult move = await from.KctlAsync(["move", "vm", "db", "--to", to.Name], ProtectedCluster.Timeout);
+                KctlResult move = await from.KctlAsync(["move", "vm", "db", "--to", to.Name], ProtectedCluster.WaitTimeout);
 
                 Assert.Contains($"VM 'db' is still on node {from.Name}", move.Stderr, StringComparison.Ordinal);
                 await Command.OutputAsync("cmp", "--bytes=160M", image, ProtectedCluster.DiskOf(from, "db"));

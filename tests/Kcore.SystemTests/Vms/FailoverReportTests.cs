@@ -18,14 +18,14 @@ public sealed class FailoverReportTests(ITestOutputHelper output)
         await ProtectedAsync(c.A, "db");
 
         await c.PowerOffAsync(c.A, "db");
-        await Until.SeenAsync(Timeout, "the reason names the node of the copy", async () =>
+        await Until.SeenAsync(WaitTimeout, "the reason names the node of the copy", async () =>
             string.Join("; ", (await c.C.VmsAsync()).Select(vm => vm.Reason)) is var reason
             && reason.Contains($"starts on node {c.B.Name}", StringComparison.Ordinal) ? null : reason);
         await IsAsync(c.B, "db", "Running");
         await c.Lan.HealAsync();
         c.A.Start();
-        await c.A.AnswersAsync(Timeout);
-        await Until.SeenAsync(Timeout, "the first node has kept the snapshot", async () =>
+        await c.A.AnswersAsync(WaitTimeout);
+        await Until.SeenAsync(WaitTimeout, "the first node has kept the snapshot", async () =>
             (await c.A.EventsAsync()).Any(e => e.Type == "VmSnapshotsLeft") ? null : "not yet");
 
         Assert.Empty((await c.A.EventsAsync()).Where(e => e.Type == "VmFailed").Select(e => e.Message));

@@ -27,7 +27,7 @@ public sealed class FirstReplicaTests(ITestOutputHelper output)
             TestVm vm = await TestVm.CreateAsync(c.A, "db", Network, image, "--firmware", "bios", "--disk", "256M", "--stopped");
             Fragment(DiskOf(c.A, "db"));
             (await c.A.KctlAsync("start", "vm", "db")).OrThrow();
-            await vm.ServesAsync(observer, Timeout);
+            await vm.ServesAsync(observer, WaitTimeout);
             using GuestWatch watch = await GuestWatch.StartAsync(observer.Namespace, vm.Address);
             long before = watch.Record;
 
@@ -42,7 +42,7 @@ public sealed class FirstReplicaTests(ITestOutputHelper output)
             output.WriteLine($"the first replica took {took.TotalSeconds:0.0} s, and the guest flushed {flushed - before} records");
             Assert.True(flushed > before);
             Assert.Equal(0, watch.FailedWrites);
-            await watch.ReportsAsync(Timeout);
+            await watch.ReportsAsync(WaitTimeout);
             await c.PowerOffAsync(c.A, "db");
             int differing = ReplicaFiles.Compare(FolderOn(c.A), FolderOn(c.B), watch.Record);
             Assert.InRange(differing, 0, ReplicaFiles.WritesInFlight);

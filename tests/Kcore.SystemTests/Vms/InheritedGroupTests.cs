@@ -40,11 +40,11 @@ public sealed class InheritedGroupTests(ITestOutputHelper output)
             await IsLimitedAsync();
 
             await KctlAsync(c.A, "set vm copy --inherited-groups none");
-            await copy.ServesAsync(stranger, Timeout);
+            await copy.ServesAsync(stranger, WaitTimeout);
 
             async Task IsLimitedAsync()
             {
-                await copy.ServesAsync(friend, Timeout);
+                await copy.ServesAsync(friend, WaitTimeout);
                 Assert.NotEqual(0, (await copy.GetAsync(stranger, "", TimeSpan.FromSeconds(3))).ExitCode);
             }
         });
@@ -86,12 +86,12 @@ public sealed class InheritedGroupTests(ITestOutputHelper output)
             old.Start(VmNodes.BiosSettings);
             string warning =
                 Assert.Single(restored.Stderr.Split('\n'), line => line.Contains("is disconnected", StringComparison.Ordinal));
-            await Until.SeenAsync(Timeout, "the suggested command works after the upgrade", async () =>
+            await Until.SeenAsync(WaitTimeout, "the suggested command works after the upgrade", async () =>
                 await upgraded.KctlAsync(warning.Split("kctl ")[^1].Split(' ')) is { ExitCode: not 0 } refused ? refused.Stderr : null);
             Assert.Equal("db", (await old.VmAsync("copy")).Spec!.InheritedGroups);
         });
     }
 
     private static async Task<KctlResult> KctlAsync(LanNode node, string words) =>
-        (await node.KctlAsync(words.Split(' '), Timeout)).OrThrow();
+        (await node.KctlAsync(words.Split(' '), WaitTimeout)).OrThrow();
 }

@@ -48,6 +48,6 @@ public sealed class LanTwinTests(ITestOutputHelper output)
         await cluster.PowerOffAsync(node, Vm);
         await cluster.Lan.HealAsync();
         node.Start();
-        await node.AnswersAsync(ProtectedCluster.Timeout);
+        await node.AnswersAsync(ProtectedCluster.WaitTimeout);
     }
 }

@@ -37,7 +37,7 @@ public sealed class LanVmTests(ITestOutputHelper output)
             {
                 await cluster.PowerOffAsync(a, Vm);
                 byte[] source = PacketSocket.ParseMac(mac);
-                Assert.Single(await lan.CollectAsync(ProtectedCluster.Timeout, f => f.AsSpan(6, 6).SequenceEqual(source), most: 1));
+                Assert.Single(await lan.CollectAsync(ProtectedCluster.WaitTimeout, f => f.AsSpan(6, 6).SequenceEqual(source), most: 1));
             }
 
             await IsOnAsync(b, mac);

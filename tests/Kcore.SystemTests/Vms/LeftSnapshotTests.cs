@@ -98,7 +98,7 @@ public sealed class LeftSnapshotTests(ITestOutputHelper output)
         Executable.Write(settings.Program, $"#!/bin/sh\nexport KCORE_STORAGE__FAST={storage}\nexec {Binaries.Daemon} \"$@\"\n");
         await c.A.TerminateAsync();
         c.A.Start(settings);
-        await NodeLan.OneClusterAsync(c.Lan.Nodes, Timeout);
+        await NodeLan.OneClusterAsync(c.Lan.Nodes, WaitTimeout);
         await c.CreateAsync("db", "--stopped");
         (await c.A.KctlAsync("attach", "disk", "db", "--size", "1G", "--storage", "fast")).OrThrow();
         (await c.A.KctlAsync("snapshot", "vm", "db", "--name", "old")).OrThrow();
@@ -106,7 +106,7 @@ public sealed class LeftSnapshotTests(ITestOutputHelper output)
         await FailOverAsync(c, storage);
         await c.Lan.HealAsync();
         c.A.Start(settings);
-        await c.A.AnswersAsync(Timeout);
+        await c.A.AnswersAsync(WaitTimeout);
         await StatusSaysAsync(c.A, $"{storage} is probably not mounted");
 
         KctlResult refused = await c.B.KctlAsync("move", "vm", "db", "--to", c.A.Name);
@@ -149,14 +149,14 @@ public sealed class LeftSnapshotTests(ITestOutputHelper output)
     {
         await c.Lan.HealAsync();
         c.A.Start();
-        await c.A.AnswersAsync(Timeout);
+        await c.A.AnswersAsync(WaitTimeout);
     }
 
     private static string[] LeftOn(LanNode node) => Directory.GetDirectories(Path.Combine(node.VmDirectory, "vms"), "*.snapshots");
 
     /// <param name="expected">The name and the node of each snapshot, beginning with the oldest.</param>
     private static Task ListsAsync(LanNode node, string vm, params string[] expected) =>
-        Until.SeenAsync(Timeout, $"{vm} has the snapshots [{string.Join(", ", expected)}]", async () =>
+        Until.SeenAsync(WaitTimeout, $"{vm} has the snapshots [{string.Join(", ", expected)}]", async () =>
         {
             KctlResult list = await node.KctlAsync("get", "snapshots", vm, "-o", "json");
             bool isRight = list.ExitCode == 0

@@ -82,9 +82,9 @@ public sealed class LibvirtImportTests(ITestOutputHelper output)
             await IsSameAsync("an offline move");
 
             async Task KctlAsync(string words) =>
-                output.WriteLine((await cluster.A.KctlAsync(words.Split(' '), ProtectedCluster.Timeout)).OrThrow().ToString());
+                output.WriteLine((await cluster.A.KctlAsync(words.Split(' '), ProtectedCluster.WaitTimeout)).OrThrow().ToString());
 
-            Task IsSameAsync(string step) => Until.SeenAsync(ProtectedCluster.Timeout, $"the guest is the same after {step}", async () =>
+            Task IsSameAsync(string step) => Until.SeenAsync(ProtectedCluster.WaitTimeout, $"the guest is the same after {step}", async () =>
                 await observer.ExecAsync(_ask) is var answer && known.Except(answer.Stdout.Split('\n'), StringComparer.Ordinal).FirstOrDefault() is { } lost
                     ? $"'{lost}' is missing in {answer}"
                     : null);
@@ -100,8 +100,8 @@ public sealed class LibvirtImportTests(ITestOutputHelper output)
         await LibvirtOnHost.StartAsync(host);
         await Command.OutputAsync("qemu-img", "convert", "-O", "qcow2", image, host.PathOf("/root/boot.qcow2"));
         await File.WriteAllTextAsync(host.PathOf("/root/db.xml"), Domain);
-        (await host.TryAsync(["sh", "-euc", Start], ProtectedCluster.Timeout)).OrThrow();
-        await Until.SeenAsync(ProtectedCluster.Timeout, "the guest has booted in libvirt", async () =>
+        (await host.TryAsync(["sh", "-euc", Start], ProtectedCluster.WaitTimeout)).OrThrow();
+        await Until.SeenAsync(ProtectedCluster.WaitTimeout, "the guest has booted in libvirt", async () =>
             await host.RunAsync("cat", "/root/console.log") is var console && console.Contains(TestVm.ReadyLine, StringComparison.Ordinal) ? null : console);
         string identity = await host.RunAsync(_ask);
         output.WriteLine(identity);

@@ -19,7 +19,7 @@ public sealed class LostLanTests(ITestOutputHelper output)
 
         // The boot sector never releases a NIC, which prevents a live migration.
         await c.CreateAsync("stuck", "--network", "lan");
-        output.WriteLine((await c.A.KctlAsync(["detach", "nic", "--vm", "stuck", "lan"], Timeout)).Stderr);
+        output.WriteLine((await c.A.KctlAsync(["detach", "nic", "--vm", "stuck", "lan"], WaitTimeout)).Stderr);
         await ProtectedAsync(c.A, "stuck");
         await LinkAsync(c);
 
@@ -37,9 +37,9 @@ public sealed class LostLanTests(ITestOutputHelper output)
         Assert.Contains("has lost the advertised network", back.Stderr, StringComparison.Ordinal);
 
         await c.Lan.HealAsync();
-        await Until.SeenAsync(Timeout, "the node takes VMs again", async () =>
+        await Until.SeenAsync(WaitTimeout, "the node takes VMs again", async () =>
         {
-            KctlResult result = await c.B.KctlAsync(["migrate", "vm", "office", "--to", c.A.Name], Timeout);
+            KctlResult result = await c.B.KctlAsync(["migrate", "vm", "office", "--to", c.A.Name], WaitTimeout);
             return result.ExitCode == 0 ? null : result.Stderr;
         });
     });
@@ -81,7 +81,7 @@ public sealed class LostLanTests(ITestOutputHelper output)
     private static async Task LinkAsync(ProtectedCluster c)
     {
         LinkSwitch link = await LinkSwitch.CreateAsync(c.Lan, 1, [c.A, c.B]);
-        await Until.SeenAsync(Timeout, "the link works", async () =>
+        await Until.SeenAsync(WaitTimeout, "the link works", async () =>
             (await c.A.KctlAsync("set", "cluster", "--link", link.Subnet)) is { ExitCode: not 0 } early ? early.Stdout : null);
     }
 

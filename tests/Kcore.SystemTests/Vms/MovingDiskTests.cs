@@ -16,7 +16,7 @@ public sealed class MovingDiskTests(ITestOutputHelper output)
     /// <summary>The stride spreads the records over the disk, so that they land before and behind the position of the move.</summary>
     private const int DiskMiB = 16, BlockBytes = 4096, Blocks = (DiskMiB << 20) / BlockBytes, Stride = 1021;
 
-    private static readonly TimeSpan Timeout = ProtectedCluster.Timeout;
+    private static readonly TimeSpan Timeout = ProtectedCluster.WaitTimeout;
 
     /// <summary>Adds a line to <c>count</c> for each flushed record. After a failed write, <c>done</c> never appears.</summary>
     private static readonly string Writer = $"""

@@ -29,7 +29,7 @@ public sealed class PlannedWorkTests(ITestOutputHelper output)
 
         await KctlAsync(c.A, "node", "leave", first.Name);
         Assert.Equal(Text, TextIn(DiskOf(second, Vm)));
-        await Until.SeenAsync(Timeout, "only the last changes were sent without a replica", async () =>
+        await Until.SeenAsync(WaitTimeout, "only the last changes were sent without a replica", async () =>
             (await c.A.EventsAsync()).Any(e => e.Message.Contains("gets the last changes", StringComparison.Ordinal)) ? null : "no event");
     });
 

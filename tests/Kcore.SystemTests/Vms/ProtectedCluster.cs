@@ -17,7 +17,7 @@ internal sealed class ProtectedCluster(NodeLan lan)
 {
     public const string Network = "private";
 
-    public static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(3);
 
     private const long TextAt = 1 << 20;
 
@@ -87,19 +87,19 @@ internal sealed class ProtectedCluster(NodeLan lan)
         }
     }
 
-    public static Task UntilAsync(string what, Func<bool> condition) => Until.SeenAsync(Timeout, what, () => Task.FromResult(condition() ? null : "not yet"));
+    public static Task UntilAsync(string what, Func<bool> condition) => Until.SeenAsync(WaitTimeout, what, () => Task.FromResult(condition() ? null : "not yet"));
 
-    public static Task StatusSaysAsync(LanNode node, string text) => Until.SeenAsync(Timeout, $"kctl status on {node.Name} says '{text}'", async () =>
+    public static Task StatusSaysAsync(LanNode node, string text) => Until.SeenAsync(WaitTimeout, $"kctl status on {node.Name} says '{text}'", async () =>
         (await node.KctlAsync("status")).Stdout is var status && status.Contains(text, StringComparison.Ordinal) ? null : status);
 
     /// <summary>Waits until a node lists a VM once, in this state and on this node.</summary>
-    public static Task IsAsync(LanNode node, string vm, string state) => Until.SeenAsync(Timeout, $"{vm} is {state} on {node.Name}", async () =>
+    public static Task IsAsync(LanNode node, string vm, string state) => Until.SeenAsync(WaitTimeout, $"{vm} is {state} on {node.Name}", async () =>
     {
         string[] found = [.. (await node.VmsAsync()).Where(v => v.Name == vm).Select(v => $"{v.State} on {v.Node}")];
         return found.SequenceEqual([$"{state} on {node.Name}"]) ? null : string.Join(", ", found);
     });
 
-    public static Task ProtectedAsync(LanNode node, string vm) => Until.SeenAsync(Timeout, $"{vm} is protected", async () =>
+    public static Task ProtectedAsync(LanNode node, string vm) => Until.SeenAsync(WaitTimeout, $"{vm} is protected", async () =>
         (await node.VmAsync(vm)).Copy is var copy && copy is { IsComplete: true, NextNode: null } ? null : $"the replica is {copy}");
 
     /// <summary>Creates a VM on the first node with its copy on the second one, and waits until it is protected.</summary>
@@ -135,6 +135,6 @@ internal sealed class ProtectedCluster(NodeLan lan)
         await node.TerminateAsync();
         meanwhile?.Invoke();
         node.Start();
-        await node.AnswersAsync(Timeout);
+        await node.AnswersAsync(WaitTimeout);
     }
 }

@@ -33,7 +33,7 @@ public sealed class ReleasedFailoverTests(ITestOutputHelper output)
 
             // While the old node was dead, a third one may have got the replica.
             (await observer.KctlAsync("set", "vm", "protected", "--copy-on", old.Name)).OrThrow();
-            await Until.SeenAsync(ProtectedCluster.Timeout, "the old node has the replica", async () =>
+            await Until.SeenAsync(ProtectedCluster.WaitTimeout, "the old node has the replica", async () =>
             {
                 VmCopyInfo? replica = (await observer.VmAsync("protected")).Copy;
                 return replica is { IsComplete: true } && replica.Node == old.Name ? null : $"{replica}";

@@ -15,11 +15,11 @@ public sealed class RenamedVmTests(ITestOutputHelper output)
         string share = Directory.CreateDirectory(Path.Combine(c.Lan.Directory, "share")).FullName;
         await TestVm.CreateAsync(c.B, "db", Network, c.Image, "--disk", "16M", "--stopped");
         await TestVm.CreateAsync(c.C, "app", Network, c.Image, "--disk", "16M", "--stopped", "--after", "db");
-        await NodeLan.OneClusterAsync(c.Lan.Nodes, Timeout);
+        await NodeLan.OneClusterAsync(c.Lan.Nodes, WaitTimeout);
         (await c.A.KctlAsync("create", "group", "stores", "--member", "db", "--allow", "none")).OrThrow();
         (await c.A.KctlAsync("publish", "8443:db:443", "--network", Network)).OrThrow();
         (await c.A.KctlAsync("create", "schedule", "nightly", "--to", share, "--new", "--vm", "db")).OrThrow();
-        await NodeLan.OneClusterAsync(c.Lan.Nodes, Timeout);
+        await NodeLan.OneClusterAsync(c.Lan.Nodes, WaitTimeout);
 
         Assert.Equal("", (await c.A.KctlAsync("rename", "vm", "db", "shop")).OrThrow().Stderr);
 
@@ -28,7 +28,7 @@ public sealed class RenamedVmTests(ITestOutputHelper output)
 
         // Only the node of a VM can change its start order.
         await c.C.KillAsync();
-        await Until.SeenAsync(Timeout, "the node of the waiting VM is dead", async () =>
+        await Until.SeenAsync(WaitTimeout, "the node of the waiting VM is dead", async () =>
             (await c.B.VmsAsync()).Any(vm => vm.State == "Unknown") ? null : "not yet");
         string warnings = (await c.B.KctlAsync("rename", "vm", "shop", "store")).OrThrow().Stderr;
 

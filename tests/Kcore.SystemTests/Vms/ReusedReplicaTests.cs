@@ -121,12 +121,12 @@ public sealed class ReusedReplicaTests(ITestOutputHelper output)
         int pid = Assert.Single(await node.HypervisorsAsync(Vm));
         using Process hypervisor = Process.GetProcessById(pid);
         hypervisor.Kill();
-        await Until.SeenAsync(Timeout, "the VM runs again", async () =>
+        await Until.SeenAsync(WaitTimeout, "the VM runs again", async () =>
             await node.HypervisorsAsync(Vm) is [var next] && next != pid ? null : "not yet");
         await IsAsync(node, Vm, "Running");
     }
 
-    private static Task<TimeSpan> ObeysAsync(LanNode node) => Until.SeenAsync(Timeout, "the guest obeys its power button", async () =>
+    private static Task<TimeSpan> ObeysAsync(LanNode node) => Until.SeenAsync(WaitTimeout, "the guest obeys its power button", async () =>
         (await node.KctlAsync("console", "vm", Vm, "--log")).Stdout is var log && log.Contains("guest: ready", StringComparison.Ordinal)
             ? null
             : log);

@@ -10,7 +10,7 @@ namespace Kcore.SystemTests.Vms;
 
 public sealed class VmDoctorTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Timeout = ProtectedCluster.Timeout;
+    private static readonly TimeSpan Timeout = ProtectedCluster.WaitTimeout;
 
     [Fact]
     public async Task Another_node_and_its_web_UI_name_a_guest_that_saturates_its_drive_and_one_without_CPU_time()

@@ -15,7 +15,7 @@ public sealed class VmStorageTests(ITestOutputHelper output)
             await node.TerminateAsync();
             string storage = Directory.CreateDirectory(StorageOf(node)).FullName;
             node.Start(VmNodes.BiosSettings with { Variables = VmNodes.BiosSettings.Variables.Add("KCORE_STORAGE__FAST", storage) });
-            await NodeLan.OneClusterAsync(c.Lan.Nodes, Timeout);
+            await NodeLan.OneClusterAsync(c.Lan.Nodes, WaitTimeout);
         }
 
         await TestVm.CreateAsync(c.B, "db", Network, c.Image, ["--firmware", "bios"]);

@@ -52,7 +52,7 @@ public sealed class VmTrunkTests(ITestOutputHelper output)
         await HasAsync(c.B, "gw", "30");
     });
 
-    private static async Task<string> KctlAsync(LanNode node, string words) => (await node.KctlAsync(words.Split(' '), Timeout)).OrThrow().Stdout;
+    private static async Task<string> KctlAsync(LanNode node, string words) => (await node.KctlAsync(words.Split(' '), WaitTimeout)).OrThrow().Stdout;
 
     private static async Task HasAsync(LanNode node, string vm, string vlans)
     {

@@ -2,7 +2,6 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.HighAvailability;

@@ -4,7 +4,6 @@ using Kcore.Daemon.Dataplane.Probes.Links;
 using Kcore.Daemon.Operations.Placement;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Requests;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;

@@ -4,7 +4,6 @@ using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Streams;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Migration;

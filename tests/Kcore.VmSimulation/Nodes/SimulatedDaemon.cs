@@ -21,6 +21,7 @@ using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Health;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;

@@ -1,5 +1,4 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;

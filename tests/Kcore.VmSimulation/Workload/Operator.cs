@@ -1,5 +1,4 @@
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Nodes;

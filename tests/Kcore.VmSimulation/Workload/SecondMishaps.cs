@@ -1,5 +1,4 @@
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;

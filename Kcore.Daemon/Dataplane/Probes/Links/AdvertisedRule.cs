@@ -16,7 +16,7 @@ internal sealed class AdvertisedRule(NodeId self)
 
     private const int ProbesMax = 3;
 
-    private readonly Downtime _downtime = new();
+    private readonly RecentOutages _downtime = new();
     private TimeSpan? _worksSince;
     private bool _isLost;
 

@@ -2,7 +2,6 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Dataplane.Probes.Links;

@@ -2,7 +2,6 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Dataplane.Probes.Tunnels;
 

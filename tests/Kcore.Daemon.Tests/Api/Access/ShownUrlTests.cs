@@ -7,7 +7,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tests.Vms.Commands;
 using Kcore.Daemon.Tests.Vms.Images;
 using Kcore.Daemon.Vms.Images;

@@ -5,7 +5,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
 using Kcore.Contracts;
-using Kcore.Ctl.Commands;
 using Kcore.Ctl.Commands.Networks;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;

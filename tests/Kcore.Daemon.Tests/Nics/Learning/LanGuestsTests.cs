@@ -3,7 +3,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Nics.Learning;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 

@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Alerts;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Gossip;
 

@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tests.Api;
 using Kcore.Daemon.Tests.Vms.Commands;

@@ -1,7 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Tests.Operations.Health;
 

@@ -3,7 +3,6 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Tests.Operations.Health;
 

@@ -4,7 +4,6 @@ using System.Text.RegularExpressions;
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tests.Architecture;
 
 namespace Kcore.Daemon.Tests.Operations.Health;

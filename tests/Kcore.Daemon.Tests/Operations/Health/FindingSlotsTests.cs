@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tests.Catalog;
 
 namespace Kcore.Daemon.Tests.Operations.Health;

@@ -5,7 +5,6 @@ using Kcore.Daemon.Accounts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Requests;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;

@@ -5,7 +5,6 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 

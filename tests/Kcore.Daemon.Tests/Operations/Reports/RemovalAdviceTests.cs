@@ -4,7 +4,6 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
 using Kcore.Daemon.Operations.Reports;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;

@@ -1,5 +1,4 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Commands;
 using Microsoft.Extensions.DependencyInjection;
 

@@ -1,6 +1,5 @@
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Files;
 using Kcore.TestKit;

@@ -5,12 +5,11 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Vms.HighAvailability;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Health;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 

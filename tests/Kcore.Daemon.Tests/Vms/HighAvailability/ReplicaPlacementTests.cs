@@ -59,8 +59,8 @@ public sealed class ReplicaPlacementTests
         Assert.Equal(C, ReplicaPlacement.Choose(vm, A, new HashSet<NodeId>(), now));
         Assert.Equal(B, ReplicaPlacement.Choose(vm, A, new HashSet<NodeId> { C }, now));
         Assert.Equal(B, ReplicaPlacement.Choose(beside, A, new HashSet<NodeId>(), now));
-        Assert.Equal("kctl set vm web-01 --replica-on node-c", Assert.Single(Daemon.Vms.ApartFindings.Of([beside], A, now)).Next?.Command);
-        Assert.True(Assert.Single(Daemon.Vms.ApartFindings.Of([beside], A, now)).Next?.RunsAnywhere);
+        Assert.Equal("kctl set vm web-01 --replica-on node-c", Assert.Single(Daemon.Vms.Health.ApartFindings.Of([beside], A, now)).Next?.Command);
+        Assert.True(Assert.Single(Daemon.Vms.Health.ApartFindings.Of([beside], A, now)).Next?.RunsAnywhere);
     }
 
     [Theory]

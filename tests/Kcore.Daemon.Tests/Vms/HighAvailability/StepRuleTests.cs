@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.HighAvailability;
 
 namespace Kcore.Daemon.Tests.Vms.HighAvailability;

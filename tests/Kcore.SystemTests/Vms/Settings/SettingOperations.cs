@@ -108,10 +108,10 @@ internal sealed partial class SettingOperations(SettingScene scene) : IAsyncDisp
         await using NodeLan? ended = _newCluster;
     }
 
-    [GeneratedRegex(@"(?<=kctl )move disk \S+ films --storage \w+", RegexOptions.None, System.Threading.Timeout.Infinite)]
+    [GeneratedRegex(@"(?<=kctl )move disk \S+ films --storage \w+", RegexOptions.None, Timeout.Infinite)]
     private static partial Regex MoveAdvice();
 
-    [GeneratedRegex(@"(?<=kctl )attach nic --vm \S+ --network (?<network>\S+).*", RegexOptions.ExplicitCapture, System.Threading.Timeout.Infinite)]
+    [GeneratedRegex(@"(?<=kctl )attach nic --vm \S+ --network (?<network>\S+).*", RegexOptions.ExplicitCapture, Timeout.Infinite)]
     private static partial Regex NicAdvice();
 
     /// <summary>Waits for the replica. With fewer than three nodes, the VM cannot be protected.</summary>
@@ -183,7 +183,7 @@ internal sealed partial class SettingOperations(SettingScene scene) : IAsyncDisp
     private async Task<string> DeleteUnderOtherNameAsync()
     {
         await AllAsync($"set vm {Name} --protect=false", $"stop vm {Name} --force");
-        await Until.SeenAsync(Timeout, "the replica is gone", async () => (await scene.Owner.VmAsync(Name)).Copy?.ToString());
+        await Until.SeenAsync(WaitTimeout, "the replica is gone", async () => (await scene.Owner.VmAsync(Name)).Copy?.ToString());
         await scene.KctlAsync($"rename vm {Name} gone");
         return await scene.KctlAsync("delete vm gone");
     }
@@ -194,7 +194,7 @@ internal sealed partial class SettingOperations(SettingScene scene) : IAsyncDisp
         await scene.KctlAsync($"set vm {Name} --protect=false");
         await Cluster.PowerOffAsync(Cluster.B, Name);
         scene.Owner = Cluster.A;
-        await Until.SeenAsync(Timeout, "the node of the VM is known to be dead", async () =>
+        await Until.SeenAsync(WaitTimeout, "the node of the VM is known to be dead", async () =>
             (await Cluster.A.VmsAsync()).Single(vm => vm.Name == Name) is { State: not "Unknown" } vm ? vm.State : null);
         return "";
     }
@@ -208,7 +208,7 @@ internal sealed partial class SettingOperations(SettingScene scene) : IAsyncDisp
         scene.Owner = _newCluster.Nodes[0];
         await _newCluster.AddCardAsync(scene.Owner, "eth1");
         SettingScene.Start(scene.Owner, "fast");
-        await NodeLan.OneClusterAsync(_newCluster.Nodes, Timeout);
+        await NodeLan.OneClusterAsync(_newCluster.Nodes, WaitTimeout);
         return await scene.KctlAsync($"restore vm --all --from {directory}");
     }
 }

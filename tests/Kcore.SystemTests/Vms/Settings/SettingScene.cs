@@ -47,7 +47,7 @@ internal sealed class SettingScene(ProtectedCluster cluster, bool isImported)
     /// <summary>Runs a command that must succeed, and returns all its output.</summary>
     public async Task<string> KctlAsync(string words)
     {
-        KctlResult result = (await Owner.KctlAsync(words.Split(' '), Timeout)).OrThrow();
+        KctlResult result = (await Owner.KctlAsync(words.Split(' '), WaitTimeout)).OrThrow();
         return result.Stdout + result.Stderr;
     }
 

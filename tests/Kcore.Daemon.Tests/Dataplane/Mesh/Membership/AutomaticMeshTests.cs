@@ -12,7 +12,6 @@ using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Mesh.Membership;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 

@@ -4,7 +4,6 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Probes.Links;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 

@@ -2,7 +2,6 @@ using System.Net;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Probes.Links;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using static Kcore.Daemon.Tests.Dataplane.Probes.Links.LinkedCluster;
 
 namespace Kcore.Daemon.Tests.Dataplane.Probes.Links;

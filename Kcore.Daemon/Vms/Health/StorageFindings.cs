@@ -1,10 +1,9 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 
-namespace Kcore.Daemon.Vms;
+namespace Kcore.Daemon.Vms.Health;
 
 /// <summary>Finds the disks of this node's VMs that are not in their chosen storage, although the node has it.</summary>
 internal sealed class StorageFindings(VmTable table, VmDirectories directories) : IFindingSource

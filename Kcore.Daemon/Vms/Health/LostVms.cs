@@ -1,13 +1,12 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
-namespace Kcore.Daemon.Vms;
+namespace Kcore.Daemon.Vms.Health;
 
 /// <summary>
 /// Finds VMs that this node has lost: their files are there, but the database does not know them. This happens when the host was installed again, or when an older

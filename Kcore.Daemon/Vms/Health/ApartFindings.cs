@@ -1,13 +1,12 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Findings;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Migration;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
-namespace Kcore.Daemon.Vms;
+namespace Kcore.Daemon.Vms.Health;
 
 /// <summary>Finds VMs of this node that are not apart as requested. No text names another VM, which an operator may not see.</summary>
 internal sealed class ApartFindings(LocalNode self, VmTable table, ICatalog catalog) : IFindingSource

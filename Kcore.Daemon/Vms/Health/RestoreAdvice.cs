@@ -3,7 +3,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Vms.Schedules;
 
-namespace Kcore.Daemon.Vms.Commands;
+namespace Kcore.Daemon.Vms.Health;
 
 /// <summary>Finds the backup with which a VM of a dead node can continue on another one. Pure.</summary>
 internal static class RestoreAdvice

@@ -4,15 +4,13 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
-namespace Kcore.Daemon.Vms;
+namespace Kcore.Daemon.Vms.Health;
 
 /// <summary>Finds VMs of this node that do not run as wanted, and resources of the host that are not sufficient for its VMs.</summary>
 internal sealed class VmHealth(

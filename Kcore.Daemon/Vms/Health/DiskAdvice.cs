@@ -4,7 +4,7 @@ using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
-namespace Kcore.Daemon.Vms.Commands;
+namespace Kcore.Daemon.Vms.Health;
 
 /// <summary>The way to the newest data of a VM whose disk has failed on a node that still works.</summary>
 internal sealed record DiskAdvice(string Text, Remedy? Next)

@@ -1,7 +1,7 @@
 namespace Kcore.Daemon.Reconciliation;
 
 /// <summary>Adds up recent outages, so that many short ones count like a long one. Pure: the caller passes the time.</summary>
-internal sealed class Downtime
+internal sealed class RecentOutages
 {
     /// <summary>Older outages are forgotten.</summary>
     public static readonly TimeSpan Window = TimeSpan.FromMinutes(5);
