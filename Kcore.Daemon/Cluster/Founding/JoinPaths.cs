@@ -42,6 +42,12 @@ internal sealed class JoinPaths(PeerConnector connector, TimeProvider time)
     /// <param name="own">The address that this node advertises.</param>
     public static async Task<JoinRefusal?> CheckMemberAsync(PeerCalls calls, Encounter member, IPAddress own, CancellationToken token)
     {
+        // A hello has no feature level, but each one since 0.4.0 has this address. An older member would admit any newer node.
+        if (member.Hello.LocalAddress is not { } arrivedAt)
+        {
+            return JoinRefusal.MemberTooOld(member.Hello.Name);
+        }
+
         (IPEndPoint contact, IPEndPoint advertised) = (member.Endpoint, member.Hello.Endpoint);
         if (contact.Equals(advertised))
         {
@@ -49,7 +55,7 @@ internal sealed class JoinPaths(PeerConnector connector, TimeProvider time)
         }
 
         // A node in the member's own network can reach the advertised address, although it has asked the NAT router.
-        bool isTranslated = member.Hello.LocalAddress is not null && !member.Hello.LocalAddress.Equals(contact.Address);
+        bool isTranslated = !arrivedAt.Equals(contact.Address);
         bool isOutside = isTranslated && AddressScope.IsPublic(own) && !AddressScope.IsPublic(advertised.Address);
         if (!isOutside && await calls.TryOpenAsync(advertised, member.Peer, token))
         {

@@ -60,6 +60,10 @@ internal sealed record JoinRefusal(RefusalReason Reason, string Text)
                 + $"upgrade kcored on {request.Name}, it then joins by itself");
     }
 
+    public static JoinRefusal MemberTooOld(string member) => Other(
+        $"member {member} runs a version before 0.4.0, which cannot be in one cluster with this node. Upgrade that cluster to 0.4.0, "
+            + "or stop kcored on all its hosts and then install this version. This node then joins by itself");
+
     public static JoinRefusal BehindNat(string node, IPAddress advertised, IPAddress translated) => new(
         RefusalReason.BehindNat,
         $"node {node} is behind NAT: it advertises {advertised}, but its connection arrives from {translated}. "

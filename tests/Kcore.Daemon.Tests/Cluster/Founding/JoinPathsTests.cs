@@ -81,8 +81,11 @@ public sealed class JoinPathsTests : IAsyncLifetime
 
         Assert.Null(await CheckMemberAsync(_open, arrivedAt: Router, own: SecondNic));
         Assert.Equal(refused, Verdict(await CheckMemberAsync(_closed, arrivedAt: Router, own: SecondNic)));
-        Assert.Equal(refused, Verdict(await CheckMemberAsync(_closed, arrivedAt: null, own: SecondNic)));
     }
+
+    [Fact]
+    public async Task A_member_before_the_last_release_is_not_joined() =>
+        Assert.Equal(JoinRefusal.MemberTooOld("node-b"), await CheckMemberAsync(_open, arrivedAt: null, own: SecondNic));
 
     public ValueTask InitializeAsync()
     {
