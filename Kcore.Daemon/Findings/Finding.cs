@@ -83,6 +83,15 @@ internal sealed record Finding(FindingKey Key, Severity Severity, string Cause, 
             : merged with { Cause = Joined(same.Select(f => f.Wording)), Advice = null };
     }
 
+    /// <summary>Compares the lists by their content, so that a problem which is found again is equal to the last one.</summary>
+    public bool Equals(Finding? other) => other is not null
+        && (Key, Severity, Cause, Advice, Punctuation, Next, Nature, TextInCheck, IsClusterWide) == (other.Key, other.Severity,
+            other.Cause, other.Advice, other.Punctuation, other.Next, other.Nature, other.TextInCheck, other.IsClusterWide)
+        && Vms.SequenceEqual(other.Vms, StringComparer.Ordinal)
+        && (Involves is null ? other.Involves is null : other.Involves?.SequenceEqual(Involves, StringComparer.Ordinal) == true);
+
+    public override int GetHashCode() => HashCode.Combine(Key, Cause);
+
     private static string Joined(IEnumerable<string> texts)
     {
         const int TextsMax = 5;

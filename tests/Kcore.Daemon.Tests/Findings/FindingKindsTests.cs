@@ -55,6 +55,16 @@ public sealed class FindingKindsTests
         Assert.Equal("", FindingKinds.StorageNearlyFull.KeyOf(null).Object);
     }
 
+    [Fact]
+    public void A_problem_that_is_found_again_is_the_same_finding()
+    {
+        static Finding Found(string node) => FindingKinds.VlanSilent.For("lan", "no answer").WithNodes(node) with { Vms = ["db"] };
+
+        Assert.Single(new HashSet<Finding> { Found("node-a"), Found("node-a") });
+        Assert.NotEqual(Found("node-a"), Found("node-b"));
+        Assert.NotEqual(Found("node-a"), Found("node-a") with { Vms = ["web"] });
+    }
+
     private static bool IsFactory(MemberInfo member) =>
         member is MethodInfo method && method.DeclaringType == typeof(FindingKind) && method.ReturnType == typeof(Finding);
 
