@@ -94,6 +94,16 @@ internal sealed class OwnerSteps(
             return;
         }
 
+        // No command has waited for a replica that did not count, so it may lack a setting that was changed during its update.
+        if (!row.IsComplete && ReplicaSource.NeedsAnnouncement(stored, vms.Of(stored)))
+        {
+            await source.TendAsync(stored, token);
+            if (!vms.Of(stored).IsAnnounced(stored))
+            {
+                return;
+            }
+        }
+
         if (stamps is not null && !await source.IsUnchangedAsync(stored, stamps, token))
         {
             return;

@@ -1,5 +1,7 @@
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.HighAvailability;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Replication;
 using Kcore.VmSimulation.Checks;
@@ -49,7 +51,15 @@ internal sealed class PlannedWork(SimulatedCluster cluster, Promises promises, U
         peer.Machine.Note("reboots");
         await faults.ShutDownAsync(peer, peer.Daemon!);
         Demand(!await Scheduler.UntilAsync(IsGivenUp, 10 + Scheduler.Random.Next(170)), "a reboot costs a replica", vm);
+        Published<object> transfer = owner.Daemon!.Get<ProtectedVms>().Of(vm).Synchronization.Begun;
+        object earlier = transfer.Current;
         peer.Start();
+        await Scheduler.AtOnceWhenAsync(() => transfer.Current != earlier, 60);
+        Task change = users.ChangeSettingAsync(owner, vm.Name);
+        await Scheduler.AtOnceWhenAsync(() => change.IsCompleted && Counts(vm), 60);
+        Demand(
+            peer.Find(vm.Name)?.Spec.ShutdownSeconds == owner.Find(vm.Name)!.Spec.ShutdownSeconds,
+            "a replica counts without a setting that was changed during its update", vm);
         await Scheduler.AtOnceWhenAsync(() => IsGivenUp() || IsProtectedBy(owner, peer, vm), 60);
         Demand(!IsGivenUp(), "a replica gets more than the changes after a reboot", vm);
         Demand(IsProtectedBy(owner, peer, vm), "a VM is not protected after the reboot of its replica", vm);

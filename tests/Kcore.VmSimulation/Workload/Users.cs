@@ -88,6 +88,10 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         return SendAsync(node, command, vm.Name, (daemon, token) => PerformAsync(command, node, daemon, vm, other?.Name, isPatient ? default : token));
     }
 
+    /// <summary>Changes a setting that needs neither a restart nor another replica.</summary>
+    public Task ChangeSettingAsync(SimulatedNode node, string vm) => SendAsync(node, Command.Protect, vm, (daemon, _) =>
+        daemon.Get<VmChanges>().SetAsync(vm, new SetVmRequest { ShutdownTimeoutSeconds = 77 }, null, default));
+
     private static Task Ignore(VmProgress progress) => Task.CompletedTask;
 
     private static Task<DiskInfo> MoveDiskAsync(SimulatedDaemon daemon, string vm, VmDisk disk, CancellationToken token) =>
