@@ -38,7 +38,12 @@ public sealed partial class KcoreClient
 
     public Reply<ClusterKeys> RotateKey(RotateKeyRequest request) => Post(Routes.ClusterKeys, Body(request, Json.RotateKeyRequest), Json.ClusterKeys);
 
-    public Reply<JoinTokenReply> GetJoinToken() => Post(Routes.ClusterToken, [], Json.JoinTokenReply);
+    public Reply<JoinTokenReply> GetJoinToken(long? ttlSeconds = null, long? uses = null) =>
+        Post(Routes.ClusterToken.With("ttlSeconds", ttlSeconds).With("uses", uses), [], Json.JoinTokenReply);
+
+    public Reply<ImmutableArray<InvitationInfo>> ListInvitations() => List(Routes.ClusterInvitations, Json.ImmutableArrayInvitationInfo);
+
+    public Reply<ChangeReceipt> RevokeInvitation(string id) => Delete(Paths.Named(Routes.ClusterInvitations, id));
 
     public Reply<ChangeReceipt> InviteHosts(InviteRequest request) => Post(Routes.ClusterInvitations, Body(request, Json.InviteRequest));
 

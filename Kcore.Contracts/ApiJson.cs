@@ -47,6 +47,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(ClusterKeys))]
 [JsonSerializable(typeof(RotateKeyRequest))]
 [JsonSerializable(typeof(JoinTokenReply))]
+[JsonSerializable(typeof(ImmutableArray<InvitationInfo>))]
 [JsonSerializable(typeof(JoinClusterRequest))]
 [JsonSerializable(typeof(InviteRequest))]
 [JsonSerializable(typeof(ImmutableArray<LanNeighbour>))]

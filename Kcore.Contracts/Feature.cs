@@ -20,6 +20,8 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature NextReplicas = new(Unreleased, "takes a replica only after the former one has stopped counting");
     public static readonly Feature AutomaticMesh = new(Unreleased, "does not wait for the mesh before it sends over a public network");
 
+    public static readonly Feature NodeKeys = new(Unreleased, "has no key pair, so a removal cannot change the cluster key");
+
     /// <summary>The lowest feature level of a node that has the feature.</summary>
     public int Level => (int)Since;
 

@@ -24,6 +24,7 @@ public sealed record IrreversibleStep(string Command, string? Flag, string Condi
         new("kctl node remove", null, "the node is gone for good"),
         new("kctl node leave", null, "the node should leave the cluster for good"),
         new("kctl node reset", null, "the node should forget its cluster and its networks"),
+        new("kctl cluster revoke", null, "no further host needs this token"),
         new("kcored recover", null, "the lost nodes are off and never return with their disks"),
         new("kctl cluster recover-finalize", null, "no guest of a lost node still runs"),
         new("kctl network release-orphans", null, "no guest still uses these addresses"),

@@ -57,6 +57,8 @@ public sealed partial record Remedy
 
     public static Remedy ListTokens => Kctl($"get tokens").Button("Show the tokens", "listTokens");
 
+    public static Remedy ListInvitations => Kctl($"cluster invitations");
+
     public static Remedy AddNode => Kctl($"cluster token").Button("Add a node", "getJoinToken");
 
     public static Remedy RetryBridge => Kctl($"node retry-bridge").Button("Try the bridge again", "retryBridge");

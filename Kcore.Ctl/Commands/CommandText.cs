@@ -10,15 +10,14 @@ internal static class CommandText
     /// <summary>Longer words are replaced, because they can be the text of a private key. Scripts write errors to their logs.</summary>
     private const int WordMax = 100;
 
-    /// <summary>A join token contains the key of the cluster. It can consist of several words, so nothing after its beginning is written.</summary>
-    private const string TokenStart = "kcore1-";
-
     /// <summary>Returns a command line without <c>--socket</c>. Users who need it know it, and it hides the rest.</summary>
     public static string Of(ImmutableArray<string> words)
     {
         words = [.. words.Where((word, i) => word.Split('=')[0] != GlobalOptions.SocketFlag && (i == 0 || words[i - 1] != GlobalOptions.SocketFlag))];
-        string[] open = [.. words.TakeWhile(word => !word.StartsWith(TokenStart, StringComparison.OrdinalIgnoreCase)).Select(Quoted)];
-        return string.Join(' ', ["kctl", .. open, .. open.Length < words.Length ? [$"{TokenStart}..."] : Array.Empty<string>()]);
+
+        // A join token is a secret. It can consist of several words, so nothing after its beginning is written.
+        string[] open = [.. words.TakeWhile(word => !JoinTokenFormat.Begins(word)).Select(Quoted)];
+        return string.Join(' ', ["kctl", .. open, .. open.Length < words.Length ? [$"{JoinTokenFormat.Prefix}..."] : Array.Empty<string>()]);
     }
 
     public static string Quoted(string word) => word.Length > WordMax ? "..." : ShellWord.Of(word);

@@ -162,6 +162,7 @@ internal static class NameArgument
             _ when parsed.CommandResult.Command.Name == "task" => Remedy.ListTasks,
             _ when parsed.CommandResult.Command.Name == "user" => Remedy.ListUsers,
             _ when parsed.CommandResult.Command.Name == "token" => Remedy.ListTokens,
+            _ when parsed.CommandResult.Command.Name == "revoke" => Remedy.ListInvitations,
             _ when parsed.CommandResult.Command.Name == "login" => Remedy.ListLogins,
             _ => Remedy.ListVms,
         };

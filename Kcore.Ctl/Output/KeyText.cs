@@ -29,6 +29,16 @@ internal static class KeyText
         }
     }
 
+    public static void WriteInvitations(TextWriter output, ImmutableArray<InvitationInfo> invitations, TimeText times) => Table.Write(
+        output,
+        [new("ID"), new("STATE"), new("NODE"), new("CREATED"), new("EXPIRES"), new("USES"), new("USED BY")],
+        invitations.Select(one => (ImmutableArray<string>)
+        [
+            one.Id, one.State, one.Node, times.Of(one.CreatedAt), one.State == InvitationInfo.Open ? times.In(one.ExpiresAt) : "",
+            one.UsesMax is null ? $"{one.UsedBy.OrEmpty().Length}" : $"{one.UsedBy.OrEmpty().Length} of {one.UsesMax}",
+            string.Join(' ', one.UsedBy.OrEmpty()),
+        ]));
+
     public static void WriteNeighbours(TextWriter output, ImmutableArray<LanNeighbour> neighbours, TimeText times) => Table.Write(
         output,
         [new("ID"), new("ADDRESS"), new("KEY"), new("OURS"), new("CLUSTER"), new("HEARD")],

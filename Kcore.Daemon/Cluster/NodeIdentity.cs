@@ -1,5 +1,6 @@
 using System.Net;
 using System.Security.Cryptography;
+using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Persistence;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -26,6 +27,8 @@ internal sealed partial class NodeIdentity
     private const string ResetKey = "node.reset";
     private const string MeshKey = "mesh.address";
     private const string EndpointsKey = "mesh.token";
+    private const string PairKey = "node.key";
+    private const string DiscardedKey = "node.discarded";
     private const string MachineIdFile = "/etc/machine-id";
 
     private readonly MetaStore _meta;
@@ -36,13 +39,14 @@ internal sealed partial class NodeIdentity
     private volatile object? _cluster;
     private volatile object? _tokenCluster;
 
-    private NodeIdentity(MetaStore meta, NodeId id, uint boot, ulong nonce, string machine)
+    private NodeIdentity(MetaStore meta, NodeId id, uint boot, ulong nonce, string machine, string seed)
     {
         _meta = meta;
         Id = id;
         BootEpoch = boot;
         BootNonce = nonce;
         MachineId = machine;
+        KeyPair = new NodeKeyPair(Convert.FromHexString(seed));
         Duties = new(new NodeDuty((Duty)(meta.Number(DutyKey) ?? 0)));
         _tokenCluster = meta.Id(TokenKey);
         Mesh = new(StoredMesh.Parse(meta.Text(MeshKey), meta.Text(EndpointsKey)));
@@ -62,6 +66,11 @@ internal sealed partial class NodeIdentity
     public ulong BootNonce { get; }
 
     public string MachineId { get; }
+
+    public NodeKeyPair KeyPair { get; }
+
+    /// <summary>Whether this node has deleted the cluster keys after its <see cref="Departure"/>.</summary>
+    public bool HasDiscardedKeys => _meta.Number(DiscardedKey) is > 0;
 
     /// <summary>Stored before the change becomes visible, so that a drained node is still drained after a restart.</summary>
     public Duty Duty
@@ -146,17 +155,18 @@ internal sealed partial class NodeIdentity
         RandomNumberGenerator.Fill(bytes);
         NodeId id = uid is { } known ? new NodeId(known) : NodeId.FromBytes(bytes);
         uint boot = cloned ? 1 : (uint)(meta.Number(BootKey) ?? 0) + 1;
+        string seed = (uid is null ? null : meta.Text(PairKey)) ?? RandomNumberGenerator.GetHexString(2 * NodeKeyPair.SeedSize);
         if (cloned)
         {
             // Use one transaction. If only a part were stored, the node would no longer know that it is a copy.
-            meta.StartAfresh((UidKey, id.Value), (BootKey, (ulong)boot), (MachineKey, machine));
+            meta.StartAfresh((UidKey, id.Value), (BootKey, (ulong)boot), (MachineKey, machine), (PairKey, seed));
         }
         else
         {
-            meta.Set((UidKey, id.Value), (BootKey, (ulong)boot), (MachineKey, machine));
+            meta.Set((UidKey, id.Value), (BootKey, (ulong)boot), (MachineKey, machine), (PairKey, seed));
         }
 
-        return new NodeIdentity(meta, id, boot, ((ulong)boot << 32) | BitConverter.ToUInt32(bytes[16..]), machine);
+        return new NodeIdentity(meta, id, boot, ((ulong)boot << 32) | BitConverter.ToUInt32(bytes[16..]), machine, seed);
     }
 
     /// <param name="meshAddress">Null if the cluster does not use the mesh.</param>
@@ -196,6 +206,8 @@ internal sealed partial class NodeIdentity
         Volatile.Write(ref _departure, (int)departure);
     }
 
+    public void NoteDiscardedKeys() => _meta.Set((DiscardedKey, 1UL));
+
     /// <summary>Requests a reset at the next start, which <see cref="WipeIfAsked"/> performs.</summary>
     public void AskForReset(ResetScope scope) => _meta.Set((ResetKey, (ulong)scope));
 
@@ -214,7 +226,9 @@ internal sealed partial class NodeIdentity
             case ResetScope.JoinAnew:
                 List<string> contacts = meta.Contacts();
                 deleteFiles(false);
-                meta.StartAfresh((EverKey, 1UL), (TokenKey, meta.Id(TokenKey)), (EndpointsKey, meta.Text(EndpointsKey)));
+                meta.StartAfresh(
+                    (EverKey, 1UL), (TokenKey, meta.Id(TokenKey)), (EndpointsKey, meta.Text(EndpointsKey)),
+                    (HeldToken.MetaKey, meta.Text(HeldToken.MetaKey)));
                 meta.SetContacts(contacts);
                 break;
             case var scope:

@@ -17,6 +17,7 @@ using Kcore.Daemon.Operations.Departures;
 using Kcore.Daemon.Operations.Diagnosis;
 using Kcore.Daemon.Operations.Drains;
 using Kcore.Daemon.Operations.Health;
+using Kcore.Daemon.Operations.Keys;
 using Kcore.Daemon.Operations.Metrics;
 using Kcore.Daemon.Operations.Networks;
 using Kcore.Daemon.Operations.Placement;
@@ -60,7 +61,12 @@ internal static class ApiServices
             .AddSingleton<ClusterAddressSetting>()
             .AddSingleton<LinkSetting>()
             .AddSingleton<MeshSwitch>()
+            .AddSingleton<JoinRoutes>()
             .AddSingleton<Invitations>()
+            .AddSingleton<KeyCourier>()
+            .AddReconciler<KeySearch>()
+            .AddLoop<KeyDesk>((desk, token) => desk.RunAsync(token))
+            .AddSingleton<IFindingSource, KeyFindings>()
             .AddSingleton<TargetNode>()
             .AddSingleton(Proxy)
             .AddSingleton<NetworkReports>()

@@ -10,14 +10,17 @@ using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Consensus;
 using Kcore.Daemon.Consensus.Maintenance;
 using Kcore.Daemon.Consensus.Requests;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Operations.Keys;
 using Kcore.Daemon.Peers;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Persistence;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 using Microsoft.Extensions.DependencyInjection;
@@ -36,7 +39,10 @@ internal static class ClusterServices
         services
             .AddSingleton(Ring)
             .AddSingleton<PeerKeys>()
-            .AddSingleton<SideChannel>()
+            .AddSingleton<KeyMail>()
+            .AddSingleton<HeldToken>()
+            .AddSingleton(new Published<Roster>(Roster.None))
+            .AddSingleton(p => new SideChannel { Mail = p.GetRequiredService<KeyMail>() })
             .AddSingleton(p => new ClusterTls(p.GetRequiredService<KeyRing>(), p.GetRequiredService<NodeIdentity>().Id.Value, p.GetRequiredService<TimeProvider>()))
             .AddSingleton<PeerConnector>()
             .AddSingleton(p => p.GetRequiredService<PeerConnector>().Detours)
@@ -152,6 +158,7 @@ internal static class ClusterServices
             Catalog = p.GetRequiredService<CatalogStore>(),
             Consensus = p.GetRequiredService<IClusterConsensus>(),
             Observer = p.GetRequiredService<GossipReports>(),
+            AwaitsKeyChange = node => AwaitsKeyChange(p, node),
             Side = p.GetRequiredService<SideChannel>(),
             UrgencyOf = FactUrgency.Of,
             IsReport = FactUrgency.IsReport,
@@ -161,6 +168,12 @@ internal static class ClusterServices
             Time = p.GetRequiredService<TimeProvider>(),
             Logger = p.GetRequiredService<ILogger>(),
         };
+    }
+
+    private static bool AwaitsKeyChange(IServiceProvider p, NodeId node)
+    {
+        Roster roster = Rosters.Of(p.GetRequiredService<ICatalog>().Current.Current, p.GetRequiredService<NodeIdentity>().Cluster);
+        return roster.Delays(node, p.GetRequiredService<OwnKeys>().Content);
     }
 
     /// <summary>Accepts the streams for membership, catalog and keys.</summary>
@@ -173,6 +186,7 @@ internal static class ClusterServices
             [StreamKind.Hello] = cluster.HandleHelloAsync,
             [StreamKind.Join] = cluster.HandleJoinAsync,
             [StreamKind.Keys] = p.GetRequiredService<KeyRequests>().HandleAsync,
+            [StreamKind.SealedKeys] = (_, body, reply, token) => p.GetRequiredService<KeyDesk>().HandleAsync(body, reply, token),
         });
     }
 

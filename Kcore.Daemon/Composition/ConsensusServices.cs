@@ -32,6 +32,7 @@ internal static class ConsensusServices
         .AddReconciler<MaintenanceLoop>()
         .AddReconciler<StoreLoop>()
         .AddReconciler<VoterLoop>()
+        .AddReconciler<NodeKeyLoop>()
         .AddReconciler<RemovalLoop>();
 
     /// <summary>Must be called before the first loop starts.</summary>

@@ -263,6 +263,9 @@ internal static class EventTypes
     public static readonly EventType TokenCreated = new(Topic.Access, "An API token was created");
     public static readonly EventType TokenRenewed = new(Topic.Access, "An API token has a new expiry");
     public static readonly EventType TokenDeleted = new(Topic.Access, "An API token was deleted");
+    public static readonly EventType InvitationCreated = new(Topic.Access, "A node has printed a token with which hosts can join");
+    public static readonly EventType InvitationUsed = new(Topic.Access, "A host has got the cluster key with a token");
+    public static readonly EventType InvitationRevoked = new(Topic.Access, "A token with which hosts could join was revoked");
     public static readonly EventType WarningAcknowledged = new(
         Topic.Access,
         "A user has [acknowledged](findings.md#acknowledged-warnings) a warning");

@@ -193,6 +193,26 @@ internal static partial class FindingKinds
         Advice = "Check the named file",
     });
 
+    public static readonly FindingKind KeyExposed = Declare(new("cluster", "key-exposed", Severity.Warning)
+    {
+        Title = "a removed node knows the cluster key",
+        Rank = 535,
+        ListsAllGuests = true,
+        Topic = FindingTopic.Cluster,
+        Meaning = "The key has not changed within a minute after a removal. This is a failure unless the cluster has a node of 0.4.0",
+        Advice = "Upgrade all nodes, restore the quorum, or repair the nodes that `kctl cluster keys` waits for",
+    });
+
+    public static readonly FindingKind TokenRefused = Declare(new("cluster", "token-refused", Severity.Failure)
+    {
+        Title = "the join token was refused",
+        Rank = 537,
+        ListsAllGuests = true,
+        Topic = FindingTopic.Cluster,
+        Meaning = "The token of this node has expired, was revoked or used up, or has ended with a change of the cluster key",
+        Advice = "Print a new one with `kctl cluster token`, and give it to `kctl cluster join`",
+    });
+
     public static readonly FindingKind ClusterAddressVacant = Declare(new("cluster-address", "cluster-address-vacant", Severity.Failure)
     {
         Title = "no node has the address of the cluster",

@@ -60,25 +60,25 @@ public sealed class ClusterCommandTests
     [Fact]
     public void A_token_is_printed_alone_and_handed_on_as_it_is()
     {
-        Assert.Equal("kcore1-abc\n", Kctl.Against(_ => Reply("""{"token":"kcore1-abc"}"""), "cluster", "token").Out);
+        Assert.Equal("kcore2-abc\n", Kctl.Against(_ => Reply("""{"token":"kcore2-abc"}"""), "cluster", "token").Out);
         using var daemon = new FakeDaemon(_ => Reply("""{"verb":"joining","kind":"Cluster","name":"c1","node":"node-a"}"""));
 
-        (ExitCode code, string output, _) = Kctl.Run(daemon.Path, "cluster", "join", " kcore1-abc ");
+        (ExitCode code, string output, _) = Kctl.Run(daemon.Path, "cluster", "join", " kcore2-abc ");
         Assert.Equal((ExitCode.Done, "joining Cluster 'c1' on node node-a\n"), (code, output));
-        Assert.Equal("""{"token":"kcore1-abc"}""", daemon.LastBody);
+        Assert.Equal("""{"token":"kcore2-abc"}""", daemon.LastBody);
         Assert.Equal(ExitCode.Usage, Kctl.Run(daemon.Path, "cluster", "join").Code);
     }
 
     [Theory]
-    [InlineData("", "kcore1-ab", "cd")]
-    [InlineData("", " kcore1-a\r\n  b cd\n")]
-    [InlineData("kcore1-ab\r\n cd\n", "-")]
+    [InlineData("", "kcore2-ab", "cd")]
+    [InlineData("", " kcore2-a\r\n  b cd\n")]
+    [InlineData("kcore2-ab\r\n cd\n", "-")]
     public void Blanks_and_line_breaks_in_a_token_do_not_matter(string input, params string[] words)
     {
         using var daemon = new FakeDaemon(_ => Reply("""{"verb":"joining","kind":"Cluster","name":"c1","node":"node-a"}"""));
         using var kctl = new Kctl { Input = input };
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, ["cluster", "join", .. words]));
-        Assert.Equal("""{"token":"kcore1-abcd"}""", daemon.LastBody);
+        Assert.Equal("""{"token":"kcore2-abcd"}""", daemon.LastBody);
     }
 
     [Theory]

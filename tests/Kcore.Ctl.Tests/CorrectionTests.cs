@@ -47,7 +47,7 @@ public sealed class CorrectionTests
     [InlineData("node undrain", "node drain --undo")]
     [InlineData("undrain node-b", "node drain --undo node-b")]
     [InlineData("migrate web-01", "move vm web-01")]
-    [InlineData("join kcore1-abc", "cluster join kcore1-...")]
+    [InlineData("join kcore2-abc", "cluster join kcore2-...")]
     // Objects of other tools, misspelled ones, and missing ones.
     [InlineData("get netwroks", "get networks")]
     [InlineData("copy db/before db-2", "clone vm db/before db-2")]
@@ -123,7 +123,7 @@ public sealed class CorrectionTests
     {
         Assert.EndsWith(
             "Did you mean: kctl describe vm 'it'\\''s'\n", Kctl.Run("/nowhere", "descibe", "vm", "it's").Error, StringComparison.Ordinal);
-        Assert.EndsWith("Did you mean: kctl cluster join kcore1-...\n", Kctl.Run("/nowhere", "join", "kcore1-abc", "def").Error, StringComparison.Ordinal);
+        Assert.EndsWith("Did you mean: kctl cluster join kcore2-...\n", Kctl.Run("/nowhere", "join", "kcore1-abc", "def").Error, StringComparison.Ordinal);
         Assert.DoesNotContain("BEGIN", Kctl.Run("/nowhere", "create", "vm", "a", "--image", "b", "--shkey", "-----BEGIN KEY-----\n" + new string('a', 100)).Error, StringComparison.Ordinal);
     }
 

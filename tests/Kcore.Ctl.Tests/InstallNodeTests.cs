@@ -7,7 +7,7 @@ namespace Kcore.Ctl.Tests;
 /// <summary><c>kctl node install</c> on this host, and on another one by ssh.</summary>
 public sealed class InstallNodeTests : IDisposable
 {
-    private const string Token = "kcore1-aaaaaab4xq";
+    private const string Token = "kcore2-aaaaaab4xq";
 
     private readonly string _etc = Directory.CreateTempSubdirectory("etc").FullName;
     private readonly List<string> _calls = [];
@@ -24,7 +24,7 @@ public sealed class InstallNodeTests : IDisposable
 
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@node-b", "--package", package, "--disable-vxlan"));
 
-        Assert.Equal(["GET /v1/status", "POST /v1/cluster/token"], daemon.Requests);
+        Assert.Equal(["GET /v1/status", "POST /v1/cluster/token?ttlSeconds=3600&uses=1"], daemon.Requests);
         Assert.Equal(4, _calls.Count);
         Assert.Equal(["root@node-b: identity<", "root@node-b: install<the package", "ssh -G -- root@node-b<"], _calls[..3]);
         Assert.Equal($"root@node-b: join --join 10.0.0.1 --disable-vxlan<{Token}\n", _calls[3]);
@@ -261,7 +261,7 @@ public sealed class InstallNodeTests : IDisposable
     private static byte[] Answer(string line) => line switch
     {
         "GET /v1/nodes" => Reply("""[{"name":"node-a","status":"alive","version":"0.9.0"},{"name":"node-b","status":"dead","version":"0.10.0"}]"""),
-        "POST /v1/cluster/token" => Reply($$"""{"token":"{{Token}}"}"""),
+        "POST /v1/cluster/token?ttlSeconds=3600&uses=1" => Reply($$"""{"token":"{{Token}}"}"""),
         "POST /v1/cluster/invitations" => Reply("""{"verb":"invited","kind":"Host","name":"198.51.100.10:51820","node":"node-a"}"""),
         "POST /v1/cluster/join" => Reply($$"""{"verb":"joining","kind":"Cluster","name":"c1","node":"node-a"}"""),
         _ => Reply(Samples.Status()),

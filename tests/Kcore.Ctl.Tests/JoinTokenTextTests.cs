@@ -6,7 +6,7 @@ namespace Kcore.Ctl.Tests;
 
 public sealed class JoinTokenTextTests
 {
-    private static readonly string Key = JoinTokenFormat.Prefix.PadRight(JoinTokenFormat.KeyLength, 'a');
+    private static readonly string Key = JoinTokenFormat.Prefix.PadRight(JoinTokenFormat.InvitationLength, 'a');
     private static readonly string WithEndpoints = $"{Key}0bcdefghijk9";
 
     [Fact]
@@ -36,6 +36,14 @@ public sealed class JoinTokenTextTests
     [Fact]
     public void Input_without_an_end_is_cut() =>
         Assert.Equal(JoinTokenFormat.LengthMax, Read($"{Key}0{new string('a', 5000)}", "-").Length);
+
+    [Fact]
+    public void A_token_of_0_4_0_is_shorter()
+    {
+        string old = JoinTokenFormat.KeyPrefix.PadRight(JoinTokenFormat.KeyLength, 'a');
+
+        Assert.Equal(old, Read($"{old}\nfurther input\n", "-"));
+    }
 
     private static string Read(string input, params string[] words)
     {

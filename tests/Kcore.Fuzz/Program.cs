@@ -19,6 +19,7 @@ internal static class Program
         .. StoreTargets.All,
         .. PeerTargets.All,
         .. MeshTargets.All,
+        .. KeyTargets.All,
         .. CatalogTargets.All,
         .. AllocatorTargets.All,
         .. KernelTargets.All,

@@ -14,7 +14,8 @@ internal static class ClusterCommands
         new("cluster", "Show and change settings, keys, join tokens and voters (the nodes that keep the Raft log), "
             + "or test, upgrade and reboot all hosts.")
         {
-            Status(open), Set(open), TransferLeader(open), RecoverFinalize(open), Keys(open), RotateKey(open), Token(open), Join(open),
+            Status(open), Set(open), TransferLeader(open), RecoverFinalize(open), Keys(open), RotateKey(open),
+            JoinCommands.Token(open), JoinCommands.Join(open), JoinCommands.List(open), JoinCommands.Revoke(open),
             UpgradeCluster.Build(open), RebootCluster.Build(open), TestCluster.Build(open),
         };
 
@@ -108,53 +109,6 @@ internal static class ClusterCommands
         });
     }
 
-    private static Command Token(Func<ParseResult, Session> open)
-    {
-        var invite = new Option<string?>("--invite")
-        {
-            Description = "a new host that cannot reach any member, such as a rented one. This node calls it for an hour",
-            HelpName = "HOST",
-        };
-        var command = new CommandWithExamples(
-            "token",
-            "Print a token that lets other nodes join. It works for any number of nodes, until the cluster key is replaced (kctl cluster rotate-key). Keep it secret.",
-            "kctl cluster token",
-            "kctl cluster token --invite witness.example.org",
-            "kctl cluster token | ssh node-c kctl cluster join -") { invite };
-        return command.Does(open, (parsed, session) =>
-        {
-            if (parsed.GetValue(invite) is not null)
-            {
-                session.Client.InviteHosts(new InviteRequest { Hosts = parsed.Required(invite) });
-            }
-
-            Reply<JoinTokenReply> body = session.Client.GetJoinToken();
-            session.Print(body, (output, reply) => output.WriteLine(Printable.Of(reply.Token)), reply => reply.Token);
-        });
-    }
-
-    private static Command Join(Func<ParseResult, Session> open)
-    {
-        var token = new Argument<string[]>("TOKEN") { Arity = ArgumentArity.ZeroOrMore, Description = "the output of kctl cluster token on a member; - reads it from standard input" };
-        var command = new CommandWithExamples(
-            "join",
-            "Add this node to the cluster of a token.",
-            "kctl cluster join kcore1-aaaaaab4xq",
-            "ssh node-a kctl cluster token | kctl cluster join -") { token };
-        return command.Does(open, (parsed, session) =>
-        {
-            string given = JoinTokenText.Read(session.Surroundings, parsed.GetValue(token) ?? []);
-            if (given.Length == 0)
-            {
-                throw CommandFailure.Invalid(
-                    "a token is required", Remedy.Run("kctl cluster join --help"),
-                    "kctl cluster token prints one on a member of the cluster");
-            }
-
-            session.PrintReceipt(session.Client.JoinCluster(new JoinClusterRequest { Token = given }));
-        });
-    }
-
     private static Command Keys(Func<ParseResult, Session> open)
     {
         var command = new CommandWithExamples("keys", "List the IDs of the cluster keys, which protect the messages between nodes, and the nodes that have them. More than one key exists while kctl cluster rotate-key replaces it.", "kctl cluster keys");
@@ -170,7 +124,7 @@ internal static class ClusterCommands
         };
         var command = new CommandWithExamples(
             "rotate-key",
-            "Replace the cluster key, which protects the messages between nodes, on all nodes and without interruption. Join tokens with the old key stop working.",
+            "Replace the cluster key, which protects the messages between nodes, on all nodes and without interruption. All open join tokens end.",
             "kctl cluster rotate-key",
             "kctl cluster rotate-key --retire-after 1h") { retireAfter };
         return command.Does(open, (parsed, session) =>

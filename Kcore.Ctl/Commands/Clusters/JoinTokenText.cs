@@ -20,10 +20,11 @@ internal static class JoinTokenText
         // Input from a terminal does not end by itself, so reading stops at the end of the token. The daemon validates it.
         for (int next = reader.Read(); next >= 0 && token.Length < JoinTokenFormat.LengthMax; next = reader.Read())
         {
-            bool hasEndpoints = token.Length > JoinTokenFormat.KeyLength;
+            int firstPart = JoinTokenFormat.FirstPartOf(token.ToString());
+            bool hasEndpoints = token.Length > firstPart;
             bool isComplete = hasEndpoints
                 ? token[^1] == JoinTokenFormat.EndpointsEnd
-                : token.Length == JoinTokenFormat.KeyLength && next != JoinTokenFormat.EndpointsStart;
+                : token.Length == firstPart && next != JoinTokenFormat.EndpointsStart;
             if (isComplete)
             {
                 break;

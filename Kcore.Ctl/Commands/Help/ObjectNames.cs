@@ -38,6 +38,7 @@ internal static class ObjectNames
         ["alert"] = (client, _) => client.ListAlerts().Value.Select(a => a.Name),
         ["user"] = (client, _) => client.ListUsers().Value.Select(u => u.Name),
         ["token"] = (client, _) => client.ListTokens().Value.Select(t => t.Name),
+        ["invitation"] = (client, _) => client.ListInvitations().Value.Where(i => i.State == InvitationInfo.Open).Select(i => i.Id),
         ["login"] = (client, _) => client.ListLogins().Value.Select(l => l.Id),
         ["task"] = (client, _) => client.ListTasks().Value.Tasks.OrEmpty().Select(t => t.Id),
         ["warning"] = (client, _) =>
@@ -72,6 +73,7 @@ internal static class ObjectNames
         "SNAPSHOT" => command.Name == "vm" ? "snapshot of vm" : "snapshot",
         "DISK" => "disk of vm",
         "ID" when command.Name == "device" => "device",
+        "ID" when command.Name == "revoke" => "invitation",
         "FROM" or "TO" => "endpoint",
         "NAME" when group?.Name is "create" or "attach" => "",
         "NAME" when command.Name is "logs" or "ssh" => "vm",

@@ -49,7 +49,7 @@ internal static class InstallNode
             "install",
             "Add this host, or another one by ssh, to a cluster.",
             "kctl node install --ssh root@node-b --package out/kcore.deb",
-            "kctl node install --token kcore1-aaaaaab4xq --join 192.0.2.11",
+            "kctl node install --token kcore2-aaaaaab4xq --join 192.0.2.11",
             "kctl node install --ssh admin@node-c --witness") { token, join, disableVxlan, witness, site, ssh, package };
         return command.Does(open, (parsed, session) =>
         {
@@ -190,21 +190,28 @@ internal static class InstallNode
         StatusReport? first = null;
         return Await(session, status =>
         {
+            JoinRefusalInfo? refusal = status.JoinRefusal;
+            if (refusal is not null && JoinReasons.EndsToken(refusal.Reason))
+            {
+                return joined is null ? Missing(status with { JoinRefusal = null }, joined) : throw Refused(refusal, []);
+            }
+
             // A refusal in the first status may be older than the user's repair, so only a later attempt counts.
             first ??= status;
-            JoinRefusalInfo? refusal = status.JoinRefusal;
             if (refusal is null || refusal.Reason == JoinReasons.Other || refusal.At == first.JoinRefusal?.At)
             {
                 return Missing(status, joined);
             }
 
-            var problem = new Problem(
-                ErrorCode.FailedPrecondition,
-                $"this host cannot join through node {refusal.Member}: {refusal.Text}",
-                ["kcored keeps asking, and joins by itself when the cause is gone"],
-                Remedy.ShowStatus);
-            throw new CommandFailure(problem with { Reason = refusal.Reason });
+            throw Refused(refusal, ["kcored keeps asking, and joins by itself when the cause is gone"]);
         });
+    }
+
+    private static CommandFailure Refused(JoinRefusalInfo refusal, string[] details)
+    {
+        string message = $"this host cannot join through node {refusal.Member}: {refusal.Text}";
+        var problem = new Problem(ErrorCode.FailedPrecondition, message, [.. details], Remedy.ShowStatus);
+        return new CommandFailure(problem with { Reason = refusal.Reason });
     }
 
     /// <summary>Returns why the node is not a member yet, or null.</summary>
@@ -214,7 +221,7 @@ internal static class InstallNode
         if (joined is null && status.Phase is "left" or "removed")
         {
             throw new CommandFailure(new Problem(
-                ErrorCode.FailedPrecondition, $"node {status.Node} is out of its cluster", ["with --token, it joins without a reset"],
+                ErrorCode.FailedPrecondition, $"node {status.Node} is out of its cluster", ["with --token, it joins again; after a reset, it begins a new cluster"],
                 Remedy.Run("kctl node reset")));
         }
 
@@ -225,7 +232,9 @@ internal static class InstallNode
 
         if (status.Phase != "member" || (joined is not null && status.ClusterId != joined.Name))
         {
-            return $"node {status.Node} looks for {(joined is null ? "a cluster" : $"cluster {joined.Name}")}";
+            return joined is null
+                ? $"node {status.Node} looks for a cluster"
+                : $"node {status.Node} looks for cluster {joined.Name}{string.Concat(joined.Warnings?.Select(text => $": {text}") ?? [])}";
         }
 
         // The list of members arrives a moment after the node has joined.
@@ -238,7 +247,6 @@ internal static class InstallNode
     {
         Surroundings around = session.Surroundings;
         StatusReport status = session.Client.GetStatus().Value;
-        string token = session.Client.GetJoinToken().Value.Token;
 
         // Nobody outside reaches an address in the mesh, but the token then names members.
         string? own =
@@ -261,6 +269,7 @@ internal static class InstallNode
         }
 
         SshInvitation.Send(session, target);
+        string token = session.Client.GetJoinToken(ttlSeconds: (long)TimeSpan.FromHours(1).TotalSeconds, uses: 1).Value.Token;
 
         using var tokenLine = new MemoryStream(Encoding.ASCII.GetBytes(token + "\n"));
         shell.Do("the join", ["join", .. JoinOptions(session, settings with { Hosts = hosts })], tokenLine);

@@ -73,7 +73,7 @@ internal static class NodeCommands
         var force = new Option<bool>("--force") { Description = "also if it is alive or has guests. No other guest gets the addresses of these guests" };
         var command = new CommandWithExamples(
             "remove",
-            "Remove a dead node. To join again, it needs kctl node reset.",
+            "Remove a dead node, and replace the cluster key. To join again, the host needs a new token.",
             "kctl node remove node-b") { node, force };
         return command.Does(open, (parsed, session) => session.PrintReceipt(
             session.Client.RemoveNode(parsed.Required(node), parsed.GetValue(force))));

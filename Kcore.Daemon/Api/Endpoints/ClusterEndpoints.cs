@@ -1,10 +1,12 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Operations.Departures;
+using Kcore.Daemon.Operations.Keys;
 using Kcore.Daemon.Operations.Networks;
 using Kcore.Daemon.Operations.Reports;
 using Kcore.Daemon.Requests;
@@ -16,7 +18,8 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// <summary>The routes of the cluster as a whole: members, settings, keys, joining and recovery.</summary>
 internal sealed class ClusterEndpoints(
     ClusterReports cluster, NetworkService networks, AddressDecisions addresses, KeyReports keys, NodeDepartures departures, HttpsSetting https,
-    ClusterAddressSetting address, LinkSetting links, MeshSwitch mesh, Invitations invitations, TotpRequirement totp) : IApiEndpoints
+    ClusterAddressSetting address, LinkSetting links, MeshSwitch mesh, Invitations invitations, JoinRoutes routes,
+    TotpRequirement totp) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -39,16 +42,35 @@ internal sealed class ClusterEndpoints(
             .Answers(_ => keys.Report()),
         Post<RotateKeyRequest, ClusterKeys>(Admin, "/v1/cluster/keys", "rotateKey", "Starts a rotation of the cluster key.")
             .Answers((_, request) => keys.Rotate(request)),
-        Post<JoinTokenReply>(Admin, "/v1/cluster/token", "getJoinToken", "Returns the token for another node, which contains the cluster key.")
-            .Answers(_ => keys.Token()),
+        Post<JoinTokenReply>(Admin, "/v1/cluster/token?ttlSeconds&uses", "getJoinToken",
+            "Creates an invitation, and returns its token. By default, any number of hosts can join with it for a day.")
+            .Answers(call => invitations.CreateAsync(NumberOf(call, "ttlSeconds"), NumberOf(call, "uses"), call.Token)),
+        Get<ImmutableArray<InvitationInfo>>(
+                Admin, "/v1/cluster/invitations", "listInvitations", "Lists the invitations, without their tokens.")
+            .Answers(_ => invitations.List()),
+        Delete<ChangeReceipt>(Admin, "/v1/cluster/invitations/{name}", "revokeInvitation", "Ends the token of an invitation.")
+            .Answers(call => invitations.RevokeAsync(call.Name, call.Token)),
         Post<InviteRequest, ChangeReceipt>(
                 Admin, "/v1/cluster/invitations", "inviteHosts", "Calls hosts that are about to join, for an hour.")
-            .Answers((call, request) => invitations.InviteAsync(request, call.Token)),
+            .Answers((call, request) => routes.InviteAsync(request, call.Token)),
         Post<JoinClusterRequest, ChangeReceipt>(Admin, "/v1/cluster/join", "joinCluster", "Moves this node into the cluster of a token.")
-            .Answers((_, request) => keys.Join(request) is var receipt && departures.JoinAnew() ? receipt with { Verb = "joining" } : receipt),
+            .Answers((call, request) => JoinAsync(request, call.Token)),
         Get<ImmutableArray<LanNeighbour>>(Admin, "/v1/neighbours", "listNeighbours", "Lists the nodes on the LAN, also of other clusters.")
             .Answers(_ => keys.Neighbours()),
     ];
+
+    private static long? NumberOf(ApiCall call, string parameter) => call.Text(parameter) switch
+    {
+        null => null,
+        var text when long.TryParse(text, CultureInfo.InvariantCulture, out long number) => number,
+        var text => throw Errors.Invalid($"{parameter} is '{text}', not a number"),
+    };
+
+    private async Task<ChangeReceipt> JoinAsync(JoinClusterRequest request, CancellationToken token)
+    {
+        ChangeReceipt receipt = await keys.JoinAsync(request, token);
+        return departures.JoinAnew() ? receipt with { Verb = "joining" } : receipt;
+    }
 
     private Task<ChangeReceipt> SetAsync(ClusterSettingsRequest request, ApiCaller? caller, CancellationToken token) => request switch
     {

@@ -446,7 +446,11 @@ internal static partial class FactCodec
         return v ?? (ObjectName.IsValid(row.Name) ? row : throw new WireFormatException("not the name of a VM"));
     }
 
-    private static AdmissionFact Admission(ref MapFields f, AdmissionFact? v) => new(new NodeId(f.Id(1, v?.Node.Value)), f.Id(2, v?.Store), f.Text(3, v?.Name));
+    private static AdmissionFact Admission(ref MapFields f, AdmissionFact? v) =>
+        new(new NodeId(f.Id(1, v?.Node.Value)), f.Id(2, v?.Store), f.Text(3, v?.Name))
+        {
+            Key = Cluster.Trust.PublicNodeKey.Field(ref f, 4, v?.Key),
+        };
 
     private static RemovalFact Removal(ref MapFields f, RemovalFact? v) => new(new NodeId(f.Id(1, v?.Node.Value)), f.Text(2, v?.Name));
 

@@ -221,6 +221,11 @@ internal sealed record SettingFact(string Name, string Value, ClaimStamp Stamp)
     /// <summary>Begins the names of <see cref="Vms.Images.ClusterImages.Deletions"/>.</summary>
     public const string ImageDeletion = "deleted-image/";
 
+    /// <summary>Begins the names of the settings about join tokens.</summary>
+    public const string Invitation = "invitation/";
+
+    public bool IsInvitation => Name.StartsWith(Invitation, StringComparison.Ordinal);
+
     public bool IsImageDeletion => Name.StartsWith(ImageDeletion, StringComparison.Ordinal);
 }
 
@@ -347,7 +352,11 @@ public enum ReplicationEnd
 
 /// <summary>A node that the cluster has admitted.</summary>
 /// <param name="Store">The id of its Raft store.</param>
-public sealed record AdmissionFact(NodeId Node, UInt128 Store, string Name) : CommittedFact;
+public sealed record AdmissionFact(NodeId Node, UInt128 Store, string Name) : CommittedFact
+{
+    /// <summary>New cluster keys are sealed to it. Null until the leader has recorded it.</summary>
+    public Cluster.Trust.PublicNodeKey? Key { get; init; }
+}
 
 /// <summary>A node that the cluster has removed. Its id can never return. Its facts are ignored, except its decisions about overlays and settings.</summary>
 /// <param name="Name">The name that the node had. Another node may use it now.</param>

@@ -58,6 +58,11 @@ internal sealed partial class ClusterLoop
             return JoinReply.Refused(JoinRefusal.Other("this node is about to move to another cluster"));
         }
 
+        if (parts.AwaitsKeyChange(origin.Node))
+        {
+            return JoinReply.Refused(JoinRefusal.Other("the cluster is changing its key, because a node was removed"));
+        }
+
         bool isInMesh = parts.Underlay.Current.IsInMesh;
         if (request.IsInMesh != isInMesh)
         {

@@ -120,7 +120,7 @@ internal sealed partial class ClusterLoop
             null,
             [],
             $"this node {(departure == Departure.Left ? "has left" : "was removed from")} its cluster "
-                + "(kctl node reset, or kctl cluster join TOKEN)"));
+                + "(kctl cluster join TOKEN joins it again, and kctl node reset begins a new one)"));
         View.Replace(NoMembers);
         Announce(null);
         while (true)

@@ -49,6 +49,9 @@ internal sealed record ClusterLoopParts
 
     public required IGossipObserver Observer { get; init; }
 
+    /// <summary>Whether a node must wait for its admission, because a removed host could use the old key to join under a new id.</summary>
+    public Func<NodeId, bool> AwaitsKeyChange { get; init; } = _ => false;
+
     public SideChannel Side { get; init; } = new();
 
     public UrgencyOf UrgencyOf { get; init; } = (_, _) => Urgency.AtOnce;

@@ -35,6 +35,9 @@ internal enum StreamKind : byte
     Relay = 11,
 
     Keys = 32,
+
+    /// <summary>One datagram of <see cref="Trust.KeyEnvelope"/> in each direction. An empty frame means that there is no answer.</summary>
+    SealedKeys = 33,
 }
 
 /// <summary>

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 using Kcore.Transfers.Formats;
 
@@ -13,7 +14,8 @@ internal sealed class ClusterKeyFileException(string message) : Exception(messag
 /// Reads and writes the file with the cluster keys (<c>/etc/kcore/cluster.key</c>). Before the first rotation, it has one line with 32 bytes as 64
 /// hexadecimal digits or in base64. <c>openssl rand -hex 32</c> and <c>openssl rand -base64 32</c> both create a valid file. Afterwards it has one
 /// line for each key, oldest first. The fields are state, generation, 64 hexadecimal digits, overlap in seconds, and the time of activation in
-/// seconds since 1970 or a dash. Lines that begin with # are ignored. The mode is 0600. A file that group or others can access is refused, because
+/// seconds since 1970 or a dash. A key that follows a removal has a sixth field, <c>NODE:CLUSTER:EPOCH</c> (<see cref="RemovalMark"/>).
+/// Lines that begin with # are ignored. The mode is 0600. A file that group or others can access is refused, because
 /// its keys may be known to them.
 /// </summary>
 internal static class ClusterKeyFile
@@ -24,7 +26,7 @@ internal static class ClusterKeyFile
         UnixFileMode.GroupRead | UnixFileMode.GroupWrite | UnixFileMode.GroupExecute |
         UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.OtherExecute;
 
-    // Enough for four lines of about 110 bytes and some comments.
+    // Enough for four lines of about 180 bytes and some comments.
     private const int MaxFileBytes = 2048;
 
     private const string Heading = "# Kcore cluster keys, oldest first: state, generation, key, overlap in seconds, active since. See: kctl cluster keys";
@@ -142,7 +144,7 @@ internal static class ClusterKeyFile
                 continue;
             }
 
-            if (count == 5)
+            if (count == fields.Length)
             {
                 return null;
             }
@@ -151,7 +153,8 @@ internal static class ClusterKeyFile
         }
 
         DateTimeOffset? since = null;
-        if (count != 5
+        RemovalMark? after = count == 6 ? ReadMark(Encoding.ASCII.GetString(line[fields[5]])) : null;
+        if ((count != 5 && after is null)
             || !(line[fields[0]].SequenceEqual("staged"u8) || line[fields[0]].SequenceEqual("active"u8) || line[fields[0]].SequenceEqual("retiring"u8))
             || !uint.TryParse(line[fields[1]], NumberStyles.None, CultureInfo.InvariantCulture, out uint generation) || generation > KeyName.MaxGeneration
             || !uint.TryParse(line[fields[3]], NumberStyles.None, CultureInfo.InvariantCulture, out uint overlap)
@@ -161,8 +164,17 @@ internal static class ClusterKeyFile
             return null;
         }
 
-        return (new RingKey(generation, secret, TimeSpan.FromSeconds(overlap), since), line[fields[0]].SequenceEqual("active"u8));
+        var key = new RingKey(generation, secret, TimeSpan.FromSeconds(overlap), since) { After = after };
+        return (key, line[fields[0]].SequenceEqual("active"u8));
     }
+
+    private static RemovalMark? ReadMark(string text) =>
+        text.Split(':') is [var node, var cluster, var epoch]
+        && UInt128.TryParse(node, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 removed)
+        && UInt128.TryParse(cluster, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 id)
+        && uint.TryParse(epoch, NumberStyles.None, CultureInfo.InvariantCulture, out uint number)
+            ? new RemovalMark(new NodeId(removed), new ClusterRef(id, number))
+            : null;
 
     private static bool TryReadTime(ReadOnlySpan<byte> text, out DateTimeOffset? time)
     {
@@ -212,6 +224,7 @@ internal static class ClusterKeyFile
             string state = key.Secret.KeyId == ring.Active ? "active" : key.Name < ring.ActiveKey.Name ? "retiring" : "staged";
             text.Append(CultureInfo.InvariantCulture, $"{state} {key.Generation} {Hex(key)} {(long)key.Overlap.TotalSeconds} ")
                 .Append(key.ActiveSince is { } since ? since.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture) : "-")
+                .Append(key.After is { } after ? $" {after.Node.Value:x32}:{after.Cluster.Id:x32}:{after.Cluster.Epoch}" : "")
                 .Append('\n');
         }
 

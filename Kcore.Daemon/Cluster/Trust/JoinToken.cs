@@ -7,33 +7,39 @@ using Kcore.Gossip.Wire.Sealing;
 
 namespace Kcore.Daemon.Cluster.Trust;
 
+/// <param name="Issuer">The key of the node that has printed the token. Only that node can read the secret.</param>
+internal sealed record InvitationTicket(PublicNodeKey Issuer, UInt128 Secret)
+{
+    /// <summary>Omits the secret, so that it cannot appear in a log.</summary>
+    public override string ToString() => "invitation";
+}
+
 /// <summary>
-/// A cluster key as one line of text that an operator can copy. <see cref="JoinTokenFormat"/> has the layout of the text. Each part is
-/// base32 of big-endian bytes, followed by the first 4 bytes of their SHA-256. The first part has generation (4), secret (32) and cluster
-/// id (16). The second has for each endpoint the length of its address (1), the address and the port (2).
-/// Anyone with the token can join, so it is as secret as the key.
+/// One line of text with which a node gets the cluster key. <see cref="JoinTokenFormat"/> has the layout of the text. Each part is base32
+/// of big-endian bytes, followed by the first 4 bytes of their SHA-256. The first part has the key of the issuer (32), the secret (16) and
+/// the cluster id (16). In a token of 0.4.0, it has generation (4), cluster key (32) and cluster id. The second part has for each endpoint
+/// the length of its address (1), the address and the port (2).
 /// </summary>
-/// <param name="Key">The active key of the cluster.</param>
+/// <param name="Key">The active key of the cluster, in a token of 0.4.0. Null if the token is an <see cref="Invitation"/>.</param>
 /// <param name="Cluster">The cluster that the token is for. It lets a node detect a wrong token early.</param>
-internal sealed record JoinToken(RingKey Key, UInt128 Cluster)
+internal sealed record JoinToken(RingKey? Key, UInt128 Cluster)
 {
     public const int EndpointsMax = 5;
 
-    private const int Body = 4 + ClusterSecret.Size + 16, SumSize = 4;
+    private const int IdSize = 16, SumSize = 4;
+
+    public InvitationTicket? Invitation { get; init; }
 
     /// <summary>The WireGuard ports of members that a new node may reach.</summary>
     public ValueList<IPEndPoint> Endpoints { get; init; } = [];
 
     public string Print()
     {
-        Span<byte> bytes = stackalloc byte[Body];
-        BinaryPrimitives.WriteUInt32BigEndian(bytes, Key.Generation);
-        Key.Secret.CopyTo(bytes[4..]);
-        BinaryPrimitives.WriteUInt128BigEndian(bytes[(4 + ClusterSecret.Size)..], Cluster);
-        string key = JoinTokenFormat.Prefix + Encode(bytes);
-        CryptographicOperations.ZeroMemory(bytes);
+        string first = Invitation is null
+            ? JoinTokenFormat.KeyPrefix + Encode([.. BytesOf(Key!), .. BytesOf(Cluster)])
+            : JoinTokenFormat.Prefix + Encode([.. Invitation.Issuer.ToBytes(), .. BytesOf(Invitation.Secret), .. BytesOf(Cluster)]);
         byte[] endpoints = [.. Endpoints.SelectMany(BytesOf)];
-        return endpoints is [] ? key : key + JoinTokenFormat.EndpointsStart + Encode(endpoints) + JoinTokenFormat.EndpointsEnd;
+        return endpoints is [] ? first : first + JoinTokenFormat.EndpointsStart + Encode(endpoints) + JoinTokenFormat.EndpointsEnd;
     }
 
     /// <summary>Parses a token. Returns false if it is incomplete or a character is wrong, because the checksum then differs.</summary>
@@ -41,33 +47,55 @@ internal sealed record JoinToken(RingKey Key, UInt128 Cluster)
     {
         token = null;
         ReadOnlySpan<char> trimmed = text.AsSpan().Trim();
-        if (trimmed.Length is < JoinTokenFormat.KeyLength or > JoinTokenFormat.LengthMax
-            || !trimmed.StartsWith(JoinTokenFormat.Prefix, StringComparison.OrdinalIgnoreCase))
+        int length = JoinTokenFormat.FirstPartOf(trimmed);
+        if (trimmed.Length < length || trimmed.Length > JoinTokenFormat.LengthMax || !JoinTokenFormat.Begins(trimmed))
         {
             return false;
         }
 
-        byte[]? bytes = Decode(trimmed[JoinTokenFormat.Prefix.Length..JoinTokenFormat.KeyLength]);
-        ValueList<IPEndPoint>? endpoints = trimmed[JoinTokenFormat.KeyLength..] switch
+        byte[]? bytes = Decode(trimmed[JoinTokenFormat.Prefix.Length..length]);
+        ValueList<IPEndPoint>? endpoints = trimmed[length..] switch
         {
             [] => [],
             [JoinTokenFormat.EndpointsStart, .. var part, JoinTokenFormat.EndpointsEnd] => EndpointsIn(Decode(part)),
             _ => null,
         };
-        uint generation = bytes is null ? uint.MaxValue : BinaryPrimitives.ReadUInt32BigEndian(bytes);
-        if (bytes is null || endpoints is null || generation > KeyName.MaxGeneration)
+        if (bytes is null || endpoints is null)
         {
             return false;
         }
 
+        var read = new JoinToken(Key: null, BinaryPrimitives.ReadUInt128BigEndian(bytes.AsSpan(^IdSize))) { Endpoints = endpoints };
+        if (length == JoinTokenFormat.InvitationLength)
+        {
+            UInt128 secret = BinaryPrimitives.ReadUInt128BigEndian(bytes.AsSpan(PublicNodeKey.Size));
+            token = read with { Invitation = new InvitationTicket(PublicNodeKey.FromBytes(bytes), secret) };
+            return true;
+        }
+
+        uint generation = BinaryPrimitives.ReadUInt32BigEndian(bytes);
         var key = new RingKey(generation, new ClusterSecret(bytes.AsSpan(4, ClusterSecret.Size)), RingKey.DefaultOverlap, null);
-        token = new JoinToken(key, BinaryPrimitives.ReadUInt128BigEndian(bytes.AsSpan(4 + ClusterSecret.Size))) { Endpoints = endpoints };
-        CryptographicOperations.ZeroMemory(bytes);
-        return true;
+        token = generation <= KeyName.MaxGeneration ? read with { Key = key } : null;
+        return token is not null;
     }
 
     /// <summary>Omits the key, so that it cannot appear in a log.</summary>
     public override string ToString() => $"token for cluster {Cluster:x32}";
+
+    private static byte[] BytesOf(UInt128 number)
+    {
+        byte[] bytes = new byte[IdSize];
+        BinaryPrimitives.WriteUInt128BigEndian(bytes, number);
+        return bytes;
+    }
+
+    private static byte[] BytesOf(RingKey key)
+    {
+        byte[] bytes = new byte[4 + ClusterSecret.Size];
+        BinaryPrimitives.WriteUInt32BigEndian(bytes, key.Generation);
+        key.Secret.CopyTo(bytes.AsSpan(4));
+        return bytes;
+    }
 
     private static byte[] BytesOf(IPEndPoint endpoint)
     {

@@ -19,18 +19,22 @@ internal sealed record KeyHolding(ImmutableArray<KeyName> Held, KeyName Active)
     /// <summary>The key of the fact within its origin.</summary>
     public const string Key = "k";
 
+    /// <summary>The node's own public key, which the leader records in the Raft log. Null from 0.4.0.</summary>
+    public PublicNodeKey? NodeKey { get; init; }
+
     public KeyName Newest => Held.Max();
 
     public bool Holds(uint id) => Held.Any(k => k.Id == id);
 
-    public bool Equals(KeyHolding? other) => other is not null && Active == other.Active && Held.SequenceEqual(other.Held);
+    public bool Equals(KeyHolding? other) =>
+        other is not null && Active == other.Active && NodeKey == other.NodeKey && Held.SequenceEqual(other.Held);
 
     public override int GetHashCode() => HashCode.Combine(Active, Held.Length);
 
     public ReadOnlyMemory<byte> Encode()
     {
         var writer = new MessagePackWriter(new ArrayBufferWriter<byte>(64));
-        writer.WriteMapHeader(2);
+        writer.WriteMapHeader(NodeKey is null ? 2 : 3);
         writer.WriteUInt64(1);
         writer.WriteUInt64(Active.Id);
         writer.WriteUInt64(2);
@@ -40,6 +44,12 @@ internal sealed record KeyHolding(ImmutableArray<KeyName> Held, KeyName Active)
             writer.WriteArrayHeader(2);
             writer.WriteUInt64(key.Id);
             writer.WriteUInt64(key.Generation);
+        }
+
+        if (NodeKey is not null)
+        {
+            writer.WriteUInt64(3);
+            writer.WriteBinary(NodeKey.ToBytes());
         }
 
         return writer.Finish();
@@ -66,6 +76,7 @@ internal sealed record KeyHolding(ImmutableArray<KeyName> Held, KeyName Active)
     private static KeyHolding? Decode(ReadOnlyMemory<byte> bytes)
     {
         uint active = 0;
+        PublicNodeKey? nodeKey = null;
         var held = new SortedSet<KeyName>();
         var reader = new MessagePackReader(bytes);
         for (int left = reader.ReadMapHeader(16); left > 0; left--)
@@ -86,10 +97,11 @@ internal sealed record KeyHolding(ImmutableArray<KeyName> Held, KeyName Active)
                     }
 
                     break;
+                case 3: nodeKey = PublicNodeKey.Read(ref reader); break;
                 default: reader.Skip(); break;
             }
         }
 
-        return held.Any(k => k.Id == active) ? new KeyHolding([.. held], held.Last(k => k.Id == active)) : null;
+        return held.Any(k => k.Id == active) ? new KeyHolding([.. held], held.Last(k => k.Id == active)) { NodeKey = nodeKey } : null;
     }
 }

@@ -12,7 +12,8 @@ namespace Kcore.Daemon.Cluster.Trust;
 
 /// <summary>Reads which keys the other members have, executes the step that <see cref="KeyRotation"/> returns, and publishes which keys this node has.</summary>
 internal sealed partial class KeyLoop(
-    OwnKeys keys, PeerKeys peers, NodeIdentity identity, ClusterLoop cluster, PeerConnector connector, EventLog events, TimeProvider time, ILogger logger)
+    OwnKeys keys, PeerKeys peers, KeyRequests requests, Published<Roster> roster, NodeIdentity identity, ClusterLoop cluster,
+    PeerConnector connector, EventLog events, TimeProvider time, ILogger logger)
     : Reconciler<(KeyStep Step, RingContent Own)>("the cluster keys", time, logger, longestPause: TimeSpan.FromSeconds(10))
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
@@ -29,14 +30,21 @@ internal sealed partial class KeyLoop(
         GossipView view = read.Read(cluster.View, PeerKeys.Changes);
         RingContent own = read.Read(keys.Status).Content;
         peers.Read(view);
-        if (read.Read(cluster.State).Phase != ClusterPhase.Member)
+        ClusterPhase phase = read.Read(cluster.State).Phase;
+        if (phase is ClusterPhase.Left or ClusterPhase.Removed && !identity.HasDiscardedKeys)
+        {
+            yield return (new KeyStep.Discard(), own);
+        }
+
+        if (phase != ClusterPhase.Member)
         {
             yield break;
         }
 
-        KeyStep? step = KeyRotation.Next(own.Holding, [.. view.Members.Members.Where(m => m.IsActive && m.Id != identity.Id).Select(m => m.Id)], peers.Stated);
+        IEnumerable<NodeId> live = view.Members.Members.Where(m => m.IsActive && m.Id != identity.Id).Select(m => m.Id);
+        KeyStep? step = KeyRotation.Next(own, read.Read(roster), live, peers.Stated);
         _settledSince = step is KeyStep.Retire ? _settledSince ?? Now : null;
-        if (step is KeyStep.Retire && !IsOverlapOver(own.ActiveKey))
+        if (step is KeyStep.Retire && !IsOverlapOver(own))
         {
             read.Within(PollInterval);
         }
@@ -45,7 +53,7 @@ internal sealed partial class KeyLoop(
             yield return (step, own);
         }
 
-        if (view.Members.Self != identity.Id || !own.Holding.Equals(peers.Stated.GetValueOrDefault(identity.Id)))
+        if (view.Members.Self != identity.Id || !HoldingOf(own).Equals(peers.Stated.GetValueOrDefault(identity.Id)))
         {
             yield return (new KeyStep.Publish(), own);
         }
@@ -58,6 +66,12 @@ internal sealed partial class KeyLoop(
         RingContent own = due.Own;
         switch (due.Step)
         {
+            case KeyStep.Discard:
+                return requests.TryDiscard() ? null : new StepFailure("");
+            case KeyStep.Replace replace:
+                var made = new RingKey(replace.Generation, ClusterKeyFile.NewSecret(), TimeSpan.Zero, null) { After = replace.After };
+                return Change(own, own.Without(replace.Drop).With(made), () => events.Add(
+                    EventTypes.KeyStaged, $"a rotation to cluster key {made.Name.Text} begins, because a node was removed", $"{identity.Id}"));
             case KeyStep.Fetch fetch:
                 return await FetchAsync(fetch, own, token);
             case KeyStep.Renumber renumber:
@@ -85,12 +99,15 @@ internal sealed partial class KeyLoop(
                     }
                 });
             default:
-                await cluster.PutAsync([new LocalWrite(KeyHolding.Key, KeyHolding.Kind, own.Holding.Encode())], token);
+                await cluster.PutAsync([new LocalWrite(KeyHolding.Key, KeyHolding.Kind, HoldingOf(own).Encode())], token);
                 return null;
         }
     }
 
-    private bool IsOverlapOver(RingKey active) => active.ActiveSince is not { } since || (Now - _settledSince >= Settle && Time.GetUtcNow() >= since + active.Overlap);
+    private KeyHolding HoldingOf(RingContent own) => own.Holding with { NodeKey = identity.KeyPair.Public };
+
+    private bool IsOverlapOver(RingContent own) => own.ActiveKey.ActiveSince is not { } since
+        || (Now - _settledSince >= Settle && (own.SpansRemoval || Time.GetUtcNow() >= since + own.ActiveKey.Overlap));
 
     /// <returns>A failure without a cause if the keys were not stored. <see cref="OwnKeys"/> reports the cause.</returns>
     private StepFailure? Change(RingContent from, RingContent to, Action? then = null)
@@ -117,7 +134,7 @@ internal sealed partial class KeyLoop(
             (RingKey? key, cause) = await AskAsync(fetch.Key, member, token);
             if (key is not null)
             {
-                return Change(own, (fetch.Drop is { } dropped ? own.Without(dropped) : own).With(key), () => Log.Received(Logger, key.Name.Text, member.Name));
+                return Change(own, own.Without(fetch.Drop).With(key), () => Log.Received(Logger, key.Name.Text, member.Name));
             }
         }
 
@@ -129,9 +146,8 @@ internal sealed partial class KeyLoop(
         string cause;
         try
         {
-            UInt128 here = cluster.State.Current.Cluster?.Id ?? default;
-            (_, ReadOnlyMemory<byte> body) = await connector.CallAsync(holder.Endpoint, StreamKind.Keys, new KeyRequest(here, wanted.Id).Encode(), token);
-            KeyReply reply = KeyReply.Decode(body);
+            PublicNodeKey? recorded = roster.Current.Keys.GetValueOrDefault(holder.Id);
+            KeyReply reply = await (recorded is null ? AskByOldKeyAsync(wanted, holder, token) : AskAsync(wanted, holder, recorded, token));
             if (reply.Key is { } key && key.Secret.KeyId == wanted.Id)
             {
                 return (key with { Generation = Math.Max(key.Generation, wanted.Generation) }, "");
@@ -145,6 +161,27 @@ internal sealed partial class KeyLoop(
         }
 
         return (null, $"cluster key {wanted.Text} was not received from node {holder.Name}: {cause}");
+    }
+
+    private async Task<KeyReply> AskAsync(KeyName wanted, Member holder, PublicNodeKey receiver, CancellationToken token)
+    {
+        SealedQuestion asked = KeyEnvelope.Seal(KeyQuestion.Of(identity.Id, "", identity.KeyPair.Public), receiver);
+        (_, ReadOnlyMemory<byte> body) = await connector.CallAsync(holder.Endpoint, StreamKind.SealedKeys, asked.Datagram, token);
+        KeyAnswer? answer = KeyEnvelope.OpenAnswer(body.Span, asked, identity.KeyPair);
+        return new KeyReply(answer?.Keys.FirstOrDefault(key => key.Name.Id == wanted.Id), answer?.Verdict switch
+        {
+            null => "it has another key pair than the Raft log has recorded",
+            KeyVerdict.NotRecorded => "the Raft log has not recorded the key pair of this node; if that lasts, join it again with a token",
+            KeyVerdict.Removed => "this node was removed",
+            _ => "it does not hand out this key yet",
+        });
+    }
+
+    /// <summary>The request of 0.4.0. It is answered only until the Raft log has recorded the key of a node.</summary>
+    private async Task<KeyReply> AskByOldKeyAsync(KeyName wanted, Member holder, CancellationToken token)
+    {
+        var request = new KeyRequest(cluster.State.Current.Cluster?.Id ?? default, wanted.Id);
+        return KeyReply.Decode((await connector.CallAsync(holder.Endpoint, StreamKind.Keys, request.Encode(), token)).Body);
     }
 
     private static partial class Log

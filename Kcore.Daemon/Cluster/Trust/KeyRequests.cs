@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Events;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
@@ -16,20 +17,23 @@ internal sealed record KeyRefusal(string Text, ImmutableArray<string> Details, b
 
 /// <summary>Requests that concern the keys of this node: an operator starts a rotation or brings a key, and other members fetch keys.</summary>
 internal sealed partial class KeyRequests(
-    OwnKeys keys, PeerKeys peers, NodeIdentity identity, ClusterLoop cluster, IClusterConsensus consensus, EventLog events,
-    TimeProvider time, ILogger logger)
+    OwnKeys keys, PeerKeys peers, NodeIdentity identity, ClusterLoop cluster, IClusterConsensus consensus, HeldToken held,
+    Published<Roster> roster, EventLog events, ILogger logger)
 {
+    private readonly Lock _discarding = new();
+
     /// <summary>Starts a rotation. Creates a new key on this node, and the other members fetch it. Returns null on success, otherwise the reason.</summary>
     public KeyRefusal? Rotate(TimeSpan overlap)
     {
         RingContent own = keys.Content;
-        if (Obstacle(own) is { } refusal)
+        Roster known = roster.Current;
+        if (Obstacle(own, known) is { } refusal)
         {
             return refusal;
         }
 
-        uint newest = peers.Stated.Values.SelectMany(h => h.Held).Concat(own.Holding.Held).Max().Generation;
-        var key = new RingKey(newest + 1, ClusterKeyFile.NewSecret(), overlap, null);
+        uint generation = KeyRotation.NextGeneration(own.Holding, peers.Stated);
+        var key = new RingKey(generation, ClusterKeyFile.NewSecret(), overlap, null) { After = known.Mark };
         if (!keys.TryChange(own, own.With(key)))
         {
             return NotStored();
@@ -41,56 +45,68 @@ internal sealed partial class KeyRequests(
     }
 
     /// <summary>
-    /// Accepts the key of another cluster, or the new key of this node's cluster after a rotation that the node missed. A node that is alone and has
-    /// allocated nothing then finds the other cluster and dissolves its own. Returns null on success, otherwise the reason.
+    /// Accepts a token of another cluster, or one of this node's cluster after a change of the key that the node missed. With the key, a
+    /// node that is alone and has allocated nothing finds the other cluster and dissolves its own.
     /// </summary>
+    /// <returns>Null on success, otherwise the reason.</returns>
     public KeyRefusal? Join(JoinToken joining)
     {
+        if (!TryDiscard())
+        {
+            return NotStored();
+        }
+
         RingContent own = keys.Content;
-        RingKey key = joining.Key with { ActiveSince = time.GetUtcNow() };
-        var next = new RingContent([key], key.Secret.KeyId);
         ClusterRef? here = cluster.State.Current.Cluster;
-        if (own.Active == key.Secret.KeyId)
+        bool isOwnCluster = here?.Id == joining.Cluster;
+        if (!isOwnCluster && here is not null && joining.Key?.Name.Id != own.Active && ReasonToStay(here.Value) is { } stay)
         {
-            // With the same key, an empty cluster merges by itself. A lone node in use needs the token, which replaces an earlier one.
-            if (identity.TokenCluster is not null || consensus is { IsInUse: true, HasNeverAllocated: true, HasOtherNodes: false })
-            {
-                identity.TokenCluster = here?.Id == joining.Cluster ? null : joining.Cluster;
-            }
-
-            return null;
+            return stay;
         }
 
-        if (here?.Id == joining.Cluster)
+        if (isOwnCluster && joining.Key is { } older && older.Name.Id != own.Active && older.Name < own.Holding.Newest)
         {
-            // The cluster has rotated its key. No member uses the older keys any more, so keep only the new one.
-            return key.Name < own.Holding.Newest
-                ? new KeyRefusal("the token is older than the key this node holds", [$"token: key {key.Name.Text}, generation {key.Generation}"])
-                : keys.TryChange(own, next) ? null : NotStored();
-        }
-
-        ImmutableArray<string> others = [.. cluster.View.Current.Members.Members.Where(m => m.Id != identity.Id && m.Status != MemberStatus.Left).Select(m => $"member {m.Name}")];
-        others = others.IsEmpty && consensus.HasOtherNodes ? ["members that do not answer"] : others;
-        if (here is not null && (!others.IsEmpty || !consensus.HasNeverAllocated))
-        {
-            return new KeyRefusal($"this node is at home in cluster {here.Value.Id:x32}", others.IsEmpty ? ["networks with addresses"] : others, IsAtHome: true);
+            return new KeyRefusal(
+                "the token is older than the key this node holds", [$"token: key {older.Name.Text}, generation {older.Generation}"]);
         }
 
         // Store the move before the other cluster can recognise the key. Otherwise that cluster might dissolve for this one.
         UInt128? before = identity.TokenCluster;
-        identity.TokenCluster = joining.Cluster;
-        if (keys.TryChange(own, next))
+        identity.TokenCluster = isOwnCluster ? null : joining.Cluster;
+        if (joining.Key is not null && !keys.TryAdopt(present => KeyAdoption.ByToken(present, [joining.Key])))
         {
-            return null;
+            identity.TokenCluster = before;
+            return NotStored();
         }
 
-        identity.TokenCluster = before;
-        return NotStored();
+        identity.TokenEndpoints = joining.Endpoints;
+        held.Hold(joining.Invitation is null || joining.Invitation.Issuer == identity.KeyPair.Public ? null : joining);
+        return null;
+    }
+
+    /// <summary>Replaces the keys with a random one if this node is no longer in its cluster. Idempotent.</summary>
+    /// <returns>False if the new key could not be stored.</returns>
+    public bool TryDiscard()
+    {
+        using Lock.Scope one = _discarding.EnterScope();
+        if (identity.Departure == Departure.None || identity.HasDiscardedKeys)
+        {
+            return true;
+        }
+
+        if (!keys.TryAdopt(_ => RingContent.Of(ClusterKeyFile.NewSecret())))
+        {
+            return false;
+        }
+
+        identity.NoteDiscardedKeys();
+        events.Add(EventTypes.KeyRetired, "this node has deleted the key of its former cluster", identity.Id.ToString());
+        return true;
     }
 
     /// <summary>
-    /// Answers requests of the kind <see cref="StreamKind.Keys"/>. Only members of this cluster receive a key, over a stream on which they proved
-    /// that they have one.
+    /// Answers requests of the kind <see cref="StreamKind.Keys"/>, which a cluster needs while it has a node of 0.4.0. Only members receive a
+    /// key, over a stream on which they proved that they have one.
     /// </summary>
     public async Task HandleAsync(
         StreamOrigin origin, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token)
@@ -110,6 +126,7 @@ internal sealed partial class KeyRequests(
     {
         string? refusal = cluster.State.Current.Cluster?.Id != request.Cluster ? "this node is in another cluster"
             : cluster.View.Current.Members.Find(peer) is not { IsActive: true } ? "the asking node is not a member"
+            : !roster.Current.Keys.IsEmpty || keys.Content.Keys.Any(k => k.After is not null) ? "keys are sealed to recorded nodes"
             : null;
         RingKey? key = refusal is null ? keys.Content.Keys.FirstOrDefault(k => k.Secret.KeyId == request.KeyId) : null;
         try
@@ -122,13 +139,31 @@ internal sealed partial class KeyRequests(
         }
     }
 
+    /// <summary>Returns null if this node may give up its cluster.</summary>
+    private KeyRefusal? ReasonToStay(ClusterRef here)
+    {
+        ImmutableArray<string> others =
+        [
+            .. cluster.View.Current.Members.Members.Where(m => m.Id != identity.Id && m.Status != MemberStatus.Left)
+                .Select(m => $"member {m.Name}"),
+        ];
+        others = others.IsEmpty && consensus.HasOtherNodes ? ["members that do not answer"] : others;
+        return others.IsEmpty && consensus.HasNeverAllocated ? null : new KeyRefusal(
+            $"this node is at home in cluster {here.Id:x32}", others.IsEmpty ? ["networks with addresses"] : others, IsAtHome: true);
+    }
+
     private KeyRefusal NotStored() => new("the key could not be stored", [keys.Status.Current.Fault ?? "the keys have just changed"]);
 
-    private KeyRefusal? Obstacle(RingContent own)
+    private KeyRefusal? Obstacle(RingContent own, Roster known)
     {
         if (cluster.State.Current.Phase != ClusterPhase.Member)
         {
             return new KeyRefusal("this node is in no cluster yet", []);
+        }
+
+        if (known.IsBehind(own.NewestKey))
+        {
+            return new KeyRefusal("this node has not received the latest removal of a node yet", []);
         }
 
         if (own.Keys.Length > 1)

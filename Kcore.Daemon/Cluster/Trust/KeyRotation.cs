@@ -11,6 +11,12 @@ internal abstract record KeyStep
     {
     }
 
+    /// <summary>Create a key, because a removed node may have the newest one. If the key ring is full, remove <paramref name="Drop"/>.</summary>
+    public sealed record Replace(uint Generation, RemovalMark After, KeyName? Drop) : KeyStep;
+
+    /// <summary>Give up the keys of a cluster that this node is no longer in.</summary>
+    public sealed record Discard : KeyStep;
+
     /// <summary>Fetch a key from one of the nodes that have it. If the key ring is full, remove <paramref name="Drop"/> first.</summary>
     public sealed record Fetch(KeyName Key, ImmutableArray<NodeId> From, KeyName? Drop) : KeyStep;
 
@@ -42,7 +48,29 @@ internal abstract record KeyStep
 /// </summary>
 internal static class KeyRotation
 {
-    /// <summary>Returns the next step, or null if there is none.</summary>
+    /// <summary>Returns the next step, or null if there is none. After a removal, the leader begins a rotation.</summary>
+    /// <param name="live">The other live members. A removed node can be among them for a moment.</param>
+    public static KeyStep? Next(RingContent own, Roster roster, IEnumerable<NodeId> live, IReadOnlyDictionary<NodeId, KeyHolding> stated)
+    {
+        NodeId[] others = [.. live.Except(roster.Removed)];
+        if (roster is { Leads: true, Mark: not null } && roster.IsExposed(own.NewestKey))
+        {
+            bool isFull = own.Keys.Length == KeyRing.MaxSecrets;
+            KeyName? drop = isFull ? LeastNeeded(own.Holding, others.Where(stated.ContainsKey).Select(n => stated[n])) : null;
+            if (!isFull || drop is not null)
+            {
+                return new KeyStep.Replace(NextGeneration(own.Holding, stated), roster.Mark, drop);
+            }
+        }
+
+        return Next(own.Holding, others, stated);
+    }
+
+    /// <summary>Returns the generation of a new key. It is above those of dead nodes too.</summary>
+    public static uint NextGeneration(KeyHolding own, IReadOnlyDictionary<NodeId, KeyHolding> stated) =>
+        stated.Values.Append(own).Max(holding => holding.Newest).Generation + 1;
+
+    /// <summary>Returns the next step of a rotation that has begun, or null if there is none.</summary>
     /// <param name="own">The keys of this node.</param>
     /// <param name="others">The other live members. Members that the failure detector considers dead do not delay a rotation.</param>
     /// <param name="stated">The published keys of all nodes. A live member that has not published its keys yet delays the rotation.</param>

@@ -60,6 +60,17 @@ internal sealed partial class OwnKeys(string path, RingContent content, KeyRing 
         }
     }
 
+    /// <summary>Like <see cref="TryChange"/>, for a change that fits any present keys.</summary>
+    /// <param name="change">Returns its argument if nothing changes.</param>
+    public bool TryAdopt(Func<RingContent, RingContent> change)
+    {
+        lock (_turn)
+        {
+            RingContent next = change(Content);
+            return ReferenceEquals(next, Content) || TryChange(Content, next);
+        }
+    }
+
     private static partial class Log
     {
         [LoggerMessage(1185, LogLevel.Error, "The cluster keys could not be stored in {Path}, so a key rotation cannot continue: {Cause}")]

@@ -9,6 +9,7 @@ namespace Kcore.Daemon.Cluster.Trust;
 internal sealed class PeerKeys
 {
     private ImmutableDictionary<NodeId, KeyHolding> _stated = ImmutableDictionary<NodeId, KeyHolding>.Empty;
+    private ImmutableDictionary<ulong, NodeId> _owners = ImmutableDictionary<ulong, NodeId>.Empty;
     private LiveEntries _facts = LiveEntries.None;
 
     /// <summary>Changes of the members and of their keys.</summary>
@@ -18,16 +19,24 @@ internal sealed class PeerKeys
 
     public bool Holds(NodeId node, uint keyId) => Stated.TryGetValue(node, out KeyHolding? holding) && holding.Holds(keyId);
 
+    /// <summary>Returns the node whose own key has this <see cref="PublicNodeKey.Tag"/>, or null.</summary>
+    public NodeId? OwnerOf(ulong tag) => Volatile.Read(ref _owners).TryGetValue(tag, out NodeId node) ? node : null;
+
     /// <summary>Reads what the nodes have published. Only for <see cref="KeyLoop"/>.</summary>
     public void Read(GossipView view)
     {
         ImmutableDictionary<NodeId, KeyHolding> stated = _stated;
+        ImmutableDictionary<ulong, NodeId> owners = _owners;
         foreach ((NodeId node, KeyHolding? holding) in Changed(_facts, view.Facts))
         {
+            PublicNodeKey? former = stated.GetValueOrDefault(node)?.NodeKey;
+            owners = former is null ? owners : owners.Remove(former.Tag());
+            owners = holding?.NodeKey is null ? owners : owners.SetItem(holding.NodeKey.Tag(), node);
             stated = holding is null ? stated.Remove(node) : stated.SetItem(node, holding);
         }
 
         Volatile.Write(ref _stated, stated);
+        Volatile.Write(ref _owners, owners);
         _facts = view.Facts;
     }
 

@@ -52,6 +52,9 @@ internal sealed record RingKey(uint Generation, ClusterSecret Secret, TimeSpan O
     public static readonly TimeSpan MinOverlap = TimeSpan.FromSeconds(10);
 
     public KeyName Name => new(Generation, Secret.KeyId);
+
+    /// <summary>No node that was removed up to this mark has got the key. Null if it follows no removal.</summary>
+    public RemovalMark? After { get; init; }
 }
 
 /// <summary>
@@ -60,6 +63,11 @@ internal sealed record RingKey(uint Generation, ClusterSecret Secret, TimeSpan O
 internal sealed record RingContent(ImmutableArray<RingKey> Keys, uint Active)
 {
     public RingKey ActiveKey => Keys.Single(k => k.Secret.KeyId == Active);
+
+    public RingKey NewestKey => Keys[^1];
+
+    /// <summary>Whether a removal lies between the active key and another one, which must then not wait for its overlap.</summary>
+    public bool SpansRemoval => Keys.Any(k => k.After?.Node != ActiveKey.After?.Node);
 
     /// <summary>The names of the keys, as published to other nodes.</summary>
     public KeyHolding Holding => new([.. Keys.Select(k => k.Name)], ActiveKey.Name);
@@ -70,7 +78,7 @@ internal sealed record RingContent(ImmutableArray<RingKey> Keys, uint Active)
 
     public RingContent With(RingKey key) => this with { Keys = [.. Keys.Append(key).OrderBy(k => k.Name)] };
 
-    public RingContent Without(KeyName key) => this with { Keys = Keys.RemoveAll(k => k.Name == key) };
+    public RingContent Without(KeyName? key) => this with { Keys = Keys.RemoveAll(k => k.Name == key) };
 
     public void ApplyTo(KeyRing ring) => ring.Replace([.. Keys.Select(k => k.Secret)], Active);
 }

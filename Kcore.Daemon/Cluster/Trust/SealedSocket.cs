@@ -140,6 +140,12 @@ internal sealed partial class SealedSocket : IDisposable
             return null;
         }
 
+        if (KeyEnvelope.IsQuestion(datagram))
+        {
+            Side.Mail?.Deliver(datagram, ReplyTo((IPEndPoint)_any.Create(_from)));
+            return null;
+        }
+
         bool isKnown = _sources.TryGetValue(_from, out IPEndPoint? source);
         source ??= (IPEndPoint)_any.Create(_from);
         Received received = _channel.Receive(datagram, source, _plaintext, Now, _reply);
@@ -171,6 +177,19 @@ internal sealed partial class SealedSocket : IDisposable
                 return null;
         }
     }
+
+    /// <summary>The result may be called on any thread, also after this object was disposed.</summary>
+    private Action<byte[]> ReplyTo(IPEndPoint source) => datagram =>
+    {
+        try
+        {
+            _socket.SendTo(datagram, source);
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            // The sender asks again.
+        }
+    };
 
     private static void Remember<TKey, TValue>(Dictionary<TKey, TValue> cache, TKey key, TValue value)
         where TKey : notnull

@@ -87,6 +87,7 @@ public static class CommandCodec
             new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Address(c?.Address), f.Address(c?.Next)), c => c.Next is not null),
         Of<SetAddresses>(82, 20, "changing the address of a NIC", static (ref f, c) =>
             new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Address(c?.Address), Next: null)),
+        Of<RecordNodeKey>(83, 21, "the keys of nodes", static (ref f, c) => new(f.Node(c?.NodeUid), f.NodeKey(c?.Key))),
     ];
 
     /// <exception cref="ArgumentException">An address is not IPv4, a MAC not six bytes, or a bound is exceeded.</exception>

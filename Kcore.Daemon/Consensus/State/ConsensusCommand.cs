@@ -22,6 +22,9 @@ public abstract record ConsensusCommand
     /// <summary>Admits a node, or updates the store and the name of an admitted node. Node names are unique.</summary>
     public sealed record NodeAdd(MemberId Member, string Name) : ConsensusCommand;
 
+    /// <summary>Records or replaces the public key of an admitted node. Idempotent.</summary>
+    public sealed record RecordNodeKey(NodeId NodeUid, Cluster.Trust.PublicNodeKey Key) : ConsensusCommand;
+
     /// <summary>Removes a node permanently. It gets no more addresses and can return only under a new uid. Idempotent.</summary>
     /// <param name="NodeUid">The node.</param>
     /// <param name="ReleaseLeases">Also ends the node's leases. If false, the removal is refused while the node has any.</param>

@@ -107,6 +107,8 @@ internal ref struct ConsensusFields
         return new UInt128(upper, U64((ulong?)(value & ulong.MaxValue)));
     }
 
+    public Cluster.Trust.PublicNodeKey NodeKey(Cluster.Trust.PublicNodeKey? value) => new(Id(value?.First), Id(value?.Second));
+
     public string Text(string? value, int maxBytes = CommandCodec.NameBytesMax)
     {
         if (_writer is null)

@@ -41,7 +41,7 @@ public sealed partial class ConsensusState
         {
             return Refuse(
                 ErrorCode.FailedPrecondition,
-                $"Node {node.Node} was removed from this cluster and does not come back under this identity; kctl node reset, on it, gives it a new one.");
+                $"Node {node.Node} was removed from this cluster and does not come back under this identity; a new token gives it another one.");
         }
 
         if (_tables.Nodes.Values.FirstOrDefault(n => n.Name == node.Name && n.Node != node.Node) is { } other)
@@ -54,8 +54,19 @@ public sealed partial class ConsensusState
             return Unchanged;
         }
 
-        _tables.Nodes[node.Node] = node;
-        return Change(Announce(node));
+        return Change(Announce(_tables.Nodes[node.Node] = node with { Key = known?.Key }));
+    }
+
+    private Outcome Apply(ulong index, ConsensusCommand.RecordNodeKey record)
+    {
+        if (!_tables.Nodes.TryGetValue(record.NodeUid, out AdmissionFact? node))
+        {
+            return Refuse(ErrorCode.NotFound, $"There is no node {record.NodeUid}.");
+        }
+
+        return node.Key == record.Key
+            ? Unchanged
+            : Change(Announce(_tables.Nodes[node.Node] = node with { Key = record.Key, ChangedIndex = index }));
     }
 
     // The guests of a removed node may still run. Therefore its leases end only if the command asks for it. If addresses can be reused, the leases become

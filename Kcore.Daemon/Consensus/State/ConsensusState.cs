@@ -128,6 +128,7 @@ public sealed partial class ConsensusState : IStateMachine<ConsensusResult, Cons
         {
             ConsensusCommand.Found found => Apply(found),
             ConsensusCommand.NodeAdd add => Apply(index, add),
+            ConsensusCommand.RecordNodeKey record => Apply(index, record),
             ConsensusCommand.NodeRemove remove => Apply(index, remove),
             ConsensusCommand.Dissolve dissolve => Apply(index, dissolve),
             ConsensusCommand.CreatePool pool => Apply(index, pool),

@@ -11,8 +11,8 @@ namespace Kcore.Daemon.Consensus.State;
 /// </summary>
 internal sealed class ConsensusTables
 {
-    private const byte Version = 12;
-    private const byte LevellessVersion = 8, NamelessVersion = 9, UnprotectedVersion = 10, EndlessVersion = 11;
+    private const byte Version = 13;
+    private const byte LevellessVersion = 8, NamelessVersion = 9, UnprotectedVersion = 10, EndlessVersion = 11, KeylessVersion = 12;
     private const int RowsMax = 16_000_000;
 
     public UInt128 ClusterId { get; set; }
@@ -77,6 +77,7 @@ internal sealed class ConsensusTables
         < 3 => NamelessVersion,
         3 => UnprotectedVersion,
         < 10 => EndlessVersion,
+        < 21 => KeylessVersion,
         _ => Version,
     };
 
@@ -155,9 +156,14 @@ internal sealed class ConsensusTables
             Protections.Fields(ref f);
         }
 
-        if (version == Version)
+        if (version >= KeylessVersion)
         {
             Protections.EndingFields(ref f);
+        }
+
+        if (version == Version)
+        {
+            NodeKeyFields(ref f);
         }
 
         // Every node that has a reserve must also have a registered record.
@@ -169,6 +175,17 @@ internal sealed class ConsensusTables
 
     private static AdmissionFact NodeFields(ref ConsensusFields f, AdmissionFact? node) =>
         new(f.Node(node?.Node), f.Id(node?.Store), f.Text(node?.Name)) { ChangedIndex = f.U64(node?.ChangedIndex) };
+
+    private void NodeKeyFields(ref ConsensusFields f)
+    {
+        foreach (AdmissionFact node in Nodes.Values.ToArray())
+        {
+            if (f.Flag(node.Key is not null))
+            {
+                Nodes[node.Node] = node with { Key = f.NodeKey(node.Key) };
+            }
+        }
+    }
 
     private static RemovalFact RemovalFields(ref ConsensusFields f, RemovalFact? node) => new(f.Node(node?.Node), f.Text(node?.Name)) { ChangedIndex = f.U64(node?.ChangedIndex) };
 

@@ -13,6 +13,7 @@ using Kcore.Daemon.Dataplane.Mesh.Membership;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Nics.Reserve;
+using Kcore.Daemon.Operations.Keys;
 using Kcore.Daemon.Operations.Reports;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
@@ -113,7 +114,7 @@ internal sealed class NodeDepartures(
         await (request.Force ? Task.CompletedTask : PassReplicasOnAsync(token));
         identity.Duty = Duty.Leaving;
         await PrepareAsync(request.Force, before, token);
-        ImmutableArray<string> warnings = LeftBehind(catalog.Current.Current);
+        ImmutableArray<string> warnings = [.. LeftBehind(catalog.Current.Current), .. LostSecrets.Of(self.Name, catalog.Current.Current.View)];
         await RemoveAsync(request.Force, before);
         identity.Depart();
         events.Add(EventTypes.NodeLeft, $"node {self.Name} has left its cluster", self.Id.ToString());
@@ -140,7 +141,9 @@ internal sealed class NodeDepartures(
                     Remedy.Run("kctl plan"), kernel.Status.Current.Error ?? "see kctl plan");
             }
 
-            identity.AskForReset(request.ForgetKey ? ResetScope.WithKey : ResetScope.KeepKey);
+            // The key of a former cluster goes, also if the node has not deleted it yet.
+            bool isFormer = identity is { Departure: not Departure.None, HasDiscardedKeys: false };
+            identity.AskForReset(request.ForgetKey || isFormer ? ResetScope.WithKey : ResetScope.KeepKey);
         }
         catch
         {

@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Consensus;
 using Kcore.Daemon.Consensus.Requests;
 using Kcore.Daemon.Consensus.State;
+using Kcore.Daemon.Operations.Keys;
 using Kcore.Daemon.Operations.Reports;
 using Kcore.Gossip;
 
@@ -39,7 +40,8 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
 
         // Wait until the removal is visible on this node. It is committed, so a late catalog is no error. Other nodes apply it asynchronously.
         await catalog.Current.WhenAsync(s => s.View.Removals.ContainsKey(node) && s.Gossip.Members.Find(node) is null, ViewTimeout, time, token);
-        return new ChangeReceipt("removed", "Node", name, self.Name);
+        ImmutableArray<string> secrets = LostSecrets.Of(name, now.View);
+        return new ChangeReceipt("removed", "Node", name, self.Name) { Warnings = secrets.IsEmpty ? null : secrets };
     }
 
     private void Check(NodeId node, string name, bool force, CatalogSnapshot now)

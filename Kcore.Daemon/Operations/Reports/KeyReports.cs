@@ -6,15 +6,18 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Operations.Keys;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Operations.Reports;
 
-/// <summary>Reports the cluster keys for <c>kctl cluster keys</c>, and starts the rotation of the key.</summary>
+/// <summary>Reports the cluster keys for <c>kctl cluster keys</c>, starts the rotation of the key, and takes a token.</summary>
 internal sealed class KeyReports(
     KeyRequests requests, OwnKeys keys, PeerKeys peers, ClusterLoop cluster, RingFingerprints fingerprints, CatalogHub catalog,
-    LocalNode self, NodeIdentity identity, Invitations invitations)
+    LocalNode self, NodeIdentity identity, HeldToken held, TimeProvider time)
 {
+    private static readonly TimeSpan _answerTimeout = TimeSpan.FromSeconds(4);
+
     public ClusterKeys Rotate(RotateKeyRequest request)
     {
         TimeSpan overlap = request.RetireAfterSeconds is { } seconds ? TimeSpan.FromSeconds(seconds) : RingKey.DefaultOverlap;
@@ -30,25 +33,8 @@ internal sealed class KeyReports(
             : throw Errors.Precondition($"the key is not rotated: {refusal.Text}", Remedy.Run("kctl cluster keys"), refusal.Details);
     }
 
-    /// <summary>Returns the cluster key as a join token. Every user who may open the API socket may read it.</summary>
-    public JoinTokenReply Token()
-    {
-        if (cluster.State.Current.Cluster is not { } own)
-        {
-            throw Errors.Precondition("this node is in no cluster yet", Remedy.ShowStatus);
-        }
-
-        try
-        {
-            return new JoinTokenReply(new JoinToken(keys.Content.ActiveKey, own.Id) { Endpoints = invitations.Endpoints() }.Print());
-        }
-        catch (ObjectDisposedException)
-        {
-            throw Errors.Unavailable("the key has just been rotated", Remedy.AddNode);
-        }
-    }
-
-    public ChangeReceipt Join(JoinClusterRequest request)
+    /// <summary>Waits a moment for the answer to an invitation. Without one, the node keeps asking, and its status has a later refusal.</summary>
+    public async Task<ChangeReceipt> JoinAsync(JoinClusterRequest request, CancellationToken token)
     {
         if (!JoinToken.TryParse(request.Token ?? "", out JoinToken? joining))
         {
@@ -56,7 +42,7 @@ internal sealed class KeyReports(
                 "this is no join token, or not all of it",
                 Remedy.Run("kctl cluster join --help"),
                 "kctl cluster token prints one on a member of the cluster",
-                "it is one line that begins with kcore1-");
+                $"it is one line that begins with {JoinTokenFormat.Prefix}");
         }
 
         // The rest of the reset may delete the key, although the user was told that the node joins.
@@ -66,19 +52,31 @@ internal sealed class KeyReports(
                 Problem.Undelivered($"node {self.Name} is being reset", Remedy.ShowStatus, "repeat the command in a few seconds"));
         }
 
-        bool there = cluster.State.Current.Cluster?.Id == joining.Cluster && keys.Content.Active == joining.Key.Secret.KeyId;
-        KeyRefusal? refusal = requests.Join(joining);
-        if (refusal is null)
+        (bool wasThere, uint key) = (cluster.State.Current.Cluster?.Id == joining.Cluster, keys.Content.Active);
+        if (requests.Join(joining) is { } refusal)
         {
-            identity.TokenEndpoints = joining.Endpoints;
-        }
-
-        return refusal is not null
-            ? throw Errors.Precondition(
+            throw Errors.Precondition(
                 $"this node does not take the key of another cluster: {refusal.Text}",
                 refusal.IsAtHome ? Forgetting() : Remedy.Run("kctl cluster keys"),
-                refusal.IsAtHome ? [.. refusal.Details, "a node that has forgotten its cluster can join another one"] : refusal.Details)
-            : new ChangeReceipt(there ? "unchanged" : "joining", "Cluster", joining.Cluster.ToString("x32"), self.Name);
+                refusal.IsAtHome ? [.. refusal.Details, "a node that has forgotten its cluster can join another one"] : refusal.Details);
+        }
+
+        // A node that has left asks after its reset.
+        TimeSpan timeout = identity.Departure == Departure.None ? _answerTimeout : TimeSpan.Zero;
+        TokenState state = await held.State.WhenAsync(now => now.Token is null || now.IsUsed, timeout, time, token);
+        if (TokenRefusals.Of(state) is { } refused)
+        {
+            string message = $"node {refused.Member} refuses this host: {refused.Text}";
+            var problem = new Problem(ErrorCode.FailedPrecondition, message, [], Remedy.Run("kctl cluster join --help"));
+            throw new RefusedException(problem with { Reason = refused.Reason });
+        }
+
+        bool isWaiting = state is { Token: not null, IsUsed: false };
+        bool isSame = wasThere && keys.Content.Active == key && !isWaiting;
+        return new ChangeReceipt(isSame ? "unchanged" : "joining", "Cluster", joining.Cluster.ToString("x32"), self.Name)
+        {
+            Warnings = isWaiting && timeout > TimeSpan.Zero ? [$"no member has answered yet; kcored keeps asking. {TokenRefusals.NeedsIssuer}"] : null,
+        };
     }
 
     /// <summary>Returns the next command that is needed to make this node forget its cluster.</summary>
@@ -133,7 +131,7 @@ internal sealed class KeyReports(
                     ? new KeyHolder(m.Name, m.Id.ToString(), StatusOf(m), [.. holding.Held.Select(k => k.Text)], holding.Active.Text)
                     : new KeyHolder(m.Name, m.Id.ToString(), StatusOf(m), [], null)),
             ],
-            Notes = [.. Notes(status, members, stated)],
+            Notes = [.. Notes(status, members, stated, [.. now.View.Admissions.Where(a => a.Key is not null).Select(a => a.Node)])],
         };
     }
 
@@ -171,7 +169,7 @@ internal sealed class KeyReports(
     }
 
     private static IEnumerable<string> Notes(
-        KeyStatus status, ImmutableArray<Member> members, ImmutableDictionary<NodeId, KeyHolding> stated)
+        KeyStatus status, ImmutableArray<Member> members, ImmutableDictionary<NodeId, KeyHolding> stated, NodeId[] recorded)
     {
         if (status.Fault is { } fault)
         {
@@ -192,7 +190,10 @@ internal sealed class KeyReports(
             }
             else if (!member.IsActive && !holds)
             {
-                yield return $"node {member.Name} is dead and does not hold key {newest.Text}: back after the others have retired, it needs kctl cluster join TOKEN";
+                string outlook = recorded.Contains(member.Id)
+                    ? "it gets the key when it returns"
+                    : "back after the others have retired, it needs kctl cluster join TOKEN";
+                yield return $"node {member.Name} is dead and does not hold key {newest.Text}: {outlook}";
             }
         }
     }

@@ -4,6 +4,7 @@ using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Consensus;
 using Kcore.Daemon.Consensus.Replication;
 using Kcore.Daemon.Dataplane;
@@ -11,6 +12,7 @@ using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Mesh.Membership;
 using Kcore.Daemon.Findings;
 using Kcore.Daemon.Operations.Health;
+using Kcore.Daemon.Operations.Keys;
 using Kcore.Daemon.Operations.Networks;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Schedules;
@@ -31,7 +33,7 @@ internal sealed class StatusReports(
     DataplaneReports kernel,
     AllFindings findings,
     BackupReports backups,
-    MeshRoleLoop role,
+    MeshRoleLoop role, HeldToken held,
     MeshSwitch mesh,
     TimeProvider time)
 {
@@ -73,7 +75,7 @@ internal sealed class StatusReports(
             Next = FindingOrder.MostUrgent(all, self.Name)?.Next,
             Vms = [.. CountVms(now)],
             Schedules = backups.Status(),
-            JoinRefusal = JoinReports.RefusalOf(state, role.Entrance.Current, time.GetUtcNow()),
+            JoinRefusal = TokenRefusals.Of(held.State.Current) ?? JoinReports.RefusalOf(state, role.Entrance.Current, time.GetUtcNow()),
             Mesh = mesh.Report(),
         };
     }

@@ -27,7 +27,7 @@ public sealed class IrreversibleStepTests
         "publish", "unpublish", "reserve nic", "unreserve nic", "network reclaim", "backup vm", "backup list", "backup check",
         "node install", "node drain", "node reboot", "node retry-bridge", "node rotate-wireguard-key", "cluster status", "cluster set",
         "cluster transfer-leader", "cluster keys", "cluster rotate-key", "cluster token", "cluster join", "cluster upgrade",
-        "cluster reboot", "backup files", "trace",
+        "cluster reboot", "cluster invitations", "backup files", "trace",
 
         // The previous disks become a snapshot.
         "rollback vm",

@@ -17,8 +17,8 @@ public sealed class LayerTests
         ["Peers"] = ["Forwarding", "Peers"],
         ["Operations"] =
         [
-            "Health", "Timeline", "Usage", "Diagnosis", "Traces", "Placement", "Networks", "Alerts", "Reports", "Departures", "Drains",
-            "Metrics",
+            "Health", "Timeline", "Usage", "Diagnosis", "Traces", "Placement", "Networks", "Alerts", "Keys", "Reports", "Departures",
+            "Drains", "Metrics",
         ],
         ["Api"] = ["Web", "Access", "Endpoints", "Api"],
     };

@@ -141,7 +141,8 @@ internal static class PeerTargets
         bytes => RelayRequest.Decode(bytes),
         value => ((RelayRequest)value).Encode());
 
-    private static FuzzTarget Message(string name, ReadOnlyMemory<byte>[] samples, Func<byte[], object> read, Func<object, ReadOnlyMemory<byte>> write) => new(
+    public static FuzzTarget Message(
+        string name, ReadOnlyMemory<byte>[] samples, Func<byte[], object> read, Func<object, ReadOnlyMemory<byte>> write) => new(
         name,
         new MessagePackMutator(),
         [.. samples.Select(sample => sample.ToArray())],

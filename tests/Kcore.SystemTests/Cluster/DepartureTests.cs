@@ -92,7 +92,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         leaver.Start();
         await Until.SeenAsync("the restarted node still knows that it left", async () =>
             (await leaver.KctlAsync("status")).ExitCode == 6 ? "no answer" : (await leaver.StatusAsync()).Phase == "left" ? null : "not left");
-        (await leaver.KctlAsync("node", "reset")).OrThrow();
+        await leaver.JoinAsync(others[0]);
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
         Assert.NotEqual(before, (await leaver.StatusAsync()).NodeId);
         await network.ReadyAsync();
@@ -130,6 +130,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
             (await C.KctlAsync("status")).ExitCode == 6 ? "no answer" : (await C.StatusAsync()).Phase is "removed" ? null : (await C.StatusAsync()).Phase);
         Assert.Equal(2, (await A.StatusAsync()).Members.Length);
         (await C.KctlAsync("node", "reset", "--force")).OrThrow();
+        await C.JoinAsync(A);
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
         Assert.NotEqual(before, (await C.StatusAsync()).NodeId);
         await Lan.RemoveGuestAsync(guest);
@@ -155,7 +156,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         await Task.Delay(TimeSpan.FromSeconds(3));
         await Lan.HealAsync();
         Assert.Contains("left Node", (await patient).OrThrow().Stdout, StringComparison.Ordinal);
-        (await C.KctlAsync("node", "reset")).OrThrow();
+        await C.JoinAsync(A);
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
         await LeaderAsync();
 
@@ -178,7 +179,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         }
 
         await NodeLan.OneClusterAsync([A, B], TimeSpan.FromSeconds(60));
-        (await C.KctlAsync("node", "reset")).OrThrow();
+        await C.JoinAsync(A);
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
     }
 
@@ -210,7 +211,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
             (await leaver.KctlAsync("status")).ExitCode == 6 ? "no answer"
             : await leaver.ClusterAsync() is { Source: "leader", Quorum: true } && (await leaver.StatusAsync()).Consensus.Quorum ? null : "no leader");
         Assert.Contains("left Node", (await leaver.KctlAsync("node", "leave")).OrThrow().Stdout, StringComparison.Ordinal);
-        (await leaver.KctlAsync("node", "reset")).OrThrow();
+        await leaver.JoinAsync(leader);
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
     }
 

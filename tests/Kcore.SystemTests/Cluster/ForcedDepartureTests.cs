@@ -72,8 +72,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
         await lan.RemoveGuestAsync(lost);
 
         // The node rejoins with a token and a new identity, and its next guest gets a new address.
-        string token = (await stays.KctlAsync("cluster", "token")).OrThrow().Stdout.Trim();
-        (await leaves.KctlAsync("cluster", "join", token)).OrThrow();
+        await leaves.JoinAsync(stays);
         await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         Assert.NotEqual(left, (await leaves.StatusAsync()).NodeId);
         await network.ReadyAsync();
@@ -105,7 +104,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
         await NothingOfOursAsync(removed);
         await lan.RemoveGuestAsync(cut);
 
-        (await removed.KctlAsync("cluster", "join", token)).OrThrow();
+        await removed.JoinAsync(stays);
         await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
         await network.ReadyAsync();
         Guest last = await lan.AttachAsync(removed, "forced", "last");

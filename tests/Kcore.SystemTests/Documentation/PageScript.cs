@@ -11,7 +11,8 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
     private const string Clean = "/root/clean.sh";
 
     /// <summary>Adds the third host again after it was removed or has left. systemd must not take the reset for the end of the daemon.</summary>
-    private const string Rejoin = "@h3 kctl node reset --force\nkctl wait node h3 --timeout 2m\n@h3 kctl wait network private\n@h3 systemctl is-active kcored";
+    private const string Rejoin = "kctl cluster token | ssh root@h3 kctl node install --token -\nkctl wait node h3 --timeout 2m\n"
+        + "@h3 kctl wait network private\n@h3 systemctl is-active kcored";
 
     /// <summary>The pages show the answers of a host that leads three voters.</summary>
     private const string Lead = """
@@ -213,7 +214,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             [
                 ("kctl cluster status", 1, $"rm /etc/kcore/disable-vxlan; systemctl restart kcored\nkctl wait node h2\n{Private}\n{Lead}"),
                 ("kctl node leave", 1, "kctl attach nic web-01 --network private --target-node h3"),
-                ("kctl cluster rotate-key", 1, Rejoin),
+                ("kctl cluster rotate-key", 1, $"{Rejoin}\nwhile kctl cluster keys | grep -q 'retiring\\|staged'; do sleep 0.5; done\nsleep 5"),
                 ("kctl cluster keys", 1, "until kctl cluster keys | grep -q retiring; do sleep 0.5; done"),
             ],
             Skipped =

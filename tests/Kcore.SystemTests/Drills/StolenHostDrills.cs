@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 
 namespace Kcore.SystemTests.Drills;
@@ -19,18 +20,28 @@ public sealed class StolenHostDrills(ITestOutputHelper output)
         await drill.ReportsFailureAsync(drill.C);
         await drill.FollowAdviceAsync(drill.C);
 
-        string[] commands = drill.Commands(Procedure, ("node-b", drill.C.Name));
+        string[] commands = drill.Commands(Procedure);
         await drill.TypeAsync(drill.B, commands[0]);
-        await drill.TypeAsync(drill.C, commands[0]);
-        await drill.TypeAsync(drill.B, commands[1..]);
-        await drill.TypeAsync(drill.C, commands[^1]);
+        string afterRemoval = await ChangedAsync(drill, stolen);
+        await Until.SeenAsync("a further rotation begins", async () =>
+            await drill.B.KctlAsync(commands[1].Split(' ')[1..]) is { ExitCode: not 0 } early ? early.ToString() : null);
+        await ChangedAsync(drill, afterRemoval);
 
         await NodeLan.OneClusterAsync([drill.B, drill.C], Drill.Timeout);
         await guest.HasItsDataAsync();
         await drill.AttachAsync(drill.C, "later");
-        Assert.NotEqual(stolen, await KeyAsync(drill.B), StringComparer.Ordinal);
-        Assert.Equal(await KeyAsync(drill.B), await KeyAsync(drill.C));
     });
+
+    /// <summary>Waits until the remaining nodes have one other key, and returns it.</summary>
+    private static async Task<string> ChangedAsync(Drill drill, string former)
+    {
+        await Until.SeenAsync(Drill.Timeout, "the remaining nodes have only a new key", async () =>
+        {
+            ClusterKey[] keys = [.. (await drill.B.KeysAsync()).Keys, .. (await drill.C.KeysAsync()).Keys];
+            return keys.Length == 2 && keys.All(key => key.Id != former) ? null : string.Join(' ', keys.Select(key => key.Id));
+        });
+        return await KeyAsync(drill.B);
+    }
 
     /// <summary>Returns the only key that the node accepts.</summary>
     private static async Task<string> KeyAsync(LanNode node)

@@ -33,7 +33,8 @@ public sealed partial class RelayHostTests(ITestOutputHelper output)
             await NodeLan.OneClusterAsync([two], WaitTimeout);
             await Until.SeenAsync(WaitTimeout, "the mesh is gone from the reset host", async () =>
                 await Link.FindAsync(two.Namespace, "kwg0") is null ? null : "it has kwg0");
-            (await InstallAsync(two, token)).OrThrow();
+            AssertRefused(await InstallAsync(two, token), "a node was removed");
+            (await InstallAsync(two, await TokenAsync(hub))).OrThrow();
             await NodeLan.OneClusterAsync(lan.Nodes, WaitTimeout);
             await RelayedAsync(one);
         });

@@ -47,7 +47,7 @@ public sealed class FloodTests(ITestOutputHelper output)
 
     [Trait("Category", "slow")]
     [Fact]
-    public Task A_replaced_host_with_an_old_name_is_told_the_command_once_and_joins_after_it() => OwnLan.OnAsync(3, output, async lan =>
+    public Task A_replaced_host_with_an_old_name_is_told_the_command_once_and_joins_after_it_with_a_token() => OwnLan.OnAsync(3, output, async lan =>
     {
         LanNode replaced = lan.Nodes[2];
         await FormAsync(lan.Nodes);
@@ -65,6 +65,7 @@ public sealed class FloodTests(ITestOutputHelper output)
 
         await Until.SeenAsync(Timeout, "the old node is removed", async () =>
             (await lan.Nodes[0].KctlAsync("node", "remove", replaced.Name)) is { ExitCode: 0 } ? null : "refused");
+        await replaced.JoinAsync(lan.Nodes[0]);
         await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
     });
 

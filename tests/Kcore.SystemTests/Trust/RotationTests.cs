@@ -60,7 +60,7 @@ public sealed class RotationTests(ITestOutputHelper output)
 
     [Trait("Category", "slow")]
     [Fact]
-    public Task A_node_that_was_away_for_less_than_the_overlap_takes_the_new_key_by_itself_and_one_that_was_away_longer_says_what_it_needs() => OwnLan.OnAsync(3, output, async lan =>
+    public Task A_node_that_was_away_takes_the_new_key_by_itself_also_after_the_overlap() => OwnLan.OnAsync(3, output, async lan =>
     {
         foreach (LanNode node in lan.Nodes)
         {
@@ -87,16 +87,6 @@ public sealed class RotationTests(ITestOutputHelper output)
         (await others[1].KctlAsync("cluster", "rotate-key", "--retire-after", "10s")).OrThrow();
         await Until.SeenAsync(TimeSpan.FromSeconds(60), "the two hold nothing but the third key", () => AllUseAsync(others, 1));
         away.Start();
-        await Until.SeenAsync(TimeSpan.FromSeconds(40), "the locked out node says so and what helps", async () =>
-        {
-            StatusReport status = await away.StatusAsync();
-            return status.Degraded.Any(d => d.Contains("another key", StringComparison.Ordinal)
-                && d.Contains("create a token", StringComparison.Ordinal))
-                ? null
-                : string.Join("; ", status.Degraded);
-        });
-        string token = (await others[0].KctlAsync("cluster", "token")).OrThrow().Stdout.Trim();
-        (await away.KctlAsync("cluster", "join", token)).OrThrow();
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
         await Until.SeenAsync(TimeSpan.FromSeconds(60), "the node that came back has removed its old keys, too", () => AllUseAsync(lan.Nodes, 1));
     });

@@ -223,6 +223,14 @@ public sealed class LanNode : IAsyncDisposable
 
     public Task<ClusterReport> ClusterAsync() => AskAsync(api => api.ClusterAsync());
 
+    /// <summary>Gives this node a new token of a member. It repeats the command while the daemon starts or is being reset.</summary>
+    public async Task JoinAsync(LanNode member)
+    {
+        string token = (await member.KctlAsync("cluster", "token")).OrThrow().Stdout.Trim();
+        await Until.SeenAsync(TimeSpan.FromSeconds(60), $"{Name} has the token", async () =>
+            await KctlAsync("cluster", "join", token) is { ExitCode: not 0 } refused ? refused.ToString() : null);
+    }
+
     public async Task<ClusterKeys> KeysAsync() =>
         (await KctlAsync("cluster", "keys", "-o", "json")).OrThrow().Read(ApiJson.Default.ClusterKeys);
 

@@ -12,7 +12,11 @@ namespace Kcore.Daemon.Dataplane.Mesh.Membership;
 
 /// <inheritdoc cref="Probes.Mesh.MeshSituation.Seeds"/>
 /// <inheritdoc cref="Probes.Mesh.MeshSituation.Invited"/>
-internal sealed record SeedEndpoints(ValueList<IPEndPoint> Seeds, ValueList<IPEndPoint> Invited);
+internal sealed record SeedEndpoints(ValueList<IPEndPoint> Seeds, ValueList<IPEndPoint> Invited)
+{
+    /// <summary>The gossip ports of the hosts under <c>--join</c>.</summary>
+    public ValueList<IPEndPoint> Gossip { get; init; } = [];
+}
 
 /// <summary>Resolves the hosts at which this node knocks. It is a loop of its own, because a name server can take long.</summary>
 internal sealed class MeshSeeds(
@@ -59,10 +63,12 @@ internal sealed class MeshSeeds(
     {
         List<IPEndPoint> seeds = [.. read.Read(identity.Mesh).TokenEndpoints];
         seeds.AddRange(read.Read(cluster.MembersInMesh).SelectMany(address => EndpointsAt(address, port: 0)));
+        List<IPEndPoint> gossip = [];
         foreach ((string host, int port) in Seeds.Parse(options.Cluster.Join, defaultPort: 0))
         {
             IPEndPoint[] found = await ResolveAsync(host, port, token);
             seeds.AddRange(found);
+            gossip.AddRange(found.Select(endpoint => new IPEndPoint(endpoint.Address, port == 0 ? self.GossipPort : port)));
             read.Within(found is [] ? _retryPause : _resolvePause);
         }
 
@@ -72,7 +78,7 @@ internal sealed class MeshSeeds(
             read.Within(_resolvePause);
         }
 
-        var next = new SeedEndpoints([.. seeds.Distinct()], [.. open.Select(i => i.Endpoint)]);
+        var next = new SeedEndpoints([.. seeds.Distinct()], [.. open.Select(i => i.Endpoint)]) { Gossip = [.. gossip.Distinct()] };
         if (next != Current.Current)
         {
             Current.Replace(next);

@@ -1,9 +1,12 @@
+using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
+using System.Threading.Channels;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Members;
+using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
@@ -36,16 +39,21 @@ internal sealed record MeshNews(
 /// </summary>
 internal sealed class MeshPathLoop(
     LocalNode self, Published<MeshTask> task, Published<WantedRoutes> routes, Published<MeshStatus> device, Published<Underlay> underlay,
-    KeyRing ring, HomeNamespace home, TimeProvider time)
+    KeyRing ring, KeyMail mail, HomeNamespace home, TimeProvider time)
 {
-    private const int OtherKeysMax = 1024;
+    private const int OtherKeysMax = 1024, CallersMax = 8, OutgoingMax = 256;
 
     private static readonly TimeSpan _retryPause = TimeSpan.FromSeconds(5), _otherKeyMemory = TimeSpan.FromMinutes(3);
 
     private readonly long _started = time.GetTimestamp();
     private readonly Lock _finding = new();
     private readonly Dictionary<IPAddress, TimeSpan> _otherKeys = [];
+    private readonly Channel<(IPEndPoint To, IPAddress? From, byte[] Datagram)> _outgoing =
+        Channel.CreateBounded<(IPEndPoint, IPAddress?, byte[])>(OutgoingMax);
+
+    private ImmutableArray<IPEndPoint> _callers = [];
     private PathFinder? _finder;
+    private Wake? _wake;
 
     public Published<WantedRoutes> Routes => routes;
 
@@ -68,6 +76,22 @@ internal sealed class MeshPathLoop(
     {
         using Lock.Scope one = _finding.EnterScope();
         return _otherKeys.TryGetValue(address, out TimeSpan at) && Now - at < _otherKeyMemory;
+    }
+
+    /// <summary>
+    /// Returns the senders of the probes with an unknown key since the last call. A NAT router passes packets to a member only on this way.
+    /// Thread-safe.
+    /// </summary>
+    public ImmutableArray<IPEndPoint> TakeCallers() => ImmutableInterlocked.InterlockedExchange(ref _callers, []);
+
+    /// <summary>Sends a datagram of <see cref="KeyMail"/> from the WireGuard port, if this node listens there. Thread-safe.</summary>
+    public void Post(IPEndPoint to, byte[] datagram, IPAddress? from = null)
+    {
+        using Lock.Scope one = _finding.EnterScope();
+        if (_wake is not null && _outgoing.Writer.TryWrite((to, from, datagram)))
+        {
+            _wake.Set();
+        }
     }
 
     public async Task RunAsync(CancellationToken stoppingToken)
@@ -96,7 +120,11 @@ internal sealed class MeshPathLoop(
     private async Task ProbeAsync(CancellationToken stoppingToken)
     {
         using var wake = new Wake();
-        using var port = new ProbePort(self.WireguardPort, ring, () => underlay.Current, home) { OtherKey = NoteOtherKey };
+        using var port = new ProbePort(self.WireguardPort, ring, () => underlay.Current, home)
+        {
+            OtherKey = NoteOtherKey,
+            Mail = arrived => mail.Deliver(arrived.Payload.Span, answer => Post(arrived.Source, answer, arrived.Destination)),
+        };
         using CancellationTokenRegistration stop = stoppingToken.Register(wake.Set);
         Task probing = UrgentThread.RunAsync("mesh", () => Probe(port, wake, stoppingToken));
         while (!probing.IsCompleted)
@@ -111,7 +139,7 @@ internal sealed class MeshPathLoop(
 
         using (_finding.EnterScope())
         {
-            _finder = null;
+            (_finder, _wake) = (null, null);
         }
 
         await probing;
@@ -146,7 +174,12 @@ internal sealed class MeshPathLoop(
                     tickAt = Now + Trial.Pace;
                 }
 
-                (_finder, known) = (finder, (situation, peers));
+                while (_outgoing.Reader.TryRead(out (IPEndPoint To, IPAddress? From, byte[] Datagram) posted))
+                {
+                    port.Post(posted.To, posted.From, posted.Datagram);
+                }
+
+                (_finder, _wake, known) = (finder, wake, (situation, peers));
             }
 
             Publish(finder.Routes, new MeshNews(finder.Candidates, [.. finder.Greetings], finder.IsRemoved, finder.Request));
@@ -155,14 +188,15 @@ internal sealed class MeshPathLoop(
     }
 
     /// <summary>The caller has the lock.</summary>
-    private void NoteOtherKey(IPAddress source)
+    private void NoteOtherKey(IPEndPoint source)
     {
         if (_otherKeys.Count >= OtherKeysMax)
         {
             _otherKeys.Clear();
         }
 
-        _otherKeys[source] = Now;
+        _otherKeys[source.Address] = Now;
+        ImmutableInterlocked.Update(ref _callers, known => [source, .. known.Remove(source).Take(CallersMax - 1)]);
     }
 
     private void Publish(MeshRoutes? wanted, MeshNews news)

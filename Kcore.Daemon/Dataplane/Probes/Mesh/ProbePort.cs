@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Programs;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
@@ -43,7 +44,10 @@ internal sealed class ProbePort : IDisposable
     }
 
     /// <summary>Gets the sender of each probe whose key this node lacks.</summary>
-    public Action<IPAddress>? OtherKey { get; init; }
+    public Action<IPEndPoint>? OtherKey { get; init; }
+
+    /// <summary>Gets the datagrams of <see cref="KeyMail"/>.</summary>
+    public Action<SharedDatagram>? Mail { get; init; }
 
     public (SafeSocketHandle First, SafeSocketHandle? Second) Handles => (_ipv4.Socket.SafeHandle, _ipv6?.Socket.SafeHandle);
 
@@ -53,6 +57,16 @@ internal sealed class ProbePort : IDisposable
         {
             uint known = question.To is null ? 0 : _keysOfPeers.GetValueOrDefault(question.To.Value);
             Send(to, from: null, _seal.Seal(question, _ring.Find(known) is null ? _ring.Active.KeyId : known));
+        }
+    }
+
+    /// <summary>Sends a datagram of <see cref="KeyMail"/>.</summary>
+    /// <param name="from">For an answer, the address to which the question has gone.</param>
+    public void Post(IPEndPoint to, IPAddress? from, byte[] datagram)
+    {
+        if (KeyEnvelope.IsAnswer(datagram) || !LeaksToProvider(to.Address))
+        {
+            Send(to, from, datagram);
         }
     }
 
@@ -103,12 +117,18 @@ internal sealed class ProbePort : IDisposable
                 return;
             }
 
+            if (KeyMail.IsMail(datagram.Value.Payload.Span))
+            {
+                Mail?.Invoke(datagram.Value);
+                continue;
+            }
+
             MeshProbe? probe = _seal.Open(datagram.Value.Payload.Span, out uint keyId);
             if (probe is null)
             {
                 if (_seal.HasOtherKey(datagram.Value.Payload.Span))
                 {
-                    OtherKey?.Invoke(datagram.Value.Source.Address);
+                    OtherKey?.Invoke(datagram.Value.Source);
                 }
 
                 continue;

@@ -43,7 +43,7 @@ function AddNode({ isWitness }: { isWitness: boolean }) {
           </div>
         </div>
       )}</Loaded>
-      <Warning>The token contains the key of the cluster, so keep it secret. Every node has this key, also a witness.</Warning>
+      <Warning>Keep the token secret: for a day, every host that has it can join and control all nodes, also as a witness.</Warning>
     </Dialog>
   );
 }

@@ -4,6 +4,7 @@ import { Button } from "../../kit/Button";
 import { Card } from "../../kit/Layout";
 import { SectionTitle } from "../sections";
 import { addNode } from "./AddNode";
+import { Invitations } from "./Invitations";
 import { NodeList } from "./NodeList";
 
 export function Nodes() {
@@ -18,6 +19,7 @@ export function Nodes() {
           <p>With a witness, VMs can have high availability, and either server may fail. It is a small third host that only votes.</p>
         </Card>
       )}
+      <Invitations />
     </>
   );
 }

@@ -7,6 +7,7 @@ import { ConfirmLoss, openDialog } from "../../kit/Dialog";
 import { Warning } from "../../kit/Failure";
 import { Checkbox, useForm } from "../../kit/Form";
 import { command, count, listOf, moment } from "../../kit/format";
+import { notify } from "../../kit/notices";
 import { href } from "../../kit/route";
 import { restoreVm } from "../backups/Restore";
 import { latestBackups } from "../vms/vm";
@@ -22,17 +23,18 @@ export function RemoveNode({ node: { name, status } }: { node: Node }) {
   const restorable = own.flatMap(vm => backups.get(vm.name) ?? []).filter(backup => backup.latest);
 
   async function remove() {
-    if (isAlive) await call("leaveCluster", { targetNode: name }, {});
-    else if ((await get("listNodes", {})).some(node => node.name === name && node.status === "alive")) {
+    if (!isAlive && (await get("listNodes", {})).some(node => node.name === name && node.status === "alive")) {
       throw new Refusal({ message: `${name} is online again. To remove it nevertheless, close this dialog and begin again` });
-    } else await call("removeNode", { name, force: true });
+    }
+    const { warnings } = await (isAlive ? call("leaveCluster", { targetNode: name }, {}) : call("removeNode", { name, force: true }));
+    notify(`${name} was removed`, warnings);
     return href("nodes");
   }
 
   return (
     <ConfirmLoss title={`Remove ${name} from the cluster?`} submit="Remove" onSubmit={remove}
       command={isAlive ? command("kctl", "node", "leave", name) : undefined}
-      losses={["Its membership. To return, it needs: kctl node reset", !isAlive && guests.length > 0 && `${listOf(guests, NAMES_MAX)}, with their addresses`]}>
+      losses={["Its membership and the cluster key, which changes. To return, it needs a new token", !isAlive && guests.length > 0 && `${listOf(guests, NAMES_MAX)}, with their addresses`]}>
       {isAlive && own.length > 0 && (
         <Warning action={<Button needs="drainNode" onClick={() => openDialog(<Maintenance name={name} isEnding={false} />)}>Maintenance mode…</Button>}>
           The node still has {count(own.length, "VM")}. It can leave only without guests, so migrate them first.

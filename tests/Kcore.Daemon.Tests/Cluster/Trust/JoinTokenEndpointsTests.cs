@@ -17,7 +17,7 @@ public sealed class JoinTokenEndpointsTests
     {
         JoinToken token = Parse(Released);
 
-        Assert.Equal((7u, (UInt128)42), (token.Key.Generation, token.Cluster));
+        Assert.Equal((7u, (UInt128)42), (token.Key!.Generation, token.Cluster));
         Assert.Empty(token.Endpoints);
         Assert.Equal(Released, token.Print());
     }
@@ -59,7 +59,7 @@ public sealed class JoinTokenEndpointsTests
 
             JoinToken read = Parse(token.Print());
 
-            Assert.Equal((token.Cluster, key.Generation), (read.Cluster, read.Key.Generation));
+            Assert.Equal((token.Cluster, key.Generation), (read.Cluster, read.Key!.Generation));
             Assert.Equal(token.Endpoints, read.Endpoints);
             Assert.True(read.Key.Secret.HasSameBytes(key.Secret));
         }

@@ -19,8 +19,8 @@ public sealed class JoinTokenTests
         foreach (string spelling in (string[])[text, $"  {text}\n", text.ToUpperInvariant()])
         {
             Assert.True(JoinToken.TryParse(spelling, out JoinToken? read));
-            Assert.Equal((Cluster, generation), (read.Cluster, read.Key.Generation));
-            Assert.True(read.Key.Secret.HasSameBytes(token.Key.Secret));
+            Assert.Equal((Cluster, generation), (read.Cluster, read.Key!.Generation));
+            Assert.True(read.Key.Secret.HasSameBytes(token.Key!.Secret));
         }
     }
 

@@ -1,3 +1,4 @@
+using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Tests.Catalog;
 
@@ -23,8 +24,8 @@ public sealed class KeyLoopTests
         KeyStatus after = await keys.Status.WhenAsync(s => s.Content.Keys.Length == 1, default).WaitAsync(Timeout);
 
         Assert.NotEqual(first, after.Content.Active);
-        await node.Cluster.View.WhenAsync(v => v.Entries.Select(KeyHolding.Read).Any(h => after.Content.Holding.Equals(h)), default)
-            .WaitAsync(Timeout);
+        KeyHolding published = after.Content.Holding with { NodeKey = node.Get<NodeIdentity>().KeyPair.Public };
+        await node.Cluster.View.WhenAsync(v => v.Entries.Select(KeyHolding.Read).Contains(published), default).WaitAsync(Timeout);
 
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);

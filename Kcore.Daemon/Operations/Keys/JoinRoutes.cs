@@ -9,10 +9,10 @@ using Kcore.Daemon.Dataplane.Probes.Mesh;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
-namespace Kcore.Daemon.Operations.Reports;
+namespace Kcore.Daemon.Operations.Keys;
 
 /// <summary>Helps a new host and this cluster to reach each other: the token names members, or a member calls the host.</summary>
-internal sealed class Invitations(LocalNode self, ICatalog catalog, Published<Underlay> underlay, MeshSeeds seeds, MeshPathLoop paths)
+internal sealed class JoinRoutes(LocalNode self, ICatalog catalog, Published<Underlay> underlay, MeshSeeds seeds, MeshPathLoop paths)
 {
     /// <summary>Returns the endpoints for a token. A cluster in one LAN has none.</summary>
     public ValueList<IPEndPoint> Endpoints()
