@@ -17,7 +17,8 @@ internal static class CommandText
 
         // A join token is a secret. It can consist of several words, so nothing after its beginning is written.
         string[] open = [.. words.TakeWhile(word => !JoinTokenFormat.Begins(word)).Select(Quoted)];
-        return string.Join(' ', ["kctl", .. open, .. open.Length < words.Length ? [$"{JoinTokenFormat.Prefix}..."] : Array.Empty<string>()]);
+        string[] hidden = open.Length < words.Length ? [$"{JoinTokenFormat.Prefix}..."] : [];
+        return string.Join(' ', ["kctl", .. open, .. hidden]);
     }
 
     public static string Quoted(string word) => word.Length > WordMax ? "..." : ShellWord.Of(word);

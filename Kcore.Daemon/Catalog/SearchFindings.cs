@@ -1,21 +1,22 @@
 using System.Net;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Findings;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog;
 
 /// <summary>Says where this node looks for its cluster, as long as it has met no other node of it.</summary>
-internal sealed class SearchFindings(ClusterLoop cluster, NodeIdentity identity, ICatalog catalog) : IFindingSource
+internal sealed class SearchFindings(ClusterLoop cluster, NodeIdentity identity, HeldToken held, ICatalog catalog) : IFindingSource
 {
     private const int Shown = 5;
 
     /// <summary>A node that was refused has found its cluster, and another finding gives the reason.</summary>
     public IEnumerable<Finding> Findings =>
-        cluster.State.Current is not { Phase: ClusterPhase.Joining, Refused: not null }
+        cluster.State.Current is not { Phase: ClusterPhase.Joining, Refused: not null } && held.State.Current.Refusal is null
         && Sought(cluster.State.Current.Phase, cluster.IsMoving, identity.TokenCluster, catalog.Current.Current) is { } sought
-            ? [Of(sought, cluster.Tried).WithNodes(catalog.Current.Current.Missing.Select(m => m.Name))]
+            ? [WithIssuer(Of(sought, cluster.Tried)).WithNodes(catalog.Current.Current.Missing.Select(m => m.Name))]
             : [];
 
     /// <returns>Null if the node looks for nobody, or has only just begun.</returns>
@@ -34,6 +35,10 @@ internal sealed class SearchFindings(ClusterLoop cluster, NodeIdentity identity,
     {
         IsClusterWide = true,
     };
+
+    private Finding WithIssuer(Finding finding) => held.State.Current is { Token: not null, IsUsed: false }
+        ? finding.WithAdvice($"the node that has printed the token must run; {finding.Advice}")
+        : finding;
 
     private static string Listed(IEnumerable<string> items)
     {

@@ -288,7 +288,8 @@ internal sealed partial class ClusterConsensus(
             return null;
         }
 
-        return $"the name '{name}' belongs to node {holder.Node.Short}. If this host replaces that node, run on a member: kctl node remove {name}. "
+        return $"the name '{name}' belongs to node {holder.Node.Short}. "
+            + $"If this host replaces that node, run on a member: kctl node remove {name}. "
             + "That changes the cluster key, so this host then needs a new token. Otherwise start it with another --node-name";
     }
 

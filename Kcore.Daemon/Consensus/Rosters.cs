@@ -12,5 +12,8 @@ internal static class Rosters
     public static Roster Of(CatalogSnapshot now, ClusterRef? cluster) => new(
         cluster ?? default,
         now.View.Admissions.Where(node => node.Key is not null).ToImmutableDictionary(node => node.Node, node => node.Key!),
-        [.. now.View.Removals.Keys.Order().OrderBy(node => now.Gossip.Facts.From(NodeId.Raft).Find(FactKeys.Removal(node))?.Version)]);
+        [.. now.View.Removals.Keys.OrderBy(node => IndexOf(node, now)).ThenBy(node => node)]);
+
+    private static ulong? IndexOf(NodeId removed, CatalogSnapshot now) =>
+        now.Gossip.Facts.From(NodeId.Raft).Find(FactKeys.Removal(removed))?.Version;
 }

@@ -123,7 +123,9 @@ public sealed class CorrectionTests
     {
         Assert.EndsWith(
             "Did you mean: kctl describe vm 'it'\\''s'\n", Kctl.Run("/nowhere", "descibe", "vm", "it's").Error, StringComparison.Ordinal);
-        Assert.EndsWith("Did you mean: kctl cluster join kcore2-...\n", Kctl.Run("/nowhere", "join", "kcore1-abc", "def").Error, StringComparison.Ordinal);
+        Assert.EndsWith(
+            "Did you mean: kctl cluster join kcore2-...\n", Kctl.Run("/nowhere", "join", "kcore1-abc", "def").Error,
+            StringComparison.Ordinal);
         Assert.DoesNotContain("BEGIN", Kctl.Run("/nowhere", "create", "vm", "a", "--image", "b", "--shkey", "-----BEGIN KEY-----\n" + new string('a', 100)).Error, StringComparison.Ordinal);
     }
 

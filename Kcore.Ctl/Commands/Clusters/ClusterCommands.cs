@@ -124,7 +124,8 @@ internal static class ClusterCommands
         };
         var command = new CommandWithExamples(
             "rotate-key",
-            "Replace the cluster key, which protects the messages between nodes, on all nodes and without interruption. All open join tokens end.",
+            "Replace the cluster key, which protects the messages between nodes, on all nodes and without interruption. "
+                + "All open join tokens end.",
             "kctl cluster rotate-key",
             "kctl cluster rotate-key --retire-after 1h") { retireAfter };
         return command.Does(open, (parsed, session) =>

@@ -29,7 +29,7 @@ internal static class JoinCommands
         return command.Does(open, (parsed, session) =>
         {
             string? life = parsed.GetValue(ttl);
-            long? seconds = life is null ? null : (long)Durations.Parse(life, TimeSpan.FromDays(30), "1h").TotalSeconds;
+            long? seconds = life is null ? null : (long)Math.Ceiling(Durations.Parse(life, TimeSpan.FromDays(30), "1h").TotalSeconds);
             if (parsed.GetValue(invite) is not null)
             {
                 session.Client.InviteHosts(new InviteRequest { Hosts = parsed.Required(invite) });

@@ -221,8 +221,8 @@ internal static class InstallNode
         if (joined is null && status.Phase is "left" or "removed")
         {
             throw new CommandFailure(new Problem(
-                ErrorCode.FailedPrecondition, $"node {status.Node} is out of its cluster", ["with --token, it joins again; after a reset, it begins a new cluster"],
-                Remedy.Run("kctl node reset")));
+                ErrorCode.FailedPrecondition, $"node {status.Node} is out of its cluster",
+                ["with --token, it joins again; after a reset, it begins a new cluster"], Remedy.Run("kctl node reset")));
         }
 
         if (status.JoinRefusal is not null)

@@ -370,7 +370,8 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         [LoggerMessage(1144, LogLevel.Information, "Cluster {Cluster:x32} has dissolved, and its nodes join cluster {Target:x32}")]
         public static partial void Dissolved(ILogger logger, UInt128 cluster, UInt128 target);
 
-        [LoggerMessage(1146, LogLevel.Warning, "This node is no longer a member of cluster {Cluster:x32} ({Departure}). To join again, it needs a new token")]
+        [LoggerMessage(1146, LogLevel.Warning,
+            "This node is no longer a member of cluster {Cluster:x32} ({Departure}). To join again, it needs a new token")]
         public static partial void Out(ILogger logger, UInt128? cluster, Departure departure);
 
         [LoggerMessage(1147, LogLevel.Warning, "The cluster was recovered. This node changes from epoch {Old} to epoch {New} with a new copy of the Raft log")]

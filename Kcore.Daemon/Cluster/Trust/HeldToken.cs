@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Cluster.Trust;
 /// <param name="Token">Null if this node has none, or no longer needs it.</param>
 internal sealed record TokenState(JoinToken? Token)
 {
-    /// <summary>Whether this daemon has got keys for it.</summary>
+    /// <summary>Whether this daemon has got keys for it, or has checked it for its next start.</summary>
     public bool IsUsed { get; init; }
 
     /// <summary>Why the last token was refused, and when. Null if it was not.</summary>

@@ -16,7 +16,7 @@ internal sealed record InvitationTicket(PublicNodeKey Issuer, UInt128 Secret)
 
 /// <summary>
 /// One line of text with which a node gets the cluster key. <see cref="JoinTokenFormat"/> has the layout of the text. Each part is base32
-/// of big-endian bytes, followed by the first 4 bytes of their SHA-256. The first part has the key of the issuer (32), the secret (16) and
+/// of big-endian bytes, followed by the first 4 bytes of their SHA-256. The first part has the secret (16), the key of the issuer (32) and
 /// the cluster id (16). In a token of 0.4.0, it has generation (4), cluster key (32) and cluster id. The second part has for each endpoint
 /// the length of its address (1), the address and the port (2).
 /// </summary>
@@ -37,7 +37,7 @@ internal sealed record JoinToken(RingKey? Key, UInt128 Cluster)
     {
         string first = Invitation is null
             ? JoinTokenFormat.KeyPrefix + Encode([.. BytesOf(Key!), .. BytesOf(Cluster)])
-            : JoinTokenFormat.Prefix + Encode([.. Invitation.Issuer.ToBytes(), .. BytesOf(Invitation.Secret), .. BytesOf(Cluster)]);
+            : JoinTokenFormat.Prefix + Encode([.. BytesOf(Invitation.Secret), .. Invitation.Issuer.ToBytes(), .. BytesOf(Cluster)]);
         byte[] endpoints = [.. Endpoints.SelectMany(BytesOf)];
         return endpoints is [] ? first : first + JoinTokenFormat.EndpointsStart + Encode(endpoints) + JoinTokenFormat.EndpointsEnd;
     }
@@ -68,8 +68,8 @@ internal sealed record JoinToken(RingKey? Key, UInt128 Cluster)
         var read = new JoinToken(Key: null, BinaryPrimitives.ReadUInt128BigEndian(bytes.AsSpan(^IdSize))) { Endpoints = endpoints };
         if (length == JoinTokenFormat.InvitationLength)
         {
-            UInt128 secret = BinaryPrimitives.ReadUInt128BigEndian(bytes.AsSpan(PublicNodeKey.Size));
-            token = read with { Invitation = new InvitationTicket(PublicNodeKey.FromBytes(bytes), secret) };
+            PublicNodeKey issuer = PublicNodeKey.FromBytes(bytes.AsSpan(IdSize));
+            token = read with { Invitation = new InvitationTicket(issuer, BinaryPrimitives.ReadUInt128BigEndian(bytes)) };
             return true;
         }
 

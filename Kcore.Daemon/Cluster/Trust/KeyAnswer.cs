@@ -10,7 +10,7 @@ internal enum KeyVerdict
 {
     Granted = 0,
 
-    /// <summary>The member has not received a removal yet that its key follows.</summary>
+    /// <summary>The member has not received the removal that its key follows, or the question was a check of a valid token.</summary>
     NotYet = 1,
 
     /// <summary>The cluster has removed the node that asks.</summary>

@@ -70,8 +70,8 @@ internal sealed partial class KeyLoop(
                 return requests.TryDiscard() ? null : new StepFailure("");
             case KeyStep.Replace replace:
                 var made = new RingKey(replace.Generation, ClusterKeyFile.NewSecret(), TimeSpan.Zero, null) { After = replace.After };
-                return Change(own, own.Without(replace.Drop).With(made), () => events.Add(
-                    EventTypes.KeyStaged, $"a rotation to cluster key {made.Name.Text} begins, because a node was removed", $"{identity.Id}"));
+                string text = $"a rotation to cluster key {made.Name.Text} begins, because a node was removed";
+                return Change(own, own.Without(replace.Drop).With(made), () => events.Add(EventTypes.KeyStaged, text, $"{identity.Id}"));
             case KeyStep.Fetch fetch:
                 return await FetchAsync(fetch, own, token);
             case KeyStep.Renumber renumber:

@@ -14,6 +14,9 @@ internal sealed record KeyQuestion(NodeId Node, string Name, PublicNodeKey Key, 
     /// <summary>The secret of a token. Null if the sender asks as a member.</summary>
     public UInt128? Secret { get; init; }
 
+    /// <summary>Asks only whether the token is valid. A node that has left does this before its reset.</summary>
+    public bool IsCheck { get; init; }
+
     public static KeyQuestion Of(NodeId node, string name, PublicNodeKey key) =>
         new(node, name, key, RandomNumberGenerator.GetBytes(AnswerKeySize));
 
@@ -34,6 +37,7 @@ internal sealed record KeyQuestion(NodeId Node, string Name, PublicNodeKey Key, 
             f.Bytes(4, v?.AnswerKey, AnswerKeySize))
         {
             Secret = f.OptionalId(5, v?.Secret),
+            IsCheck = f.OptionalFlag(6, v?.IsCheck),
         };
         return question.AnswerKey.Length == AnswerKeySize ? question : throw new WireFormatException("not a key for the answer");
     }

@@ -105,8 +105,8 @@ internal sealed partial class KeyRequests(
     }
 
     /// <summary>
-    /// Answers requests of the kind <see cref="StreamKind.Keys"/>, which a cluster needs while it has a node of 0.4.0. Only members receive a
-    /// key, over a stream on which they proved that they have one.
+    /// Answers requests of the kind <see cref="StreamKind.Keys"/>, which a cluster needs while it has a node of 0.4.0. Only members
+    /// receive a key, over a stream on which they proved that they have one.
     /// </summary>
     public async Task HandleAsync(
         StreamOrigin origin, ReadOnlyMemory<byte> body, Func<ReadOnlyMemory<byte>, bool, ValueTask> reply, CancellationToken token)

@@ -11,7 +11,7 @@ internal abstract record KeyStep
     {
     }
 
-    /// <summary>Create a key, because a removed node may have the newest one. If the key ring is full, remove <paramref name="Drop"/>.</summary>
+    /// <summary>Create a key, because a removed node may have the newest one. A full ring loses <paramref name="Drop"/>.</summary>
     public sealed record Replace(uint Generation, RemovalMark After, KeyName? Drop) : KeyStep;
 
     /// <summary>Give up the keys of a cluster that this node is no longer in.</summary>

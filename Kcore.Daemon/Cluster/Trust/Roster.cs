@@ -50,7 +50,7 @@ internal sealed record Roster(ClusterRef Cluster, ImmutableDictionary<NodeId, Pu
         : Keys.GetValueOrDefault(question.Node) == question.Key ? KeyVerdict.Granted
         : KeyVerdict.NotRecorded;
 
-    /// <summary>Adds the keys to a verdict. It withholds those that the asking node may have lost by a removal that is unknown here.</summary>
+    /// <summary>Adds the keys to a verdict, except those that follow a removal which is unknown here. It may be the sender's.</summary>
     public KeyAnswer Answer(KeyVerdict verdict, string member, RingContent own)
     {
         if (verdict != KeyVerdict.Granted)

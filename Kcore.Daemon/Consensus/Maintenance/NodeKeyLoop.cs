@@ -14,7 +14,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Consensus.Maintenance;
 
-/// <summary>Publishes the <see cref="Roster"/>. On the leader, it records the public key that each node has published in the Raft log.</summary>
+/// <summary>Publishes the <see cref="Roster"/>. On the leader, it records the public key of each node in the Raft log.</summary>
 internal sealed class NodeKeyLoop(
     ClusterConsensus consensus, ClusterLoop cluster, CatalogHub catalog, OwnKeys keys, Published<Roster> roster, ProposalClient proposals,
     TimeProvider time, ILogger logger) : Reconciler<ConsensusCommand>("the keys of the nodes", time, logger)

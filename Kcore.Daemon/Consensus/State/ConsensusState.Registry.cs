@@ -41,7 +41,7 @@ public sealed partial class ConsensusState
         {
             return Refuse(
                 ErrorCode.FailedPrecondition,
-                $"Node {node.Node} was removed from this cluster and does not come back under this identity; a new token gives it another one.");
+                $"Node {node.Node} was removed from this cluster and does not come back under this identity; it needs a new token.");
         }
 
         if (_tables.Nodes.Values.FirstOrDefault(n => n.Name == node.Name && n.Node != node.Node) is { } other)

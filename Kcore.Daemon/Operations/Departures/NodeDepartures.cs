@@ -114,7 +114,8 @@ internal sealed class NodeDepartures(
         await (request.Force ? Task.CompletedTask : PassReplicasOnAsync(token));
         identity.Duty = Duty.Leaving;
         await PrepareAsync(request.Force, before, token);
-        ImmutableArray<string> warnings = [.. LeftBehind(catalog.Current.Current), .. LostSecrets.Of(self.Name, catalog.Current.Current.View)];
+        CatalogSnapshot now = catalog.Current.Current;
+        ImmutableArray<string> warnings = [.. LeftBehind(now), .. LostSecrets.Of(self.Name, now.View)];
         await RemoveAsync(request.Force, before);
         identity.Depart();
         events.Add(EventTypes.NodeLeft, $"node {self.Name} has left its cluster", self.Id.ToString());

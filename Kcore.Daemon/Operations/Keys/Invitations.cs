@@ -110,7 +110,7 @@ internal sealed class Invitations(
         Roster roster = Rosters.Of(now, identity.Cluster);
         Invitation? invitation = Invitation.All(now.View).FirstOrDefault(one => one.Hash == hash && one.Issuer == $"{self.Id}");
         KeyVerdict verdict = invitation?.Judge(question.Key, own, roster.Removed.Length, clock.GetUtcNow()) ?? KeyVerdict.TokenUnknown;
-        KeyAnswer answer = roster.Answer(verdict, self.Name, own);
+        KeyAnswer answer = roster.Answer(question.IsCheck && verdict == KeyVerdict.Granted ? KeyVerdict.NotYet : verdict, self.Name, own);
         if (answer.Verdict == KeyVerdict.Granted && !invitation!.Uses.ContainsKey(invitation.SettingOfUse(question.Key)))
         {
             string host = question.Name is "" ? question.Node.Short : question.Name;

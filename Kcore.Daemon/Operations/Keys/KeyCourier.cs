@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Dataplane.Probes.Mesh;
 using Kcore.Daemon.Reconciliation;
@@ -14,7 +15,7 @@ internal sealed record KeyPlaces(IEnumerable<IPEndPoint> Gossip, IEnumerable<IPE
 /// <param name="Places">Is read again for each repetition, because addresses become known meanwhile.</param>
 internal sealed record KeyInquiry(PublicNodeKey Receiver, KeyQuestion Question, Func<KeyPlaces> Places);
 
-/// <summary>Sends questions for the cluster key as datagrams, and repeats them until their answers arrive. For one caller at a time.</summary>
+/// <summary>Sends questions for the cluster key as datagrams, and repeats them until they are answered. Not thread-safe.</summary>
 internal sealed class KeyCourier(NodeIdentity identity, KeyMail mail, MeshPathLoop paths, TimeProvider time)
 {
     private const int Repetitions = 4;
@@ -66,12 +67,17 @@ internal sealed class KeyCourier(NodeIdentity identity, KeyMail mail, MeshPathLo
 
     private void Send(Socket socket, byte[] datagram, KeyPlaces places, IPEndPoint[] callers)
     {
+        HashSet<IPEndPoint> direct = [.. places.Gossip];
         foreach (IPEndPoint endpoint in places.Wireguard.Union(callers))
         {
-            paths.Post(endpoint, datagram);
+            // Only the WireGuard port knows whether a private address is on the way to a provider.
+            if (!paths.Post(endpoint, datagram) && AddressScope.IsPublic(endpoint.Address))
+            {
+                direct.Add(endpoint);
+            }
         }
 
-        foreach (IPEndPoint endpoint in places.Gossip.Where(one => one.AddressFamily == AddressFamily.InterNetwork).Distinct())
+        foreach (IPEndPoint endpoint in direct.Where(one => one.AddressFamily == AddressFamily.InterNetwork))
         {
             try
             {

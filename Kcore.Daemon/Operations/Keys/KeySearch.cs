@@ -32,6 +32,8 @@ internal sealed class KeySearch(
     private readonly Random _random = new();
     private TimeSpan? _askedAt;
 
+    private bool HasLeft => identity.Departure != Departure.None;
+
     private bool HearsOthers => cluster.View.Current.Members.Members.Any(member => member.IsActive && member.Id != self.Id);
 
     private bool HasArrived => cluster.State.Current.Phase == ClusterPhase.Member && identity.TokenCluster is null && HearsOthers;
@@ -40,17 +42,12 @@ internal sealed class KeySearch(
     {
         TokenState state = read.Read(held.State, now => now.Token);
         ClusterPhase phase = read.Read(cluster.State, now => now.Phase).Phase;
-        if (identity.Departure != Departure.None)
-        {
-            return;
-        }
-
         if (state.Token is not null)
         {
             await UseAsync(state.Token, state.IsUsed, token);
             read.Within(held.State.Current.IsUsed ? _urgentPause : TimeSpan.Zero);
         }
-        else if (phase == ClusterPhase.Member)
+        else if (phase == ClusterPhase.Member && !HasLeft)
         {
             await AskSilentAsync(read, token);
         }
@@ -61,9 +58,10 @@ internal sealed class KeySearch(
     {
         if (!isUsed || !HasArrived)
         {
-            KeyQuestion question = NewQuestion() with { Secret = joining.Invitation!.Secret };
+            KeyQuestion question = NewQuestion() with { Secret = joining.Invitation!.Secret, IsCheck = HasLeft };
             using CancellationTokenSource round = CancellationTokenSource.CreateLinkedTokenSource(token);
-            Task asking = courier.AskAsync([new(joining.Invitation.Issuer, question, Places)], answer => Take(joining, answer), round.Token);
+            var inquiry = new KeyInquiry(joining.Invitation.Issuer, question, Places);
+            Task asking = courier.AskAsync([inquiry], answer => Take(joining, answer), round.Token);
             Task replaced = held.State.WhenAsync(now => !ReferenceEquals(now.Token, joining), round.Token);
             await Task.WhenAny(asking, replaced);
             await round.CancelAsync();
@@ -87,6 +85,12 @@ internal sealed class KeySearch(
 
     private bool Take(JoinToken joining, KeyAnswer answer)
     {
+        if (answer.Verdict == KeyVerdict.NotYet && HasLeft)
+        {
+            held.Change(joining, now => now with { IsUsed = true });
+            return true;
+        }
+
         if (answer.Verdict == KeyVerdict.Granted && ReferenceEquals(held.State.Current.Token, joining))
         {
             bool isStored = keys.TryAdopt(own => KeyAdoption.ByToken(own, answer.Keys));
@@ -138,7 +142,7 @@ internal sealed class KeySearch(
 
     private bool Take(KeyAnswer answer)
     {
-        if (answer.Verdict == KeyVerdict.Removed && identity.Departure == Departure.None)
+        if (answer.Verdict == KeyVerdict.Removed && !HasLeft)
         {
             identity.Depart();
             return true;
@@ -155,7 +159,7 @@ internal sealed class KeySearch(
         keys.TryAdopt(own => KeyAdoption.FromMember(own, answer.Keys, roster));
         if (keys.Content.Active != before)
         {
-            string text = $"this node encrypts with cluster key {keys.Content.ActiveKey.Name.Text}, which it has got from node {answer.Member}";
+            string text = $"this node encrypts with cluster key {keys.Content.ActiveKey.Name.Text}, from node {answer.Member}";
             events.Add(EventTypes.KeyActivated, text, $"{self.Id}");
         }
 

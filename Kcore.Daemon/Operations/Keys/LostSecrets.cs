@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Accounts;
-using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Operations.Alerts;
@@ -41,14 +40,15 @@ internal static class LostSecrets
         }
 
         lines.AddRange(new AlertSettings(view.Settings).Alerts.Where(alert => HasSecretUrl(alert.Spec))
-            .Select(alert => $"{start} the URLs of an alert: kctl create alert {ShellWord.Of(alert.Spec.Name)} --to URL"));
+            .Select(alert => $"{start} the URLs of an alert: {Renewal(alert.Spec)}"));
         var accounts = new StoredAccounts(view);
         foreach (Account user in accounts.All)
         {
             string name = ShellWord.Of(user.Name);
             if (accounts.PasswordOf(user) is not null)
             {
-                lines.Add($"{start} the password of a user, whose hash is there, with a new link: kctl create user {name}");
+                lines.Add(
+                    $"{start} the password of {name}, which works until the user sets another one with a link: kctl create user {name}");
             }
 
             if (user.Totp is not null)
@@ -58,6 +58,14 @@ internal static class LostSecrets
         }
 
         return [.. lines];
+    }
+
+    private static string Renewal(CreateAlertRequest alert)
+    {
+        string name = ShellWord.Of(alert.Name);
+        string format = alert.Format is null ? "" : $" --format {ShellWord.Of(alert.Format)}";
+        string heartbeat = alert.Heartbeat is null ? "" : " --heartbeat URL";
+        return $"kctl delete alert {name}, and then kctl create alert {name} --to URL{format}{heartbeat}";
     }
 
     private static bool HasSecretUrl(CreateAlertRequest alert) =>

@@ -6,7 +6,8 @@ namespace Kcore.Daemon.Operations.Keys;
 /// <summary>Says why a member has refused the token of this node. Pure.</summary>
 internal static class TokenRefusals
 {
-    public const string NeedsIssuer = "The node that has printed the token must run, and this host must reach a member by UDP";
+    public const string NoAnswer = "no member has answered yet, and kcored keeps asking. "
+        + "The node that has printed the token must run, and this host must reach a member by UDP";
 
     private const string Advice = "kctl cluster token prints a new one on a member";
 

@@ -3,7 +3,6 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Operations.Keys;
@@ -14,7 +13,7 @@ namespace Kcore.Daemon.Operations.Reports;
 /// <summary>Reports the cluster keys for <c>kctl cluster keys</c>, starts the rotation of the key, and takes a token.</summary>
 internal sealed class KeyReports(
     KeyRequests requests, OwnKeys keys, PeerKeys peers, ClusterLoop cluster, RingFingerprints fingerprints, CatalogHub catalog,
-    LocalNode self, NodeIdentity identity, HeldToken held, TimeProvider time)
+    LocalNode self, HeldToken held, TimeProvider time)
 {
     private static readonly TimeSpan _answerTimeout = TimeSpan.FromSeconds(4);
 
@@ -33,7 +32,7 @@ internal sealed class KeyReports(
             : throw Errors.Precondition($"the key is not rotated: {refusal.Text}", Remedy.Run("kctl cluster keys"), refusal.Details);
     }
 
-    /// <summary>Waits a moment for the answer to an invitation. Without one, the node keeps asking, and its status has a later refusal.</summary>
+    /// <summary>Waits a moment for the answer to an invitation. Without one, the node keeps asking.</summary>
     public async Task<ChangeReceipt> JoinAsync(JoinClusterRequest request, CancellationToken token)
     {
         if (!JoinToken.TryParse(request.Token ?? "", out JoinToken? joining))
@@ -61,9 +60,7 @@ internal sealed class KeyReports(
                 refusal.IsAtHome ? [.. refusal.Details, "a node that has forgotten its cluster can join another one"] : refusal.Details);
         }
 
-        // A node that has left asks after its reset.
-        TimeSpan timeout = identity.Departure == Departure.None ? _answerTimeout : TimeSpan.Zero;
-        TokenState state = await held.State.WhenAsync(now => now.Token is null || now.IsUsed, timeout, time, token);
+        TokenState state = await held.State.WhenAsync(now => now.Token is null || now.IsUsed, _answerTimeout, time, token);
         if (TokenRefusals.Of(state) is { } refused)
         {
             string message = $"node {refused.Member} refuses this host: {refused.Text}";
@@ -75,7 +72,7 @@ internal sealed class KeyReports(
         bool isSame = wasThere && keys.Content.Active == key && !isWaiting;
         return new ChangeReceipt(isSame ? "unchanged" : "joining", "Cluster", joining.Cluster.ToString("x32"), self.Name)
         {
-            Warnings = isWaiting && timeout > TimeSpan.Zero ? [$"no member has answered yet; kcored keeps asking. {TokenRefusals.NeedsIssuer}"] : null,
+            Warnings = isWaiting ? [TokenRefusals.NoAnswer] : null,
         };
     }
 

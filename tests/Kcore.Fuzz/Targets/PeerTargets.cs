@@ -142,15 +142,12 @@ internal static class PeerTargets
         value => ((RelayRequest)value).Encode());
 
     public static FuzzTarget Message(
-        string name, ReadOnlyMemory<byte>[] samples, Func<byte[], object> read, Func<object, ReadOnlyMemory<byte>> write) => new(
-        name,
-        new MessagePackMutator(),
-        [.. samples.Select(sample => sample.ToArray())],
-        read)
-    {
-        IsRefusal = exception => exception is WireFormatException,
-        Write = value => write(value).ToArray(),
-    };
+        string name, ReadOnlyMemory<byte>[] samples, Func<byte[], object> read, Func<object, ReadOnlyMemory<byte>> write) =>
+        new(name, new MessagePackMutator(), [.. samples.Select(sample => sample.ToArray())], read)
+        {
+            IsRefusal = exception => exception is WireFormatException,
+            Write = value => write(value).ToArray(),
+        };
 
     // Any host on the LAN can send these.
     private static FuzzTarget Dns()

@@ -214,7 +214,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             [
                 ("kctl cluster status", 1, $"rm /etc/kcore/disable-vxlan; systemctl restart kcored\nkctl wait node h2\n{Private}\n{Lead}"),
                 ("kctl node leave", 1, "kctl attach nic web-01 --network private --target-node h3"),
-                ("kctl cluster rotate-key", 1, $"{Rejoin}\nwhile kctl cluster keys | grep -q 'retiring\\|staged'; do sleep 0.5; done\nsleep 5"),
+                ("kctl cluster rotate-key", 1, $"{Rejoin}\nuntil [ $(kctl cluster keys -o name | wc -l) = 1 ]; do sleep 0.5; done"),
                 ("kctl cluster keys", 1, "until kctl cluster keys | grep -q retiring; do sleep 0.5; done"),
             ],
             Skipped =

@@ -47,7 +47,7 @@ public sealed class FloodTests(ITestOutputHelper output)
 
     [Trait("Category", "slow")]
     [Fact]
-    public Task A_replaced_host_with_an_old_name_is_told_the_command_once_and_joins_after_it_with_a_token() => OwnLan.OnAsync(3, output, async lan =>
+    public Task A_replaced_host_with_an_old_name_is_told_the_command_once_and_joins_after_it() => OwnLan.OnAsync(3, output, async lan =>
     {
         LanNode replaced = lan.Nodes[2];
         await FormAsync(lan.Nodes);

@@ -47,7 +47,15 @@ public sealed class InvitationTests(ITestOutputHelper output)
         Assert.Equal(ownKey, await File.ReadAllTextAsync(late.KeyPath));
         Assert.Empty((await late.StatusAsync()).Degraded);
 
-        (await late.KctlAsync(["node", "install", "--token", (await TokenAsync(first)).Token], Timeout)).OrThrow();
+        string last = (await TokenAsync(first)).Token;
+        (await late.KctlAsync(["node", "install", "--token", last], Timeout)).OrThrow();
+        await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
+
+        // A node that has left is reset only for a valid token, and its check costs no use.
+        (await late.KctlAsync(["node", "leave"], Timeout)).OrThrow();
+        await RefusedAsync(last, "a node was removed");
+        Assert.Equal("left", (await late.StatusAsync()).Phase);
+        (await late.KctlAsync("cluster", "join", (await TokenAsync(first, "--uses", "1")).Token)).OrThrow();
         await NodeLan.OneClusterAsync(lan.Nodes, Timeout);
 
         async Task RefusedAsync(string token, string cause)

@@ -94,7 +94,7 @@ public sealed class RemovalTests(ITestOutputHelper output)
         await NodeLan.OneClusterAsync([hub, home, others[0]], Timeout);
     });
 
-    /// <summary>The first three nodes are the voters. The first two have a protected VM, and a guest each on an encrypted network.</summary>
+    /// <summary>The first three nodes are the voters. Two have a protected VM, and a guest each on an encrypted network.</summary>
     private static async Task<(Guest One, Guest Other)> FormAsync(ProtectedCluster c, LanNode fourth)
     {
         LanNode[] voters = [c.A, c.B, c.C];
@@ -108,7 +108,8 @@ public sealed class RemovalTests(ITestOutputHelper output)
         (await c.A.KctlAsync(["create", "network", ProtectedCluster.Network, .. network], Timeout)).OrThrow();
         BootSector.WriteImage(c.Image);
         await c.CreateAsync("db");
-        return (await c.Lan.AttachAsync(c.A, ProtectedCluster.Network, "one"), await c.Lan.AttachAsync(c.B, ProtectedCluster.Network, "other"));
+        Guest one = await c.Lan.AttachAsync(c.A, ProtectedCluster.Network, "one");
+        return (one, await c.Lan.AttachAsync(c.B, ProtectedCluster.Network, "other"));
     }
 
     private static async Task<bool> PingsAsync(LanNode host, Guest guest) =>

@@ -18,6 +18,23 @@ public sealed class HostPageTests : PageTest
     }
 
     [Fact]
+    public async Task An_admin_sees_who_has_used_a_join_token_and_revokes_it()
+    {
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        InvitationInfo[] open = [new("5f0c2a91", "open", "node-a", now, now.AddDays(1), ["pi"])];
+        await OpenAsync("nodes", cluster =>
+        {
+            MadeUpData.Office(cluster);
+            cluster.Answer(Routes.ClusterInvitations, open);
+        });
+        await Page.SeesAsync("pi", "#invitations");
+        Assert.Empty(await Appearance.Desktop.FaultsAsync(Page, "invitations"));
+        await Page.PressAsync("Revoke 5f0c2a91");
+        await Page.FinishAsync("Revoke");
+        await Cluster.ChangedAsync("DELETE /v1/cluster/invitations/5f0c2a91");
+    }
+
+    [Fact]
     public async Task A_reboot_shows_its_check_first_and_restarts_VMs_only_with_consent()
     {
         await OpenAsync("nodes/node-b");

@@ -339,6 +339,7 @@ internal static class MadeUpData
         cluster.Answer(Routes.Alerts, """[{"name":"ops","to":"https://chat.example.org/…","format":"slack","sender":"node-a","open":0,"waiting":0}]""");
         cluster.Answer(Routes.Logins, """[{"id":"3f0c9a52e1f0","user":"maria","method":"password","isCurrent":false}]""");
         cluster.Answer(Routes.Users, """[{"name":"maria","role":"admin","hasPassword":true},{"name":"tom","role":"operator","vms":["web-*"]}]""");
+        cluster.Answer(Routes.ClusterInvitations, "[]");
         cluster.Answer(Routes.Tokens, (object[])[new { Name = "ci", Role = "operator", ExpiresAt = Ago(-900) }]);
     }
 

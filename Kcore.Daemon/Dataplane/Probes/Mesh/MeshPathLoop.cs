@@ -84,14 +84,17 @@ internal sealed class MeshPathLoop(
     /// </summary>
     public ImmutableArray<IPEndPoint> TakeCallers() => ImmutableInterlocked.InterlockedExchange(ref _callers, []);
 
-    /// <summary>Sends a datagram of <see cref="KeyMail"/> from the WireGuard port, if this node listens there. Thread-safe.</summary>
-    public void Post(IPEndPoint to, byte[] datagram, IPAddress? from = null)
+    /// <summary>Sends a datagram of <see cref="KeyMail"/> from the WireGuard port. Thread-safe.</summary>
+    /// <returns>False if this node does not listen there.</returns>
+    public bool Post(IPEndPoint to, byte[] datagram, IPAddress? from = null)
     {
         using Lock.Scope one = _finding.EnterScope();
         if (_wake is not null && _outgoing.Writer.TryWrite((to, from, datagram)))
         {
             _wake.Set();
         }
+
+        return _wake is not null;
     }
 
     public async Task RunAsync(CancellationToken stoppingToken)

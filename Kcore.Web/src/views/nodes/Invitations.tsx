@@ -41,9 +41,11 @@ export function Invitations() {
   const invitations = useQuery("listInvitations", may("listInvitations") ? {} : null).value ?? [];
   return invitations.length === 0 ? null : (
     <Card id="invitations" title="Join tokens" icon={Ticket}>
-      <Table label="Join tokens" rows={invitations} keyOf={({ id }) => id} columns={COLUMNS}
+      <Table label="Join tokens" rows={invitations} keyOf={({ id }) => id} columns={COLUMNS} empty={null}
         actions={({ id, state }) => state === "open" && (
-          <Button needs="revokeInvitation" kind="danger" label={`Revoke ${id}`} onClick={() => openDialog(<Revoke id={id} />)}>Revoke</Button>
+          <Button needs="revokeInvitation" kind="danger" label={`Revoke ${id}`} onClick={() => openDialog(<Revoke id={id} />)}>
+            Revoke
+          </Button>
         )} />
     </Card>
   );

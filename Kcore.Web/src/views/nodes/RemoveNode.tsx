@@ -34,7 +34,10 @@ export function RemoveNode({ node: { name, status } }: { node: Node }) {
   return (
     <ConfirmLoss title={`Remove ${name} from the cluster?`} submit="Remove" onSubmit={remove}
       command={isAlive ? command("kctl", "node", "leave", name) : undefined}
-      losses={["Its membership and the cluster key, which changes. To return, it needs a new token", !isAlive && guests.length > 0 && `${listOf(guests, NAMES_MAX)}, with their addresses`]}>
+      losses={[
+        "Its membership and the cluster key, which changes. To return, it needs a new token",
+        !isAlive && guests.length > 0 && `${listOf(guests, NAMES_MAX)}, with their addresses`,
+      ]}>
       {isAlive && own.length > 0 && (
         <Warning action={<Button needs="drainNode" onClick={() => openDialog(<Maintenance name={name} isEnding={false} />)}>Maintenance mode…</Button>}>
           The node still has {count(own.length, "VM")}. It can leave only without guests, so migrate them first.

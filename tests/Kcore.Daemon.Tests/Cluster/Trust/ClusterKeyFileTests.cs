@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 
 namespace Kcore.Daemon.Tests.Cluster.Trust;
@@ -10,6 +11,24 @@ public sealed class ClusterKeyFileTests : IDisposable
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-key-").FullName;
 
     private string KeyPath => Path.Combine(_directory, "cluster.key");
+
+    [Fact]
+    public void A_full_ring_keeps_the_removal_that_each_key_follows()
+    {
+        var mark = new RemovalMark(new NodeId(UInt128.MaxValue), new ClusterRef(UInt128.MaxValue, uint.MaxValue));
+        RingKey[] keys =
+        [
+            .. Enumerable.Range(1, 4).Select(generation =>
+                new RingKey((uint)generation, ClusterKeyFile.NewSecret(), RingKey.MaxOverlap, DateTimeOffset.UnixEpoch.AddYears(60))
+                {
+                    After = generation == 1 ? null : mark,
+                }),
+        ];
+
+        ClusterKeyFile.Write(KeyPath, new RingContent([.. keys], keys[1].Name.Id));
+
+        Assert.Equal([null, mark, mark, mark], ClusterKeyFile.Read(KeyPath)!.Keys.Select(key => key.After));
+    }
 
     [Fact]
     public void A_made_key_is_private_and_reads_back()

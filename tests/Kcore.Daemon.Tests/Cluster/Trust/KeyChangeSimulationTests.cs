@@ -237,7 +237,8 @@ public sealed class KeyChangeSimulationTests
             // A host that learned of its own removal would delete its keys.
             int own = _removed.IndexOf(to.Id);
             to.Removals = Math.Max(to.Removals, own < 0 ? from.Removals : Math.Min(from.Removals, own));
-            foreach ((NodeId about, (long Version, KeyHolding Holding) news) in from.Known.Append(new(from.Id, (from.Version, from.Keys.Holding))))
+            KeyValuePair<NodeId, (long, KeyHolding)> ofSender = new(from.Id, (from.Version, from.Keys.Holding));
+            foreach ((NodeId about, (long Version, KeyHolding Holding) news) in from.Known.Append(ofSender))
             {
                 if (about != to.Id && (!to.Known.TryGetValue(about, out (long Version, KeyHolding) known) || known.Version < news.Version))
                 {

@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Persistence.RaftLog;
 using Kcore.Gossip;
@@ -273,6 +274,7 @@ public sealed class ConsensusStateTests
             new ConsensusCommand.RenameLease(new AttachmentId(Commands.Id(1)), new NodeId(Commands.Id(9)), "www"),
             new ConsensusCommand.SetAddresses(new AttachmentId(1), new NodeId(9), Ipv4.ToAddress(2), Ipv4.ToAddress(3)),
             new ConsensusCommand.SetAddresses(new AttachmentId(1), new NodeId(9), Ipv4.ToAddress(2), null),
+            new ConsensusCommand.RecordNodeKey(new NodeId(9), new PublicNodeKey(1, 2)),
             new ConsensusCommand.EndReplication(Commands.Id(5), 7, ReplicationEnd.Deleted),
             new ConsensusCommand.FailOver(Commands.Id(5), 7, []),
             new ConsensusCommand.FailOver(Commands.Id(5), 7, [.. Enumerable.Range(1, CommandCodec.MovesMax).Select(i => new MoveId(Commands.Id((uint)i)))]),
@@ -359,11 +361,29 @@ public sealed class ConsensusStateTests
     }
 
     [Fact]
+    public void The_key_of_a_node_outlasts_a_new_store_and_a_snapshot()
+    {
+        ConsensusState state = Commands.Founded(), restored = new();
+        var record = new ConsensusCommand.RecordNodeKey(new NodeId(Commands.Id(9)), new PublicNodeKey(1, 2));
+        Assert.Equal(ErrorCode.NotFound, state.Do(record).Refusal().Code);
+        state.Do(new ConsensusCommand.NodeAdd(new MemberId(Commands.Id(8), Commands.Id(80)), "n2"));
+        state.Do(new ConsensusCommand.NodeAdd(new MemberId(Commands.Id(9), Commands.Id(90)), "n1"));
+        state.Do(record);
+        state.Do(new ConsensusCommand.NodeAdd(new MemberId(Commands.Id(9), Commands.Id(91)), "n1"));
+
+        restored.Restore(state.TakeSnapshot());
+
+        Assert.Equal(
+            [null, record.Key],
+            restored.EnumerateAll().OfType<ConsensusChange.Put>().Select(put => put.Fact).OfType<AdmissionFact>().Select(node => node.Key));
+    }
+
+    [Fact]
     public void A_snapshot_of_a_newer_version_is_told_from_a_damaged_one()
     {
         ConsensusState state = Commands.Founded();
         byte[] before = state.TakeSnapshot();
-        Assert.Throws<NewerVersionException>(() => state.Restore((byte[])[(byte)(before[0] + 5), .. before[1..], 7]));
+        Assert.Throws<NewerVersionException>(() => state.Restore((byte[])[(byte)(before[0] + 6), .. before[1..], 7]));
         Assert.Throws<InvalidDataException>(() => state.Restore((byte[])[.. before, 7]));
         Assert.Throws<InvalidDataException>(() => state.Restore(Array.Empty<byte>()));
 
