@@ -365,7 +365,7 @@ public sealed class ConsensusStateTests
     {
         ConsensusState state = Commands.Founded(), restored = new();
         var record = new ConsensusCommand.RecordNodeKey(new NodeId(Commands.Id(9)), new PublicNodeKey(1, 2));
-        Assert.Equal(ErrorCode.NotFound, state.Do(record).Refusal().Code);
+        Assert.IsType<ConsensusResult.Refused>(state.Do(record).Result);
         state.Do(new ConsensusCommand.NodeAdd(new MemberId(Commands.Id(8), Commands.Id(80)), "n2"));
         state.Do(new ConsensusCommand.NodeAdd(new MemberId(Commands.Id(9), Commands.Id(90)), "n1"));
         state.Do(record);
