@@ -125,9 +125,18 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
     }
 
     /// <summary>Runs a line of a <see cref="PageScript"/> on the host that it names, or on the first one.</summary>
-    private Task<CommandResult> PrepareAsync(string line) => line.Split(' ', 2) is [['@', .. var name], var command]
-        ? ShellAsync(Cluster.Hosts.Single(host => host.Name == name), command)
-        : ShellAsync(Cluster.Hosts[0], line);
+    private async Task<CommandResult> PrepareAsync(string line)
+    {
+        if (line.Contains(PageScript.JoinToken, StringComparison.Ordinal))
+        {
+            string token = (await ShellAsync(Cluster.Hosts[0], "kctl cluster token")).OrThrow().Stdout.Trim();
+            line = line.Replace(PageScript.JoinToken, token, StringComparison.Ordinal);
+        }
+
+        return await (line.Split(' ', 2) is [['@', .. var name], var command]
+            ? ShellAsync(Cluster.Hosts.Single(host => host.Name == name), command)
+            : ShellAsync(Cluster.Hosts[0], line));
+    }
 
     private static Task<CommandResult> ShellAsync(SystemdHost host, string script) => host.TryAsync(["env", "--chdir=/root", "sh", "-c", script], Timeout);
 

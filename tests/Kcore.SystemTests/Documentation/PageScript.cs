@@ -7,11 +7,14 @@ namespace Kcore.SystemTests.Documentation;
 /// <param name="Before">Shell commands that create what the page assumes. They run on the first host, unless they begin with <c>@HOST</c>.</param>
 internal sealed record PageScript(string Page, params ImmutableArray<string> Before)
 {
+    /// <summary>Stands for a new join token of the first host.</summary>
+    public const string JoinToken = "JOIN_TOKEN";
+
     private const string Private = "kctl create network private --type vxlan --gateway-ip 10.250.0.1 --wait";
     private const string Clean = "/root/clean.sh";
 
     /// <summary>Adds the third host again after it was removed or has left. systemd must not take the reset for the end of the daemon.</summary>
-    private const string Rejoin = "kctl cluster token | ssh root@h3 kctl node install --token -\nkctl wait node h3 --timeout 2m\n"
+    private const string Rejoin = $"@h3 kctl node install --token {JoinToken}\nkctl wait node h3 --timeout 2m\n"
         + "@h3 kctl wait network private\n@h3 systemctl is-active kcored";
 
     /// <summary>The pages show the answers of a host that leads three voters.</summary>
