@@ -22,7 +22,13 @@ internal sealed class MemberSlot(Member record)
 
     /// <summary>Counts recent returns after a death. Null if the member never died.</summary>
     public Flapping? Flapping { get; set; }
+
+    /// <summary>Null if the member has always answered in time.</summary>
+    public LateAnswer? LateAnswer { get; set; }
 }
+
+/// <summary>The last answer of a member that has come after the time for direct pings.</summary>
+internal sealed record LateAnswer(TimeSpan Delay, TimeSpan At);
 
 /// <summary>How often a member has recently returned after it was declared dead.</summary>
 internal sealed record Flapping(int Count, TimeSpan Last);

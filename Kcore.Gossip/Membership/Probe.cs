@@ -61,7 +61,7 @@ internal sealed class Probe
     /// <summary>The target or a helper has answered.</summary>
     public bool IsAnswered { get; set; }
 
-    /// <summary>Pings or the requests to helpers were left out because of <see cref="Strain"/>. The probe then cannot lead to a suspicion.</summary>
+    /// <summary>Pings or the requests to helpers were left out because of <see cref="Strain"/> or a slow path. No suspicion can follow.</summary>
     public bool IsShortened { get; set; }
 
     public bool HelpersAsked { get; set; }
@@ -91,6 +91,9 @@ internal sealed class Probe
     public TimeSpan HelpersDue => HelpersAsked || IsShortened || IsTentative ? TimeSpan.MaxValue : DirectEnd;
 
     public TimeSpan NextEvent => Turn.Sooner(Turn.Sooner(NextPing, HelpersDue), Verdict);
+
+    /// <summary>Returns whether an answer at this time is clearly later than the direct pings allow.</summary>
+    public bool IsLate(TimeSpan now) => now - FirstPing >= (DirectEnd - Started) + Strain.Late;
 }
 
 /// <summary>A probe that this node makes on behalf of another.</summary>

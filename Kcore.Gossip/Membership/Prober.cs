@@ -3,8 +3,8 @@ using Kcore.Gossip.Wire;
 namespace Kcore.Gossip;
 
 /// <summary>
-/// Probes the other members in turn, one per period. Under <see cref="Strain"/>, it stays with a silent member and pings it once per period. No other
-/// node is involved before the timeout has run out.
+/// Probes the other members in turn, one per period. Under <see cref="Strain"/> or on one of the <see cref="SlowPaths"/>, it stays
+/// with a silent member and pings it once per period. No other node is involved before the timeout has run out.
 /// <para>
 /// In a large cluster, a suspicion and its refutation are work for many nodes. A silent member is therefore probed a second time after
 /// <see cref="Grace"/>, and only then suspected. That time counts towards the suspicion, so the verdict on a crashed member is not later.
@@ -26,6 +26,7 @@ internal sealed class Prober
     private readonly ContactGate _gate;
     private readonly Strain _strain;
     private readonly ProbeOrder _order;
+    private readonly SlowPaths _slowPaths;
     private Probe? _probe;
 
     /// <summary>The latest probe, even if it has ended. Answers that arrive afterwards tell delay from loss.</summary>
@@ -44,6 +45,7 @@ internal sealed class Prober
         _gate = gate;
         _strain = strain;
         _order = new ProbeOrder(turn.Random);
+        _slowPaths = new SlowPaths(turn, members);
         // Start at a random time, so that nodes that were started together do not probe simultaneously.
         _due = turn.Now + (turn.Options.ProbePeriod * turn.Random.NextDouble());
     }
@@ -85,6 +87,11 @@ internal sealed class Prober
     /// <summary>The target has acknowledged a ping, or a helper reports that it has.</summary>
     public void OnAnswered(ulong sequence, NodeId target, bool direct)
     {
+        if (direct)
+        {
+            _slowPaths.OnAnswered(sequence, target);
+        }
+
         if (_unanswered.RemoveAll(p => p.Sequence == sequence && p.Target == target) > 0)
         {
             _strain.OnLateAnswer(target);
@@ -96,7 +103,7 @@ internal sealed class Prober
         }
 
         probe.IsAnswered = true;
-        if (direct && probe.Acknowledgements++ == 0 && _turn.Now - probe.FirstPing >= (probe.DirectEnd - probe.Started) + Strain.Late)
+        if (direct && probe.Acknowledgements++ == 0 && probe.IsLate(_turn.Now))
         {
             _strain.OnLateAnswer(target);
         }
@@ -129,6 +136,7 @@ internal sealed class Prober
     {
         _probe = null;
         _unanswered.Clear();
+        _slowPaths.OnStall();
     }
 
     private void BeginNext()
@@ -166,11 +174,12 @@ internal sealed class Prober
                 EarlierSilence = earlierSilence,
                 IsTentative = earlierSilence == TimeSpan.Zero && _turn.Now - firstPing < Grace && GetsGrace(member),
             };
+            _slowPaths.OnProbe(_probe);
             Continue(_probe);
         }
     }
 
-    private bool IsPatientWith(Probe probe) => _turn.Now - probe.FirstPing < _strain.Timeout;
+    private bool IsPatientWith(Probe probe) => _turn.Now - probe.FirstPing < Turn.Later(_strain.Timeout, _slowPaths.TimeoutOf(probe.Target));
 
     private void Continue(Probe probe)
     {

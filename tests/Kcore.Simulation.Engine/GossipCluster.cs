@@ -437,7 +437,7 @@ public sealed partial class GossipCluster
         for (int copies = Network.Copies(from.Index, to.Index, _now, send.Payload); copies > 0; copies--)
         {
             datagram ??= new GossipInput.Datagram(from.Id, from.Endpoint, send.Payload);
-            _events.Add(_now + Network.Delay(), EventKind.Input, to.Index, to.Life, datagram);
+            _events.Add(_now + Network.QueueOf(from.Index) + Network.Delay(), EventKind.Input, to.Index, to.Life, datagram);
         }
     }
 

@@ -11,6 +11,7 @@ public sealed class VirtualNetwork
     private readonly HashSet<(int From, int To)> _cuts = [];
     private readonly HashSet<int> _silent = [];
     private readonly Dictionary<int, Burst> _bursts = [];
+    private readonly Dictionary<int, TimeSpan> _queues = [];
     private int[] _sides;
 
     internal VirtualNetwork(ulong seed, int nodes)
@@ -78,6 +79,9 @@ public sealed class VirtualNetwork
     /// <summary>Drops all datagrams that a node sends, like a UDP filter. Its streams and the datagrams sent to it still work.</summary>
     public void Silence(int node) => _silent.Add(node);
 
+    /// <summary>Delays everything that a node sends, like the queue of a full uplink.</summary>
+    public void Queue(int node, TimeSpan delay) => _queues[node] = delay;
+
     /// <summary>Ends every cut and split. Rates and delays stay.</summary>
     public void Mend()
     {
@@ -115,6 +119,8 @@ public sealed class VirtualNetwork
         return Duplication > 0 && _random.NextDouble() < Duplication ? 2 : 1;
     }
 
+    internal long QueueOf(int node) => _queues.GetValueOrDefault(node).Ticks;
+
     internal long Delay()
     {
         double u = _random.NextDouble();
@@ -129,7 +135,7 @@ public sealed class VirtualNetwork
     /// <summary>Delay of a segment of a stream, with retransmissions. Null if the connection gives up.</summary>
     internal long? StreamDelay(int from, int to, long now)
     {
-        long delay = Delay();
+        long delay = QueueOf(from) + Delay();
         long pause = RetransmitMin.Ticks;
         while (_random.NextDouble() < LossAt(from, to, now))
         {
