@@ -66,6 +66,9 @@ internal static unsafe partial class LibC
     internal static partial nint SendTo(
         SafeSocketHandle socket, byte* buffer, nuint length, int flags, LinkLayerAddress* address, uint addressLength);
 
+    [LibraryImport("libc", EntryPoint = "recvmsg", SetLastError = true)]
+    internal static partial nint ReceiveMessage(SafeSocketHandle socket, ref MessageHeader message, int flags);
+
     [LibraryImport("libc", EntryPoint = "sendmsg", SetLastError = true)]
     internal static partial nint SendMessage(SafeSocketHandle socket, in MessageHeader message, int flags);
 
@@ -163,6 +166,18 @@ internal static unsafe partial class LibC
         public void* Control;
         public nuint ControlLength;
         public int Flags;
+    }
+
+    /// <summary><c>struct cmsghdr</c> with <c>struct in6_pktinfo</c> (RFC 3542), padded to the alignment of control messages.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    internal struct PacketInfo6
+    {
+        public nuint Length;
+        public int Level;
+        public int Type;
+        public fixed byte Address[16];
+        public int LinkIndex;
+        public int Padding;
     }
 
     /// <summary><c>struct cmsghdr</c> with <c>struct ucred</c> (unix(7)), padded to the alignment of control messages.</summary>

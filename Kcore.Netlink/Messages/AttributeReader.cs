@@ -56,6 +56,8 @@ public readonly ref struct NetlinkAttribute(ushort type, ReadOnlySpan<byte> valu
 
     public uint AsUInt32() => BinaryPrimitives.ReadUInt32LittleEndian(Sized(4));
 
+    public ulong AsUInt64() => BinaryPrimitives.ReadUInt64LittleEndian(Sized(8));
+
     public int AsInt32() => BinaryPrimitives.ReadInt32LittleEndian(Sized(4));
 
     /// <summary>Returns the text up to the first zero byte. Bytes that are not valid UTF-8 become replacement characters.</summary>

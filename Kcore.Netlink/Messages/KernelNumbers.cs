@@ -210,6 +210,8 @@ internal static class Wg
     internal const ushort PeerEndpoint = 4;
     internal const ushort PeerKeepalive = 5;
     internal const ushort PeerLastHandshake = 6;
+    internal const ushort PeerReceivedBytes = 7;
+    internal const ushort PeerSentBytes = 8;
     internal const ushort PeerAllowedIps = 9;
 
     internal const uint PeerRemove = 1;

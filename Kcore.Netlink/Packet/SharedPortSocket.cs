@@ -5,9 +5,9 @@ using Kcore.Netlink.Interop;
 
 namespace Kcore.Netlink.Packet;
 
-/// <param name="Destination">The address of this host to which it was sent. Null for IPv6.</param>
+/// <param name="Destination">The address of this host to which it was sent.</param>
 /// <param name="Payload">Valid until the next datagram is received.</param>
-public readonly record struct SharedDatagram(IPEndPoint Source, IPAddress? Destination, ReadOnlyMemory<byte> Payload);
+public readonly record struct SharedDatagram(IPEndPoint Source, IPAddress Destination, ReadOnlyMemory<byte> Payload);
 
 /// <summary>
 /// Sends and receives UDP datagrams at a port without occupying it (raw(7)). They pass the same firewall rules and NAT mappings as those
@@ -55,6 +55,11 @@ public sealed class SharedPortSocket : IDisposable
             // For IPv6, the kernel writes and checks the checksum at this offset. For IPv4, an own header can name the source address.
             (int level, int option, int value) = isIpv6 ? (SolIpv6, Ipv6Checksum, 6) : (SolIp, HeaderIncluded, 1);
             socket.SetRawSocketOption(level, option, BitConverter.GetBytes(value));
+            if (isIpv6)
+            {
+                socket.SetSocketOption(SocketOptionLevel.IPv6, SocketOptionName.PacketInformation, optionValue: true);
+            }
+
             return new SharedPortSocket(socket, port);
         }
         catch
@@ -64,7 +69,7 @@ public sealed class SharedPortSocket : IDisposable
         }
     }
 
-    /// <param name="from">The source address for IPv4. With null, the kernel chooses it.</param>
+    /// <param name="from">The source address. With null, the kernel chooses it.</param>
     /// <exception cref="SocketException">
     /// There is no route, a queue is full, or a firewall rule of this host has dropped the packet.
     /// </exception>
@@ -85,7 +90,15 @@ public sealed class SharedPortSocket : IDisposable
         BinaryPrimitives.WriteUInt16BigEndian(packet[(start + 2)..], (ushort)to.Port);
         BinaryPrimitives.WriteUInt16BigEndian(packet[(start + 4)..], (ushort)(UdpHeader + payload.Length));
         payload.CopyTo(packet[(start + UdpHeader)..]);
-        Socket.SendTo(packet, SocketFlags.None, new IPEndPoint(to.Address, 0));
+        var host = new IPEndPoint(to.Address, 0);
+        if (IsIpv6 && from is not null)
+        {
+            RawIpv6.Send(Socket, from, host, packet);
+        }
+        else
+        {
+            Socket.SendTo(packet, SocketFlags.None, host);
+        }
     }
 
     /// <summary>Returns null if no datagram waits. The payload of one that is not for this socket is empty.</summary>
@@ -97,20 +110,22 @@ public sealed class SharedPortSocket : IDisposable
             return null;
         }
 
-        EndPoint sender = new IPEndPoint(IsIpv6 ? IPAddress.IPv6Any : IPAddress.Any, 0);
-        int length = Socket.ReceiveFrom(_received, ref sender);
+        (int length, IPAddress source, IPAddress destination) = IsIpv6 ? RawIpv6.Receive(Socket, _received) : ReceiveIpv4();
         int start = IsIpv6 ? 0 : (_received[0] & 0xf) * 4;
         ReadOnlySpan<byte> header = _received.AsSpan(start, UdpHeader);
 
         // Other datagrams can arrive before the filter is attached.
         bool isOwn = length > start + UdpHeader && BinaryPrimitives.ReadUInt16BigEndian(header[2..]) == _port;
         return new SharedDatagram(
-            new IPEndPoint(((IPEndPoint)sender).Address, BinaryPrimitives.ReadUInt16BigEndian(header)),
-            IsIpv6 ? null : new IPAddress(_received.AsSpan(16, 4)),
+            new IPEndPoint(source, BinaryPrimitives.ReadUInt16BigEndian(header)),
+            destination,
             isOwn ? _received.AsMemory((start + UdpHeader)..length) : default);
     }
 
     public void Dispose() => Socket.Dispose();
+
+    private (int Length, IPAddress Source, IPAddress Destination) ReceiveIpv4() =>
+        (Socket.Receive(_received), new IPAddress(_received.AsSpan(12, 4)), new IPAddress(_received.AsSpan(16, 4)));
 
     /// <summary>A raw socket gets the IP header only for IPv4.</summary>
     private static void Filter(SafeSocketHandle handle, bool isIpv6, ushort port, byte mark) => SocketFilter.Attach(

@@ -14,7 +14,14 @@ public sealed record WireguardInfo(ReadOnlyMemory<byte> PrivateKey, ushort Liste
 /// <param name="Keepalive">Interval in seconds. 0 means off.</param>
 /// <param name="LastHandshake">Null if there was no handshake.</param>
 public sealed record WireguardPeerInfo(
-    ReadOnlyMemory<byte> PublicKey, IPEndPoint? Endpoint, ImmutableArray<IPNetwork> AllowedIps, ushort Keepalive, DateTimeOffset? LastHandshake);
+    ReadOnlyMemory<byte> PublicKey, IPEndPoint? Endpoint, ImmutableArray<IPNetwork> AllowedIps, ushort Keepalive, DateTimeOffset? LastHandshake)
+{
+    /// <summary>Includes handshakes and keepalives. It begins at 0 when the peer is added.</summary>
+    public ulong ReceivedBytes { get; init; }
+
+    /// <inheritdoc cref="ReceivedBytes"/>
+    public ulong SentBytes { get; init; }
+}
 
 /// <summary>Changes to a WireGuard device. Null members stay unchanged.</summary>
 public sealed record WireguardChange

@@ -140,6 +140,12 @@ internal static class WireguardMessages
                     long seconds = BinaryPrimitives.ReadInt64LittleEndian(attribute.Value);
                     read = read with { LastHandshake = HandshakeAt(seconds) };
                     break;
+                case Wg.PeerReceivedBytes:
+                    read = read with { ReceivedBytes = attribute.AsUInt64() };
+                    break;
+                case Wg.PeerSentBytes:
+                    read = read with { SentBytes = attribute.AsUInt64() };
+                    break;
                 case Wg.PeerAllowedIps:
                     ImmutableArray<IPNetwork>.Builder allowed = ImmutableArray.CreateBuilder<IPNetwork>();
                     AttributeReader list = attribute.Nested;

@@ -93,6 +93,8 @@ internal static class UapiText
                 "persistent_keepalive_interval" => ushort.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out ushort interval) && Change(p => p with { Keepalive = interval }),
                 "allowed_ip" => IPNetwork.TryParse(value, out IPNetwork network) && Change(p => p with { AllowedIps = p.AllowedIps.Add(network) }),
                 "last_handshake_time_sec" => long.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out long seconds) && Change(p => p with { LastHandshake = At(seconds) }),
+                "rx_bytes" => Count(value) is { } received && Change(p => p with { ReceivedBytes = received }),
+                "tx_bytes" => Count(value) is { } sent && Change(p => p with { SentBytes = sent }),
                 _ => true,
             };
             if (!isRead)
@@ -126,6 +128,9 @@ internal static class UapiText
             return true;
         }
     }
+
+    private static ulong? Count(string text) =>
+        ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out ulong count) ? count : null;
 
     private static byte[]? Key(string hex) =>
         hex.Length == 64 && hex.All(char.IsAsciiHexDigit) ? Convert.FromHexString(hex) : null;

@@ -32,7 +32,7 @@ public sealed class SharedPortSocketTests
         SharedDatagram datagram = shared.Receive()!.Value;
         Assert.Equal([Mark, 3], datagram.Payload.ToArray());
         Assert.Equal(peer.LocalEndPoint, datagram.Source);
-        Assert.Equal(address.AddressFamily == AddressFamily.InterNetwork ? address : null, datagram.Destination);
+        Assert.Equal(address, datagram.Destination);
         Assert.Null(shared.Receive());
         Assert.Equal([4, 2], Receive(owner).Payload);
         Assert.Empty(Receive(owner).Payload);
@@ -43,10 +43,17 @@ public sealed class SharedPortSocketTests
     [InlineData("127.0.0.1", null)]
     [InlineData("127.0.0.1", "127.0.0.7")]
     [InlineData("::1", null)]
+    [InlineData("::1", "2001:db8::7")]
     public void A_datagram_leaves_from_the_shared_port(string loopback, string? from)
     {
         var address = IPAddress.Parse(loopback);
         using KernelSandbox box = OpenSandbox(address);
+        if (address.Equals(IPAddress.IPv6Loopback))
+        {
+            // Otherwise the kernel accepts only an address of the host as source.
+            box.Namespace.Run(() => File.WriteAllText("/proc/sys/net/ipv6/ip_nonlocal_bind", "1"));
+        }
+
         using Socket owner = Bind(box, new IPEndPoint(address, Port)), peer = Bind(box, new IPEndPoint(address, OtherPort));
         using SharedPortSocket shared = box.Namespace.Run(() => SharedPortSocket.Open(address.AddressFamily, Port, Mark));
 

@@ -43,6 +43,7 @@ public sealed class UapiTextTests
         Assert.Equal(DateTimeOffset.FromUnixTimeSeconds(1700000000), seen.Peers[0].LastHandshake);
         Assert.Equal(IPNetwork.Parse("100.127.192.7/32"), Assert.Single(seen.Peers[0].AllowedIps));
         Assert.Equal(25, seen.Peers[0].Keepalive);
+        Assert.Equal((1ul, 2ul), (seen.Peers[0].SentBytes, seen.Peers[0].ReceivedBytes));
         Assert.Null(seen.Peers[1].LastHandshake);
         Assert.Null(seen.Peers[1].Endpoint);
     }
