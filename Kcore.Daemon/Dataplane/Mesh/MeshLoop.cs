@@ -60,9 +60,9 @@ internal sealed partial class MeshLoop(
     private readonly DeviceKeeper _keeper = new(supervisor, home, time, logger);
     private readonly MeshPort _port = new(keys.Directory, home, time);
     private readonly Dictionary<WireguardKey, MeshPeer> _told = [];
-    private readonly Dictionary<WireguardKey, IPEndPoint?> _endpoints = [];
     private readonly RepairThrottle _repairs = new();
     private readonly HandshakeOrder _order = new();
+    private Dictionary<WireguardKey, (IPEndPoint? Endpoint, PeerCounters Counters)> _present = [];
     private MadeDevice? _made;
     private TimeSpan? _missingSince;
     private TimeSpan _fullAt;
@@ -170,7 +170,7 @@ internal sealed partial class MeshLoop(
         Publish(new MeshStatus(true, null, _handshakes)
         {
             Address = paths?.Address,
-            Peers = [.. paths?.Peers.Where(p => _endpoints.ContainsKey(p.Key)).Select(p => p with { Endpoint = _endpoints[p.Key] }) ?? []],
+            Peers = [.. paths?.Peers.Where(p => _present.ContainsKey(p.Key)).Select(AsPresent) ?? []],
         });
         if (fresh)
         {
@@ -215,15 +215,19 @@ internal sealed partial class MeshLoop(
         TimeSpan all = mesh.IsUnderlay ? _perPeerOfUnderlay * (mesh.Peers.Length - FewPeers) : _perPeer * mesh.Peers.Length;
         _fullAt = Now + (change.IsEmpty && all > _peersInterval ? all : _peersInterval);
         _handshakes = Handshakes(seen);
-        _endpoints.Clear();
+        Dictionary<WireguardKey, (IPEndPoint? Endpoint, PeerCounters Counters)> before = _present;
+        _present = [];
         foreach (WireguardPeerInfo peer in seen.Peers)
         {
             if (WireguardKey.TryFrom(peer.PublicKey.Span) is { } known)
             {
-                _endpoints[known] = peer.Endpoint;
+                _present[known] = (peer.Endpoint, PeerCounters.After(before.GetValueOrDefault(known).Counters, peer, Now));
             }
         }
     }
+
+    private MeshRoute AsPresent(MeshRoute wanted) =>
+        wanted with { Endpoint = _present[wanted.Key].Endpoint, IsSilent = _present[wanted.Key].Counters.IsSilent };
 
     private static ImmutableDictionary<WireguardKey, DateTimeOffset> Handshakes(WireguardInfo seen) => seen.Peers
         .Where(p => p.LastHandshake is not null && WireguardKey.TryFrom(p.PublicKey.Span) is not null)

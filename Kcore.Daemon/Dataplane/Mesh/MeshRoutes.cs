@@ -9,7 +9,11 @@ namespace Kcore.Daemon.Dataplane.Mesh;
 /// <param name="Choice">
 /// Changes with each decision. The device gets the endpoint only then, and otherwise follows the peer by itself.
 /// </param>
-internal sealed record MeshRoute(NodeId Node, IPAddress Address, WireguardKey Key, IPEndPoint? Endpoint, int Choice);
+internal sealed record MeshRoute(NodeId Node, IPAddress Address, WireguardKey Key, IPEndPoint? Endpoint, int Choice)
+{
+    /// <summary>In a report of the device: it sends to the peer, but receives nothing from it.</summary>
+    public bool IsSilent { get; init; }
+}
 
 /// <summary>What a node in the mesh needs from its WireGuard device.</summary>
 /// <param name="Relays">The nodes through which this node may send and receive.</param>

@@ -150,7 +150,7 @@ internal sealed class MeshPathLoop(
 
     private void Probe(ProbePort port, Wake wake, CancellationToken token)
     {
-        var finder = new PathFinder((ulong)Uid.NewRandom(), port.Ask);
+        var finder = new PathFinder((ulong)Uid.NewRandom(), port.Ask, port.AskFromOtherPort);
         (MeshSituation? Situation, ValueList<MeshRoute>? Peers) known = (null, null);
         TimeSpan tickAt = Now;
         for (MeshSituation? situation = task.Current.Situation; situation is not null; situation = task.Current.Situation)
@@ -179,7 +179,10 @@ internal sealed class MeshPathLoop(
 
                 while (_outgoing.Reader.TryRead(out (IPEndPoint To, IPAddress? From, byte[] Datagram) posted))
                 {
-                    port.Post(posted.To, posted.From, posted.Datagram);
+                    if (!finder.IsPaused(posted.To, Now))
+                    {
+                        port.Post(posted.To, posted.From, posted.Datagram);
+                    }
                 }
 
                 (_finder, _wake, known) = (finder, wake, (situation, peers));

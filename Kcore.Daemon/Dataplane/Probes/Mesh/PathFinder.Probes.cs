@@ -16,6 +16,11 @@ internal sealed partial class PathFinder
             return null;
         }
 
+        if (!probe.IsAnswer && _peers.GetValueOrDefault(probe.From.Node)?.Avoids(source, now) == true)
+        {
+            return null;
+        }
+
         PeerPath? peer = probe.IsAnswer ? TakeAnswer(probe, now) : TakeQuestion(probe, source, now);
         if (peer is not null)
         {
@@ -50,6 +55,7 @@ internal sealed partial class PathFinder
     private PeerPath? TakeQuestion(MeshProbe question, IPEndPoint source, TimeSpan now)
     {
         MeshCard from = question.From;
+        _stuck.NoteProbe(source);
         if (from.Stance == MeshStance.NeedsMesh && IsSameCluster(from))
         {
             Request = (from, now);
@@ -80,6 +86,19 @@ internal sealed partial class PathFinder
         }
 
         _pending.Remove(answer.Nonce);
+        if (now - question.At >= AnswerWithin)
+        {
+            _budget.NoteLateAnswer(now);
+            return null;
+        }
+
+        if (question.Purpose != Purpose.Path)
+        {
+            TakeCheck(question, _peers.GetValueOrDefault(from.Node), now);
+            return null;
+        }
+
+        _stuck.NoteProbe(question.Endpoint);
         IsRemoved |= answer.IsRemoved && Self.IsMember && from.Cluster == Self.Cluster;
         if (question.To is null || !Self.IsMember)
         {
@@ -102,6 +121,11 @@ internal sealed partial class PathFinder
 
         _isStale |= trial.Relay is null && !Equals(trial.Seen, answer.Seen);
         trial.Seen = answer.Seen;
+        if (trial == peer.Current && answer.IsReady)
+        {
+            CheckTunnel(peer, now);
+        }
+
         return peer;
     }
 
@@ -135,7 +159,7 @@ internal sealed partial class PathFinder
             return null;
         }
 
-        return _peers[card.Node] = new PeerPath(card.Node, card.Address!, key: null, now);
+        return _peers[card.Node] = new PeerPath(card.Node, card.Address!, key: null, now, _budget);
     }
 
     /// <summary>Takes the key and the address from an answer.</summary>

@@ -12,7 +12,9 @@ namespace Kcore.Daemon.Dataplane.Probes.Mesh;
 /// </summary>
 /// <param name="firstNonce">Must differ between the starts of a node, or recorded answers would count.</param>
 /// <param name="send">Sends a probe from the WireGuard port. It must not call this object.</param>
-internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, MeshProbe> send)
+/// <param name="sendFromOtherPort">The same from a port that has sent nothing before.</param>
+internal sealed partial class PathFinder(
+    ulong firstNonce, Action<IPEndPoint, MeshProbe> send, Action<IPEndPoint, MeshProbe> sendFromOtherPort)
 {
     /// <summary>The largest number of nodes that are peers although the catalog of this node does not have them.</summary>
     private const int StrangersMax = 256;
@@ -24,7 +26,10 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     /// </summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
+    /// <summary>A later answer proves no path. Until the question is forgotten, it still shows overload.</summary>
     private static readonly TimeSpan AnswerWithin = TimeSpan.FromSeconds(5);
+
+    private static readonly TimeSpan QuestionMemory = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan StrangerMemory = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Settling = TimeSpan.FromSeconds(3);
 
@@ -32,6 +37,7 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     private readonly Dictionary<NodeId, MeshMember> _members = [];
     private readonly Dictionary<ulong, Pending> _pending = [];
     private readonly Knocking _knocking = new();
+    private readonly SearchBudget _budget = new();
     private Dictionary<NodeId, MeshRoute> _device = [];
     private HashSet<NodeId> _removed = [];
     private HashSet<IPAddress> _watched = [];
@@ -51,7 +57,14 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     /// <summary>True if the relays and the routes must be derived again, although no path has changed.</summary>
     private bool _isStale;
 
-    private sealed record Pending(NodeId? To, IPEndPoint Endpoint, TimeSpan At);
+    private enum Purpose
+    {
+        Path,
+        Tunnel,
+        OtherPort,
+    }
+
+    private sealed record Pending(NodeId? To, IPEndPoint Endpoint, TimeSpan At, Purpose Purpose);
 
     /// <summary>Null while this node is not in the mesh. It stays the same object while nothing changes.</summary>
     public MeshRoutes? Routes { get; private set; }
@@ -117,6 +130,11 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
         {
             MeshRoute present = _device[peer.Node];
             peer.IsInDevice = true;
+            if (peer.Tunnel.NoteDevice(present.IsSilent))
+            {
+                peer.NoteTunnelWorks();
+            }
+
             if (present.Endpoint is not null && present.Choice == peer.Choice)
             {
                 Lead(peer);
@@ -137,7 +155,7 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     {
         foreach ((ulong nonce, Pending question) in _pending)
         {
-            if (now - question.At >= AnswerWithin)
+            if (now - question.At >= QuestionMemory)
             {
                 _pending.Remove(nonce);
             }
@@ -149,7 +167,7 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
         }
 
         // An idle node only compares here, and neither sorts nor allocates for each peer.
-        bool hasChanged = _isStale || Routes is { IsSettled: false };
+        bool hasChanged = _stuck.TakeChange(now) || _isStale || Routes is { IsSettled: false };
         foreach (PeerPath peer in _peers.Values)
         {
             hasChanged |= peer.TakeChange(now);
@@ -178,6 +196,7 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
         }
 
         Knock(now);
+        TryOtherPort(now);
         if (hasChanged)
         {
             UpdateRoutes(now);
@@ -218,7 +237,7 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
             _members[member.Node] = member;
             if (!_peers.TryGetValue(member.Node, out PeerPath? peer))
             {
-                _peers[member.Node] = peer = new PeerPath(member.Node, member.Address, member.Wireguard?.Key, now);
+                _peers[member.Node] = peer = new PeerPath(member.Node, member.Address, member.Wireguard?.Key, now, _budget);
             }
 
             // A new key first arrives in an answer, because gossip needs the tunnel. The catalog then lags behind.
@@ -257,8 +276,9 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
     {
         int choice = peer.Choice;
         TimeSpan shared = Trial.Pace * _peers.Count;
-        bool isWatched = _watched.Contains(peer.Address) || !_members.ContainsKey(peer.Node);
-        Questions questions = peer.Advance(now, isWatched || shared < Interval ? Interval : shared, _relays);
+        bool isWatched = _watched.Contains(peer.Address) || !_members.ContainsKey(peer.Node) || peer.Tunnel.IsUnderWay;
+        bool isShared = !isWatched && shared > Interval;
+        Questions questions = peer.Advance(now, isShared ? shared : Interval, isShared, _relays);
         foreach (IPEndPoint endpoint in questions.Endpoints)
         {
             Ask(peer.Node, endpoint, IsKnownToDevice(peer), questions.IsSearch ? Candidates : [], now);
@@ -280,7 +300,12 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
 
     private void Ask(NodeId? to, IPEndPoint endpoint, bool isReady, ValueList<IPEndPoint> candidates, TimeSpan now)
     {
-        _pending[++_nonce] = new Pending(to, endpoint, now);
+        if (IsPaused(endpoint, now))
+        {
+            return;
+        }
+
+        _pending[++_nonce] = new Pending(to, endpoint, now, Purpose.Path);
         send(endpoint, new MeshProbe(IsAnswer: false, Self, to, _nonce) { IsReady = isReady, Candidates = candidates });
     }
 
@@ -292,9 +317,10 @@ internal sealed partial class PathFinder(ulong firstNonce, Action<IPEndPoint, Me
             return;
         }
 
+        // WireGuard repeats its handshakes as long as it has the peer, so a pause must remove the peer.
         IEnumerable<MeshRoute> peers =
             from peer in _peers.Values
-            where peer.Key is not null
+            where peer.Key is not null && !_stuck.IsPaused(peer.Current?.Endpoint, now)
             select new MeshRoute(peer.Node, peer.Address, peer.Key!, peer.Current?.Endpoint, peer.Choice);
 
         // The kernel forwards for other nodes only if it has a route to this node's own range, so this node is one of its relays.

@@ -13,9 +13,9 @@ internal readonly record struct Questions(IPEndPoint[] Endpoints, bool IsSearch)
 /// Chooses the endpoint of one peer. A path fails only relative to another one that answers, so a peer whose daemon is stopped or busy
 /// keeps its endpoint. Pure.
 /// </summary>
-internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key, TimeSpan created)
+internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key, TimeSpan created, SearchBudget budget)
 {
-    private const int TrialsMax = 32;
+    private const int TrialsMax = 32, RelaysPerRound = 2;
 
     /// <summary>
     /// A better path needs this many answers in a row. Each recent failure doubles the number, so that a bad path does not flap.
@@ -55,6 +55,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     private bool _isLost = true;
     private int _failures;
     private int _crossings;
+    private int _rounds;
     private (Trial Path, TimeSpan Until, bool IsApplied)? _pause;
     private Summary _summary;
 
@@ -90,6 +91,8 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
 
     public TimeSpan AnsweredAt { get; private set; } = created;
 
+    public TunnelCheck Tunnel { get; } = new();
+
     /// <summary>
     /// A relay from which the device must accept nothing for one round trip. With steady traffic in both directions, the packets that
     /// are on their way through it would otherwise undo each return to the direct path. Other peers of this relay lose packets meanwhile.
@@ -98,7 +101,41 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
 
     public bool IsDirect => Current is { Relay: null };
 
+    /// <summary>The first round for a new peer asks no relay. It needs no budget, so a start finds direct paths at once.</summary>
+    private bool IsFirstRound => Current is null && _rounds == 0;
+
     public bool Answers(TimeSpan now) => Current is { AnsweredAt: not null } && !Current.HasFailed(now);
+
+    /// <summary>Returns true if a question must get no answer. The peer then avoids a blocked path too.</summary>
+    public bool Avoids(IPEndPoint source, TimeSpan now) =>
+        !source.Equals(Current?.Endpoint) && _trials.GetValueOrDefault(source)?.IsBlocked(now) == true;
+
+    /// <summary>Blocks the present path if the tunnel has failed on it. Returns true if the tunnel must be asked now.</summary>
+    public bool JudgeTunnel(TimeSpan now)
+    {
+        if (Tunnel.HasFailed && !IsDirect)
+        {
+            // The tunnel fails through a relay too, so the direct paths are not the cause.
+            _trials.Values.ToList().ForEach(trial => trial.Unblock());
+            Tunnel.Restart(isRetry: false);
+        }
+        else if (Tunnel.HasFailed && !Current!.IsBlocked(now))
+        {
+            Current.Block(now);
+        }
+
+        return Tunnel.TryAsk(now);
+    }
+
+    /// <summary>Ends a block of the present path. That the path was blocked before is forgotten only with its other failures.</summary>
+    public void NoteTunnelWorks()
+    {
+        Tunnel.NoteAnswer();
+        if (_isLost)
+        {
+            Current?.Unblock();
+        }
+    }
 
     /// <summary>Returns true if the path or its state has changed since the last call.</summary>
     public bool TakeChange(TimeSpan now)
@@ -186,7 +223,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     {
         Trial trial = TrialOf(source);
         trial.HeardAt = now;
-        if (AwaitsDevices(trial, now))
+        if (AwaitsDevices(trial, now) || budget.IsStrained(now))
         {
             return;
         }
@@ -214,6 +251,11 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     public Trial NoteAnswer(IPEndPoint asked, TimeSpan askedAt, TimeSpan now)
     {
         Trial trial = TrialOf(asked);
+        if (trial.IsLateAfter(now - askedAt))
+        {
+            budget.NoteLateAnswer(now);
+        }
+
         trial.NoteAnswer(askedAt, now);
         AnsweredAt = now;
         return trial;
@@ -230,10 +272,11 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
 
     /// <summary>Chooses the endpoint, and returns what must be probed.</summary>
     /// <param name="interval">The pause between two probes of a path that works.</param>
+    /// <param name="isShared">True if the peers take turns with these probes.</param>
     /// <param name="relays">The nodes that can relay for this node.</param>
-    public Questions Advance(TimeSpan now, TimeSpan interval, IReadOnlyList<IPAddress> relays)
+    public Questions Advance(TimeSpan now, TimeSpan interval, bool isShared, IReadOnlyList<IPAddress> relays)
     {
-        bool isLost = Current is null || Current.IsLate(now);
+        bool isLost = Current is null || Current.IsLate(now) || Current.IsBlocked(now);
         if (isLost && !_isLost)
         {
             // Earlier answers on other paths say nothing now: the peer's daemon may have stopped since.
@@ -245,16 +288,18 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         if (Current is { Relay: null } && !isLost && now - _chosenAt >= FailureMemory)
         {
             _failures = 0;
+            Current.Unblock();
         }
 
-        bool isSearch = now >= _searchAt && (isLost || Current!.Kind != PathKind.Private);
+        bool isSearch = now >= _searchAt && (isLost || Current!.Kind != PathKind.Private)
+            && (IsFirstRound || budget.TryTakeRound(now, isRepair: isLost && Current is not null));
         if (isSearch)
         {
             Search(now, interval, relays);
         }
 
         Decide(now, relays);
-        if (Current is not null && !_isLost && !Current.WasAskedWithin(interval, now))
+        if (Current is not null && !_isLost && !Current.WasAskedWithin(interval, now) && (!isShared || budget.TryTakeRoutine(now)))
         {
             Queue(Current, now);
         }
@@ -281,10 +326,8 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         _searchAt = now + (pause < longest ? pause : longest);
 
         IPEndPoint[] callers = [.. _trials.Values.Where(t => t.Relay is null && now - t.HeardAt < CallerMemory).Select(t => t.Endpoint)];
-        IPEndPoint[] relayed = Port == 0 || MeshAddresses.IsTemporary(Address) || _trials.Values.Any(t => AwaitsDevices(t, now))
-            ? []
-            : [.. relays.Where(relay => !relay.Equals(Address)).Select(relay => new IPEndPoint(MeshAddresses.Via(relay, Address), Port))];
-        IPEndPoint[] wanted = [.. _published.Concat(_told).Concat(callers).Concat(relayed).Where(IsWorthAsking)];
+        IPEndPoint[] wanted = [.. _published.Concat(_told).Concat(callers).Concat(NextRelayed(now, relays)).Where(IsWorthAsking)];
+        _rounds++;
         foreach (IPEndPoint endpoint in wanted)
         {
             Queue(TrialOf(endpoint), now);
@@ -297,6 +340,19 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         }
 
         bool IsWorthAsking(IPEndPoint endpoint) => _isLost || Trial.KindOf(endpoint) < Current!.Kind;
+    }
+
+    /// <summary>Returns the endpoints through the relays whose turn it is in this round.</summary>
+    private IEnumerable<IPEndPoint> NextRelayed(TimeSpan now, IReadOnlyList<IPAddress> relays)
+    {
+        if (Port == 0 || IsFirstRound || MeshAddresses.IsTemporary(Address) || _trials.Values.Any(t => AwaitsDevices(t, now)))
+        {
+            return [];
+        }
+
+        IPAddress[] others = [.. relays.Where(relay => !relay.Equals(Address))];
+        return Enumerable.Range(RelaysPerRound * _rounds, Math.Min(RelaysPerRound, others.Length))
+            .Select(turn => new IPEndPoint(MeshAddresses.Via(others[turn % others.Length], Address), Port));
     }
 
     private void Decide(TimeSpan now, IReadOnlyList<IPAddress> relays)
@@ -320,7 +376,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
             null => IsReady && IsInDevice && (best.Relay is null || best.Streak >= Steady),
 
             // A daemon that has just returned answers on all paths, and one lost question on the present path must not decide.
-            _ when _isLost => Current.HasFailed(now) && best.Streak >= Steady,
+            _ when _isLost => (Current.HasFailed(now) || Current.IsBlocked(now)) && best.Streak >= Steady,
             _ => best.Streak >= Steady << Math.Min(_failures, DoublingsMax),
         };
         if (isProven)
@@ -329,7 +385,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
             return;
         }
 
-        if (AwaitsDevices(best, now))
+        if (AwaitsDevices(best, now) || budget.IsStrained(now))
         {
             return;
         }
@@ -354,8 +410,8 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         Trial? best = null;
         foreach (Trial trial in _trials.Values)
         {
-            bool isOption = trial != Current && trial.Works(now) && (trial.Relay is null || relays.Contains(trial.Relay))
-                && (_isLost || trial.Kind < Current!.Kind);
+            bool isOption = trial != Current && trial.Works(now) && !trial.IsBlocked(now) && (_isLost || trial.Kind < Current!.Kind)
+                && (trial.Relay is null || relays.Contains(trial.Relay));
             if (isOption && (best is null || (trial.Kind, trial.RoundTrip).CompareTo((best.Kind, best.RoundTrip)) < 0))
             {
                 best = trial;
@@ -385,6 +441,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     private void Use(Trial next, TimeSpan now)
     {
         Current = next;
+        Tunnel.Restart(isRetry: next.WasBlocked);
         ResetStreaks();
         _isLost = next.IsLate(now);
         _chosenAt = _searchSince = now;
@@ -402,7 +459,8 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
 
     private void Queue(Trial? trial, TimeSpan now)
     {
-        if (trial is not null && !trial.WasAskedWithin(Trial.Pace, now) && !_due.Contains(trial))
+        bool isUsable = trial is not null && (trial == Current || !trial.IsBlocked(now));
+        if (isUsable && !trial!.WasAskedWithin(Trial.Pace, now) && !_due.Contains(trial))
         {
             _due.Add(trial);
         }

@@ -24,19 +24,22 @@ internal sealed class ProbePort : IDisposable
     private readonly ProbeSeal _seal;
     private readonly RouteSocket _kernel;
     private readonly Func<Underlay> _underlay;
+    private readonly HomeNamespace _home;
     private readonly SharedPortSocket _ipv4;
     private readonly SharedPortSocket? _ipv6;
 
     /// <summary>A node that was away during a key rotation has only an older key.</summary>
     private readonly Dictionary<NodeId, uint> _keysOfPeers = [];
 
-    /// <summary>The addresses from which probes with a valid seal have come.</summary>
-    private readonly HashSet<IPAddress> _senders = [];
+    /// <summary>The addresses from which probes with a valid seal have come, and the address to which the last one went.</summary>
+    private readonly Dictionary<IPAddress, IPAddress> _senders = [];
+
+    private Socket? _otherPort;
 
     /// <exception cref="NetlinkException">The process may not open raw sockets.</exception>
     public ProbePort(ushort port, KeyRing ring, Func<Underlay> underlay, HomeNamespace home)
     {
-        (_ring, _underlay) = (ring, underlay);
+        (_ring, _underlay, _home) = (ring, underlay, home);
         _ipv4 = home.Run(() => Open(AddressFamily.InterNetwork, port));
         _ipv6 = Socket.OSSupportsIPv6 ? home.Run(() => Open(AddressFamily.InterNetworkV6, port)) : null;
         _kernel = home.OpenRoute();
@@ -55,8 +58,22 @@ internal sealed class ProbePort : IDisposable
     {
         if (!LeaksToProvider(to.Address))
         {
-            uint known = question.To is null ? 0 : _keysOfPeers.GetValueOrDefault(question.To.Value);
-            Send(to, from: null, _seal.Seal(question, _ring.Find(known) is null ? _ring.Active.KeyId : known));
+            Send(to, SourceFor(to.Address), Seal(question));
+        }
+    }
+
+    /// <summary>Asks an IPv4 endpoint from a new port. An answer to the question before is lost.</summary>
+    public void AskFromOtherPort(IPEndPoint to, MeshProbe question)
+    {
+        _otherPort?.Dispose();
+        _otherPort = _home.Run(() => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp) { Blocking = false });
+        try
+        {
+            _otherPort.SendTo(Seal(question), to);
+        }
+        catch (SocketException)
+        {
+            // The probe counts as lost.
         }
     }
 
@@ -78,12 +95,18 @@ internal sealed class ProbePort : IDisposable
         {
             Serve(_ipv6, receive);
         }
+
+        if (_otherPort?.Available > 0)
+        {
+            ServeOtherPort(_otherPort, receive);
+        }
     }
 
     public void Dispose()
     {
         _ipv4.Dispose();
         _ipv6?.Dispose();
+        _otherPort?.Dispose();
         _kernel.Dispose();
         _seal.Dispose();
     }
@@ -96,6 +119,37 @@ internal sealed class ProbePort : IDisposable
         // Probes for a dead neighbour wait for ARP in this buffer, and must not block those for the others.
         opened.Socket.SetSendBuffer(BufferBytes);
         return opened;
+    }
+
+    private byte[] Seal(MeshProbe question)
+    {
+        uint known = question.To is null ? 0 : _keysOfPeers.GetValueOrDefault(question.To.Value);
+        return _seal.Seal(question, _ring.Find(known) is null ? _ring.Active.KeyId : known);
+    }
+
+    /// <summary>
+    /// Returns the address at which a peer has reached this host, or null for the kernel's choice. A firewall may pass only that one.
+    /// </summary>
+    private IPAddress? SourceFor(IPAddress peer)
+    {
+        IPAddress? called = _senders.GetValueOrDefault(peer);
+        Underlay host = _underlay();
+        return called is not null && (host.Addresses6.Contains(called) || host.Cards.Addresses.All.Contains(called)) ? called : null;
+    }
+
+    /// <summary>The port serves one answer, and is then closed.</summary>
+    private void ServeOtherPort(Socket socket, Func<MeshProbe, IPEndPoint, MeshProbe?> receive)
+    {
+        byte[] datagram = new byte[ProbeSeal.BytesMax];
+        EndPoint source = new IPEndPoint(IPAddress.Any, 0);
+        int length = socket.ReceiveFrom(datagram, ref source);
+        socket.Dispose();
+        _otherPort = null;
+        MeshProbe? probe = _seal.Open(datagram.AsSpan(0, length), out _);
+        if (probe is { IsAnswer: true })
+        {
+            receive(probe, (IPEndPoint)source);
+        }
     }
 
     private void Serve(SharedPortSocket socket, Func<MeshProbe, IPEndPoint, MeshProbe?> receive)
@@ -141,7 +195,7 @@ internal sealed class ProbePort : IDisposable
             }
 
             _keysOfPeers[probe.From.Node] = keyId;
-            _senders.Add(datagram.Value.Source.Address);
+            _senders[datagram.Value.Source.Address] = datagram.Value.Destination;
             MeshProbe? answer = receive(probe, datagram.Value.Source);
             if (answer is not null)
             {
@@ -158,7 +212,7 @@ internal sealed class ProbePort : IDisposable
     private bool LeaksToProvider(IPAddress to)
     {
         ValueList<string> publicNics = _underlay().Exposure.PublicNics;
-        if (publicNics is [] || AddressScope.IsPublic(to) || MeshAddresses.IsRelayed(to) || _senders.Contains(to))
+        if (publicNics is [] || AddressScope.IsPublic(to) || MeshAddresses.IsRelayed(to) || _senders.ContainsKey(to))
         {
             return false;
         }

@@ -24,6 +24,14 @@ internal sealed class Trial(IPEndPoint endpoint)
     /// <summary>Timers wake a little early or late, and a question must not wait for the next round because of that.</summary>
     private static readonly TimeSpan Slack = TimeSpan.FromMilliseconds(50);
 
+    /// <summary>The round trip that is assumed for a path without any answer.</summary>
+    private static readonly TimeSpan UnknownRoundTrip = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>Each further block lasts four times as long, because the attempt after it can cost packets.</summary>
+    private static readonly TimeSpan FirstBlock = TimeSpan.FromMinutes(2), BlockMax = TimeSpan.FromDays(1);
+
+    private TimeSpan _blockedUntil;
+    private TimeSpan? _blockTime;
     private TimeSpan? _askedAt;
     private TimeSpan? _unansweredSince;
 
@@ -47,6 +55,9 @@ internal sealed class Trial(IPEndPoint endpoint)
     /// <summary>The endpoint from which the peer receives the questions.</summary>
     public IPEndPoint? Seen { get; set; }
 
+    /// <summary>True if the tunnel has failed here, and has not worked here since.</summary>
+    public bool WasBlocked => _blockTime is not null;
+
     public static PathKind KindOf(IPEndPoint endpoint)
     {
         if (MeshAddresses.IsRelayed(endpoint.Address))
@@ -65,6 +76,21 @@ internal sealed class Trial(IPEndPoint endpoint)
     public bool HasFailed(TimeSpan now) => IsSilentFor(FailureTimeout, now);
 
     public bool Works(TimeSpan now) => Streak > 0 && !IsLate(now);
+
+    /// <summary>Returns true while the path is avoided, because it passes probes but not the tunnel.</summary>
+    public bool IsBlocked(TimeSpan now) => now < _blockedUntil;
+
+    public void Block(TimeSpan now)
+    {
+        TimeSpan next = 4 * _blockTime ?? FirstBlock;
+        _blockTime = next < BlockMax ? next : BlockMax;
+        _blockedUntil = now + _blockTime.Value;
+    }
+
+    public void Unblock() => (_blockedUntil, _blockTime) = (TimeSpan.Zero, null);
+
+    /// <summary>Returns whether an answer after this time is much later than the earlier ones.</summary>
+    public bool IsLateAfter(TimeSpan delay) => delay > Pace + (2 * (RoundTrip ?? UnknownRoundTrip));
 
     public bool WasAskedWithin(TimeSpan interval, TimeSpan now) => now - _askedAt < interval - Slack;
 

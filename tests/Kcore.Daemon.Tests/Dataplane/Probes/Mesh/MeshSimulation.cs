@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Dataplane.Probes.Mesh;
 
 namespace Kcore.Daemon.Tests.Dataplane.Probes.Mesh;
 
@@ -12,18 +13,22 @@ internal sealed partial class MeshSimulation
     private readonly PriorityQueue<Action, (TimeSpan At, long Order)> _events = new();
     private readonly Dictionary<IPAddress, SimulatedHost> _publicHosts = [];
     private readonly HashSet<(int, int)> _cuts = [];
+    private readonly HashSet<(int, int)> _tunnelCuts = [];
     private readonly int _seed;
+    private TimeSpan _cpuFreeAt;
     private long _order;
     private uint _addresses;
 
     /// <summary>Starts a cluster. The first hosts are public and dual-stack, and the others are of any kind.</summary>
-    public MeshSimulation(int seed, int size, int servers)
+    /// <param name="isLan">True if all other hosts are at one switch.</param>
+    public MeshSimulation(int seed, int size, int servers, bool isLan = false)
     {
         _seed = seed;
         Random = new Random(seed);
+        SimulatedRouter? office = isLan ? NewRouter(NatKind.PortPreserving) : null;
         while (Hosts.Count < size)
         {
-            AddHost(isServer: Hosts.Count < servers);
+            _ = office is null || Hosts.Count < servers ? AddHost(isServer: Hosts.Count < servers) : AddHost(office, hasIpv6: false);
         }
 
         Seeds = [.. Hosts.Take(servers).SelectMany(server => server.Own)];
@@ -49,6 +54,12 @@ internal sealed partial class MeshSimulation
 
     /// <summary>The number of questions that all nodes have sent.</summary>
     public long Questions { get; set; }
+
+    /// <summary>The time for which each packet that arrives occupies the one CPU of all hosts. With zero, no packet waits.</summary>
+    public TimeSpan CpuPerPacket { get; init; }
+
+    /// <summary>How long a packet that arrives now waits for the CPU.</summary>
+    public TimeSpan Backlog => _cpuFreeAt > Now ? _cpuFreeAt - Now : TimeSpan.Zero;
 
     /// <summary>True while a test follows a packet. It then arrives at once, is not lost, and changes nothing.</summary>
     public bool IsTracing { get; private set; }
@@ -114,10 +125,21 @@ internal sealed partial class MeshSimulation
             _ => AnyOf(Routers.Values.Where(shared => shared.Kind != NatKind.OneToOne).DefaultIfEmpty())
                 ?? NewRouter(NatKind.PortPreserving),
         };
+        SimulatedHost host = AddHost(router, hasIpv6);
+        if (router is null && !isIpv6Only)
+        {
+            GiveNewAddress(host);
+        }
+
+        return host;
+    }
+
+    private SimulatedHost AddHost(SimulatedRouter? router, bool hasIpv6)
+    {
         var host = new SimulatedHost(this, Hosts.Count)
         {
             Router = router,
-            Address4 = router is null ? null : new IPAddress([192, 168, 1, (byte)(10 + router.Hosts.Count)]),
+            Address4 = router is null ? null : Ipv4.ToAddress(Ipv4.ToNumber(IPAddress.Parse("192.168.1.10")) + (uint)router.Hosts.Count),
             Address6 = hasIpv6 ? IPAddress.Parse($"2001:db8::{Hosts.Count + 1}") : null,
             Catalog = new CatalogRow?[Hosts.Count + 1],
         };
@@ -126,11 +148,6 @@ internal sealed partial class MeshSimulation
         if (host.Address6 is not null)
         {
             _publicHosts[host.Address6] = host;
-        }
-
-        if (router is null && !isIpv6Only)
-        {
-            GiveNewAddress(host);
         }
 
         return host;
@@ -154,13 +171,42 @@ internal sealed partial class MeshSimulation
     /// <summary>Drops all packets that go directly between two hosts.</summary>
     public void Cut(SimulatedHost a, SimulatedHost b) => _cuts.UnionWith([(a.Index, b.Index), (b.Index, a.Index)]);
 
-    public void Heal() => _cuts.Clear();
+    /// <summary>Drops only the packets of WireGuard that go directly from one host to another.</summary>
+    public void CutTunnel(SimulatedHost from, SimulatedHost to) => _tunnelCuts.Add((from.Index, to.Index));
+
+    public void Heal()
+    {
+        _cuts.Clear();
+        _tunnelCuts.Clear();
+    }
+
+    /// <summary>A new port gets a new mapping, so only a cut stops this question or its answer. It reaches only public hosts.</summary>
+    public void AskFromOtherPort(SimulatedHost from, IPEndPoint to, MeshProbe question)
+    {
+        SimulatedHost? target = _publicHosts.GetValueOrDefault(to.Address);
+        if (target is null || from.Router is null || _cuts.Contains((from.Index, target.Index)))
+        {
+            return;
+        }
+
+        After(from.Latency + target.Latency, () =>
+        {
+            MeshProbe? answer = target.Daemon?.Finder.Receive(question, new IPEndPoint(from.Router.Address, 1000), Now);
+            if (answer is not null)
+            {
+                After(from.Latency + target.Latency, () => from.Receive(answer, to));
+            }
+        });
+    }
+
+    /// <summary>Occupies the CPU.</summary>
+    public void Stall(TimeSpan duration) => _cpuFreeAt = Now + Backlog + duration;
 
     public void Transmit(SimulatedHost from, IPEndPoint to, object payload)
     {
         bool isIpv6 = to.AddressFamily == AddressFamily.InterNetworkV6;
         IPAddress? own = isIpv6 ? from.Address6 : from.Address4;
-        if (own is null)
+        if (own is null || from.Router?.Drops(from, to) == true)
         {
             return;
         }
@@ -189,10 +235,24 @@ internal sealed partial class MeshSimulation
         void Arrive()
         {
             SimulatedHost? receiver = router is null ? target : router.Admit(source, to.Port);
-            if (receiver is not null && !_cuts.Contains((from.Index, receiver.Index)))
+            if (receiver is null || _cuts.Contains((from.Index, receiver.Index)))
+            {
+                return;
+            }
+
+            if (payload is WireguardPacket && _tunnelCuts.Contains((from.Index, receiver.Index)))
+            {
+                return;
+            }
+
+            if (IsTracing || CpuPerPacket == TimeSpan.Zero)
             {
                 receiver.Receive(payload, source);
+                return;
             }
+
+            Stall(CpuPerPacket);
+            After(Backlog, () => receiver.Receive(payload, source));
         }
     }
 

@@ -60,6 +60,44 @@ public sealed class MeshSimulationTests(ITestOutputHelper output)
         world.StayCalm(3 * Second, step: Second);
     });
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_pair_takes_the_relay_while_its_line_passes_only_probes(bool bothWays) => ForSeeds(6, seed =>
+    {
+        var world = new MeshSimulation(seed, size: 3, servers: 3);
+        (SimulatedHost a, SimulatedHost b) = (world.Hosts[0], world.Hosts[1]);
+        world.Run(10 * Second);
+
+        world.Begin("a line that drops the tunnel");
+        world.CutTunnel(a, b);
+        if (bothWays)
+        {
+            world.CutTunnel(b, a);
+        }
+
+        world.Reconnect(Limit);
+        world.Run(10 * Second);
+        world.StayCalm(60 * Second, step: Second);
+
+        world.Begin("the end of that");
+        world.Heal();
+        world.Converge(limit: 120 * Second);
+    });
+
+    [Fact]
+    public void A_host_returns_although_its_router_has_a_useless_entry_for_its_port() => ForSeeds(8, seed =>
+    {
+        var world = new MeshSimulation(seed, size: 2 + (seed % 2), servers: 1, isLan: true);
+        world.Run(10 * Second);
+
+        world.Begin("useless entries in the router");
+        world.Hosts[1].Router!.GetStuck();
+
+        // The entries of the simulated routers last up to 120 s, which needs the third pause.
+        world.Converge(limit: 330 * Second);
+    });
+
     private static void ForSeeds(int count, Action<int> run)
     {
         IEnumerable<int> seeds = Enumerable.Range(1, count * Rounds);

@@ -14,7 +14,8 @@ public sealed class PathFinderTests
     private readonly PathFinder _finder;
     private TimeSpan _now;
 
-    public PathFinderTests() => _finder = new PathFinder(firstNonce: 1000, (to, question) => _sent.Add((to, question)));
+    public PathFinderTests() =>
+        _finder = new PathFinder(firstNonce: 1000, (to, question) => _sent.Add((to, question)), (_, _) => Assert.Fail("no port is stuck"));
 
     [Fact]
     public void An_answer_counts_only_with_the_nonce_of_a_question()
@@ -103,7 +104,9 @@ public sealed class PathFinderTests
     {
         const int Rounds = 40;
         Start(peers: 499);
-        Run(seconds: 5, answersAt: _ => true);
+
+        // The first questions are lost, and the budget allows 40 further rounds in a second.
+        Run(seconds: 20, answersAt: _ => true);
         MeshRoutes? routes = _finder.Routes;
 
         long before = GC.GetAllocatedBytesForCurrentThread();

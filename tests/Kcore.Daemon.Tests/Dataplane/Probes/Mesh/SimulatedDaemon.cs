@@ -15,8 +15,10 @@ internal sealed class SimulatedDaemon
     private readonly SimulatedHost _host;
     private readonly SimulatedDevice _device;
     private Dictionary<WireguardKey, MeshPeer> _told = [];
+    private Dictionary<WireguardKey, PeerCounters> _counters = [];
     private ValueList<MeshRoute> _reported = [];
     private MeshRoutes? _applied;
+    private TimeSpan _readAt;
     private int _readVersion;
     private bool _isApplying;
     private bool _hasMetMember;
@@ -24,7 +26,7 @@ internal sealed class SimulatedDaemon
     public SimulatedDaemon(MeshSimulation world, SimulatedHost host, SimulatedDevice device)
     {
         (_world, _host, _device) = (world, host, device);
-        Finder = new PathFinder((ulong)world.Random.NextInt64(), Send);
+        Finder = new PathFinder((ulong)world.Random.NextInt64(), Send, (to, probe) => world.AskFromOtherPort(host, to, probe));
     }
 
     public PathFinder Finder { get; }
@@ -138,7 +140,7 @@ internal sealed class SimulatedDaemon
     private void Configure()
     {
         MeshRoutes? routes = Finder.Routes;
-        if (!IsRunning || routes is null || (ReferenceEquals(routes, _applied) && _readVersion == _device.Version))
+        if (!IsRunning || routes is null || (ReferenceEquals(routes, _applied) && _readVersion == _device.Version && _world.Now < _readAt))
         {
             return;
         }
@@ -146,12 +148,15 @@ internal sealed class SimulatedDaemon
         MeshIntent mesh = MeshIntents.Of(routes, networks: null, Underlay.None, SimulatedHost.Port);
         _device.Apply(mesh, MeshPlan.Between(mesh, SimulatedDevice.Pair, _device.Read(), _told, DateTimeOffset.UnixEpoch));
         (_told, _applied, _readVersion) = (mesh.Peers.ToDictionary(peer => peer.Key), routes, _device.Version);
+        _readAt = _world.Now + (Trial.Pace * (routes.Peers.Count - 4));
+        _counters = _device.Peers.ToDictionary(
+            peer => peer.Key, peer => PeerCounters.After(_counters.GetValueOrDefault(peer.Key), peer.Counted, _world.Now));
         ValueList<MeshRoute> present =
         [
             .. from route in routes.Peers
                let peer = _device.PeerOf(route.Key)
                where peer is not null
-               select route with { Endpoint = peer.Info.Endpoint },
+               select route with { Endpoint = peer.Info.Endpoint, IsSilent = _counters[peer.Key].IsSilent },
         ];
         if (!present.Equals(_reported))
         {

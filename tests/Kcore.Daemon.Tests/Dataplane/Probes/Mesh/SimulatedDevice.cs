@@ -33,6 +33,8 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
     /// <summary>Counts the changes of endpoints, by the daemon and by roaming.</summary>
     public int Version { get; private set; }
 
+    public IEnumerable<Peer> Peers => _peers.Values;
+
     public Peer? PeerOf(WireguardKey key) => _peers.GetValueOrDefault(key);
 
     public WireguardInfo Read() => new(Pair.Secret, SimulatedHost.Port, [.. _peers.Values.Select(peer => peer.Info)]);
@@ -86,6 +88,7 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
 
         if (!world.IsTracing)
         {
+            peer.Received++;
             Move(peer, source, isRoaming: true);
         }
 
@@ -185,6 +188,7 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
             peer.KeepaliveAt = world.Now + TimeSpan.FromSeconds(peer.Info.Keepalive);
         }
 
+        peer.Sent += world.IsTracing ? 0u : 1u;
         if (++_wrappings > WrappingsMax)
         {
             world.Fail($"a loop of relays: {host} wraps a packet again and again, now for {peer.Info.Endpoint}");
@@ -199,6 +203,12 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
         public WireguardKey Key => key;
 
         public WireguardPeerInfo Info { get; set; } = new(key.Bytes.ToArray(), Endpoint: null, [], Keepalive: 0, LastHandshake: null);
+
+        public ulong Received { get; set; }
+
+        public ulong Sent { get; set; }
+
+        public WireguardPeerInfo Counted => Info with { ReceivedBytes = Received, SentBytes = Sent };
 
         public TimeSpan KeepaliveAt { get; set; } = TimeSpan.MaxValue;
     }

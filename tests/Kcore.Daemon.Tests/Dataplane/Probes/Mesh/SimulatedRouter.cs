@@ -23,6 +23,9 @@ internal sealed class SimulatedRouter(MeshSimulation world, NatKind kind, TimeSp
     private readonly Dictionary<(SimulatedHost Host, IPEndPoint? Remote), Mapping> _byHost = [];
     private readonly Dictionary<int, Mapping> _byPort = [];
 
+    /// <summary>The entries that drop packets, each with the time of its last one.</summary>
+    private Dictionary<(SimulatedHost Host, IPEndPoint Remote), TimeSpan> _stuck = [];
+
     public NatKind Kind => kind;
 
     public IPAddress Address { get; private set; } = IPAddress.None;
@@ -37,6 +40,26 @@ internal sealed class SimulatedRouter(MeshSimulation world, NatKind kind, TimeSp
         world.Routers[Address] = this;
         _byHost.Clear();
         _byPort.Clear();
+    }
+
+    /// <summary>Replaces all mappings with entries that drop packets. Such an entry lasts as long as packets refresh it.</summary>
+    public void GetStuck()
+    {
+        _stuck = _byPort.Values.SelectMany(mapping => mapping.Remotes.Keys, (mapping, remote) => (mapping.Host, remote))
+            .ToDictionary(entry => entry, _ => world.Now);
+        _byHost.Clear();
+        _byPort.Clear();
+    }
+
+    public bool Drops(SimulatedHost host, IPEndPoint to)
+    {
+        bool isStuck = _stuck.TryGetValue((host, to), out TimeSpan usedAt) && IsRecent(usedAt);
+        if (isStuck && !world.IsTracing)
+        {
+            _stuck[(host, to)] = world.Now;
+        }
+
+        return isStuck;
     }
 
     /// <summary>Returns the outer source of a packet.</summary>
