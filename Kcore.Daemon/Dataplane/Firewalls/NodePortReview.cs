@@ -52,7 +52,7 @@ internal sealed class NodePortReview(
         }
 
         ServedHttps served = read.Read(https);
-        NodePorts ports = PortsNow(status, isSeeking, read) with { HttpsPort = served.Port };
+        NodePorts ports = PortsNow(status, read) with { HttpsPort = served.Port };
         if (_last is null || _last.Ruleset != ruleset || _last.Ports != ports || time.GetElapsedTime(_last.At) > _lifetime)
         {
             _last = new(ruleset, ports, time.GetTimestamp(), Review(ruleset, ports));
@@ -62,14 +62,12 @@ internal sealed class NodePortReview(
         return served.IsKnown ? _last.Review : _last.Review with { Permits = null };
     }
 
-    private NodePorts PortsNow(ReconcileStatus status, bool isSeeking, Watch read)
+    private NodePorts PortsNow(ReconcileStatus status, Watch read)
     {
         Underlay host = read.Read(underlay);
         CatalogSnapshot now = read.Read(catalog.Current, Subscription.AllButGuests);
         SeedEndpoints known = read.Read(seeds.Current);
         bool isListening = read.Read(mesh).Situation is not null;
-        ValueList<string> publicNics = host.Exposure.PublicNics;
-        bool isPublic = host.HasHostAddress ? publicNics.Contains(host.Advertised.Interface) : publicNics is not [];
         IEnumerable<(IPAddress, IPAddress)> members =
             from node in now.View.Nodes
             where node.Key != self.Id && OtherNodes.HasNotLeft(node.Key, now)
@@ -82,7 +80,7 @@ internal sealed class NodePortReview(
             Members = [.. members],
             Contacts = [.. known.Seeds.Concat(known.Invited).Select(endpoint => endpoint.Address).Distinct()],
             UsesMdns = options.Cluster.Discovery == "mdns",
-            MeshPort = isListening && (isSeeking || cluster.IsMoving || isPublic) ? self.WireguardPort : null,
+            MeshPort = isListening ? self.WireguardPort : null,
             Bridges = [.. bridges.Bridges()],
             ClusterAddress = ClusterAddress.Of(now.View),
         };

@@ -188,14 +188,17 @@ internal sealed record NodePorts(Underlay Underlay, ValueList<NodePort> ClusterP
     {
         if (MeshPort is not null)
         {
-            ProbePacket call = new(Underlay.HasHostAddress ? Underlay.Advertised.Interface : null, null, "udp", MeshPort, "new");
-            yield return new("calls of other hosts for a join", NeededPackets.Arriving, call with { V6 = !Underlay.HasHostAddress });
+            string? card = Underlay.HasHostAddress ? Underlay.Advertised.Interface : null;
+            ProbePacket call = new(null, null, "udp", MeshPort, "new") { V6 = !Underlay.HasHostAddress };
+            yield return new("calls of other hosts for a join", NeededPackets.Arriving, call with { In = card });
+            yield return new("calls to other hosts for a join", NeededPackets.Leaving, call with { Out = card, SourcePort = MeshPort });
         }
 
         if (Underlay.Mesh is not null)
         {
             ProbePacket stream = new(MeshAddresses.Device, null, ClusterPorts[0].Protocol, ClusterPorts[0].Number, "new");
             yield return new("connections of other nodes through the mesh", NeededPackets.Arriving, stream);
+            yield return new("connections to other nodes through the mesh", NeededPackets.Leaving, stream with { In = null, Out = stream.In });
         }
     }
 }

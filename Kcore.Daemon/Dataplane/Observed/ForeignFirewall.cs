@@ -338,8 +338,15 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
         if (Array.Exists(names, n => n.StartsWith("ufw", StringComparison.Ordinal)))
         {
             string scope = port is null && chain.Hook == "forward" ? "route " : "";
-            string rule = port is not null ? $"allow {port}/{packet.Protocol}"
-                : chain.Hook == "forward" ? $"allow in on {packet.In ?? device} out on {packet.Out ?? device}" : $"allow in on {device}";
+            string direction = chain.Hook is "output" or "postrouting" ? "out" : "in";
+            string rule = (port, packet.SourcePort) switch
+            {
+                (not null, not null) => $"allow out proto {packet.Protocol} from any port {packet.SourcePort}",
+                (not null, null) when direction == "out" => $"allow out {port}/{packet.Protocol}",
+                (not null, null) => $"allow {port}/{packet.Protocol}",
+                _ when chain.Hook == "forward" => $"allow in on {packet.In ?? device} out on {packet.Out ?? device}",
+                _ => $"allow {direction} on {device}",
+            };
             return (
                 "ufw", $"ufw {scope}{rule}", Next: Remedy.Run($"ufw {scope}{rule}"),
                 new("ufw", $"{scope}{rule} comment kcore", $"{scope}delete {rule}"));
@@ -361,7 +368,8 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
             return (owner, "accept there what our bridges carry", Next: null, null);
         }
 
-        string match = port is not null ? $"{packet.Protocol} dport {port}"
+        string ports = packet.SourcePort is null ? $"dport {port}" : $"sport {packet.SourcePort}";
+        string match = port is not null ? $"{packet.Protocol} {ports}"
             : packet.Out is not null && packet.In is not null ? $"iifname \"{packet.In}\" oifname \"{packet.Out}\""
             : $"{(packet.In is null && packet.Out is not null ? "oifname" : "iifname")} \"{device}\"";
         string insert = $"insert rule {chain.Family} {chain.Table} {chain.Name} {match} accept";

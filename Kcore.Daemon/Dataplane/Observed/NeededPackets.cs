@@ -72,11 +72,12 @@ internal static class NeededPackets
         ProbePacket outer = new(null, null, "udp", self.WireguardPort, "new") { V6 = IPAddress.IsLoopback(self.HostAddress) };
         string? card = outer.V6 ? null : self.HostInterface;
         yield return new($"packets of the mesh from other hosts {name}", Arriving, outer with { In = card });
-        yield return new($"packets of the mesh to other hosts {name}", Leaving, outer with { Out = card });
+        yield return new($"packets of the mesh to other hosts {name}", Leaving, outer with { Out = card, SourcePort = self.WireguardPort });
         yield return new("packets that other nodes relay to this one", Arriving, outer with { In = Device, V6 = false });
         yield return new("packets that this node relays in the mesh", ["forward"], outer with { In = Device, Out = Device, V6 = false });
-        yield return new(
-            "connections of other nodes through the mesh", Arriving, new(Device, null, "tcp", self.ClusterPorts?.Log, "new"));
+        ProbePacket stream = new(null, null, "tcp", self.ClusterPorts?.Log, "new");
+        yield return new("connections of other nodes through the mesh", Arriving, stream with { In = Device });
+        yield return new("connections to other nodes through the mesh", Leaving, stream with { Out = Device });
     }
 
     /// <summary>The frames of bridge networks, whoever has created the bridge.</summary>

@@ -13,6 +13,9 @@ internal sealed record ProbePacket(string? In, string? Out, string? Protocol, in
     /// <summary>False for IPv4.</summary>
     public bool V6 { get; init; }
 
+    /// <summary>Set if the rule for the packet must name this port, because the router of a peer can give the peer any other.</summary>
+    public int? SourcePort { get; init; }
+
     /// <summary>The possible source addresses. Empty if they are not known.</summary>
     public ImmutableArray<AddressRange> From { get; init; } = [];
 
@@ -142,6 +145,7 @@ internal static class RuleMatch
             // The packet has another protocol, so the expression cannot match its port.
             ("udp" or "tcp" or "sctp" or "dccp" or "udplite", _) when packet.Protocol is not null && packet.Protocol != protocol => (Field.Other, "none"),
             ("udp" or "tcp" or "th", "dport") => (Field.Port, packet.DestinationPort?.ToString(CultureInfo.InvariantCulture)),
+            ("udp" or "tcp" or "th", "sport") => (Field.Port, packet.SourcePort?.ToString(CultureInfo.InvariantCulture)),
             ("ip", "protocol") or ("ip6", "nexthdr") => (Field.Protocol, packet.Protocol),
             ("ip", _) when packet.V6 => (Field.Other, "none"),
             ("ip6", _) when !packet.V6 => (Field.Other, "none"),

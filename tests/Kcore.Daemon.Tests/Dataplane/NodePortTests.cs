@@ -159,6 +159,22 @@ public sealed class NodePortTests
         Assert.Equal(isOwn, permit.IsListedAs("ufw-user-input", rule));
     }
 
+    [Theory]
+    [InlineData("ufw-output", "allow out proto udp from any port 51820 comment kcore", "allow out on kwg0 comment kcore")]
+    [InlineData("out", "out udp sport 51820 accept", "out oifname \"kwg0\" accept")]
+    public void A_filter_for_outgoing_packets_passes_the_mesh_by_its_source_port_and_its_device(string chain, string outer, string inner)
+    {
+        string listing = $$"""{"nftables":[{{Drop}}]}""".Replace("NAME", chain, StringComparison.Ordinal)
+            .Replace("input", "output", StringComparison.Ordinal);
+        Underlay joining = _private.Underlay with { Mesh = new MeshUse(IPAddress.Parse("198.18.64.1"), IsAdvertised: true) };
+
+        FirewallReview review = ForeignFirewall.Review(
+            ForeignRuleset.Read(listing), Packets(_private with { Underlay = joining, MeshPort = 51820 }));
+
+        Assert.Contains(review.Blocks, block => block.Permit!.Add.Contains(outer, StringComparison.Ordinal));
+        Assert.Contains(review.Blocks, block => block.Permit!.Add.Contains(inner, StringComparison.Ordinal));
+    }
+
     private static FirewallReview Review(string table, string chain, string expressions = "")
     {
         string rule = $$$"""{"rule":{"family":"ip","table":"TABLE","chain":"NAME","expr":[{{{expressions}}}]}}""";
