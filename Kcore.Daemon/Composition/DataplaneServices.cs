@@ -94,6 +94,7 @@ internal static class DataplaneServices
         .AddReconciler<MeshSeeds>()
         .AddReconciler<MeshRoleLoop>()
         .AddReconciler<MeshChangeLoop>()
+        .AddReconciler<RangeCheck>()
         .AddReconciler<MeshFacts>();
 
     private static IServiceCollection AddHostBridges(this IServiceCollection services, NodeOptions options) => services

@@ -31,6 +31,11 @@ internal sealed class LogFindings(ClusterConsensus consensus, QuorumMonitor quor
                 yield return Recovered(catalog.Current.Current);
             }
 
+            if (consensus.Leads && RelayRisk(quorum.Current, catalog.Current.Current) is { } risk)
+            {
+                yield return risk;
+            }
+
             if (consensus.Damage is { } fault)
             {
                 yield return FindingKinds.LogStopped.For($"this node's Raft log has stopped: {fault}");
@@ -47,6 +52,14 @@ internal sealed class LogFindings(ClusterConsensus consensus, QuorumMonitor quor
                 yield return FindingKinds.LogSpaceLow.For("the disk of this node's Raft log is nearly full; this node does not lead");
             }
         }
+    }
+
+    internal static Finding? RelayRisk(QuorumView view, CatalogSnapshot now)
+    {
+        string[] relays = [.. VoterPaths.Of(view.Voters, now).NeededRelays.Select(now.NameOf).Order(StringComparer.Ordinal)];
+        string text = $"the cluster has no quorum without node {string.Join(" or ", relays)}, because voters have no other relay";
+        return relays is [] ? null : FindingKinds.QuorumNeedsRelay.For(text, Remedy.ListVersions).WithNodes(relays)
+            .WithAdvice("add a host that all others reach, such as a rented witness", ':');
     }
 
     /// <summary>Suggests the last step only when no node is missing, because the guests of a missing node may have the blocked addresses.</summary>

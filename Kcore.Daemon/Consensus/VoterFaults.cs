@@ -1,4 +1,5 @@
 using Kcore.Daemon.Catalog;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Consensus;
 
@@ -13,4 +14,11 @@ internal static class VoterFaults
         _ when now.View.Nodes.GetValueOrDefault(voter.Node) is { Votes: false } => "its Raft log does not work",
         _ => null,
     };
+
+    /// <summary>Returns <see cref="Of"/> for the time after the failure of a node, which may be a relay between the voters.</summary>
+    public static Func<VoterView, string?> After(NodeId failed, IReadOnlyCollection<VoterView> voters, CatalogSnapshot now)
+    {
+        NodeId[] cutOff = [.. VoterPaths.Of(voters, now).CutOffWithout(failed)];
+        return voter => cutOff.Contains(voter.Node) ? $"reached only through the relay {now.NameOf(failed)}" : Of(voter, now);
+    }
 }

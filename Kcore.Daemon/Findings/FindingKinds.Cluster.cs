@@ -44,6 +44,16 @@ internal static partial class FindingKinds
         Advice = "Start the nodes of that side, or end their maintenance mode. If the sites are wrong, name them with `node.site`",
     });
 
+    public static readonly FindingKind QuorumNeedsRelay = Declare(new("quorum", "relay", Severity.Warning)
+    {
+        Title = "{nodes} reports that the quorum depends on one relay",
+        Rank = 594,
+        ListsAllGuests = true,
+        Topic = FindingTopic.Cluster,
+        Meaning = "Voters reach each other only through one [relay](mesh.md#paths), so its failure ends the quorum",
+        Advice = "Add a host that all others reach, or forward a WireGuard port to a second host",
+    });
+
     public static readonly FindingKind RecoveryUnfinished = Declare(new("log", "recovered", Severity.Failure)
     {
         Title = "the recovery of the cluster is not finished",

@@ -195,6 +195,15 @@ internal static partial class FindingKinds
         Advice = "The finding names the cause, such as a port that another WireGuard has",
     });
 
+    public static readonly FindingKind MeshRangeInUse = Declare(new("paths", "mesh-range-in-use", Severity.Failure)
+    {
+        Title = "another program has the range of the mesh on {nodes}",
+        Rank = 44,
+        Topic = FindingTopic.Nodes,
+        Meaning = "A device, a route or the name server of the host uses [the range of the mesh](mesh.md#addresses-and-mtu)",
+        Advice = "Give that program another range",
+    });
+
     public static readonly FindingKind NoMemberReachable = Declare(new("paths", "no-member-reachable", Severity.Failure)
     {
         Title = "{nodes} reaches no member",
@@ -203,7 +212,7 @@ internal static partial class FindingKinds
         ListsAllGuests = true,
         Topic = FindingTopic.Nodes,
         Meaning = "No member answers at its WireGuard port",
-        Advice = "Open the named UDP port on one host",
+        Advice = "Open the named UDP port on one host. A cluster with guests also needs `kctl set cluster --mesh on`",
     });
 
     public static readonly FindingKind TunnelsNotProbed = Declare(new("paths", "not-probed", Severity.Warning)

@@ -13,14 +13,17 @@ internal static partial class FactCodec
 
     private static MeshEndsFact MeshEnds(ref MapFields f, MeshEndsFact? v) => new(EndpointList.Field(ref f, 1, v?.Candidates))
     {
-        Relays =
-        [
-            .. f.List(
-                2, v?.Relays is [] ? null : v?.Relays, MeshEndsFact.RelaysMax,
-                static (ref writer, node) => MapFields.WriteId(ref writer, node.Value),
-                static (ref reader) => new NodeId(MapFields.ReadId(ref reader))) ?? [],
-        ],
+        Relays = MeshNodes(ref f, 2, v?.Relays),
+        RelayedVoters = MeshNodes(ref f, 3, v?.RelayedVoters),
     };
+
+    private static ValueList<NodeId> MeshNodes(ref MapFields f, ulong key, ValueList<NodeId>? nodes) =>
+    [
+        .. f.List(
+            key, nodes is [] ? null : nodes, MeshEndsFact.RelaysMax,
+            static (ref writer, node) => MapFields.WriteId(ref writer, node.Value),
+            static (ref reader) => new NodeId(MapFields.ReadId(ref reader))) ?? [],
+    ];
 
     private static MeshTestFact MeshTest(ref MapFields f, MeshTestFact? v) => new(f.Number(1, v?.Step), f.OptionalText(2, v?.Obstacle));
 

@@ -11,6 +11,9 @@ internal sealed record MeshEndsFact(ValueList<IPEndPoint> Candidates)
 
     /// <summary>The nodes that relay for this one at present.</summary>
     public ValueList<NodeId> Relays { get; init; } = [];
+
+    /// <summary>The voters that this node reaches through a relay at present.</summary>
+    public ValueList<NodeId> RelayedVoters { get; init; } = [];
 }
 
 /// <summary>Whether a node reaches the others at the addresses to which the cluster is about to change.</summary>

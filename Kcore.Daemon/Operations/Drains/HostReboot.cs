@@ -3,6 +3,7 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Consensus;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Requests;
@@ -15,7 +16,8 @@ namespace Kcore.Daemon.Operations.Drains;
 /// <summary>Reboots this host through maintenance mode, with the checks of <c>kctl cluster reboot</c>.</summary>
 internal sealed class HostReboot(
     LocalNode self, NodeIdentity identity, NodeOptions options, OwnUnit unit, DrainTasks drains, VmReports vms, TaskBoard tasks,
-    NextStart nextStart, RebootNotice notice, EventLog events, IHostApplicationLifetime daemon, TimeProvider time)
+    NextStart nextStart, RebootNotice notice, ICatalog catalog, IQuorum quorum, EventLog events, IHostApplicationLifetime daemon,
+    TimeProvider time)
 {
     /// <summary>The time that the cluster gets after the drain, for example to pass on the vote of this node.</summary>
     private static readonly TimeSpan ReadyTimeout = TimeSpan.FromMinutes(2);
@@ -72,7 +74,11 @@ internal sealed class HostReboot(
     private IEnumerable<string> WarningsOf(KcoreClient client)
     {
         NodeSummary[] others = [.. client.Nodes().Where(node => node.Name != self.Name)];
-        if (others is not [] && client.GetCluster().Value is { Margin: 0 } log && log.Voters.Any(voter => voter.Name == self.Name))
+        if (VoterPaths.Of(quorum.Current.Voters, catalog.Current.Current).NeededRelays.Contains(self.Id))
+        {
+            yield return "the cluster has no quorum while the host is down, because voters have no other relay";
+        }
+        else if (others is not [] && client.GetCluster().Value is { Margin: 0 } log && log.Voters.Any(voter => voter.Name == self.Name))
         {
             yield return "the cluster may have no quorum while the host is down";
         }

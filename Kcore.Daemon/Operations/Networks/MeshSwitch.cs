@@ -14,7 +14,8 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Operations.Networks;
 
 /// <summary>Checks and begins a change to or from the mesh, and reports how far it has come.</summary>
-internal sealed class MeshSwitch(LocalNode self, ICatalog catalog, Published<Underlay> underlay, MeshRoleLoop role, MeshChangeLoop change)
+internal sealed class MeshSwitch(
+    LocalNode self, ICatalog catalog, Published<Underlay> underlay, MeshRoleLoop role, MeshChangeLoop change, RangeCheck range)
 {
     private const string Kind = "Mesh";
 
@@ -62,13 +63,27 @@ internal sealed class MeshSwitch(LocalNode self, ICatalog catalog, Published<Und
 
         string refused = $"the mesh cannot be switched {value}";
         RequireCalm(setting, on ? MeshObstacle.ToSwitchingOn(now, self.WireguardPort) : MeshObstacle.ToChanging(now), refused);
-        if (!on)
+        if (on)
+        {
+            await RequireFreeRangeAsync(refused, token);
+        }
+        else
         {
             RequireHostAddresses(now, refused);
         }
 
         await change.BeginAsync(on ? MeshMode.Preparing : MeshMode.Testing, "a user has asked for it", token);
         return new ChangeReceipt("set", Kind, value, self.Name) { Warnings = Consequences(on, now) };
+    }
+
+    /// <summary>The other nodes check their own hosts during the change.</summary>
+    private async Task RequireFreeRangeAsync(string refused, CancellationToken token)
+    {
+        string? user = await range.FindAsync(token);
+        if (user is not null)
+        {
+            throw Errors.Precondition($"{refused}, because on node {self.Name}, {user}", next: null, RangeCheck.Advice);
+        }
     }
 
     private static void RequireCalm(MeshSetting setting, MeshObstacle? obstacle, string refused)

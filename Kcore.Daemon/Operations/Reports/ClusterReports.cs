@@ -43,7 +43,10 @@ internal sealed class ClusterReports(
             : own is null ? []
             : [.. own.Learners.Select(l => Member(l, null, 0, now))];
         bool isQuorate = told is not null || view.HasQuorum;
-        int sound = told is null ? view.Voters.Count(v => v.IsSeen) : voters.Count(v => v.State == "ok");
+        IEnumerable<NodeId> sound = told is null
+            ? view.Voters.Where(v => v.IsSeen).Select(v => v.Node)
+            : told.Members.Where(m => m.Votes && Member(m.Member, m, told.Last, now).State == "ok")
+                .Select(m => new NodeId(m.Member.NodeUid));
         ImmutableArray<string> observers =
         [
             .. now.Members.Where(m => m.Status != MemberStatus.Left)
@@ -63,7 +66,7 @@ internal sealed class ClusterReports(
             Last = told?.Last ?? own?.LastIndex ?? 0,
             Source = told is null ? "local" : "leader",
             Quorum = isQuorate,
-            Margin = isQuorate ? Math.Max(0, sound - ((voters.Length / 2) + 1)) : 0,
+            Margin = isQuorate ? new VoterPaths(sound, voters.Length, now).Margin : 0,
             Since = isQuorate ? null : view.Since,
             Changing = told?.IsJoint ?? own?.IsJoint ?? false,
             Voters = voters,

@@ -99,7 +99,6 @@ internal sealed class StatusReports(
     {
         QuorumView view = quorum.Current;
         LogStatus? status = consensus.Status;
-        int working = view.Voters.Count(v => VoterFaults.Of(v, now) is null);
         return new ConsensusStatus(
             RoleOf(status),
             view.Leader is { } leader ? now.NameOf(leader) : null,
@@ -109,7 +108,7 @@ internal sealed class StatusReports(
             [.. view.Voters.Select(v => v.Name)],
             view.HasQuorum,
             [.. view.Voters.Where(v => !v.IsSeen).Select(v => v.Name)],
-            view.HasQuorum ? Math.Max(0, working - ((view.Voters.Length / 2) + 1)) : 0,
+            view.HasQuorum ? VoterPaths.Of(view.Voters, now).Margin : 0,
             view.HasQuorum ? null : view.Since);
     }
 

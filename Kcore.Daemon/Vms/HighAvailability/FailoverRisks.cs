@@ -36,7 +36,8 @@ internal sealed class FailoverRisks(LocalNode self, NodeOptions options, ICatalo
             where voter.IsSeen && voter.Node != self.Id && voter.Node != owner && (probesAll || detours.IsUnreachable(voter.Node))
             select voter.Node);
 
-        return QuorumRule.LackWithout(owner, voters, voter => VoterFaults.Of(voter, now) ?? WayFaultOf(voter.Node, owner, now));
+        Func<VoterView, string?> faultOf = VoterFaults.After(owner, voters, now);
+        return QuorumRule.LackWithout(owner, voters, voter => faultOf(voter) ?? WayFaultOf(voter.Node, owner, now));
     }
 
     /// <returns>Null if the database of this node can grow.</returns>

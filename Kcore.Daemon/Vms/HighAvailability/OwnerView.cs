@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Consensus;
@@ -42,13 +43,14 @@ internal sealed class OwnerView(
         ProtectedVm known = vms.Of(vm);
         NodeId? peer = vm.Protection!.Peer;
         RunningProcess? hypervisor = inputs.Guest == GuestPresence.Present ? locals.Of(vm).Status.Current.Process : null;
+        ImmutableArray<VoterView> voters = quorum.Current.Voters;
         var evidence = new ProtectionEvidence(
             peer is null ? null : now.Gossip.Members.Find(peer.Value),
             peer is null ? null : ReplicaMoves.DriveFaultOf(vm, peer.Value, now) ?? NetworkFaults.Of(vm, peer.Value, now),
             known.Confirmation,
             IsMirrored: hypervisor is null || (known.MirrorOf(hypervisor) == MirrorState.InSync && known.Disk is { IsConnected: true }),
             HasWatchdog: hypervisor is null || hypervisor == known.Watched,
-            QuorumRule.LackWithout(self.Id, quorum.Current.Voters, voter => VoterFaults.Of(voter, now)));
+            QuorumRule.LackWithout(self.Id, voters, VoterFaults.After(self.Id, voters, now)));
         return HaStates.Of(inputs, new Degradation(known.FirstCause, known.Synchronization.IsUnderWay(Host.Uptime)), evidence);
     }
 

@@ -16,7 +16,7 @@ namespace Kcore.Daemon.Dataplane.Mesh.Membership;
 /// <summary>Publishes the candidates of this node, and during a change whether it reaches the others at their new addresses.</summary>
 internal sealed class MeshFacts(
     LocalNode self, IOwnFacts cluster, ICatalog catalog, MeshRoleLoop role, MeshPathLoop paths, Published<MeshStatus> device,
-    PeerConnector connector, TimeProvider time, ILogger logger) : HostReconciler("the report of the mesh", time, logger)
+    PeerConnector connector, RangeCheck range, TimeProvider time, ILogger logger) : HostReconciler("the report of the mesh", time, logger)
 {
     /// <summary>Each node connects to this many others, so that the test of a large cluster is short.</summary>
     private const int TestedMax = 8;
@@ -25,7 +25,8 @@ internal sealed class MeshFacts(
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
-        CatalogSnapshot now = read.Read(catalog.Current, facts => (role.SettingIn(facts.View), Own<MeshEndsFact>(facts)));
+        CatalogSnapshot now = read.Read(
+            catalog.Current, facts => (role.SettingIn(facts.View), Own<MeshEndsFact>(facts), VotersOf(facts)));
         ValueList<IPEndPoint> candidates = read.Read(paths.News, news => news.Candidates).Candidates;
         MeshSetting setting = role.SettingIn(now.View);
         if (read.Read(cluster.State).Phase != ClusterPhase.Member)
@@ -34,12 +35,13 @@ internal sealed class MeshFacts(
         }
 
         // The stored fact stays until the node has probed again.
-        WantedRoutes wanted = read.Read(paths.Routes, routes => (routes.Routes?.IsSettled, RelaysOf(routes)));
+        WantedRoutes wanted = read.Read(paths.Routes, routes => (routes.Routes?.IsSettled, RelaysOf(routes), Relayed(routes, now)));
         MeshEndsFact? published = Own<MeshEndsFact>(now);
         if (setting.Mode == MeshMode.Off || wanted.Routes?.IsSettled == true || published is null)
         {
             bool isNeeded = setting.Mode != MeshMode.Off && candidates is not [];
-            await StateAsync(published, isNeeded ? new MeshEndsFact(candidates) { Relays = RelaysOf(wanted) } : null, token);
+            var ends = new MeshEndsFact(candidates) { Relays = RelaysOf(wanted), RelayedVoters = Relayed(wanted, now) };
+            await StateAsync(published, isNeeded ? ends : null, token);
         }
 
         MeshTestFact? test = Own<MeshTestFact>(now);
@@ -61,6 +63,15 @@ internal sealed class MeshFacts(
             [.. peers.Where(peer => peer.Endpoint is not null).Select(peer => MeshAddresses.RelayOf(peer.Endpoint!.Address))];
         return [.. peers.Where(peer => used.Contains(peer.Address)).Select(peer => peer.Node).Take(MeshEndsFact.RelaysMax)];
     }
+
+    private static ValueList<NodeId> VotersOf(CatalogSnapshot now) => [.. now.View.Voters];
+
+    private static ValueList<NodeId> Relayed(WantedRoutes wanted, CatalogSnapshot now) =>
+    [
+        .. (wanted.Routes?.Peers ?? [])
+            .Where(peer => peer.Endpoint is not null && MeshAddresses.IsRelayed(peer.Endpoint.Address))
+            .Select(peer => peer.Node).Where(now.View.Voters.Contains).Take(MeshEndsFact.RelaysMax),
+    ];
 
     private T? Own<T>(CatalogSnapshot now) where T : class => MeshMembers.FactOf<T>(self.Id, now.View);
 
@@ -91,7 +102,9 @@ internal sealed class MeshFacts(
         }
 
         string?[] obstacles = await Task.WhenAll(others.Take(TestedMax).Select(member => ConnectAsync(member, entersMesh, now, token)));
-        return Array.Find(obstacles, obstacle => obstacle is not null);
+        string? failed = Array.Find(obstacles, obstacle => obstacle is not null);
+        string? user = entersMesh ? await range.FindAsync(token) : null;
+        return user is null ? failed : $"on node {self.Name}, {user}";
     }
 
     private async Task<string?> ConnectAsync(Member member, bool entersMesh, CatalogSnapshot now, CancellationToken token)

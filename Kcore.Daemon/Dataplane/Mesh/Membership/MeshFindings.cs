@@ -15,6 +15,10 @@ internal sealed class MeshFindings(
 {
     private const int NamedMax = 3;
 
+    /// <summary>A cluster with guests does not listen on private addresses, so its silence looks like a closed port.</summary>
+    private const string OpenTheWay = "open this port in the firewalls on the way, or forward it at the router of a member. "
+        + "If the cluster has guests, also run on a member: kctl set cluster --mesh on";
+
     public IEnumerable<Finding> Findings
     {
         get
@@ -39,7 +43,7 @@ internal sealed class MeshFindings(
                 string asked =
                     string.Join(", ", seeds.Current.Current.Seeds.Take(NamedMax).Select(e => $"UDP port {e.Port} of {e.Address}"));
                 yield return FindingKinds.NoMemberReachable.For($"no member answers at {asked}")
-                    .WithAdvice("open this port in the firewalls on the way, or forward it at the router of a member", ':')
+                    .WithAdvice(OpenTheWay, ':')
                     .WithHint("if only this host is reachable, run on a member: kctl cluster token --invite ADDRESS_OF_THIS_HOST");
             }
 

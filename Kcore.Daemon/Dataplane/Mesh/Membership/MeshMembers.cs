@@ -49,6 +49,19 @@ internal static class MeshMembers
         return hasSuccessor ? [] : [.. users.Select(m => m.Name).Order(StringComparer.Ordinal)];
     }
 
+    /// <summary>
+    /// Returns the public addresses in the sites of some nodes of a subnet. Only those count that a node has learned from its own probes,
+    /// so that two neighbours do not keep an outdated one for each other.
+    /// </summary>
+    public static IPAddress[] RouterAddressesOf(IEnumerable<NodeId> neighbours, IPNetwork? subnet, CatalogView view) =>
+    [
+        .. from node in neighbours
+           let site = view.Nodes.GetValueOrDefault(node)?.Site
+           from candidate in FactOf<MeshEndsFact>(node, view)?.Candidates ?? []
+           where site?.Subnet == subnet && candidate.Address.Equals(site?.PublicAddress)
+           select candidate.Address,
+    ];
+
     public static bool HasGuests(CatalogView view) => !view.Vms.IsEmpty || view.Nics.Any();
 
     /// <summary>Returns what a member tells a node that wants to join.</summary>

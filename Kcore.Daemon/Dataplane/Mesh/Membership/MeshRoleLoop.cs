@@ -9,6 +9,7 @@ using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.Probes.Mesh;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.Mesh.Membership;
@@ -220,12 +221,12 @@ internal sealed class MeshRoleLoop(
         }
         else if (address.Equals(present) || address.Equals(underlay.Current.Current.Mesh?.Address))
         {
-            underlay.UseMesh(new MeshUse(address, isAdvertised) { RouterAddress = RouterAddress(situation!) });
+            underlay.UseMesh(new MeshUse(address, isAdvertised) { RouterAddress = RouterAddress(situation!, read) });
         }
     }
 
     /// <summary>The address stays while the line is down, because it is a part of the node's site.</summary>
-    private IPAddress? RouterAddress(MeshSituation situation)
+    private IPAddress? RouterAddress(MeshSituation situation, Watch read)
     {
         Underlay host = underlay.Current.Current;
         IPAddress? last = host.Mesh?.RouterAddress;
@@ -239,6 +240,20 @@ internal sealed class MeshRoleLoop(
             return null;
         }
 
+        if (seen is [])
+        {
+            // The line may be down, or all paths to other sites may lead through a neighbour.
+            ValueList<NodeId> neighbours = NeighboursIn(read.Read(paths.Routes, routes => NeighboursIn(routes, host)), host);
+            seen = MeshMembers.RouterAddressesOf(neighbours, host.Subnet, catalog.Current.Current.View);
+        }
+
         return seen is [] || seen.Contains(last) ? last : seen[0];
     }
+
+    private static ValueList<NodeId> NeighboursIn(WantedRoutes wanted, Underlay host) =>
+    [
+        .. from peer in wanted.Routes?.Peers ?? []
+           where peer.Endpoint is not null && host.Subnet?.Contains(peer.Endpoint.Address) == true
+           select peer.Node,
+    ];
 }
