@@ -61,7 +61,7 @@ internal sealed class Probe
     /// <summary>The target or a helper has answered.</summary>
     public bool IsAnswered { get; set; }
 
-    /// <summary>Pings or the requests to helpers were left out because of <see cref="Strain"/> or a slow path. No suspicion can follow.</summary>
+    /// <summary>Pings or helpers were left out because of <see cref="Strain"/> or a slow path, so no suspicion can follow.</summary>
     public bool IsShortened { get; set; }
 
     public bool HelpersAsked { get; set; }

@@ -179,7 +179,8 @@ internal sealed class Prober
         }
     }
 
-    private bool IsPatientWith(Probe probe) => _turn.Now - probe.FirstPing < Turn.Later(_strain.Timeout, _slowPaths.TimeoutOf(probe.Target));
+    private bool IsPatientWith(Probe probe) =>
+        _turn.Now - probe.FirstPing < Turn.Later(_strain.Timeout, _slowPaths.TimeoutOf(probe.Target));
 
     private void Continue(Probe probe)
     {

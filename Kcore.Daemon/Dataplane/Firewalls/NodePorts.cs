@@ -198,7 +198,8 @@ internal sealed record NodePorts(Underlay Underlay, ValueList<NodePort> ClusterP
         {
             ProbePacket stream = new(MeshAddresses.Device, null, ClusterPorts[0].Protocol, ClusterPorts[0].Number, "new");
             yield return new("connections of other nodes through the mesh", NeededPackets.Arriving, stream);
-            yield return new("connections to other nodes through the mesh", NeededPackets.Leaving, stream with { In = null, Out = stream.In });
+            ProbePacket outgoing = stream with { In = null, Out = MeshAddresses.Device };
+            yield return new("connections to other nodes through the mesh", NeededPackets.Leaving, outgoing);
         }
     }
 }
