@@ -72,15 +72,16 @@ internal sealed class BootCheck(TransferContext context, TimeSpan timeout)
         }
     }
 
-    /// <summary>The subnet is in the range for tests of RFC 2544, which no real network uses.</summary>
+    /// <summary>The subnet is in the range for tests of RFC 2544, above the addresses of the mesh.</summary>
     private void CreateNetwork(string name, string node, int first)
     {
         HashSet<string> taken = [.. context.Client.ListNetworks(all: true).Value.Select(n => n.GatewayIp)];
+        IEnumerable<string> gateways = Enumerable.Range(first, 128).Select(i => $"198.18.{128 + (i % 128)}.1");
         var network = new CreateNetworkRequest
         {
             Name = name,
             Type = "vxlan",
-            GatewayIp = Enumerable.Range(first, 256).Select(i => $"198.18.{i % 256}.1").FirstOrDefault(gateway => !taken.Contains(gateway)),
+            GatewayIp = gateways.FirstOrDefault(gateway => !taken.Contains(gateway)),
             TargetNode = node,
             Isolated = true,
             NoOutboundNat = true,
