@@ -51,6 +51,16 @@ internal sealed class VoterPaths
     /// <summary>Returns the working voters that the best possible leader would not reach after the failure of a node.</summary>
     public IEnumerable<NodeId> CutOffWithout(NodeId failed) => _working.Except([failed, .. LargestGroup([failed])]);
 
+    /// <summary>Returns whether a node, which need not vote, reaches a voter only through one relay.</summary>
+    public static bool NeedsRelay(NodeId from, NodeId voter, NodeId relay, CatalogSnapshot now)
+    {
+        return !IsDirect(from, voter, now) && !RelaysBetween(from, voter, now).Any(other => other != relay && IsKnownToReach(other));
+
+        // Nodes publish only their paths to voters. A public host is assumed to have a path to everybody.
+        bool IsKnownToReach(NodeId other) => now.View.Voters.Contains(from) || now.View.Voters.Contains(other)
+            || now.View.Nodes.GetValueOrDefault(other)?.Exposure.PublicNics.Count > 0;
+    }
+
     private static bool IsDirect(NodeId one, NodeId other, CatalogSnapshot now) =>
         !IsRelayed(one, other, now) && !IsRelayed(other, one, now);
 

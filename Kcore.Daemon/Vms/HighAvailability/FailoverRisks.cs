@@ -52,7 +52,8 @@ internal sealed class FailoverRisks(LocalNode self, NodeOptions options, ICatalo
             return $"node {self.Name} cannot connect to it";
         }
 
-        bool needsOwner = detours.IsCut(voter) && detours.RelayOf(voter) == owner;
+        bool needsOwner = (detours.IsCut(voter) && detours.RelayOf(voter) == owner)
+            || (voter != owner && VoterPaths.NeedsRelay(self.Id, voter, owner, now));
         return needsOwner ? $"node {self.Name} reaches it only through node {now.NameOf(owner)}" : null;
     }
 }

@@ -38,6 +38,15 @@ public sealed class VoterPathsTests
         Assert.Null(QuorumRule.LackWithout(B, [.. voters], VoterFaults.After(B, voters, now)));
     }
 
+    [Fact]
+    public void A_node_without_a_vote_can_depend_on_one_relay_too()
+    {
+        CatalogSnapshot now = CatalogWith(Relayed(D, B, C));
+
+        Assert.True(VoterPaths.NeedsRelay(from: D, voter: B, relay: A, now));
+        Assert.False(VoterPaths.NeedsRelay(from: D, voter: A, relay: B, now));
+    }
+
     private static void AssertPaths(int margin, NodeId[] needed, params CatalogEntry[] ends)
     {
         var paths = new VoterPaths([A, B, C], voters: 3, CatalogWith(ends));

@@ -170,6 +170,7 @@ internal sealed class MeshRoleLoop(
             : new(Card(identity.Cluster?.Id ?? 0, stance, address), MeshMembers.OwnEndpoints(host, self.WireguardPort))
             {
                 Members = isInMesh ? _members.Of(now.View) : [],
+                HasLinks = host.Links is not [],
                 Removed = isInMesh ? _farewells.Ended(now.View.Removals.Keys, Now) : [],
                 Seeds = knocks ? endpoints.Seeds : [],
                 Invited = endpoints.Invited,

@@ -17,7 +17,7 @@ namespace Kcore.Daemon.Dataplane.Mesh.Membership;
 internal sealed class RangeCheck(Published<MeshTask> task, HomeNamespace home, TimeProvider time, ILogger logger)
     : HostReconciler("the range of the mesh", time, logger)
 {
-    public const string Advice = "give that program another range, such as 198.19.0.0/16";
+    public const string Advice = "give that program another range, such as 198.19.0.0/17";
 
     /// <summary>Reserved for examples (RFC 2606).</summary>
     private const string AnyName = "example.com";
@@ -58,8 +58,9 @@ internal sealed class RangeCheck(Published<MeshTask> task, HomeNamespace home, T
             return $"device {kernel.FindLink(address.LinkIndex)?.Name} has the address {address.Address}";
         }
 
+        // Further links have routes of Kcore to the addresses of the nodes.
         RouteInfo? route = kernel.DumpRoutes(AddressFamily.InterNetwork)
-            .Where(r => r is { Kind: RouteKind.Unicast, LinkIndex: not null } && r.LinkIndex != own)
+            .Where(r => r is { Kind: RouteKind.Unicast, LinkIndex: not null, Protocol: not KcoreMark.Protocol } && r.LinkIndex != own)
             .FirstOrDefault(r => MeshAddresses.Contains(r.Destination.BaseAddress));
         return route is null ? null : $"device {kernel.FindLink(route.LinkIndex!.Value)?.Name} has a route to {route.Destination}";
     }

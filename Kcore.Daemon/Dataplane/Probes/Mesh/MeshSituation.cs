@@ -14,6 +14,9 @@ internal sealed record MeshSituation(MeshCard Self, ValueList<IPEndPoint> Own)
 {
     public ValueList<MeshMember> Members { get; init; } = [];
 
+    /// <summary>True if packets to the addresses of peers may take a further link instead of the tunnel.</summary>
+    public bool HasLinks { get; init; }
+
     /// <summary>The nodes that the cluster has removed. They get an answer that says so, and no path.</summary>
     public ValueList<NodeId> Removed { get; init; } = [];
 

@@ -21,7 +21,7 @@ internal sealed partial class PathFinder
     /// <summary>Follows an answer on the present path, which shows that the daemon of the peer runs.</summary>
     private void CheckTunnel(PeerPath peer, TimeSpan now)
     {
-        if (peer.Port != 0 && IsKnownToDevice(peer) && peer.JudgeTunnel(now))
+        if (peer.Port != 0 && !_situation!.HasLinks && IsKnownToDevice(peer) && peer.JudgeTunnel(now))
         {
             var inside = new IPEndPoint(peer.Address, peer.Port);
             send(inside, CheckOf(Purpose.Tunnel, peer, inside, now));

@@ -52,6 +52,7 @@ internal sealed partial class PathFinder(
     private TimeSpan _inMeshSince;
     private ulong _nonce = firstNonce;
     private int _directPaths;
+    private int _firstInTurn;
     private bool _missesPeer;
 
     /// <summary>True if the relays and the routes must be derived again, although no path has changed.</summary>
@@ -190,11 +191,7 @@ internal sealed partial class PathFinder(
             mirror.AskForSeen(now);
         }
 
-        foreach (PeerPath peer in _peers.Values)
-        {
-            hasChanged |= Advance(peer, now);
-        }
-
+        hasChanged |= AdvanceInTurn(now);
         Knock(now);
         TryOtherPort(now);
         if (hasChanged)
@@ -203,6 +200,19 @@ internal sealed partial class PathFinder(
         }
 
         _isStale = false;
+    }
+
+    /// <summary>Each tick begins with the next peer, or the first ones could use up the budget for ever.</summary>
+    private bool AdvanceInTurn(TimeSpan now)
+    {
+        _firstInTurn = _firstInTurn + 1 < _peers.Count ? _firstInTurn + 1 : 0;
+        bool hasChanged = false;
+        foreach (PeerPath peer in _peers.Values.Skip(_firstInTurn).Concat(_peers.Values.Take(_firstInTurn)))
+        {
+            hasChanged |= Advance(peer, now);
+        }
+
+        return hasChanged;
     }
 
     private void ForgetSilentStrangers(TimeSpan now)

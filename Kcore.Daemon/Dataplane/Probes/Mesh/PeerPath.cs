@@ -45,6 +45,9 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     /// <summary>After this time without an answer, WireGuard gets a guess. It may work although the peer's daemon is down.</summary>
     private static readonly TimeSpan GuessAfter = TimeSpan.FromSeconds(5);
 
+    /// <summary>After this time without an answer on the present path, a blocked one is better than none.</summary>
+    private static readonly TimeSpan BlocksEndAfter = TimeSpan.FromSeconds(3);
+
     private readonly Dictionary<IPEndPoint, Trial> _trials = [];
     private readonly List<Trial> _due = [];
     private ValueList<IPEndPoint> _published = [];
@@ -285,6 +288,14 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         }
 
         _isLost = isLost;
+        if (Current?.HasFailed(now) == true && now - (Current.AnsweredAt ?? _chosenAt) >= BlocksEndAfter)
+        {
+            foreach (Trial trial in _trials.Values)
+            {
+                trial.EndBlock();
+            }
+        }
+
         if (Current is { Relay: null } && !isLost && now - _chosenAt >= FailureMemory)
         {
             _failures = 0;
@@ -385,7 +396,8 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
             return;
         }
 
-        if (AwaitsDevices(best, now) || budget.IsStrained(now))
+        // A failed path is replaced also under strain, because one slow peer can cause that for hours.
+        if (AwaitsDevices(best, now) || (budget.IsStrained(now) && Current?.HasFailed(now) != true))
         {
             return;
         }

@@ -87,6 +87,9 @@ internal sealed class Trial(IPEndPoint endpoint)
         _blockedUntil = now + _blockTime.Value;
     }
 
+    /// <summary>Allows the next attempt now. If it fails, the next block is still longer.</summary>
+    public void EndBlock() => _blockedUntil = TimeSpan.Zero;
+
     public void Unblock() => (_blockedUntil, _blockTime) = (TimeSpan.Zero, null);
 
     /// <summary>Returns whether an answer after this time is much later than the earlier ones.</summary>

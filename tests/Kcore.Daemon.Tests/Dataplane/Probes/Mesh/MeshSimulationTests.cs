@@ -86,6 +86,23 @@ public sealed class MeshSimulationTests(ITestOutputHelper output)
     });
 
     [Fact]
+    public void A_pair_returns_to_a_path_that_was_blocked_when_its_relay_dies() => ForSeeds(6, seed =>
+    {
+        var world = new MeshSimulation(seed, size: 3, servers: 3);
+        world.Run(10 * Second);
+        world.CutTunnel(world.Hosts[0], world.Hosts[1]);
+        world.CutTunnel(world.Hosts[1], world.Hosts[0]);
+        world.Reconnect(Limit);
+        world.Run(5 * Second);
+
+        world.Begin("the death of the relay");
+        world.Heal();
+        world.Hosts[2].PowerOff();
+
+        world.Reconnect(limit: 15 * Second);
+    });
+
+    [Fact]
     public void A_host_returns_although_its_router_has_a_useless_entry_for_its_port() => ForSeeds(8, seed =>
     {
         var world = new MeshSimulation(seed, size: 2 + (seed % 2), servers: 1, isLan: true);

@@ -58,7 +58,7 @@ public sealed class PathFinderTests
     public void The_answer_of_another_host_at_the_same_address_gives_no_path()
     {
         Start(peers: 2);
-        (IPEndPoint to, MeshProbe question) = _sent[0];
+        (IPEndPoint to, MeshProbe question) = _sent.First(sent => sent.To.Equals(EndpointOf(2)));
 
         _finder.Receive(AnswerTo(question) with { From = CardOf(3) }, to, _now);
 
