@@ -15,10 +15,6 @@ internal sealed class MeshFindings(
 {
     private const int NamedMax = 3;
 
-    /// <summary>A cluster with guests does not listen on private addresses, so its silence looks like a closed port.</summary>
-    private const string OpenTheWay = "open this port in the firewalls on the way, or forward it at the router of a member. "
-        + "If the cluster has guests, also run on a member: kctl set cluster --mesh on";
-
     public IEnumerable<Finding> Findings
     {
         get
@@ -43,7 +39,8 @@ internal sealed class MeshFindings(
                 string asked =
                     string.Join(", ", seeds.Current.Current.Seeds.Take(NamedMax).Select(e => $"UDP port {e.Port} of {e.Address}"));
                 yield return FindingKinds.NoMemberReachable.For($"no member answers at {asked}")
-                    .WithAdvice(OpenTheWay, ':')
+                    .WithAdvice("open this port in the firewalls on the way, or forward it at the router of a member", ':')
+                    .WithHint("a cluster with guests listens only after you run on a member: kctl set cluster --mesh on")
                     .WithHint("if only this host is reachable, run on a member: kctl cluster token --invite ADDRESS_OF_THIS_HOST");
             }
 
