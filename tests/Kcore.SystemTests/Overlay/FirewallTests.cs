@@ -26,13 +26,7 @@ public sealed class FirewallTests(ITestOutputHelper output)
     [Fact]
     public Task A_closed_firewall_is_opened_for_the_networks_and_closed_again_after_them() => OwnLan.OnAsync(2, output, async lan =>
     {
-        foreach (LanNode node in lan.Nodes)
-        {
-            await NftAsync(node, Closed);
-            node.Start(new DaemonSettings { Extra = ["--firewall", "manage"] });
-        }
-
-        string before = await RulesAsync(lan.Nodes[0]);
+        string before = await StartBehindFirewallsAsync(lan);
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
         await using (TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "walled", "10.95.0"))
         {
@@ -54,7 +48,7 @@ public sealed class FirewallTests(ITestOutputHelper output)
             await Until.SeenAsync(Timeout, "the rules are removed without permission", async () => await RulesAsync(lan.Nodes[1]) is var now && now == before ? null : now);
         }
 
-        await Until.SeenAsync(Timeout, "the firewall is as before", async () => await RulesAsync(lan.Nodes[0]) is var now && now == before ? null : now);
+        await IsOpenOnlyForJoinsAsync(lan.Nodes[0], before);
         string events = (await lan.Nodes[0].KctlAsync("events")).Stdout;
         Assert.Contains("FirewallRuleAdded", events, StringComparison.Ordinal);
         Assert.Contains("FirewallRuleRemoved", events, StringComparison.Ordinal);
@@ -65,13 +59,7 @@ public sealed class FirewallTests(ITestOutputHelper output)
     {
         const string ClusterAddress = "10.77.0.200";
         (LanNode a, LanNode b) = (lan.Nodes[0], lan.Nodes[1]);
-        foreach (LanNode node in lan.Nodes)
-        {
-            await NftAsync(node, Closed);
-            node.Start(new DaemonSettings { Extra = ["--firewall", "manage"] });
-        }
-
-        string before = await RulesAsync(a);
+        string before = await StartBehindFirewallsAsync(lan);
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
         (await a.KctlAsync(["set", "cluster", "--https", "8443", "--address", ClusterAddress], Timeout)).OrThrow();
         foreach ((LanNode client, LanNode server) in new[] { (a, b), (b, a) })
@@ -88,18 +76,34 @@ public sealed class FirewallTests(ITestOutputHelper output)
                 await Command.OutputAsync("ip", "netns", "exec", b.Namespace, "ss", "-Hltn", "sport = 9443") == "" ? "not yet" : null);
             (await a.KctlAsync(["set", "cluster", "--https", "9443"], Timeout)).OrThrow();
             await AnswersAsync(b, $"{a.Address}:9443");
-            await IsAsBeforeAsync(b);
+            await IsOpenOnlyForJoinsAsync(b, before);
         }
 
         (await a.KctlAsync(["set", "cluster", "--https", "off"], Timeout)).OrThrow();
-        await IsAsBeforeAsync(a);
-
-        Task IsAsBeforeAsync(LanNode node) => Until.SeenAsync($"the firewall of {node.Name} is as before", async () =>
-        {
-            string rules = await RulesAsync(node);
-            return rules == before ? null : rules;
-        });
+        await IsOpenOnlyForJoinsAsync(a, before);
     });
+
+    /// <summary>A cluster without guests listens at the WireGuard port, so that a host behind NAT can join.</summary>
+    private static Task IsOpenOnlyForJoinsAsync(LanNode node, string before) =>
+        Until.SeenAsync($"the firewall of {node.Name} has only the rule for joins in addition", async () =>
+        {
+            const string Policy = "policy drop;\n", Rule = "\t\tudp dport 51820 accept comment \"kcore: udp dport 51820\"\n";
+            string rules = await RulesAsync(node);
+            return rules == before.Replace(Policy, Policy + Rule, StringComparison.Ordinal) ? null : rules;
+        });
+
+    /// <returns>The rules of a host before its daemon has started.</returns>
+    private static async Task<string> StartBehindFirewallsAsync(NodeLan lan)
+    {
+        await Task.WhenAll(lan.Nodes.Select(node => NftAsync(node, Closed)));
+        string before = await RulesAsync(lan.Nodes[0]);
+        foreach (LanNode node in lan.Nodes)
+        {
+            node.Start(new DaemonSettings { Extra = ["--firewall", "manage"] });
+        }
+
+        return before;
+    }
 
     private static Task AnswersAsync(LanNode client, string server) => Until.SeenAsync($"{server} answers {client.Name}", async () =>
     {
