@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
@@ -15,6 +16,9 @@ namespace Kcore.Daemon.Vms.Disks;
 internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, VmDisks disks, EventLog events) : IFindingSource
 {
     private readonly DiskStore _files = new(directories);
+
+    /// <summary>The labels of the disks that have left their directory and have no note yet, by the name of that directory.</summary>
+    private readonly ConcurrentDictionary<string, DiskLabel?> _unnoted = [];
 
     public IEnumerable<Finding> Findings
     {
@@ -39,6 +43,14 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
                 return [];
             }
         }
+    }
+
+    /// <summary>Returns the labels of the detached disks of a VM, also of those that are being detached now. Thread-safe.</summary>
+    public DiskLabel[] LabelsOf(UInt128 vm)
+    {
+        // The order matters, because a label leaves the first place only when it is in the second.
+        DiskLabel?[] labels = [.. _unnoted.Values, .. _files.Kept.All().Select(disk => KeptNote.Read(disk)?.Label)];
+        return [.. labels.OfType<DiskLabel>().Where(label => label.IsOf(vm))];
     }
 
     /// <summary>Removes all files of a VM that another node has, or that was deleted there. Idempotent.</summary>
@@ -68,6 +80,7 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
     {
         var note = new KeptNote(files.Name.Split('.')[0], reason, DiskLabel.Read(files.Label));
         ImmutableArray<DiskFile> before = _files.Kept.All();
+        _unnoted[files.Name] = note.Label;
         keep();
         DiskFile[] kept = [.. _files.Kept.All().Except(before)];
         if (kept.Length > 0)
@@ -77,6 +90,8 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
                 ("vm", note.Vm));
             Array.ForEach(kept, note.Write);
         }
+
+        _unnoted.TryRemove(files.Name, out _);
     }
 
     private string Text(string reason, IEnumerable<string> kept) =>

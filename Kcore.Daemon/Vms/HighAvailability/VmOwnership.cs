@@ -21,7 +21,7 @@ namespace Kcore.Daemon.Vms.HighAvailability;
 /// </summary>
 internal sealed class VmOwnership(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, IConfirmedCatalog log, IProposals proposals,
-    IReplicaHost replicas, ReplicaStore store, TimeProvider time) : IOwnerRows
+    IReplicaHost replicas, ReplicaStore store, DiskDisposal disposal, TimeProvider time) : IOwnerRows
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
@@ -251,8 +251,7 @@ internal sealed class VmOwnership(
         DiskLabel? present = vm is null ? null : _labels.Of(vm);
         return present?.History is { } history
             ? [history]
-            : new DiskStore(directories).Kept.All().Select(disk => KeptNote.Read(disk)?.Label)
-                .Where(label => label?.IsOf(id) == true).Select(label => label!.History).OfType<DiskHistory>();
+            : disposal.LabelsOf(id).Select(label => label.History).OfType<DiskHistory>();
     }
 
     private async Task<ConfirmedView> ConfirmAsync(CancellationToken token) => await log.ReadAsync(ConfirmedCatalog.Timeout, token) switch

@@ -5,6 +5,7 @@ using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Streams;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
@@ -60,7 +61,7 @@ internal sealed class CopyNode : IAsyncDisposable
         Store = new ReplicaStore(_node.Self, _node.Catalog, Table, Directories, time);
         Snapshots = new LeftSnapshots(_node.Self, Directories, Disks, _node.Events);
         Held = new HeldCopy(Directories, Disposal, Snapshots);
-        Ownership = new VmOwnership(_node.Self, _node.Catalog, Table, Directories, Disks, null!, null!, null!, Store, time);
+        Ownership = new VmOwnership(_node.Self, _node.Catalog, Table, Directories, Disks, null!, null!, null!, Store, Disposal, time);
         Arrivals = new VmArrivals(
             _node.Self, _node.Identity, _node.Catalog, Table, new VmJobs(time), Directories, Disks, Disposal, Held, Store,
             Ownership, runner, _hypervisors,
@@ -87,6 +88,8 @@ internal sealed class CopyNode : IAsyncDisposable
     public SharedRoots? Roots { get; }
 
     public ICatalog Catalog => _node.Catalog;
+
+    public EventLog Events => _node.Events;
 
     public DiskStore Files { get; }
 

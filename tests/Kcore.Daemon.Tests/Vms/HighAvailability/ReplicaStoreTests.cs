@@ -106,6 +106,20 @@ public sealed class ReplicaStoreTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_label_of_a_disk_is_found_also_while_it_is_being_detached()
+    {
+        await _node.CopyAsync(Content);
+        DiskLabel[] meanwhile = [];
+
+        // The event is added after the files have moved, and before their notes are written.
+        _node.Events.Observe(_ => meanwhile = _node.Disposal.LabelsOf(Vm.Id));
+        _node.Disposal.Discard(_node.Record, warrant: null, "a test");
+
+        Assert.NotNull(Assert.Single(meanwhile).History);
+        Assert.Equal(Content.Length, _node.Disposal.LabelsOf(Vm.Id).Length);
+    }
+
+    [Fact]
     public async Task A_copy_is_kept_if_the_disk_of_the_VM_has_gone_back_in_time()
     {
         DiskHistory earlier = _node.History;

@@ -250,7 +250,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     private DiskDisposal Disposal => new(_node.Self, _directories, _disks, _node.Events);
 
     private VmOwnership Ownership =>
-        new(_node.Self, _node.Catalog, _table, _directories, _disks, null!, null!, null!, null!, TimeProvider.System);
+        new(_node.Self, _node.Catalog, _table, _directories, _disks, null!, null!, null!, null!, Disposal, TimeProvider.System);
 
     private VmDeparture Departure(IVmDestination destination) => new(
         _node.Self, _table, _directories, _disks, Disposal, Ownership, _runner, null!, null!, _node.Catalog, null!, destination,
