@@ -157,6 +157,11 @@ public sealed record ClusterSettingsRequest
     /// </summary>
     public string? Mesh { get; init; }
 
+    /// <summary>
+    /// A private IPv4 range of /17 for the addresses of the nodes in the mesh, or <c>auto</c>. The answer comes before the change ends.
+    /// </summary>
+    public string? MeshRange { get; init; }
+
     /// <summary>With <c>on</c>, a user without a second factor can only set one up. <c>off</c> ends that.</summary>
     public string? RequireTotp { get; init; }
 

@@ -19,6 +19,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature TokensOfUsers = new(Unreleased, "does not limit tokens to the rights of their users");
     public static readonly Feature NextReplicas = new(Unreleased, "takes a replica only after the former one has stopped counting");
     public static readonly Feature AutomaticMesh = new(Unreleased, "does not wait for the mesh before it sends over a public network");
+    public static readonly Feature MeshRanges = new(Unreleased, "knows only one range for the mesh");
 
     public static readonly Feature NodeKeys = new(Unreleased, "has no key pair, so a removal cannot change the cluster key");
 

@@ -7,6 +7,12 @@ public sealed record MeshInfo(string State, int Port)
 {
     public const string On = "on", Off = "off", Changing = "changing";
 
+    /// <summary>Lets the cluster choose its range whenever the mesh is switched on.</summary>
+    public const string AutomaticRange = "auto";
+
+    /// <summary>The range in which the nodes have their addresses. While the mesh is off, it is null unless a user has set it.</summary>
+    public string? Range { get; init; }
+
     /// <summary>Why the last change was undone. Null if it was not.</summary>
     public string? Problem { get; init; }
 

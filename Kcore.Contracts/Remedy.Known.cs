@@ -67,6 +67,8 @@ public sealed partial record Remedy
 
     public static Remedy TurnMeshOn => Kctl($"set cluster --mesh on");
 
+    public static Remedy SetMeshRange(string range) => Kctl($"set cluster --mesh-range {range}");
+
     public static Remedy ServeHttps =>
         Kctl($"set cluster --https 8443").Button("Serve HTTPS on port 8443", "setCluster").Sending(("https", "8443"));
 

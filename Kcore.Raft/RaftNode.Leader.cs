@@ -134,7 +134,7 @@ public sealed partial class RaftNode
         }
 
         _electionElapsed++;
-        if (_electionElapsed >= _options.ElectionTicks)
+        if (_electionElapsed >= _options.ElectionTicks && !AwaitsSlowVoters())
         {
             _electionElapsed = 0;
             if (!JointQuorum.Holds(Configuration, IsActive))
@@ -218,6 +218,10 @@ public sealed partial class RaftNode
             SendHeartbeat(member, progress);
         }
     }
+
+    // True if the quorum is missing only until voters on slow paths have answered.
+    private bool AwaitsSlowVoters() => !JointQuorum.Holds(Configuration, IsActive) && JointQuorum.Holds(
+        Configuration, voter => IsActive(voter) || _electionElapsed < _options.ElectionTicks + _slowPaths.ExtraTicksOf(voter));
 
     private bool IsActive(MemberId member) =>
         member == Self || (_progress.TryGetValue(member, out PeerProgress? progress) && progress.IsActive);

@@ -14,6 +14,7 @@ public sealed partial class RaftNode
     private readonly Random _random;
     private readonly EntryLog _log;
     private readonly ConfigurationHistory _configurations;
+    private readonly SlowPaths _slowPaths;
 
     private HardState _hardState;
     private int _electionElapsed;
@@ -27,6 +28,7 @@ public sealed partial class RaftNode
     {
         _options = options;
         _random = random;
+        _slowPaths = new SlowPaths(options);
         _readSession = (ulong)random.NextInt64();
         Group = state.Group;
         Self = self;
@@ -87,6 +89,7 @@ public sealed partial class RaftNode
             return;
         }
 
+        _slowPaths.Tick();
         TickStorage();
         TickReads();
         if (Role == RaftRole.Leader)
@@ -96,7 +99,7 @@ public sealed partial class RaftNode
         }
 
         _electionElapsed++;
-        if (_electionElapsed >= _electionTimeout)
+        if (_electionElapsed >= _electionTimeout + _slowPaths.ExtraTicksOf(Leader))
         {
             // A member that cannot start an election must still give up a silent leader. Otherwise it would refuse to vote for a new one.
             Leader = MemberId.None;
@@ -111,6 +114,7 @@ public sealed partial class RaftNode
         bool isForThis = message.Group == Group && message.To == Self && message.From != Self && !message.From.IsNone;
         if (isForThis && message.Term <= TermMax && Fault == RaftFault.None)
         {
+            NoteDelay(message);
             Handle(message);
         }
     }
@@ -208,6 +212,16 @@ public sealed partial class RaftNode
             default:
                 BecomeFollower(message.Term, MemberId.None);
                 return true;
+        }
+    }
+
+    // A member without a vote makes several ticks at once, so it cannot measure.
+    private void NoteDelay(RaftMessage message)
+    {
+        bool isRegular = message is RaftMessage.Heartbeat or RaftMessage.HeartbeatReply;
+        if (isRegular && Configuration.IsVoter(Self) && Configuration.IsVoter(message.From))
+        {
+            _slowPaths.NoteMessage(message.From, message.Term);
         }
     }
 

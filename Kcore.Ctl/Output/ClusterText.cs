@@ -31,7 +31,8 @@ internal static class ClusterText
             .Add("Defaults", report.DefaultEncryption is { } encryption ? $"encryption {encryption} for new vxlan networks" : null);
         if (report.Mesh is not null)
         {
-            labels.Add("Mesh", report.Mesh.State == MeshInfo.Off ? MeshInfo.Off : $"{report.Mesh.State}, UDP port {report.Mesh.Port}")
+            string state = report.Mesh.State == MeshInfo.Off ? MeshInfo.Off : $"{report.Mesh.State}, UDP port {report.Mesh.Port}";
+            labels.Add("Mesh", report.Mesh.Range is null ? state : $"{state}, range {report.Mesh.Range}")
                 .Indent(report.Mesh.Problem is null ? [] : [report.Mesh.Problem]);
         }
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
@@ -274,7 +275,7 @@ internal sealed partial class ClusterConsensus(
         }
 
         CatalogSnapshot now = await _catalog!.Current.WhenAsync(facts => facts.View.Mesh.ContainsKey(node), _timeout, time, token);
-        return now.View.Mesh.TryGetValue(node, out IPAddress? numbered) ? MeshAddresses.In(MeshAddresses.Range, numbered) : null;
+        return now.View.Mesh.TryGetValue(node, out IPAddress? numbered) ? MeshAddresses.In(MeshSetting.Of(now).Range, numbered) : null;
     }
 
     /// <summary>

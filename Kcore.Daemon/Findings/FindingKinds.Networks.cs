@@ -201,7 +201,7 @@ internal static partial class FindingKinds
         Rank = 44,
         Topic = FindingTopic.Nodes,
         Meaning = "A device, a route or the name server of the host uses [the range of the mesh](mesh.md#addresses-and-mtu)",
-        Advice = "Give that program another range",
+        Advice = "Give the mesh or that program another range",
     });
 
     public static readonly FindingKind NoMemberReachable = Declare(new("paths", "no-member-reachable", Severity.Failure)

@@ -215,6 +215,17 @@ measure_round() {
     # The rest of a join must not slow the other side.
     sleep 1
   done
+  # A member publishes its outer endpoint 3 s after its start.
+  sleep 3
+  for side; do
+    stop_host "$side-c"
+    ip -n "$side-c" link delete kwg0 2> /dev/null || true
+    since=$EPOCHREALTIME
+    start_member "$side" c
+    seconds=$(first_reply "$side-c" "$side-a" "$since")
+    record "restarted-$side" "$seconds"
+    sleep 1
+  done
   measure_gaps direct 203.0.113.101
   measure_gaps relayed 203.0.113.102
 }
@@ -310,7 +321,10 @@ measure_paths() {
     if ((round % 2 == 1)); then measure_round kcore nebula; else measure_round nebula kcore; fi
   done
   compare "First packet between two running hosts" running 0
-  compare "First packet of a new host, from the start of its daemon" starting 0
+  echo "First packet of a new host, from the start of its daemon, seconds"
+  show "Kcore, with the join" starting-kcore
+  show Nebula starting-nebula
+  compare "First packet of a restarted member, from the start of its daemon" restarted 0
   for path in direct relayed; do
     # The pings cannot show a smaller difference than their interval.
     compare "Gap after a new public address, on a $path path" "gap-$path" 0.05

@@ -32,7 +32,7 @@ public sealed class MemberOptionTests
         string[] commands =
         [
             "set cluster --https 8443 --url https://kcore.example.org --address 192.0.2.50 --link 10.99.0.0/24",
-            "set cluster --mesh on", "set cluster --require-totp on",
+            "set cluster --mesh on", "set cluster --mesh-range auto", "set cluster --require-totp on",
             "cluster set encryption wireguard", "cluster set path-mtu 1420", "cluster set transit-range 172.30.0.0/18",
         ];
 

@@ -4,6 +4,7 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands.Help;
 using Kcore.Ctl.Commands.Nodes;
+using Kcore.Ctl.Commands.Vms;
 using Kcore.Ctl.Upgrades;
 
 namespace Kcore.Ctl.Commands.Clusters;
@@ -39,11 +40,22 @@ internal static class RebootCluster
 
             using var change = new RollingChange(session, settings);
             ImmutableArray<UpgradeHost> hosts = change.Inspect();
+            WarnOfRelay(session);
             var plan = UpgradePlan.OfReboot(change.Hosts, hosts, change.ServingNode);
             return change.Perform(
                 plan, hosts,
                 obstacles => obstacles with { Remedy = settings.WithKeptFlags(Remedy.Run("kctl cluster reboot --restart-vms")) });
         });
+    }
+
+    /// <summary>Each reboot waits for all voters, so only a relay of the mesh can leave three or more of them without a margin.</summary>
+    private static void WarnOfRelay(Session session)
+    {
+        ClusterReport log = session.Client.GetCluster().Value;
+        if (log is { Quorum: true, Margin: 0 } && log.Voters.Length >= 3 && log.Voters.All(voter => voter.State == "ok"))
+        {
+            VmReceipts.Warn(session, ["the cluster has no quorum while the only relay of its voters reboots; kctl status names that node"]);
+        }
     }
 
     /// <summary>Ends the maintenance mode at once, because another node may have failed meanwhile. Only the migrations wait for a quorum.</summary>

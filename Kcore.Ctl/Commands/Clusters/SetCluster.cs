@@ -33,6 +33,11 @@ internal static class SetCluster
             Description = "on lets the nodes reach each other through WireGuard at one UDP port, also behind NAT. off is the reverse",
             HelpName = "on|off",
         };
+        var range = new Option<string?>("--mesh-range")
+        {
+            Description = "a private IPv4 range of /17 for the addresses of the nodes in the mesh. With auto, --mesh on chooses a free one",
+            HelpName = "RANGE|auto",
+        };
         var totp = new Option<string?>("--require-totp")
         {
             Description = "with on, a user without a second factor can only set one up. Tokens need none",
@@ -44,7 +49,7 @@ internal static class SetCluster
                 + "kctl cluster set has the settings for networks.",
             "kctl set cluster --https 8443 --url https://kcore.example.org",
             "kctl set cluster --address 192.168.40.50 --link 10.99.0.0/24",
-            "kctl set cluster --mesh on") { https, address, link, mesh, url, totp };
+            "kctl set cluster --mesh on") { https, address, link, mesh, range, url, totp };
         return command.Does(open, (parsed, session) =>
         {
             // The address comes first, because it is refused more often. Nothing has changed then.
@@ -60,9 +65,14 @@ internal static class SetCluster
                 changes.Add(("links", session.Client.SetCluster(new ClusterSettingsRequest { Links = string.Join(',', links) })));
             }
 
+            if (parsed.GetValue(range) is not null)
+            {
+                changes.Add(("mesh-range", SetMesh.SetRange(session, parsed.Required(range))));
+            }
+
             if (parsed.GetValue(mesh) is not null)
             {
-                changes.Add(("mesh", SetMesh.Run(session, parsed.Required(mesh))));
+                changes.Add(("mesh", SetMesh.Switch(session, parsed.Required(mesh))));
             }
 
             if (parsed.GetValue(url) is not null)
@@ -84,7 +94,7 @@ internal static class SetCluster
             if (changes.Count == 0)
             {
                 throw CommandFailure.Invalid(
-                    "--https, --address, --link, --mesh, --url or --require-totp is required", parsed.HelpCommand());
+                    "--https, --address, --link, --mesh, --mesh-range, --url or --require-totp is required", parsed.HelpCommand());
             }
 
             ClusterReport report = session.Client.GetCluster().Value;

@@ -74,12 +74,14 @@ internal sealed class ClusterEndpoints(
 
     private Task<ChangeReceipt> SetAsync(ClusterSettingsRequest request, ApiCaller? caller, CancellationToken token) => request switch
     {
-        { Https: null, Address: null, Url: null, Links: null, Mesh: null, RequireTotp: null } => networks.SetAsync(request, token),
+        { Https: null, Address: null, Url: null, Links: null, Mesh: null, MeshRange: null, RequireTotp: null } =>
+            networks.SetAsync(request, token),
         { Https: { } port } when request == new ClusterSettingsRequest { Https = port } => https.SetAsync(port, token),
         { Url: { } url } when request == new ClusterSettingsRequest { Url = url } => https.SetUrlAsync(url, token),
         { Address: { } text } when request == new ClusterSettingsRequest { Address = text } => address.SetAsync(text, caller, token),
         { Links: { } text } when request == new ClusterSettingsRequest { Links = text } => links.SetAsync(text, token),
         { Mesh: { } text } when request == new ClusterSettingsRequest { Mesh = text } => mesh.SetAsync(text, token),
+        { MeshRange: { } text } when request == new ClusterSettingsRequest { MeshRange = text } => mesh.SetRangeAsync(text, token),
         { RequireTotp: { } text } when request == new ClusterSettingsRequest { RequireTotp = text } => totp.SetAsync(text, token),
         _ => throw Errors.Invalid("the request has two settings", "each setting needs a request of its own"),
     };

@@ -25,7 +25,10 @@ internal static partial class FactCodec
             static (ref reader) => new NodeId(MapFields.ReadId(ref reader))) ?? [],
     ];
 
-    private static MeshTestFact MeshTest(ref MapFields f, MeshTestFact? v) => new(f.Number(1, v?.Step), f.OptionalText(2, v?.Obstacle));
+    private static MeshTestFact MeshTest(ref MapFields f, MeshTestFact? v) => new(f.Number(1, v?.Step), f.OptionalText(2, v?.Obstacle))
+    {
+        IsRangeInUse = f.OptionalFlag(3, v?.IsRangeInUse),
+    };
 
     private static LinkUse Use(ref MapFields f, LinkUse? v) => new(
         LinkSubnet(ref f, v?.Subnet),

@@ -19,4 +19,8 @@ internal sealed record MeshEndsFact(ValueList<IPEndPoint> Candidates)
 /// <summary>Whether a node reaches the others at the addresses to which the cluster is about to change.</summary>
 /// <param name="Step">The counter in the stamp of the setting for which the node has made the test.</param>
 /// <param name="Obstacle">Null if the test has passed.</param>
-internal sealed record MeshTestFact(ulong Step, string? Obstacle);
+internal sealed record MeshTestFact(ulong Step, string? Obstacle)
+{
+    /// <summary>True if the obstacle is another user of the range, so that waiting does not help.</summary>
+    public bool IsRangeInUse { get; init; }
+}

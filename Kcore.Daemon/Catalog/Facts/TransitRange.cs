@@ -24,12 +24,7 @@ internal static class TransitRange
     /// <summary>Parses a range such as 10.99.0.0/18. The address before the prefix length can be any address of the range.</summary>
     public static bool TryParse(string text, [NotNullWhen(true)] out IPNetwork? range)
     {
-        string[] parts = text.Trim().Split('/');
-        range = parts is [var address, var length]
-            && Validation.Ipv4Text.TryParse(address, out IPAddress? parsed)
-            && length == PrefixLength.ToString(System.Globalization.CultureInfo.InvariantCulture)
-            ? Ipv4.Subnet(parsed, PrefixLength)
-            : null;
+        range = Validation.Ipv4Text.RangeOf(text, PrefixLength);
         return range is not null;
     }
 

@@ -49,13 +49,14 @@ internal static class LocalNetworkChecks
             throw Overlaps(subnet, "a link between hosts", taken);
         }
 
+        IPNetwork? ofMesh = MeshRanges.Overlapping(subnet, now);
+        if (ofMesh is not null)
+        {
+            throw Overlaps(subnet, "the addresses of the nodes in the mesh", ofMesh.Value);
+        }
+
         foreach (NodeFact node in now.View.Nodes.Values.OrderBy(n => n.Name, StringComparer.Ordinal))
         {
-            if (node.IsInMesh && HostSubnets.Overlap(subnet, MeshAddresses.Range))
-            {
-                throw Overlaps(subnet, "the addresses of the nodes in the mesh", MeshAddresses.Range);
-            }
-
             if (subnet.Contains(node.HostAddress))
             {
                 throw Overlaps(subnet, $"the tunnel address of node {node.Name}", new IPNetwork(node.HostAddress, 32));

@@ -66,7 +66,7 @@ internal sealed record MeshNeed(string Network, NodeFact Exposed)
     public override string ToString() =>
         $"network {Network} needs the encryption of the mesh, because node {Exposed.Name} has the public address {Exposed.HostAddress}";
 
-    private static bool IsMeshOn(CatalogSnapshot now) => MeshSetting.Of(now).Mode == MeshMode.On;
+    private static bool IsMeshOn(CatalogSnapshot now) => MeshSetting.Of(now).IsOn;
 
     private static IEnumerable<Network> Overlays(CatalogView view) =>
         view.Networks.Values.Where(n => n is { IsOverlay: true, Conflict: null });

@@ -1,7 +1,8 @@
+using System.Collections.Immutable;
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Networks;
@@ -22,7 +23,7 @@ internal sealed record MeshObstacle(string Cause, Remedy Next)
 
     /// <param name="port">The WireGuard port of this node.</param>
     public static MeshObstacle? ToSwitchingOn(CatalogSnapshot now, ushort port) =>
-        ToChanging(now) ?? OfRange(now.View) ?? OfPort(now.View, port);
+        ToChanging(now) ?? OfRanges(MeshRanges.Options(MeshSetting.Of(now), now), now.View) ?? OfPort(now.View, port);
 
     /// <summary>
     /// Returns null also while the switch is under way. The cluster does not switch during a rolling upgrade, whose restarts would undo
@@ -48,29 +49,16 @@ internal sealed record MeshObstacle(string Cause, Remedy Next)
         return obstacle ?? (setting.Failure is null ? null : new($"the last switch was undone: {setting.Failure}", Remedy.TurnMeshOn));
     }
 
-    private static MeshObstacle? OfRange(CatalogView view)
-    {
-        string? user = RangeUser(view);
-        return user is null ? null : new($"{user} has addresses of the mesh's range {MeshAddresses.Range}", Remedy.ListAllNetworks);
-    }
+    /// <param name="range">Null if the range stays.</param>
+    /// <param name="moves">True if the nodes must change their addresses.</param>
+    public static MeshObstacle? ToRange(IPNetwork? range, bool moves, CatalogSnapshot now) =>
+        (moves ? ToChanging(now) : null) ?? (range is null ? null : OfRanges([range.Value], now.View));
 
-    private static string? RangeUser(CatalogView view)
-    {
-        Network? network =
-            view.AllNetworks.FirstOrDefault(n => n.Spec.HasGateway && HostSubnets.Overlap(n.Spec.Subnet, MeshAddresses.Range));
-        if (network is not null)
-        {
-            return $"network '{network.Name}'";
-        }
-
-        if (view.TransitRange is { } transit && HostSubnets.Overlap(transit, MeshAddresses.Range))
-        {
-            return "the transit range";
-        }
-
-        NodeFact? node = view.Nodes.Values.FirstOrDefault(n => n.CardAddresses.All.Append(n.HostAddress).Any(MeshAddresses.Contains));
-        return node is null ? null : $"node {node.Name}";
-    }
+    /// <summary>Returns null if one of the ranges is free.</summary>
+    private static MeshObstacle? OfRanges(ImmutableArray<IPNetwork> ranges, CatalogView view) =>
+        ranges.Any(range => MeshRanges.UserOf(range, view) is null)
+            ? null
+            : new($"{MeshRanges.UserOf(ranges[0], view)} has addresses of the range {ranges[0]}", Remedy.ListAllNetworks);
 
     private static MeshObstacle? OfPort(CatalogView view, ushort port)
     {

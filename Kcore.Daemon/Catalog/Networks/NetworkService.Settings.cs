@@ -71,7 +71,7 @@ internal sealed partial class NetworkService
     private static (string Name, IPNetwork Taken)? UserOf(IPNetwork range, CatalogSnapshot now) =>
         MeshPool.Overlaps(range) ? ("the tunnel addresses of encrypted networks", MeshPool.Network)
         : now.View.AllNetworks.FirstOrDefault(n => n.Spec.Type != NetworkType.Bridge && HostSubnets.Overlap(n.Spec.Subnet, range)) is { } network ? ($"network '{network.Name}'", network.Spec.Subnet)
-        : HostSubnets.Overlap(range, MeshAddresses.Range) && now.View.Nodes.Values.Any(n => n.IsInMesh) ? ("the mesh", MeshAddresses.Range)
+        : MeshRanges.Overlapping(range, now) is { } ofMesh ? ("the mesh", ofMesh)
         : now.View.Nodes.Values.FirstOrDefault(n => range.Contains(n.HostAddress)) is { } node
             ? ($"the tunnel address of node {node.Name}", new IPNetwork(node.HostAddress, 32))
         : null;

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
 using System.Net;
 
 namespace Kcore.Daemon.Catalog.Validation;
@@ -15,5 +16,13 @@ internal static class Ipv4Text
         return text.Split('.') is { Length: 4 } parts
             && parts.All(p => p.Length is >= 1 and <= 3 && p.All(char.IsAsciiDigit) && (p.Length == 1 || p[0] != '0'))
             && IPAddress.TryParse(text, out address);
+    }
+
+    /// <summary>Parses a range of one size, such as 10.99.0.0/18. Its address can be any of the range. Null for another text.</summary>
+    public static IPNetwork? RangeOf(string text, int prefixLength)
+    {
+        string[] parts = text.Trim().Split('/');
+        bool hasLength = parts.Length == 2 && parts[1] == prefixLength.ToString(CultureInfo.InvariantCulture);
+        return hasLength && TryParse(parts[0], out IPAddress? address) ? Ipv4.Subnet(address, prefixLength) : null;
     }
 }

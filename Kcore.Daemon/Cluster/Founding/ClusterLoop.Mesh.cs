@@ -32,7 +32,8 @@ internal sealed partial class ClusterLoop
 
         _hasMetMember = true;
         IPAddress address = met.Endpoint.Address;
-        if (met.Hello.IsInMesh && !MeshAddresses.Contains(address) && !MembersInMesh.Current.Contains(address))
+        bool isOutside = !MeshAddresses.IsInRangeOf(met.Hello.Endpoint.Address, address);
+        if (met.Hello.IsInMesh && isOutside && !MembersInMesh.Current.Contains(address))
         {
             MembersInMesh.Replace([address, .. MembersInMesh.Current.Take(MembersInMeshMax - 1)]);
         }

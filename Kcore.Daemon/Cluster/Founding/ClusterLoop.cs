@@ -47,7 +47,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     private readonly Rendezvous _rendezvous = new(parts.Connector, parts.Identity.Id, new RingFingerprints(parts.Ring), parts.Twins,
         new Random(RandomNumberGenerator.GetInt32(int.MaxValue)), parts.Logger)
     {
-        IsInMesh = () => parts.Underlay.Current.IsInMesh,
+        MeshAddress = () => parts.Underlay.Current.IsInMesh ? parts.Underlay.Current.NodeAddress : null,
     };
     private readonly Channel<Caller> _callers = Channel.CreateBounded<Caller>(
         new BoundedChannelOptions(256) { FullMode = BoundedChannelFullMode.DropOldest });

@@ -81,7 +81,7 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     public IReadOnlyCollection<Candidate> Candidates => _candidates.Values;
 
     /// <summary>A node in the mesh greets only addresses in it, because it could not work with a node at another one.</summary>
-    public Func<bool> IsInMesh { get; init; } = () => false;
+    public Func<IPAddress?> MeshAddress { get; init; } = () => null;
 
     private bool IsCrowded => LargeCluster.Is(_candidates.Count);
 
@@ -236,7 +236,7 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     }
 
     private bool IsDue(Candidate candidate, TimeSpan now) =>
-        candidate.NextTry <= now && (!IsInMesh() || MeshAddresses.Contains(candidate.Endpoint.Address));
+        candidate.NextTry <= now && (MeshAddress() is null || MeshAddresses.IsInRangeOf(MeshAddress(), candidate.Endpoint.Address));
 
     private List<Candidate> Due(IEnumerable<Candidate> candidates, TimeSpan now) =>
         [.. candidates.Where(c => IsDue(c, now)).OrderBy(c => c.NextTry).Take(AskedAtOnce)];

@@ -16,7 +16,12 @@ internal sealed partial class DesiredStateBuilder
         List<IPNetwork> ranges = [];
         if (_self.Mesh is not null)
         {
-            ranges.Add(MeshAddresses.Range);
+            ranges.Add(MeshAddresses.RangeOf(_self.Mesh.Address));
+        }
+
+        if (_self.Mesh?.OtherRange is not null)
+        {
+            ranges.Add(_self.Mesh.OtherRange.Value);
         }
 
         // An encrypted network keeps its tunnel if the node loses its key. A host whose own address is in the range has no such tunnel.

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Addressing;
 
 namespace Kcore.Daemon.Dataplane.Desired;
@@ -11,8 +12,8 @@ internal static class RelayFilter
 
     private const string In = $"iifname \"{MeshAddresses.Device}\"", Out = $"oifname \"{MeshAddresses.Device}\"";
 
-    /// <summary>WireGuard admits these sources only from nodes in the mesh.</summary>
-    public const string AcceptNodes = $"{In} ip saddr {{ {MeshAddresses.RangeText}, {MeshAddresses.RelayRangeText} }} accept";
+    /// <summary>Apart from the tunnel addresses of encrypted networks, WireGuard admits only the sources of nodes in the mesh.</summary>
+    public const string AcceptNodes = $"{In} ip saddr != {MeshPool.Text} accept";
 
     public const string AcceptRelayed = $"{In} {Out} ip daddr {MeshAddresses.RelayRangeText} accept";
 

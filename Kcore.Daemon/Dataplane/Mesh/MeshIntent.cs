@@ -48,4 +48,7 @@ internal sealed record MeshPeer(string NodeName, WireguardKey Key, IPEndPoint? E
 
     /// <summary>As in <see cref="MeshRoute"/>. Null unless the mesh is the underlay.</summary>
     public int? Choice { get; init; }
+
+    /// <inheritdoc cref="MeshRoute.NeedsKeepalive"/>
+    public bool NeedsKeepalive { get; init; } = true;
 }

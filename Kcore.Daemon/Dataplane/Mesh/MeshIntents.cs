@@ -39,20 +39,26 @@ internal static class MeshIntents
         IPNetwork[] relays = routes.IsSettled ? [] : [MeshAddresses.RelayRange];
         IPNetwork[] encrypted = networks is { Self.DeletionsHeldBack: null } ? [] : [MeshPool.Network];
         int mtu = KernelFacts.MeshMtu(networks?.Self.UnderlayMtu ?? underlay.Mtu, underlay.NodeAddress, underlay.IsInMesh);
-        return new MeshIntent(own, mtu, [.. routes.Peers.Select(PeerOf)])
+        return new MeshIntent(First(own), mtu, [.. routes.Peers.Select(PeerOf)])
         {
             ListenPort = port,
             IsUnderlay = true,
-            Further = [.. secret, .. routes.Relays.Select(relay => MeshAddresses.Via(relay, own))],
+            Further = [.. Later(own), .. secret, .. routes.Relays.Select(relay => MeshAddresses.Via(relay, own))],
             Undecided = [.. relays, .. encrypted],
         };
 
+        IPAddress First(IPAddress node) => MeshAddresses.Moved(node, routes.Ranges[0]);
+
+        IEnumerable<IPAddress> Later(IPAddress node) => routes.Ranges.Skip(1).Select(range => MeshAddresses.Moved(node, range));
+
         // Every peer may relay for this node, and this node for every peer. So the allowed addresses never change.
-        MeshPeer PeerOf(MeshRoute peer) => new(peer.Node.Short, peer.Key, peer.Endpoint, peer.Address)
+        MeshPeer PeerOf(MeshRoute peer) => new(peer.Node.Short, peer.Key, peer.Endpoint, First(peer.Address))
         {
             Choice = peer.Choice,
+            NeedsKeepalive = peer.NeedsKeepalive,
             Further = MeshAddresses.IsTemporary(peer.Address) || MeshAddresses.IsTemporary(own) ? [] :
             [
+                .. Later(peer.Address).Select(address => new IPNetwork(address, 32)),
                 new IPNetwork(MeshAddresses.In(MeshPool.Network, peer.Address), 32),
                 new IPNetwork(MeshAddresses.Via(own, peer.Address), 32),
                 MeshAddresses.RangeOfRelay(peer.Address),

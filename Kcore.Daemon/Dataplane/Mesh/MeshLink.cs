@@ -129,7 +129,7 @@ internal sealed class MeshLink(RouteSocket socket)
     }
 
     private static int PrefixOf(IPAddress address) =>
-        MeshAddresses.Contains(address) ? MeshAddresses.Range.PrefixLength : MeshPool.PrefixLength;
+        MeshPool.Contains(address) || MeshAddresses.IsRelayed(address) ? MeshPool.PrefixLength : MeshAddresses.PrefixLength;
 
     public void Delete(LinkInfo seen)
     {

@@ -169,7 +169,7 @@ internal sealed partial class MeshLoop(
 
         Publish(new MeshStatus(true, null, _handshakes)
         {
-            Address = paths?.Address,
+            Address = paths is null ? null : mesh.Address,
             Peers = [.. paths?.Peers.Where(p => _present.ContainsKey(p.Key)).Select(AsPresent) ?? []],
         });
         if (fresh)
@@ -226,17 +226,19 @@ internal sealed partial class MeshLoop(
         }
     }
 
-    private MeshRoute AsPresent(MeshRoute wanted) =>
-        wanted with { Endpoint = _present[wanted.Key].Endpoint, IsSilent = _present[wanted.Key].Counters.IsSilent };
+    private MeshRoute AsPresent(MeshRoute wanted) => _present[wanted.Key].Counters.Report(wanted, _present[wanted.Key].Endpoint);
 
     private static ImmutableDictionary<WireguardKey, DateTimeOffset> Handshakes(WireguardInfo seen) => seen.Peers
         .Where(p => p.LastHandshake is not null && WireguardKey.TryFrom(p.PublicKey.Span) is not null)
         .DistinctBy(p => WireguardKey.TryFrom(p.PublicKey.Span)!)
         .ToImmutableDictionary(p => WireguardKey.TryFrom(p.PublicKey.Span)!, p => p.LastHandshake!.Value);
 
-    /// <summary>A peer that has called first has given the device its endpoint, so completing that peer is no repair.</summary>
-    private bool FollowsHandshake(WireguardChange change) => change is { PrivateKey: null, ListenPort: null }
-        && change.Peers.All(p => WireguardKey.TryFrom(p.PublicKey.Span) is { } key && _told.GetValueOrDefault(key) is { Endpoint: null });
+    private bool FollowsHandshake(WireguardChange change) =>
+        change is { PrivateKey: null, ListenPort: null } && change.Peers.All(FollowsHandshake);
+
+    /// <summary>A first handshake can end the keepalive. A peer that has called first has also given the device its endpoint.</summary>
+    private bool FollowsHandshake(WireguardPeerChange peer) => peer is { Keepalive: 0, Endpoint: null, AllowedIps: null }
+        || (WireguardKey.TryFrom(peer.PublicKey.Span) is { } key && _told.GetValueOrDefault(key) is { Endpoint: null });
 
     private static string Describe(WireguardChange change) => change switch
     {

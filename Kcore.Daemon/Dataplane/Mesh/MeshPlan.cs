@@ -12,8 +12,8 @@ namespace Kcore.Daemon.Dataplane.Mesh;
 internal static class MeshPlan
 {
     /// <summary>
-    /// The keepalive interval in seconds. It keeps sessions alive. After a restart, a node has lost its sessions, and the keepalive makes it start a new
-    /// handshake.
+    /// The keepalive interval in seconds. It keeps the entries of routers and firewalls. Each peer has it until its first handshake,
+    /// because a restarted device must replace the sessions that its peers still use.
     /// </summary>
     public const ushort Keepalive = 25;
 
@@ -72,11 +72,12 @@ internal static class MeshPlan
         bool hasPath = (wanted.Endpoint ?? seen?.Endpoint) is not null;
         ImmutableArray<IPNetwork> allowed =
             hasPath ? [new(wanted.Address, wanted.Address.GetAddressBytes().Length * 8), .. wanted.Further] : [];
+        ushort keepalive = wanted.NeedsKeepalive || seen?.LastHandshake is null ? Keepalive : (ushort)0;
         var change = new WireguardPeerChange(wanted.Key.Bytes.ToArray())
         {
             Endpoint = Equals(wanted.Endpoint, seen?.Endpoint) || hasRoamed ? null : wanted.Endpoint,
             AllowedIps = seen?.AllowedIps.Length == allowed.Length && allowed.All(seen.AllowedIps.Contains) ? null : allowed,
-            Keepalive = !hasPath || wanted.StartsFirst || seen?.Keepalive == Keepalive ? null : Keepalive,
+            Keepalive = !hasPath || wanted.StartsFirst || seen?.Keepalive == keepalive ? null : keepalive,
         };
         return change is { Endpoint: null, AllowedIps: null, Keepalive: null } ? null : change;
     }

@@ -81,7 +81,10 @@ internal sealed class KeySearch(
     /// <summary>Returns some members of the last run. A node that is locked out or has left may know no others.</summary>
     private IEnumerable<IPEndPoint> Contacts() => identity.RememberedContacts()
         .Select(text => IPEndPoint.TryParse(text, out IPEndPoint? contact) ? contact : null).OfType<IPEndPoint>()
-        .Where(contact => !MeshAddresses.Contains(contact.Address)).OrderBy(_ => _random.Next()).Take(AskedAtOnce);
+        .Where(contact => !IsInMesh(contact.Address)).OrderBy(_ => _random.Next()).Take(AskedAtOnce);
+
+    private bool IsInMesh(IPAddress address) =>
+        MeshAddresses.IsInRangeOf(identity.MeshAddress ?? MeshAddresses.DefaultRange.BaseAddress, address);
 
     private bool Take(JoinToken joining, KeyAnswer answer)
     {
@@ -178,7 +181,7 @@ internal sealed class KeySearch(
         CatalogSnapshot now = catalog.Current.Current;
         NodeFact? fact = now.View.Nodes.GetValueOrDefault(node);
         IPEndPoint? last = now.Gossip.Members.Find(node)?.Endpoint ?? (fact is null ? null : new IPEndPoint(fact.Vtep, self.GossipPort));
-        IEnumerable<IPEndPoint> direct = last is null || MeshAddresses.Contains(last.Address) ? [] : [last];
+        IEnumerable<IPEndPoint> direct = last is null || fact?.IsInMesh == true || IsInMesh(last.Address) ? [] : [last];
         return new KeyPlaces(
             [.. direct, .. InLan(announced => announced.NodeUid == node.Value), .. seeds.Current.Current.Gossip],
             [.. MeshMembers.FactOf<MeshEndsFact>(node, now.View)?.Candidates ?? [], .. seeds.Current.Current.Seeds]);

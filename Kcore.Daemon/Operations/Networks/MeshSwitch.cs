@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
@@ -13,11 +14,13 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Operations.Networks;
 
-/// <summary>Checks and begins a change to or from the mesh, and reports how far it has come.</summary>
+/// <summary>Checks and begins a change of the mesh or of its range, and reports how far it has come.</summary>
 internal sealed class MeshSwitch(
     LocalNode self, ICatalog catalog, Published<Underlay> underlay, MeshRoleLoop role, MeshChangeLoop change, RangeCheck range)
 {
-    private const string Kind = "Mesh";
+    private const string Kind = "Mesh", RangeKind = "MeshRange";
+    private const string ShortStop = "no guest restarts, but traffic between hosts stops for a moment";
+    private const int ShownMax = 64;
 
     /// <returns>Null if the cluster does not use the mesh, and no change has failed.</returns>
     public MeshInfo? Report()
@@ -29,8 +32,9 @@ internal sealed class MeshSwitch(
             MeshMode.Off or MeshMode.Undoing => MeshInfo.Off,
             _ => MeshInfo.Changing,
         };
-        return setting is { Mode: MeshMode.Off, Failure: null } ? null : new MeshInfo(state, self.WireguardPort)
+        return setting is { Mode: MeshMode.Off, Failure: null, IsRangeFixed: false } ? null : new MeshInfo(state, self.WireguardPort)
         {
+            Range = state != MeshInfo.Off || setting.IsRangeFixed ? setting.Range.ToString() : null,
             Problem = setting.Failure is null ? null : $"the last change was undone, because {setting.Failure}",
             ChangedForNode = role.HasCausedChange ? true : null,
         };
@@ -44,7 +48,7 @@ internal sealed class MeshSwitch(
         string value = on ? MeshInfo.On : MeshInfo.Off;
         CatalogSnapshot now = catalog.Current.Current;
         MeshSetting setting = role.SettingIn(now.View);
-        bool headsForMesh = setting.Mode is MeshMode.Preparing or MeshMode.Entering or MeshMode.On;
+        bool headsForMesh = setting.IsOn || setting.Mode is MeshMode.Preparing or MeshMode.Entering;
         if (!on)
         {
             RequireNoNeed(now);
@@ -55,7 +59,7 @@ internal sealed class MeshSwitch(
             if (setting is { IsChanging: false, Failure: not null })
             {
                 // The user accepts the present state, so the failure is no longer of interest.
-                await change.BeginAsync(setting.Mode, "a user has confirmed it", token);
+                await change.BeginAsync(setting, "a user has confirmed it", token);
             }
 
             return new ChangeReceipt("unchanged", Kind, value, self.Name);
@@ -63,27 +67,84 @@ internal sealed class MeshSwitch(
 
         string refused = $"the mesh cannot be switched {value}";
         RequireCalm(setting, on ? MeshObstacle.ToSwitchingOn(now, self.WireguardPort) : MeshObstacle.ToChanging(now), refused);
+        MeshSetting first = setting with { Mode = on ? MeshMode.Preparing : MeshMode.Testing };
         if (on)
         {
-            await RequireFreeRangeAsync(refused, token);
+            first = first with { Range = await FirstFreeAsync(MeshRanges.Options(setting, now), refused, token) };
         }
         else
         {
             RequireHostAddresses(now, refused);
         }
 
-        await change.BeginAsync(on ? MeshMode.Preparing : MeshMode.Testing, "a user has asked for it", token);
+        await change.BeginAsync(first, "a user has asked for it", token);
         return new ChangeReceipt("set", Kind, value, self.Name) { Warnings = Consequences(on, now) };
     }
 
-    /// <summary>The other nodes check their own hosts during the change.</summary>
-    private async Task RequireFreeRangeAsync(string refused, CancellationToken token)
+    /// <summary>Sets the range. If the mesh is on, this begins a change, which the nodes finish or undo by themselves.</summary>
+    /// <exception cref="RefusedException">The text is no possible range, or the cluster cannot change now.</exception>
+    public async Task<ChangeReceipt> SetRangeAsync(string text, CancellationToken token)
     {
-        string? user = await range.FindAsync(token);
-        if (user is not null)
+        IPNetwork? wanted = ParseRange(text);
+        CatalogSnapshot now = catalog.Current.Current;
+        MeshSetting setting = role.SettingIn(now.View);
+        var receipt = new ChangeReceipt("set", RangeKind, wanted?.ToString() ?? MeshInfo.AutomaticRange, self.Name);
+        bool keepsRange = (wanted ?? setting.Range) == setting.Range;
+        if (keepsRange && setting.IsRangeFixed == wanted.HasValue && setting.Failure is null)
         {
-            throw Errors.Precondition($"{refused}, because on node {self.Name}, {user}", next: null, RangeCheck.Advice);
+            return receipt with { Verb = "unchanged" };
         }
+
+        string refused = $"the range of the mesh cannot be {receipt.Name}";
+        now.Require(Feature.MeshRanges, refused);
+        bool moves = !keepsRange && setting.Mode == MeshMode.On;
+        RequireCalm(setting, MeshObstacle.ToRange(keepsRange ? null : wanted, moves, now), refused);
+        MeshSetting next = setting with { IsRangeFixed = wanted.HasValue };
+        if (!keepsRange)
+        {
+            IPNetwork free = await FirstFreeAsync([wanted!.Value], refused, token);
+            next = moves ? next with { Mode = MeshMode.TestingRange, OtherRange = free } : next with { Range = free };
+        }
+
+        await change.BeginAsync(next.Mode == MeshMode.Off ? next.WhenOff() : next, $"a user has set the range to {receipt.Name}", token);
+        return moves && MeshMembers.HasGuests(now.View) ? receipt with { Warnings = [ShortStop] } : receipt;
+    }
+
+    /// <returns>Null if the cluster should choose.</returns>
+    private IPNetwork? ParseRange(string text)
+    {
+        if (text.Trim().Equals(MeshInfo.AutomaticRange, StringComparison.OrdinalIgnoreCase))
+        {
+            return null;
+        }
+
+        IPNetwork? parsed = Ipv4Text.RangeOf(text, MeshAddresses.PrefixLength);
+        string? fault = parsed is null
+            ? $"it is neither auto nor an IPv4 range of /{MeshAddresses.PrefixLength}"
+            : MeshRanges.FaultOf(parsed.Value);
+        CatalogView view = catalog.Current.Current.View;
+        return fault is null ? parsed : throw Errors.Invalid(
+            $"the mesh cannot have the range '{(text.Length <= ShownMax ? text : text[..ShownMax] + "…")}', because {fault}",
+            MeshRanges.Leaving(role.SettingIn(view).Range, view));
+    }
+
+    /// <summary>The other nodes check their own hosts during the change.</summary>
+    private async Task<IPNetwork> FirstFreeAsync(ImmutableArray<IPNetwork> options, string refused, CancellationToken token)
+    {
+        CatalogView view = catalog.Current.Current.View;
+        string? firstUser = null;
+        foreach (IPNetwork option in options.Where(option => MeshRanges.UserOf(option, view) is null))
+        {
+            string? user = await range.FindAsync(option, countsWiderRoutes: options.Length > 1, token);
+            if (user is null)
+            {
+                return option;
+            }
+
+            firstUser ??= user;
+        }
+
+        throw Errors.Precondition($"{refused}, because on node {self.Name}, {firstUser}", MeshRanges.Leaving(options[0], view));
     }
 
     private static void RequireCalm(MeshSetting setting, MeshObstacle? obstacle, string refused)
@@ -141,13 +202,13 @@ internal sealed class MeshSwitch(
         List<string> notes =
         [
             on
-                ? $"nodes get addresses in {MeshAddresses.Range}, and reach each other through WireGuard at UDP port {self.WireguardPort}"
+                ? $"nodes get new addresses, and reach each other through WireGuard at UDP port {self.WireguardPort}"
                 : "nodes use the addresses of their hosts again, and only encrypted networks stay encrypted",
             $"the MTU of vxlan networks changes from {before} to {after}",
         ];
         if (MeshMembers.HasGuests(now.View))
         {
-            notes.Add("no guest restarts, but traffic between hosts stops for a moment");
+            notes.Add(ShortStop);
             notes.Add(on
                 ? "VMs that run keep their larger MTU until they start again: their new TCP connections work, but open ones can hang"
                 : "VMs that run keep their smaller MTU until they start again");

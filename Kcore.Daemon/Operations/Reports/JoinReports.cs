@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.Mesh.Membership;
 
@@ -13,7 +12,8 @@ internal static class JoinReports
     public static JoinRefusalInfo? RefusalOf(ClusterState state, Entrance entrance, DateTimeOffset now)
     {
         JoinRefusalInfo? plain = RefusalOf(state);
-        bool isOutsideMesh = state.Refused?.Refusal.Advertised is { } advertised && !MeshAddresses.Contains(advertised);
+        bool isOutsideMesh = state.Refused?.Refusal.Advertised is { } advertised
+            && entrance.Member?.From.Range.Contains(advertised) != true;
 
         // Another loop publishes the entrance. It lags behind a new refusal, and is reset just before the node becomes a member.
         bool isUnconsidered = state.Refused?.Refusal is { ConcernsPath: true } refusal && refusal != entrance.Considered;

@@ -18,8 +18,10 @@ public sealed class FailoverTests(ITestOutputHelper output)
 
     private readonly long _begun = Stopwatch.GetTimestamp();
 
-    [Fact]
-    public async Task A_guest_that_writes_all_the_time_is_protected_migrates_and_has_its_flushed_records_after_the_failover()
+    [Theory]
+    [InlineData("off")]
+    [InlineData("on")]
+    public async Task A_guest_that_writes_all_the_time_is_protected_migrates_and_has_its_flushed_records_after_the_failover(string mesh)
     {
         Skip.For(RealCluster.WhyNot);
         string package = PackageFile.Find();
@@ -32,7 +34,13 @@ public sealed class FailoverTests(ITestOutputHelper output)
         try
         {
             await RealCluster.InstallAsync(hosts, package);
-            Say("the cluster is installed");
+            await hosts[0].RunAsync($"kctl set cluster --mesh {mesh}");
+            foreach (RealHost host in hosts)
+            {
+                Assert.Equal(mesh == "on", await host.RunAsync("ip -oneline link show type wireguard") != "");
+            }
+
+            Say($"the cluster is installed, and the mesh is {mesh}");
             await FailOverAsync(hosts[0], hosts[1], hosts[2]);
         }
         finally

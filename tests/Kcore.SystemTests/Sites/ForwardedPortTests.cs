@@ -27,7 +27,6 @@ public sealed class ForwardedPortTests(ITestOutputHelper output)
                 """);
             await Task.WhenAll(
                 StartAsync(first, Fresh), StartAsync(second, Fresh), StartAsync(branch, Fresh with { Join = [OfficeAddress] }));
-            await AssertRangeIsCheckedAsync(first);
             string token = await TokenAsync(first);
             (await InstallAsync(second, token)).OrThrow();
             (await InstallAsync(branch, token)).OrThrow();
@@ -36,15 +35,6 @@ public sealed class ForwardedPortTests(ITestOutputHelper output)
             await ShownAsync(second, "yes, 3 voters, tolerates 0 more failures", "cluster", "status");
             await ShownAsync(branch, $"192.168.1.0/24@{OfficeAddress}", "describe", "node", "second");
         });
-
-    private static async Task AssertRangeIsCheckedAsync(LanNode node)
-    {
-        const string AddProxy = "ip tuntap add proxy mode tun; ip address add 198.18.0.1/30 dev proxy";
-        await NodeLan.OneClusterAsync([node], WaitTimeout);
-        (await Netns.ExecAsync(node.Namespace, "sh", "-ec", AddProxy)).OrThrow();
-        AssertRefused(await node.KctlAsync("set", "cluster", "--mesh", "on"), "device proxy has the address 198.18.0.1");
-        (await Netns.ExecAsync(node.Namespace, "ip", "link", "delete", "proxy")).OrThrow();
-    }
 
     private static Task<TimeSpan> ShownAsync(LanNode node, string text, params string[] command) =>
         Until.SeenAsync(WaitTimeout, $"{node.Name} shows '{text}'", async () =>

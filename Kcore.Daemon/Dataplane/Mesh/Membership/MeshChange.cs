@@ -1,3 +1,4 @@
+using System.Net;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
@@ -6,7 +7,8 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Dataplane.Mesh.Membership;
 
 /// <summary>
-/// The rule that takes a cluster into the mesh and out of it. All nodes first test the new addresses, and only then use them. Pure.
+/// The rule that takes a cluster into the mesh, to another range, and out of the mesh. All nodes first test the new addresses, and only
+/// then use them. Pure.
 /// </summary>
 internal static class MeshChange
 {
@@ -23,20 +25,39 @@ internal static class MeshChange
             return null;
         }
 
+        MeshTestFact? conflict = members.Select(member => TestOf(member, setting, now)).FirstOrDefault(test => test?.IsRangeInUse == true);
+        if (conflict is not null)
+        {
+            return WithNextRange(setting, now) ?? Undone(setting, conflict.Obstacle);
+        }
+
         string? obstacle = members.Select(member => ObstacleOf(member, setting, now)).FirstOrDefault(text => text is not null);
         if (obstacle is null)
         {
             // A success counts two, so that it wins against a node that has missed it and undoes the same step later.
-            return new MeshSetting(After(setting.Mode), setting.Step + 2, setting.Failure);
+            return After(setting) with { Step = setting.Step + 2 };
         }
 
         Member? lost = now.Gossip.Members.Members.FirstOrDefault(m => m.Status == MemberStatus.Dead);
-        if (setting.Mode == MeshMode.Undoing || (lost is null && waited < StepTimeout))
+        if (setting.Mode is MeshMode.Undoing or MeshMode.ChangingRange || (lost is null && waited < StepTimeout))
         {
             return null;
         }
 
-        return new MeshSetting(Undone(setting.Mode), setting.Step + 1, lost is null ? obstacle : $"node {lost.Name} was lost");
+        return Undone(setting, lost is null ? obstacle : $"node {lost.Name} was lost");
+    }
+
+    private static MeshSetting? WithNextRange(MeshSetting setting, CatalogSnapshot now)
+    {
+        IEnumerable<IPNetwork> later = MeshRanges.Options(setting, now).SkipWhile(range => range != setting.TestedRange).Skip(1);
+        IPNetwork[] free = [.. later.Where(range => MeshRanges.UserOf(range, now.View) is null)];
+        return free is [] ? null : setting with { Range = free[0], Step = setting.Step + 1 };
+    }
+
+    private static MeshTestFact? TestOf(Member member, MeshSetting setting, CatalogSnapshot now)
+    {
+        MeshTestFact? test = MeshMembers.FactOf<MeshTestFact>(member.Id, now.View);
+        return test?.Step == setting.Step ? test : null;
     }
 
     private static string? ObstacleOf(Member member, MeshSetting setting, CatalogSnapshot now)
@@ -47,28 +68,34 @@ internal static class MeshChange
             return $"node {member.Name} does not answer";
         }
 
-        if (setting.Mode is MeshMode.Preparing or MeshMode.Testing)
+        if (setting.NeedsTests)
         {
-            MeshTestFact? test = MeshMembers.FactOf<MeshTestFact>(member.Id, now.View);
-            return test?.Step == setting.Step ? test.Obstacle : $"node {member.Name} has not tested the new addresses";
+            MeshTestFact? test = TestOf(member, setting, now);
+            return test is null ? $"node {member.Name} has not tested the new addresses" : test.Obstacle;
         }
 
-        bool hasChanged = node.IsInMesh == setting.IsAdvertised && member.Endpoint.Address.Equals(node.Vtep);
-        return hasChanged ? null : $"node {member.Name} has not changed its address";
+        bool hasChanged = setting.IsAdvertised ? node.IsInMesh && setting.Range.Contains(node.Vtep) : !node.IsInMesh;
+        return hasChanged && member.Endpoint.Address.Equals(node.Vtep) ? null : $"node {member.Name} has not changed its address";
     }
 
-    private static MeshMode After(MeshMode mode) => mode switch
+    private static MeshSetting After(MeshSetting setting) => setting.Mode switch
     {
-        MeshMode.Preparing => MeshMode.Entering,
-        MeshMode.Entering => MeshMode.On,
-        MeshMode.Testing => MeshMode.Leaving,
-        _ => MeshMode.Off,
+        MeshMode.Preparing => setting with { Mode = MeshMode.Entering },
+        MeshMode.Entering or MeshMode.ChangingRange => setting with { Mode = MeshMode.On, OtherRange = null },
+        MeshMode.Testing => setting with { Mode = MeshMode.Leaving },
+        MeshMode.TestingRange =>
+            setting with { Mode = MeshMode.ChangingRange, Range = setting.OtherRange ?? setting.Range, OtherRange = setting.Range },
+        _ => setting.WhenOff(),
     };
 
-    private static MeshMode Undone(MeshMode mode) => mode switch
+    private static MeshSetting Undone(MeshSetting setting, string? failure)
     {
-        MeshMode.Preparing => MeshMode.Off,
-        MeshMode.Entering => MeshMode.Undoing,
-        _ => MeshMode.On,
-    };
+        MeshSetting undone = setting.Mode switch
+        {
+            MeshMode.Preparing => setting.WhenOff(),
+            MeshMode.Entering => setting with { Mode = MeshMode.Undoing },
+            _ => setting with { Mode = MeshMode.On, OtherRange = null },
+        };
+        return undone with { Step = setting.Step + 1, Failure = failure };
+    }
 }

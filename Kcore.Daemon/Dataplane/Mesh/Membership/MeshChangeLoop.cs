@@ -27,8 +27,8 @@ internal sealed class MeshChangeLoop(
 
     /// <summary>Writes the first step of a change, and waits until the catalog shows it.</summary>
     /// <param name="reason">For the event.</param>
-    public Task BeginAsync(MeshMode first, string reason, CancellationToken token) =>
-        WriteAsync(new MeshSetting(first, catalog.Current.Current.View.ClaimCounter + 1), reason, token);
+    public Task BeginAsync(MeshSetting first, string reason, CancellationToken token) =>
+        WriteAsync(first with { Step = catalog.Current.Current.View.ClaimCounter + 1, Failure = null }, reason, token);
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
@@ -44,15 +44,14 @@ internal sealed class MeshChangeLoop(
         bool isAsked = paths.Now - request?.At < _requestTime;
         if (isAsked && consensus.KnowsUse && MeshMembers.StanceOf(setting, now, self.WireguardPort) == MeshStance.Off)
         {
-            await BeginAsync(
-                MeshMode.Preparing, $"node {request!.Value.From.Name} can join only through it, and there are no guests", token);
+            await PrepareAsync(setting, $"node {request!.Value.From.Name} can join only through it, and there are no guests", token);
             return;
         }
 
         MeshNeed? need = DueNeed(read);
         if (need is not null)
         {
-            await BeginAsync(MeshMode.Preparing, $"{need}; VMs that run keep their larger MTU until they start again", token);
+            await PrepareAsync(setting, $"{need}; VMs that run keep their larger MTU until they start again", token);
             return;
         }
 
@@ -72,8 +71,17 @@ internal sealed class MeshChangeLoop(
         MeshSetting? next = MeshChange.Next(setting, now, Now - _known.Since);
         if (next is not null)
         {
-            await WriteAsync(next, next.Failure is null ? null : $"the change was undone, because {next.Failure}", token);
+            string? reason = next.Failure is null ? null : $"the change was undone, because {next.Failure}";
+            await WriteAsync(next, next.Mode == setting.Mode ? $"a host uses {setting.Range}, so it tries {next.Range}" : reason, token);
         }
+    }
+
+    /// <summary>Begins with the first range that is free in the catalog. The tests of the nodes can lead to a later one.</summary>
+    private Task PrepareAsync(MeshSetting setting, string reason, CancellationToken token)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        IEnumerable<IPNetwork> free = MeshRanges.Options(setting, now).Where(range => MeshRanges.UserOf(range, now.View) is null);
+        return BeginAsync(setting with { Mode = MeshMode.Preparing, Range = free.FirstOrDefault(setting.Range) }, reason, token);
     }
 
     /// <summary>The leader decides, because a node that has just joined may know a network before the settings of the cluster.</summary>
@@ -97,7 +105,7 @@ internal sealed class MeshChangeLoop(
         foreach (Member lost in now.Gossip.Members.Members.Where(m => m.Status == MemberStatus.Dead))
         {
             IPAddress? address = setting.IsAdvertised
-                ? MeshMembers.AddressOf(lost.Id, now.View)
+                ? MeshMembers.AddressOf(lost.Id, now.View, setting.Range)
                 : now.View.Nodes.GetValueOrDefault(lost.Id)?.HostAddress;
             if (address is not null && !address.Equals(lost.Endpoint.Address))
             {
@@ -115,7 +123,8 @@ internal sealed class MeshChangeLoop(
         {
             MeshMode.Preparing => "the cluster changes to the mesh",
             MeshMode.Testing => "the cluster leaves the mesh",
-            MeshMode.On => "the mesh is on",
+            MeshMode.TestingRange => $"the mesh changes to the range {next.OtherRange}",
+            MeshMode.On => $"the mesh is on in {next.Range}",
             MeshMode.Off or MeshMode.Undoing => "the mesh is off",
             _ => null,
         };

@@ -45,13 +45,13 @@ internal sealed class MeshFacts(
         }
 
         MeshTestFact? test = Own<MeshTestFact>(now);
-        if (setting.Mode is not (MeshMode.Preparing or MeshMode.Testing))
+        if (!setting.NeedsTests)
         {
             await StateAsync(test, null, token);
         }
         else if (test != new MeshTestFact(setting.Step, Obstacle: null))
         {
-            await StateAsync(test, new MeshTestFact(setting.Step, await TestAsync(setting, now, token)), token);
+            await StateAsync(test, await TestAsync(setting, now, token), token);
             read.Within(_pause);
         }
     }
@@ -83,11 +83,21 @@ internal sealed class MeshFacts(
         }
     }
 
-    /// <summary>Returns the obstacle, or null.</summary>
-    private async Task<string?> TestAsync(MeshSetting setting, CatalogSnapshot now, CancellationToken token)
+    private async Task<MeshTestFact> TestAsync(MeshSetting setting, CatalogSnapshot now, CancellationToken token)
+    {
+        IPNetwork? tested = setting.TestedRange;
+        bool hasChoice = MeshRanges.Options(setting, now).Length > 1;
+        string? user = tested is null ? null : await range.FindAsync(tested.Value, countsWiderRoutes: hasChoice, token);
+        return user is null
+            ? new MeshTestFact(setting.Step, await FindObstacleAsync(tested, now, token))
+            : new MeshTestFact(setting.Step, $"on node {self.Name}, {user}") { IsRangeInUse = true };
+    }
+
+    /// <param name="tested">Null for the addresses of the hosts.</param>
+    private async Task<string?> FindObstacleAsync(IPNetwork? tested, CatalogSnapshot now, CancellationToken token)
     {
         Member[] others = [.. now.Gossip.Members.Members.Where(m => m.IsActive && m.Id != self.Id).OrderBy(m => (m.Id < self.Id, m.Id))];
-        bool entersMesh = setting.Mode == MeshMode.Preparing;
+        bool entersMesh = tested is not null;
         if (entersMesh && device.Current.Address is null)
         {
             return $"node {self.Name} has no mesh device: {device.Current.Failure ?? paths.News.Current.Failure ?? "it is being created"}";
@@ -101,22 +111,21 @@ internal sealed class MeshFacts(
             return $"node {self.Name} does not reach node {cutOff.Name} at UDP port {port}";
         }
 
-        string?[] obstacles = await Task.WhenAll(others.Take(TestedMax).Select(member => ConnectAsync(member, entersMesh, now, token)));
-        string? failed = Array.Find(obstacles, obstacle => obstacle is not null);
-        string? user = entersMesh ? await range.FindAsync(token) : null;
-        return user is null ? failed : $"on node {self.Name}, {user}";
+        string?[] obstacles = await Task.WhenAll(others.Take(TestedMax).Select(member => ConnectAsync(member, tested, now, token)));
+        return Array.Find(obstacles, obstacle => obstacle is not null);
     }
 
-    private async Task<string?> ConnectAsync(Member member, bool entersMesh, CatalogSnapshot now, CancellationToken token)
+    private async Task<string?> ConnectAsync(Member member, IPNetwork? tested, CatalogSnapshot now, CancellationToken token)
     {
-        IPAddress? address =
-            entersMesh ? MeshMembers.AddressOf(member.Id, now.View) : now.View.Nodes.GetValueOrDefault(member.Id)?.HostAddress;
+        IPAddress? address = tested is null
+            ? now.View.Nodes.GetValueOrDefault(member.Id)?.HostAddress
+            : MeshMembers.AddressOf(member.Id, now.View, tested.Value);
         using var calls = new PeerCalls(connector);
         foreach (int port in (int[])[member.Endpoint.Port, member.RaftPort])
         {
             if (address is null || !await calls.TryOpenAsync(new IPEndPoint(address, port), member.Id, token))
             {
-                string where = entersMesh ? $"through {MeshIntent.Device}" : $"at {address}";
+                string where = tested is null ? $"at {address}" : $"through {MeshIntent.Device}";
                 return $"node {self.Name} cannot connect to TCP port {port} of node {member.Name} {where}";
             }
         }

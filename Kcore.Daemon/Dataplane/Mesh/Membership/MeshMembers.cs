@@ -13,8 +13,8 @@ namespace Kcore.Daemon.Dataplane.Mesh.Membership;
 internal static class MeshMembers
 {
     /// <summary>Returns null until the Raft log has given the node its number.</summary>
-    public static IPAddress? AddressOf(NodeId node, CatalogView view) =>
-        view.Mesh.TryGetValue(node, out IPAddress? numbered) ? MeshAddresses.In(MeshAddresses.Range, numbered) : null;
+    public static IPAddress? AddressOf(NodeId node, CatalogView view, IPNetwork range) =>
+        view.Mesh.TryGetValue(node, out IPAddress? numbered) ? MeshAddresses.In(range, numbered) : null;
 
     public static T? FactOf<T>(NodeId node, CatalogView view) where T : class =>
         view.Origins.GetValueOrDefault(node)?.Others.OfType<T>().FirstOrDefault();
@@ -23,11 +23,21 @@ internal static class MeshMembers
     public static ValueList<MeshMember> Others(NodeId self, CatalogView view) =>
     [
         .. from node in view.Nodes
-           let address = AddressOf(node.Key, view)
+           let address = AddressOf(node.Key, view, MeshAddresses.DefaultRange)
            where node.Key != self && address is not null
            orderby node.Key
            select new MeshMember(node.Key, address, node.Value.Wireguard, FactOf<MeshEndsFact>(node.Key, view)?.Candidates ?? []),
     ];
+
+    /// <summary>Returns the nodes whose paths matter although they may carry little: for elections, for replicas, and after a loss.</summary>
+    public static ValueList<NodeId> Partners(NodeId self, CatalogSnapshot now)
+    {
+        IEnumerable<NodeId> voters = now.View.Voters.Contains(self) ? now.View.Voters : [];
+        IEnumerable<NodeId> ofReplicas = now.View.Protections.Values.Where(row => row.Owner == self || row.Copy == self)
+            .SelectMany(row => (NodeId[])[row.Owner, row.Copy]);
+        IEnumerable<NodeId> lost = now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Alive).Select(m => m.Id);
+        return [.. voters.Concat(ofReplicas).Concat(lost).Where(node => node != self).Distinct().Order()];
+    }
 
     /// <summary>Returns the addresses of this host at which other hosts may reach it.</summary>
     public static ValueList<IPEndPoint> OwnEndpoints(Underlay host, ushort port) =>

@@ -45,8 +45,7 @@ internal sealed class MeshRoleLoop(
     /// Returns the setting of this node's cluster. A node that has joined through the mesh does not have the catalog at once.
     /// </summary>
     public MeshSetting SettingIn(CatalogView view) =>
-        (identity.Cluster is { } own ? MeshSetting.Of(view, own.Id) : null)
-        ?? new MeshSetting(identity.MeshAddress is null ? MeshMode.Off : MeshMode.On);
+        (identity.Cluster is { } own ? MeshSetting.Of(view, own.Id) : null) ?? SettingWith(identity.MeshAddress);
 
     protected override Task CheckAsync(Watch read, CancellationToken token)
     {
@@ -81,6 +80,9 @@ internal sealed class MeshRoleLoop(
 
         return Task.CompletedTask;
     }
+
+    private static MeshSetting SettingWith(IPAddress? address) =>
+        address is null ? new MeshSetting(MeshMode.Off) : new MeshSetting(MeshMode.On) { Range = MeshAddresses.RangeOf(address) };
 
     private void Depart(Watch read)
     {
@@ -127,7 +129,8 @@ internal sealed class MeshRoleLoop(
         bool needsMesh = entrance.Step is EntranceStep.Waiting or EntranceStep.Refused;
         MeshCard card = Card(
             target ?? 0, needsMesh ? MeshStance.NeedsMesh : MeshStance.Seeking,
-            entrance.Step == EntranceStep.Entering ? MeshAddresses.TemporaryOf(self.Id) : null);
+            entrance.Step == EntranceStep.Entering ? MeshAddresses.TemporaryOf(self.Id) : null,
+            entrance.Member?.From.Range ?? MeshAddresses.DefaultRange);
 
         // A node without a token and without addresses to ask finds its cluster only in the LAN.
         bool listens = target is not null || endpoints is not [];
@@ -144,7 +147,7 @@ internal sealed class MeshRoleLoop(
         MeshCard member = greeting.From;
         if (member.Stance == MeshStance.On && device.Current.Peers.Any(peer => peer.Node == member.Node && peer.Endpoint is not null))
         {
-            cluster.Introduce(new IPEndPoint(member.Address!, member.GossipPort));
+            cluster.Introduce(new IPEndPoint(member.AddressInRange!, member.GossipPort));
         }
         else if (!cluster.HasMetMember && greeting.Endpoint.AddressFamily == AddressFamily.InterNetwork
             && paths.Now - greeting.Since >= _headStart)
@@ -160,16 +163,18 @@ internal sealed class MeshRoleLoop(
         SeedEndpoints endpoints = seeds.Current.Current;
         MeshSetting setting = SettingIn(now.View);
         bool isInMesh = setting.Mode != MeshMode.Off;
-        IPAddress? address = isInMesh ? MeshMembers.AddressOf(self.Id, now.View) ?? identity.MeshAddress : null;
+        IPAddress? address = isInMesh ? MeshMembers.AddressOf(self.Id, now.View, setting.Range) ?? identity.MeshAddress : null;
         MeshStance stance = MeshMembers.StanceOf(setting, now, self.WireguardPort);
 
         // The kernel shows every UDP packet to a socket that listens, so hosts in a LAN stop when they get guests.
         bool listens = isInMesh || stance == MeshStance.Off || host.Exposure.PublicNics is not [] || endpoints.Invited is not [];
         bool knocks = isInMesh || consensus is { IsInUse: false, HasOtherNodes: false };
         MeshSituation? situation = !listens ? null
-            : new(Card(identity.Cluster?.Id ?? 0, stance, address), MeshMembers.OwnEndpoints(host, self.WireguardPort))
+            : new(Card(identity.Cluster?.Id ?? 0, stance, address, setting.Range), MeshMembers.OwnEndpoints(host, self.WireguardPort))
             {
                 Members = isInMesh ? _members.Of(now.View) : [],
+                Partners = isInMesh ? MeshMembers.Partners(self.Id, now) : [],
+                OtherRange = setting.OtherRange,
                 HasLinks = host.Links is not [],
                 Removed = isInMesh ? _farewells.Ended(now.View.Removals.Keys, Now) : [],
                 Seeds = knocks ? endpoints.Seeds : [],
@@ -187,7 +192,7 @@ internal sealed class MeshRoleLoop(
         }
     }
 
-    private MeshCard Card(UInt128 clusterId, MeshStance stance, IPAddress? address)
+    private MeshCard Card(UInt128 clusterId, MeshStance stance, IPAddress? address, IPNetwork range)
     {
         if (address is not null)
         {
@@ -196,7 +201,8 @@ internal sealed class MeshRoleLoop(
 
         return new MeshCard(self.Id, self.Name, clusterId, stance, self.GossipPort)
         {
-            Address = address,
+            Address = address is null ? null : MeshAddresses.Moved(address, MeshAddresses.DefaultRange),
+            Range = range,
             Key = address is null ? null : keys.Current.Current.Key?.Public,
         };
     }
@@ -214,7 +220,7 @@ internal sealed class MeshRoleLoop(
         }
 
         // An address that the node has advertised before stays, also while the device is missing.
-        IPAddress? address = situation?.Self.Address;
+        IPAddress? address = situation?.Self.AddressInRange;
         IPAddress? present = read.Read(device, status => status.Address).Address;
         if (address is null)
         {
@@ -222,7 +228,8 @@ internal sealed class MeshRoleLoop(
         }
         else if (address.Equals(present) || address.Equals(underlay.Current.Current.Mesh?.Address))
         {
-            underlay.UseMesh(new MeshUse(address, isAdvertised) { RouterAddress = RouterAddress(situation!, read) });
+            var use = new MeshUse(address, isAdvertised) { OtherRange = situation!.OtherRange };
+            underlay.UseMesh(use with { RouterAddress = RouterAddress(situation, read) });
         }
     }
 

@@ -152,7 +152,7 @@ internal sealed class MeshPathLoop(
     {
         var finder = new PathFinder((ulong)Uid.NewRandom(), port.Ask, port.AskFromOtherPort);
         (MeshSituation? Situation, ValueList<MeshRoute>? Peers) known = (null, null);
-        TimeSpan tickAt = Now;
+        TimeSpan tickedAt = Now;
         for (MeshSituation? situation = task.Current.Situation; situation is not null; situation = task.Current.Situation)
         {
             token.ThrowIfCancellationRequested();
@@ -171,10 +171,10 @@ internal sealed class MeshPathLoop(
 
                 // The answers come first, so that those which have arrived while this thread was stalled still count.
                 port.Serve((probe, source) => finder.Receive(probe, source, Now));
-                if (Now >= tickAt)
+                if (Now >= tickedAt + finder.PauseAfter(tickedAt))
                 {
-                    finder.Tick(Now);
-                    tickAt = Now + Trial.Pace;
+                    tickedAt = Now;
+                    finder.Tick(tickedAt);
                 }
 
                 while (_outgoing.Reader.TryRead(out (IPEndPoint To, IPAddress? From, byte[] Datagram) posted))
@@ -189,7 +189,8 @@ internal sealed class MeshPathLoop(
             }
 
             Publish(finder.Routes, new MeshNews(finder.Candidates, [.. finder.Greetings], finder.IsRemoved, finder.Request));
-            wake.Sleep(finder.IsIdle ? TimeSpan.MaxValue : tickAt - Now, port.Handles.First, port.Handles.Second);
+            TimeSpan pause = finder.IsIdle ? TimeSpan.MaxValue : tickedAt + finder.PauseAfter(tickedAt) - Now;
+            wake.Sleep(pause, port.Handles.First, port.Handles.Second);
         }
     }
 

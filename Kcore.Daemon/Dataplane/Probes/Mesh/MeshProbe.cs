@@ -1,5 +1,6 @@
 using System.Net;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Gossip;
@@ -29,11 +30,17 @@ internal enum MeshStance
 /// <param name="Cluster">For a node that seeks, the cluster of its token, or 0 without one.</param>
 internal sealed record MeshCard(NodeId Node, string Name, UInt128 Cluster, MeshStance Stance, ushort GossipPort)
 {
-    /// <summary>Null while the node is not in the mesh.</summary>
+    /// <summary>The address in <see cref="MeshAddresses.DefaultRange"/>. Null while the node is not in the mesh.</summary>
     public IPAddress? Address { get; init; }
 
-    /// <inheritdoc cref="Address"/>
+    /// <summary>Null while the node is not in the mesh.</summary>
     public WireguardKey? Key { get; init; }
+
+    /// <summary>The range that the mesh uses.</summary>
+    public IPNetwork Range { get; init; } = MeshAddresses.DefaultRange;
+
+    /// <summary>The address that the device of the node has.</summary>
+    public IPAddress? AddressInRange => Address is null ? null : MeshAddresses.Moved(Address, Range);
 
     public bool IsMember => Stance >= MeshStance.Off;
 
@@ -68,6 +75,9 @@ internal sealed record MeshProbe(bool IsAnswer, MeshCard From, NodeId? To, ulong
     /// <summary>The number of nodes that the sender reaches directly. Nodes with many are good relays.</summary>
     public int DirectPaths { get; init; }
 
+    /// <summary>In a question: the answer should come from another port (<see cref="OpenPaths"/>). In an answer: it does.</summary>
+    public bool UsesOtherPort { get; init; }
+
     public ReadOnlyMemory<byte> Encode() => MapFields.Write(this, Fields);
 
     /// <exception cref="WireFormatException">The bytes are not a probe.</exception>
@@ -84,6 +94,7 @@ internal sealed record MeshProbe(bool IsAnswer, MeshCard From, NodeId? To, ulong
         IsRemoved = f.OptionalFlag(7, v?.IsRemoved),
         Candidates = EndpointList.Field(ref f, 8, v?.Candidates),
         DirectPaths = (int)f.OptionalNumber(9, (ulong?)v?.DirectPaths, ushort.MaxValue),
+        UsesOtherPort = f.OptionalFlag(10, v?.UsesOtherPort),
     };
 
     private static MeshCard CardFields(ref MapFields f, MeshCard? v)
@@ -97,9 +108,16 @@ internal sealed record MeshProbe(bool IsAnswer, MeshCard From, NodeId? To, ulong
         {
             Address = f.OptionalAddress(6, v?.Address),
             Key = WireguardKey.Field(ref f, 7, v?.Key),
+            Range = RangeAt(f.OptionalAddress(8, v?.Range == MeshAddresses.DefaultRange ? null : v?.Range.BaseAddress)),
         };
-        return card.Address is null || MeshAddresses.Contains(card.Address)
+        return card.Address is null || MeshAddresses.DefaultRange.Contains(card.Address)
             ? card
             : throw new WireFormatException("not an address of the mesh");
+    }
+
+    private static IPNetwork RangeAt(IPAddress? first)
+    {
+        IPNetwork range = first is null ? MeshAddresses.DefaultRange : new IPNetwork(first, MeshAddresses.PrefixLength);
+        return MeshRanges.FaultOf(range) is null ? range : throw new WireFormatException("not a range of the mesh");
     }
 }

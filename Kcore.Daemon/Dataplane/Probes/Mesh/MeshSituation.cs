@@ -14,6 +14,12 @@ internal sealed record MeshSituation(MeshCard Self, ValueList<IPEndPoint> Own)
 {
     public ValueList<MeshMember> Members { get; init; } = [];
 
+    /// <summary>The members whose paths count as in use, whatever they carry.</summary>
+    public ValueList<NodeId> Partners { get; init; } = [];
+
+    /// <inheritdoc cref="Catalog.Networks.MeshSetting.OtherRange"/>
+    public IPNetwork? OtherRange { get; init; }
+
     /// <summary>True if packets to the addresses of peers may take a further link instead of the tunnel.</summary>
     public bool HasLinks { get; init; }
 

@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Daemon.Cluster.Addressing;
 
 namespace Kcore.Daemon.Dataplane.Probes.Mesh;
 
@@ -12,6 +13,7 @@ internal sealed partial class PathFinder
     private static readonly TimeSpan OtherPortPause = TimeSpan.FromSeconds(2);
 
     private readonly StuckEndpoints _stuck = new();
+    private readonly OpenPaths _open = new();
     private TimeSpan _otherPortAt;
     private int _otherPortTurn;
 
@@ -23,7 +25,7 @@ internal sealed partial class PathFinder
     {
         if (peer.Port != 0 && !_situation!.HasLinks && IsKnownToDevice(peer) && peer.JudgeTunnel(now))
         {
-            var inside = new IPEndPoint(peer.Address, peer.Port);
+            IPEndPoint inside = InsideOf(peer);
             send(inside, CheckOf(Purpose.Tunnel, peer, inside, now));
         }
     }
@@ -51,6 +53,25 @@ internal sealed partial class PathFinder
         }
     }
 
+    private void CheckOpenPath(TimeSpan now)
+    {
+        IEnumerable<PeerPath> plain = _peers.Values.Where(peer => IsWithoutNat(peer) && peer.Answers(now));
+        bool isDue = _peers.Count > FewPeers && Routes?.IsSettled == true && !_budget.IsStrained(now);
+        PeerPath? next = isDue ? _open.Next(plain, now) : null;
+        if (next is not null)
+        {
+            send(next.Current!.Endpoint, CheckOf(Purpose.Open, next, next.Current.Endpoint, now) with { UsesOtherPort = true });
+        }
+    }
+
+    private bool IsWithoutNat(PeerPath peer) => peer is { IsDirect: true, Current.Seen: not null } && IsOwn(peer.Current.Seen.Address);
+
+    /// <summary>A relayed path needs none, because the path to the relay has its own.</summary>
+    private bool NeedsKeepalive(PeerPath peer) => peer.Current?.Relay is null && !(_open.IsOpen(peer) && IsWithoutNat(peer));
+
+    /// <summary>Returns the WireGuard port of a peer inside the tunnel.</summary>
+    private IPEndPoint InsideOf(PeerPath peer) => new(MeshAddresses.Moved(peer.Address, Self.Range), peer.Port);
+
     /// <summary>The card has no address and no key, so that the peer answers without taking the source for a path.</summary>
     private MeshProbe CheckOf(Purpose purpose, PeerPath peer, IPEndPoint endpoint, TimeSpan now)
     {
@@ -58,13 +79,17 @@ internal sealed partial class PathFinder
         return new MeshProbe(IsAnswer: false, Self with { Address = null, Key = null }, peer.Node, _nonce);
     }
 
-    private void TakeCheck(Pending question, PeerPath? peer, TimeSpan now)
+    private void TakeCheck(Pending question, MeshProbe answer, PeerPath? peer, TimeSpan now)
     {
         if (question.Purpose == Purpose.Tunnel)
         {
             peer?.NoteTunnelWorks();
         }
-        else if (peer?.Answers(now) == false)
+        else if (question.Purpose == Purpose.Open && answer.UsesOtherPort)
+        {
+            _open.NoteAnswer(answer.From.Node, now);
+        }
+        else if (question.Purpose == Purpose.OtherPort && peer?.Answers(now) == false)
         {
             _stuck.NoteAnswerToOtherPort(question.Endpoint, now);
             peer.Hurry(now);

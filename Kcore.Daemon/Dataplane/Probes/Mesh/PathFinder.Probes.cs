@@ -49,6 +49,7 @@ internal sealed partial class PathFinder
             IsReady = peer is not null && IsKnownToDevice(peer) && Matches(peer, probe.From),
             IsRemoved = Self.IsMember && _removed.Contains(probe.From.Node),
             DirectPaths = _directPaths,
+            UsesOtherPort = probe.UsesOtherPort,
         };
     }
 
@@ -94,7 +95,7 @@ internal sealed partial class PathFinder
 
         if (question.Purpose != Purpose.Path)
         {
-            TakeCheck(question, _peers.GetValueOrDefault(from.Node), now);
+            TakeCheck(question, answer, _peers.GetValueOrDefault(from.Node), now);
             return null;
         }
 
@@ -111,7 +112,9 @@ internal sealed partial class PathFinder
             return null;
         }
 
-        peer.DirectPaths = answer.DirectPaths;
+        IPNetwork? range = from.IsMember ? from.Range : null;
+        _isStale |= range != peer.Range;
+        (peer.DirectPaths, peer.Range) = (answer.DirectPaths, range);
         Trial trial = peer.NoteAnswer(question.Endpoint, question.At, now);
         IPAddress? old = trial.Relay is null && trial == peer.Current ? trial.Seen?.Address : null;
         if (old is not null && answer.Seen is not null && !old.Equals(answer.Seen.Address) && !IsOwn(old))

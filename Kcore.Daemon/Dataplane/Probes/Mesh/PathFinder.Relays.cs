@@ -28,7 +28,9 @@ internal sealed partial class PathFinder
         _relays = [.. relays.Select(peer => peer.Address).OrderBy(Ipv4.ToNumber)];
 
         // A node behind NAT learns of its new public address only from the answers of a node outside.
-        PeerPath? outside = Array.Find(ranked, peer => peer.Current!.Seen is not null && !IsOwn(peer.Current.Seen.Address));
+        // A peer behind NAT falls silent instead, so the next one is asked as soon as an answer is late.
+        PeerPath? outside = ranked.Where(peer => peer.Current!.Seen is not null && !IsOwn(peer.Current.Seen.Address))
+            .OrderBy(peer => peer.Current!.IsLate(now)).FirstOrDefault();
         _watched = outside is null ? used : [.. used, outside.Address];
 
         // If all paths use IPv6, no answer shows the outer IPv4 endpoint, which peers without IPv6 need.

@@ -21,11 +21,6 @@ internal sealed partial class PathFinder(
 
     private const int RelaysMax = 8, SeenMax = 2, MirrorsMax = 2;
 
-    /// <summary>
-    /// The pause between two probes of a path that works. With many peers, a node probes one of them in each round instead.
-    /// </summary>
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
-
     /// <summary>A later answer proves no path. Until the question is forgotten, it still shows overload.</summary>
     private static readonly TimeSpan AnswerWithin = TimeSpan.FromSeconds(5);
 
@@ -52,7 +47,6 @@ internal sealed partial class PathFinder(
     private TimeSpan _inMeshSince;
     private ulong _nonce = firstNonce;
     private int _directPaths;
-    private int _firstInTurn;
     private bool _missesPeer;
 
     /// <summary>True if the relays and the routes must be derived again, although no path has changed.</summary>
@@ -63,6 +57,7 @@ internal sealed partial class PathFinder(
         Path,
         Tunnel,
         OtherPort,
+        Open,
     }
 
     private sealed record Pending(NodeId? To, IPEndPoint Endpoint, TimeSpan At, Purpose Purpose);
@@ -83,7 +78,7 @@ internal sealed partial class PathFinder(
     public (MeshCard From, TimeSpan At)? Request { get; private set; }
 
     /// <summary>
-    /// True if only a probe or a new situation can cause work. Otherwise call <see cref="Tick"/> at the pace of <see cref="Trial"/>.
+    /// True if only a probe or a new situation can cause work. Otherwise call <see cref="Tick"/> as <see cref="PauseAfter"/> says.
     /// </summary>
     public bool IsIdle => !Self.IsInMesh && _knocking.IsIdle && _situation is { Seeds: [], Invited: [] };
 
@@ -98,13 +93,14 @@ internal sealed partial class PathFinder(
     {
         MeshSituation? last = _situation;
         (_situation, _isStale) = (next, true);
-        _removed = [.. next.Removed];
+        (_removed, _partners) = ([.. next.Removed], [.. next.Partners]);
         bool isOtherMesh = !next.Self.IsInMesh || last?.Self.IsInMesh != true
             || (last.Self.IsMember && (last.Self.Cluster != next.Self.Cluster || !next.Self.IsMember));
         if (isOtherMesh)
         {
             (_inMeshSince, _seen, _relays, IsRemoved) = (now, [], [], false);
             _peers.Clear();
+            _open.Clear();
             _members.Clear();
         }
 
@@ -131,6 +127,7 @@ internal sealed partial class PathFinder(
         {
             MeshRoute present = _device[peer.Node];
             peer.IsInDevice = true;
+            peer.NoteTraffic(present.IsBusy, now);
             if (peer.Tunnel.NoteDevice(present.IsSilent))
             {
                 peer.NoteTunnelWorks();
@@ -169,6 +166,7 @@ internal sealed partial class PathFinder(
 
         // An idle node only compares here, and neither sorts nor allocates for each peer.
         bool hasChanged = _stuck.TakeChange(now) || _isStale || Routes is { IsSettled: false };
+        hasChanged |= _open.TakeChange();
         foreach (PeerPath peer in _peers.Values)
         {
             hasChanged |= peer.TakeChange(now);
@@ -194,25 +192,13 @@ internal sealed partial class PathFinder(
         hasChanged |= AdvanceInTurn(now);
         Knock(now);
         TryOtherPort(now);
+        CheckOpenPath(now);
         if (hasChanged)
         {
             UpdateRoutes(now);
         }
 
         _isStale = false;
-    }
-
-    /// <summary>Each tick begins with the next peer, or the first ones could use up the budget for ever.</summary>
-    private bool AdvanceInTurn(TimeSpan now)
-    {
-        _firstInTurn = _firstInTurn + 1 < _peers.Count ? _firstInTurn + 1 : 0;
-        bool hasChanged = false;
-        foreach (PeerPath peer in _peers.Values.Skip(_firstInTurn).Concat(_peers.Values.Take(_firstInTurn)))
-        {
-            hasChanged |= Advance(peer, now);
-        }
-
-        return hasChanged;
     }
 
     private void ForgetSilentStrangers(TimeSpan now)
@@ -232,7 +218,7 @@ internal sealed partial class PathFinder(
     {
         if (peer.MustLead && peer.Port != 0)
         {
-            send(new IPEndPoint(peer.Address, peer.Port), new MeshProbe(IsAnswer: true, Self, peer.Node, Nonce: 0));
+            send(InsideOf(peer), new MeshProbe(IsAnswer: true, Self, peer.Node, Nonce: 0));
         }
 
         peer.MustLead = false;
@@ -272,6 +258,7 @@ internal sealed partial class PathFinder(
 
     private void HurryAll(TimeSpan now)
     {
+        StayAlert(now);
         foreach (PeerPath peer in _peers.Values)
         {
             peer.Hurry(now);
@@ -280,22 +267,6 @@ internal sealed partial class PathFinder(
 
     private bool IsKnownToDevice(PeerPath peer) =>
         _device.TryGetValue(peer.Node, out MeshRoute? present) && present.Key.Equals(peer.Key) && present.Address.Equals(peer.Address);
-
-    /// <summary>Returns true if the peer has got another endpoint.</summary>
-    private bool Advance(PeerPath peer, TimeSpan now)
-    {
-        int choice = peer.Choice;
-        TimeSpan shared = Trial.Pace * _peers.Count;
-        bool isWatched = _watched.Contains(peer.Address) || !_members.ContainsKey(peer.Node) || peer.Tunnel.IsUnderWay;
-        bool isShared = !isWatched && shared > Interval;
-        Questions questions = peer.Advance(now, isShared ? shared : Interval, isShared, _relays);
-        foreach (IPEndPoint endpoint in questions.Endpoints)
-        {
-            Ask(peer.Node, endpoint, IsKnownToDevice(peer), questions.IsSearch ? Candidates : [], now);
-        }
-
-        return peer.Choice != choice;
-    }
 
     /// <summary>A member asks its seeds only while it misses a peer, because all hosts may have new addresses.</summary>
     private void Knock(TimeSpan now)
@@ -331,12 +302,23 @@ internal sealed partial class PathFinder(
         IEnumerable<MeshRoute> peers =
             from peer in _peers.Values
             where peer.Key is not null && !_stuck.IsPaused(peer.Current?.Endpoint, now)
-            select new MeshRoute(peer.Node, peer.Address, peer.Key!, peer.Current?.Endpoint, peer.Choice);
+            select new MeshRoute(peer.Node, peer.Address, peer.Key!, peer.Current?.Endpoint, peer.Choice)
+            {
+                NeedsKeepalive = NeedsKeepalive(peer),
+            };
 
         // The kernel forwards for other nodes only if it has a route to this node's own range, so this node is one of its relays.
         IEnumerable<IPAddress> open = _relays.Except(_peers.Values.Select(peer => peer.PausedRelay).OfType<IPAddress>());
         ValueList<IPAddress> relays = MeshAddresses.IsTemporary(Self.Address!) ? [] : [Self.Address!, .. open];
-        var routes = new MeshRoutes(Self.Address!, [.. peers], relays, IsSettled: now - _inMeshSince >= Settling);
+        var routes = new MeshRoutes(Self.Address!, [.. peers], relays, IsSettled: now - _inMeshSince >= Settling) { Ranges = Ranges(now) };
         Routes = routes == Routes ? Routes : routes;
+    }
+
+    /// <summary>A member that has missed a change of the range can learn of it only by gossip, so both ends use both ranges.</summary>
+    private ValueList<IPNetwork> Ranges(TimeSpan now)
+    {
+        IPNetwork? other = _situation!.OtherRange
+            ?? _peers.Values.FirstOrDefault(peer => peer.Range is not null && peer.Range != Self.Range && peer.Answers(now))?.Range;
+        return other is null ? [Self.Range] : [Self.Range, other.Value];
     }
 }

@@ -7,16 +7,15 @@ namespace Kcore.Daemon.Dataplane.Probes.Mesh;
 
 /// <summary>The endpoints that a node should probe now.</summary>
 /// <param name="IsSearch">True if the peer should probe this node's candidates too.</param>
-internal readonly record struct Questions(IPEndPoint[] Endpoints, bool IsSearch);
+/// <param name="IsRoutine">True if no decision waits for the answer.</param>
+internal readonly record struct Questions(IPEndPoint[] Endpoints, bool IsSearch, bool IsRoutine);
 
 /// <summary>
 /// Chooses the endpoint of one peer. A path fails only relative to another one that answers, so a peer whose daemon is stopped or busy
 /// keeps its endpoint. Pure.
 /// </summary>
-internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key, TimeSpan created, SearchBudget budget)
+internal sealed class PeerPath
 {
-    private const int TrialsMax = 32, RelaysPerRound = 2;
-
     /// <summary>
     /// A better path needs this many answers in a row. Each recent failure doubles the number, so that a bad path does not flap.
     /// </summary>
@@ -39,43 +38,46 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     /// <summary>A NAT router keeps a mapping at least this long.</summary>
     private static readonly TimeSpan MappingTime = TimeSpan.FromSeconds(15);
 
-    /// <summary>An endpoint that is no candidate is probed for this long after its last packet.</summary>
-    private static readonly TimeSpan CallerMemory = TimeSpan.FromMinutes(2);
-
     /// <summary>After this time without an answer, WireGuard gets a guess. It may work although the peer's daemon is down.</summary>
     private static readonly TimeSpan GuessAfter = TimeSpan.FromSeconds(5);
 
     /// <summary>After this time without an answer on the present path, a blocked one is better than none.</summary>
     private static readonly TimeSpan BlocksEndAfter = TimeSpan.FromSeconds(3);
 
-    private readonly Dictionary<IPEndPoint, Trial> _trials = [];
-    private readonly List<Trial> _due = [];
-    private ValueList<IPEndPoint> _published = [];
-    private ValueList<IPEndPoint> _told = [];
-    private TimeSpan _searchSince = created;
-    private TimeSpan _searchAt = created;
-    private TimeSpan _chosenAt = created;
+    private readonly TrialSet _trials = new();
+    private readonly PathSearch _search;
+    private readonly SearchBudget _budget;
+    private TimeSpan _chosenAt;
     private bool _isLost = true;
     private int _failures;
     private int _crossings;
-    private int _rounds;
     private (Trial Path, TimeSpan Until, bool IsApplied)? _pause;
     private Summary _summary;
+
+    public PeerPath(NodeId node, IPAddress address, WireguardKey? key, TimeSpan created, SearchBudget budget)
+    {
+        (Node, Address, Key, _budget) = (node, address, key, budget);
+        _search = new PathSearch(_trials, created);
+        AnsweredAt = _chosenAt = created;
+    }
 
     /// <summary>The state of the path, as far as the relays and the routes of this node depend on it.</summary>
     private readonly record struct Summary(
         Trial? Current, IPAddress Address, int DirectPaths, bool IsLate, bool Answers, IPAddress? PausedRelay, int Choice);
 
-    public NodeId Node => node;
+    public NodeId Node { get; }
 
-    public IPAddress Address { get; set; } = address;
+    public IPAddress Address { get; set; }
 
-    public WireguardKey? Key { get; set; } = key;
+    /// <summary>The range of the mesh in the last answer of the peer, if it was a member.</summary>
+    public IPNetwork? Range { get; set; }
+
+    public WireguardKey? Key { get; set; }
 
     /// <summary>The WireGuard port of the peer, for paths through relays.</summary>
     public int Port { get; set; }
 
-    public Trial? Current { get; private set; }
+    public Trial? Current => _trials.Current;
 
     /// <summary>Counts the decisions. It does not change when WireGuard follows the peer by itself.</summary>
     public int Choice { get; private set; }
@@ -92,7 +94,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     /// <inheritdoc cref="MeshProbe.DirectPaths"/>
     public int DirectPaths { get; set; }
 
-    public TimeSpan AnsweredAt { get; private set; } = created;
+    public TimeSpan AnsweredAt { get; private set; }
 
     public TunnelCheck Tunnel { get; } = new();
 
@@ -102,16 +104,19 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     /// </summary>
     public IPAddress? PausedRelay => _pause?.Path.Relay;
 
-    public bool IsDirect => Current is { Relay: null };
+    /// <summary>True if there is no path, or if its answer is late or it is blocked.</summary>
+    public bool IsLost => _isLost;
 
-    /// <summary>The first round for a new peer asks no relay. It needs no budget, so a start finds direct paths at once.</summary>
-    private bool IsFirstRound => Current is null && _rounds == 0;
+    /// <inheritdoc cref="Dataplane.Mesh.MeshRoute.IsBusy"/>
+    public bool IsBusy { get; private set; }
+
+    public bool IsDirect => Current is { Relay: null };
 
     public bool Answers(TimeSpan now) => Current is { AnsweredAt: not null } && !Current.HasFailed(now);
 
     /// <summary>Returns true if a question must get no answer. The peer then avoids a blocked path too.</summary>
     public bool Avoids(IPEndPoint source, TimeSpan now) =>
-        !source.Equals(Current?.Endpoint) && _trials.GetValueOrDefault(source)?.IsBlocked(now) == true;
+        !source.Equals(Current?.Endpoint) && _trials.Find(source)?.IsBlocked(now) == true;
 
     /// <summary>Blocks the present path if the tunnel has failed on it. Returns true if the tunnel must be asked now.</summary>
     public bool JudgeTunnel(TimeSpan now)
@@ -119,7 +124,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         if (Tunnel.HasFailed && !IsDirect)
         {
             // The tunnel fails through a relay too, so the direct paths are not the cause.
-            _trials.Values.ToList().ForEach(trial => trial.Unblock());
+            _trials.All.ToList().ForEach(trial => trial.Unblock());
             Tunnel.Restart(isRetry: false);
         }
         else if (Tunnel.HasFailed && !Current!.IsBlocked(now))
@@ -153,12 +158,23 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         return _summary != before;
     }
 
+    /// <summary>An idle pair searches rarely, so new traffic through a relay starts the search again.</summary>
+    public void NoteTraffic(bool isBusy, TimeSpan now)
+    {
+        if (isBusy && !IsBusy && !IsDirect)
+        {
+            _search.Restart(now);
+        }
+
+        IsBusy = isBusy;
+    }
+
     /// <summary>Takes the candidates from the catalog.</summary>
     public void NoteCandidates(ValueList<IPEndPoint> published, TimeSpan now)
     {
-        if (!published.Equals(_published))
+        if (!published.Equals(_search.Published))
         {
-            _published = published;
+            _search.Published = published;
             Hurry(now);
         }
     }
@@ -166,29 +182,29 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     /// <summary>Probes the present path in the next round, and starts the search for a better one again.</summary>
     public void Hurry(TimeSpan now)
     {
-        _searchSince = _searchAt = now;
-        Queue(Current, now);
+        _search.Restart(now);
+        _trials.Queue(Current, now);
     }
 
     /// <summary>Probes every endpoint that works, even if it was asked just now, because the peer waits for news of this node.</summary>
-    public void Repeat(TimeSpan now) => _due.AddRange(_trials.Values.Where(t => t == Current || t.Works(now)).Except(_due).ToArray());
+    public void Repeat(TimeSpan now) => _trials.QueueWorking(now);
 
     /// <summary>Probes the public IPv4 candidates from time to time, only to learn how this node looks from there.</summary>
     public void AskForSeen(TimeSpan now)
     {
-        foreach (IPEndPoint candidate in _published.Where(Trial.IsPublicIpv4))
+        foreach (IPEndPoint candidate in _search.Published.Where(Trial.IsPublicIpv4))
         {
-            Trial trial = TrialOf(candidate);
+            Trial trial = _trials.Of(candidate);
             if (!trial.WasAskedWithin(SearchPauseMax, now))
             {
-                Queue(trial, now);
+                _trials.Queue(trial, now);
             }
         }
     }
 
     /// <summary>Returns the endpoints from which the peer receives this node's questions on direct paths.</summary>
     public IEnumerable<IPEndPoint> Seen(TimeSpan now) =>
-        from trial in _trials.Values
+        from trial in _trials.All
         let isRecent = trial == Current ? Answers(now) : now - trial.AnsweredAt < 2 * SearchPauseMax
         where trial.Relay is null && trial.Seen is not null && isRecent
         select trial.Seen;
@@ -209,7 +225,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
             return;
         }
 
-        Trial next = TrialOf(endpoint);
+        Trial next = _trials.Of(endpoint);
         if (next.Kind > Current?.Kind)
         {
             bool hasCrossed = now - _chosenAt < CrossingTime;
@@ -218,34 +234,41 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         }
 
         Use(next, now);
-        Queue(Current, now);
+        _trials.Queue(Current, now);
     }
 
     /// <param name="candidates">Not empty if the peer searches.</param>
     public void NoteQuestion(IPEndPoint source, ValueList<IPEndPoint> candidates, TimeSpan now)
     {
-        Trial trial = TrialOf(source);
+        Trial trial = _trials.Of(source);
+        bool isNewSource = trial.HeardAt is null;
         trial.HeardAt = now;
-        if (AwaitsDevices(trial, now) || budget.IsStrained(now))
+        if (AwaitsDevices(trial, now) || _budget.IsStrained(now))
         {
             return;
         }
 
+        if (isNewSource && trial.Relay is null)
+        {
+            // The peer may have another public address, and an idle path would not be asked for a long time.
+            _trials.Queue(Current, now);
+        }
+
         if (_isLost || trial.Kind < Current?.Kind || (trial != Current && candidates is not []))
         {
-            Queue(trial, now);
+            _trials.Queue(trial, now);
         }
 
         if (candidates is not [])
         {
             // The peer may have lost the present path, and this node may not ask it for a long time.
-            _told = candidates;
-            Queue(Current, now);
-            foreach (Trial told in candidates.Select(TrialOf))
+            _search.Told = candidates;
+            _trials.Queue(Current, now);
+            foreach (Trial told in candidates.Select(_trials.Of))
             {
                 if (_isLost || (told.Kind <= Current?.Kind && !told.WasAskedWithin(MappingTime, now)))
                 {
-                    Queue(told, now);
+                    _trials.Queue(told, now);
                 }
             }
         }
@@ -253,10 +276,10 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
 
     public Trial NoteAnswer(IPEndPoint asked, TimeSpan askedAt, TimeSpan now)
     {
-        Trial trial = TrialOf(asked);
+        Trial trial = _trials.Of(asked);
         if (trial.IsLateAfter(now - askedAt))
         {
-            budget.NoteLateAnswer(now);
+            _budget.NoteLateAnswer(now);
         }
 
         trial.NoteAnswer(askedAt, now);
@@ -267,30 +290,29 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     /// <summary>Forgets an address that this node no longer has outside of its NAT.</summary>
     public void ForgetSeen(IPAddress old)
     {
-        foreach (Trial trial in _trials.Values.Where(t => old.Equals(t.Seen?.Address)))
+        foreach (Trial trial in _trials.All.Where(t => old.Equals(t.Seen?.Address)))
         {
             trial.Seen = null;
         }
     }
 
     /// <summary>Chooses the endpoint, and returns what must be probed.</summary>
-    /// <param name="interval">The pause between two probes of a path that works.</param>
-    /// <param name="isShared">True if the peers take turns with these probes.</param>
+    /// <param name="turns">Says how often a path that works is probed.</param>
     /// <param name="relays">The nodes that can relay for this node.</param>
-    public Questions Advance(TimeSpan now, TimeSpan interval, bool isShared, IReadOnlyList<IPAddress> relays)
+    public Questions Advance(TimeSpan now, Turns turns, IReadOnlyList<IPAddress> relays)
     {
         bool isLost = Current is null || Current.IsLate(now) || Current.IsBlocked(now);
         if (isLost && !_isLost)
         {
             // Earlier answers on other paths say nothing now: the peer's daemon may have stopped since.
-            ResetStreaks();
-            _searchSince = _searchAt = now;
+            _trials.ResetStreaks();
+            _search.Restart(now);
         }
 
         _isLost = isLost;
         if (Current?.HasFailed(now) == true && now - (Current.AnsweredAt ?? _chosenAt) >= BlocksEndAfter)
         {
-            foreach (Trial trial in _trials.Values)
+            foreach (Trial trial in _trials.All)
             {
                 trial.EndBlock();
             }
@@ -302,68 +324,42 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
             Current.Unblock();
         }
 
-        bool isSearch = now >= _searchAt && (isLost || Current!.Kind != PathKind.Private)
-            && (IsFirstRound || budget.TryTakeRound(now, isRepair: isLost && Current is not null));
+        bool isSearch = _search.IsDue(now) && (isLost || Current!.Kind != PathKind.Private)
+            && (_search.IsFirstRound || _budget.TryTakeRound(now, isRepair: isLost && Current is not null));
         if (isSearch)
         {
-            Search(now, interval, relays);
+            Search(now, turns.Interval, relays);
         }
 
         Decide(now, relays);
-        if (Current is not null && !_isLost && !Current.WasAskedWithin(interval, now) && (!isShared || budget.TryTakeRoutine(now)))
+        bool isRoutine = !_trials.HasDue && !_isLost;
+        if (Current is not null && !_isLost && !Current.WasAskedWithin(turns.Interval, now) && turns.TryTake(now))
         {
-            Queue(Current, now);
+            _trials.Queue(Current, now);
         }
 
-        if (_due.Count == 0)
-        {
-            return new Questions([], IsSearch: false);
-        }
-
-        foreach (Trial trial in _due)
-        {
-            trial.NoteQuestion(now);
-        }
-
-        IPEndPoint[] due = [.. _due.Select(trial => trial.Endpoint)];
-        _due.Clear();
-        return new Questions(due, isSearch);
+        return new Questions(_trials.TakeDue(now), isSearch, isRoutine);
     }
 
     private void Search(TimeSpan now, TimeSpan interval, IReadOnlyList<IPAddress> relays)
     {
-        TimeSpan longest = !_isLost && IsDirect ? ImprovePauseMax : Max(SearchPauseMax, interval);
-        TimeSpan pause = Max(Trial.Pace, (now - _searchSince) / 2);
-        _searchAt = now + (pause < longest ? pause : longest);
-
-        IPEndPoint[] callers = [.. _trials.Values.Where(t => t.Relay is null && now - t.HeardAt < CallerMemory).Select(t => t.Endpoint)];
-        IPEndPoint[] wanted = [.. _published.Concat(_told).Concat(callers).Concat(NextRelayed(now, relays)).Where(IsWorthAsking)];
-        _rounds++;
+        TimeSpan pauseMax = !_isLost && IsDirect ? ImprovePauseMax : SearchPauseMax;
+        bool mayRelay = Port != 0 && !MeshAddresses.IsTemporary(Address) && !_trials.All.Any(t => AwaitsDevices(t, now));
+        var inMesh = new IPEndPoint(Address, Port);
+        IPEndPoint[] round = _search.TakeRound(now, pauseMax > interval ? pauseMax : interval, mayRelay ? relays : [], inMesh);
+        IPEndPoint[] wanted = [.. round.Where(IsWorthAsking)];
         foreach (IPEndPoint endpoint in wanted)
         {
-            Queue(TrialOf(endpoint), now);
+            _trials.Queue(_trials.Of(endpoint), now);
         }
 
         // The question on the present path tells the peer to probe at the same time, which opens two NAT routers for each other.
         if (_isLost || wanted.Length > 0)
         {
-            Queue(Current, now);
+            _trials.Queue(Current, now);
         }
 
         bool IsWorthAsking(IPEndPoint endpoint) => _isLost || Trial.KindOf(endpoint) < Current!.Kind;
-    }
-
-    /// <summary>Returns the endpoints through the relays whose turn it is in this round.</summary>
-    private IEnumerable<IPEndPoint> NextRelayed(TimeSpan now, IReadOnlyList<IPAddress> relays)
-    {
-        if (Port == 0 || IsFirstRound || MeshAddresses.IsTemporary(Address) || _trials.Values.Any(t => AwaitsDevices(t, now)))
-        {
-            return [];
-        }
-
-        IPAddress[] others = [.. relays.Where(relay => !relay.Equals(Address))];
-        return Enumerable.Range(RelaysPerRound * _rounds, Math.Min(RelaysPerRound, others.Length))
-            .Select(turn => new IPEndPoint(MeshAddresses.Via(others[turn % others.Length], Address), Port));
     }
 
     private void Decide(TimeSpan now, IReadOnlyList<IPAddress> relays)
@@ -371,10 +367,10 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         Trial? best = BestOther(now, relays);
         if (best is null)
         {
-            IPEndPoint? guess = Current is null && now - AnsweredAt >= GuessAfter ? _published.FirstOrDefault(IsPublic) : null;
+            IPEndPoint? guess = Current is null && now - AnsweredAt >= GuessAfter ? _search.Published.FirstOrDefault(IsPublic) : null;
             if (guess is not null)
             {
-                Choose(TrialOf(guess), now);
+                Choose(_trials.Of(guess), now);
             }
 
             return;
@@ -397,15 +393,15 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
         }
 
         // A failed path is replaced also under strain, because one slow peer can cause that for hours.
-        if (AwaitsDevices(best, now) || (budget.IsStrained(now) && Current?.HasFailed(now) != true))
+        if (AwaitsDevices(best, now) || (_budget.IsStrained(now) && Current?.HasFailed(now) != true))
         {
             return;
         }
 
-        Queue(best, now);
+        _trials.Queue(best, now);
         if (_isLost)
         {
-            Queue(Current, now);
+            _trials.Queue(Current, now);
         }
 
         static bool IsPublic(IPEndPoint endpoint) => Trial.KindOf(endpoint) == PathKind.Public;
@@ -420,7 +416,7 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
     private Trial? BestOther(TimeSpan now, IReadOnlyList<IPAddress> relays)
     {
         Trial? best = null;
-        foreach (Trial trial in _trials.Values)
+        foreach (Trial trial in _trials.All)
         {
             bool isOption = trial != Current && trial.Works(now) && !trial.IsBlocked(now) && (_isLost || trial.Kind < Current!.Kind)
                 && (trial.Relay is null || relays.Contains(trial.Relay));
@@ -452,46 +448,10 @@ internal sealed class PeerPath(NodeId node, IPAddress address, WireguardKey? key
 
     private void Use(Trial next, TimeSpan now)
     {
-        Current = next;
+        _trials.Use(next);
         Tunnel.Restart(isRetry: next.WasBlocked);
-        ResetStreaks();
         _isLost = next.IsLate(now);
-        _chosenAt = _searchSince = now;
-        _searchAt = now + Trial.Pace;
+        _chosenAt = now;
+        _search.Restart(now, delay: Trial.Pace);
     }
-
-    /// <summary>Makes the other endpoints prove anew that they work.</summary>
-    private void ResetStreaks()
-    {
-        foreach (Trial other in _trials.Values.Where(t => t != Current))
-        {
-            other.Streak = 0;
-        }
-    }
-
-    private void Queue(Trial? trial, TimeSpan now)
-    {
-        bool isUsable = trial is not null && (trial == Current || !trial.IsBlocked(now));
-        if (isUsable && !trial!.WasAskedWithin(Trial.Pace, now) && !_due.Contains(trial))
-        {
-            _due.Add(trial);
-        }
-    }
-
-    private Trial TrialOf(IPEndPoint endpoint)
-    {
-        if (_trials.TryGetValue(endpoint, out Trial? known))
-        {
-            return known;
-        }
-
-        if (_trials.Count >= TrialsMax)
-        {
-            _trials.Remove(_trials.Values.Where(t => t != Current).MinBy(t => (t.AnsweredAt, t.HeardAt))!.Endpoint);
-        }
-
-        return _trials[endpoint] = new Trial(endpoint);
-    }
-
-    private static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;
 }

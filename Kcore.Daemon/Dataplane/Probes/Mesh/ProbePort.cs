@@ -197,7 +197,11 @@ internal sealed class ProbePort : IDisposable
             _keysOfPeers[probe.From.Node] = keyId;
             _senders[datagram.Value.Source.Address] = datagram.Value.Destination;
             MeshProbe? answer = receive(probe, datagram.Value.Source);
-            if (answer is not null)
+            if (answer?.UsesOtherPort == true)
+            {
+                SendFromOtherPort(datagram.Value.Source, datagram.Value.Destination, _seal.Seal(answer, keyId));
+            }
+            else if (answer is not null)
             {
                 // A NAT router passes the answer only from the address to which the question has gone.
                 Send(datagram.Value.Source, datagram.Value.Destination, _seal.Seal(answer, keyId));
@@ -219,6 +223,20 @@ internal sealed class ProbePort : IDisposable
 
         RouteInfo? route = _kernel.FindRoute(to);
         return route is { Gateway: not null, LinkIndex: not null } && publicNics.Contains(_kernel.FindLink(route.LinkIndex.Value)?.Name);
+    }
+
+    private void SendFromOtherPort(IPEndPoint to, IPAddress from, byte[] datagram)
+    {
+        try
+        {
+            using Socket socket = _home.Run(() => new Socket(to.AddressFamily, SocketType.Dgram, ProtocolType.Udp) { Blocking = false });
+            socket.Bind(new IPEndPoint(from, 0));
+            socket.SendTo(datagram, to);
+        }
+        catch (SocketException)
+        {
+            // The peer then keeps its keepalive.
+        }
     }
 
     private void Send(IPEndPoint to, IPAddress? from, byte[] datagram)

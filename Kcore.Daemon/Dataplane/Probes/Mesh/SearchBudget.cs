@@ -1,7 +1,7 @@
 namespace Kcore.Daemon.Dataplane.Probes.Mesh;
 
 /// <summary>
-/// Limits the probes of one node. An answer that arrives late shows overload and not a broken path, so it lowers the limits. Otherwise
+/// Limits the searches of one node. An answer that arrives late shows overload and not a broken path, so it lowers the limits. Otherwise
 /// each late answer would start a search that makes the next ones later. Pure.
 /// </summary>
 internal sealed class SearchBudget
@@ -13,31 +13,15 @@ internal sealed class SearchBudget
 
     private static readonly TimeSpan StrainTime = TimeSpan.FromSeconds(2);
 
-    /// <summary>A little less than the time between two ticks.</summary>
-    private static readonly TimeSpan RoutinePause = TimeSpan.FromMilliseconds(200);
-
     private double _rate = RepairRate;
     private double _repairs = Burst;
     private double _others = Burst;
     private TimeSpan? _filledAt;
     private TimeSpan _strainedUntil;
-    private TimeSpan _routineAt;
 
     public bool IsStrained(TimeSpan now) => now < _strainedUntil;
 
     public void NoteLateAnswer(TimeSpan now) => (_strainedUntil, _rate) = (now + StrainTime, StrainedRate);
-
-    /// <summary>Allows one probe of a working path in each tick, so that those of all peers spread over their interval.</summary>
-    public bool TryTakeRoutine(TimeSpan now)
-    {
-        if (now < _routineAt)
-        {
-            return false;
-        }
-
-        _routineAt = now + RoutinePause;
-        return true;
-    }
 
     /// <param name="isRepair">True for a path that has worked. Searches for better paths cannot use up the rounds for these.</param>
     public bool TryTakeRound(TimeSpan now, bool isRepair)

@@ -26,7 +26,7 @@ internal sealed class TunnelCheck
     public bool IsSilent { get; private set; }
 
     /// <summary>True if the path must be probed each second, because each of its answers causes a question through the tunnel.</summary>
-    public bool IsUnderWay => _misses > 0 || _isRetry;
+    public bool IsUnderWay => _isDoubted || _isRetry;
 
     public bool HasFailed => _misses >= (_isRetry ? RetryMissesMax : MissesMax);
 

@@ -61,6 +61,10 @@ const Defaults = ({ cluster: { defaultEncryption = "none", pathMtu, mesh } }: Pr
       <Fact name="Mesh" action={mesh?.state !== "changing" && change("the mesh", <ChangeMesh initial={mesh?.state ?? "off"} />)}>
         {!mesh || mesh.state === "off" ? "Off" : `${wordOf(mesh.state)}, UDP port ${mesh.port}`}
       </Fact>
+      <Fact name="Range of the mesh"
+        action={mesh?.state !== "changing" && change("the range", <ChangeSetting setting="meshRange" initial={mesh?.range ?? ""} />)}>
+        {mesh?.range ?? "Automatic"}
+      </Fact>
     </Facts>
     {mesh?.problem && <Warning>Mesh: {mesh.problem}</Warning>}
   </Card>

@@ -24,6 +24,10 @@ const TEXTS = {
     title: "URL of the web UI", label: "URL", words: ["set", "cluster", "--url"],
     hint: "A name in the DNS or a reverse proxy, such as https://kcore.example.org. Login links use it. Empty removes it.",
   },
+  meshRange: {
+    title: "Range of the mesh", label: "IPv4 range", words: ["set", "cluster", "--mesh-range"],
+    hint: "A private range of /17 for the nodes. A change stops traffic between hosts for a moment. Empty lets the next switch choose.",
+  },
   pathMtu: {
     title: "Path MTU", label: "Bytes", words: ["cluster", "set", "path-mtu"],
     hint: "The largest packet that all paths between the hosts carry. Overlays derive their MTU from it. Empty uses the MTU of each host.",
@@ -40,9 +44,10 @@ async function save(title: string, request: Schema<"ClusterSettingsRequest">) {
 interface SettingProps { setting: Setting; initial: string; proposed?: string; isInUse?: boolean }
 
 export function ChangeSetting({ setting, initial, proposed = initial, isInUse }: SettingProps) {
+  const unset = setting === "meshRange" ? "auto" : "off";
   const { values, field, changes, isChanged } =
-    useEdit({ [setting]: initial }, all => ({ [setting]: all[setting] || "off" }), { [setting]: proposed });
-  const { title, label, hint, words } = TEXTS[setting], value = values[setting] || "off";
+    useEdit({ [setting]: initial }, all => ({ [setting]: all[setting] || unset }), { [setting]: proposed });
+  const { title, label, hint, words } = TEXTS[setting], value = values[setting] || unset;
   return (
     <Dialog title={title} submit="Save" command={command("kctl", ...words, value)} disabled={!isChanged}
       onSubmit={() => save(title, changes)}>

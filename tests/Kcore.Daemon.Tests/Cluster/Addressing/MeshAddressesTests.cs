@@ -8,7 +8,7 @@ public sealed class MeshAddressesTests
 {
     [Fact]
     public void A_node_has_the_same_number_in_each_range() =>
-        Assert.Equal(IPAddress.Parse("198.18.1.2"), MeshAddresses.In(MeshAddresses.Range, IPAddress.Parse("100.127.193.2")));
+        Assert.Equal(IPAddress.Parse("198.18.1.2"), MeshAddresses.In(MeshAddresses.DefaultRange, IPAddress.Parse("100.127.193.2")));
 
     [Theory]
     [InlineData("198.18.0.1", "198.18.0.2", "240.0.64.2")]
@@ -21,7 +21,7 @@ public sealed class MeshAddressesTests
 
         Assert.Equal(expected, via.ToString());
         Assert.Equal(relay, MeshAddresses.RelayOf(via)?.ToString());
-        Assert.Equal(node, MeshAddresses.In(MeshAddresses.Range, via).ToString());
+        Assert.Equal(node, MeshAddresses.In(MeshAddresses.DefaultRange, via).ToString());
         Assert.True(MeshAddresses.RangeOfRelay(IPAddress.Parse(relay)).Contains(via));
     }
 
@@ -35,7 +35,9 @@ public sealed class MeshAddressesTests
     [InlineData("198.18.63.255", false)]
     [InlineData("198.18.64.0", true)]
     [InlineData("198.18.127.254", true)]
-    [InlineData("198.18.128.0", false)]
+    [InlineData("10.1.128.1", false)]
+    [InlineData("10.1.192.1", true)]
+    [InlineData("fd00::ffff", false)]
     public void The_upper_half_of_the_range_is_temporary(string address, bool isTemporary) =>
         Assert.Equal(isTemporary, MeshAddresses.IsTemporary(IPAddress.Parse(address)));
 

@@ -58,7 +58,7 @@ public sealed class LostDeviceKernelTests
     {
         await using KernelLab lab = new();
         LabNode node = lab.AddNode(1);
-        KernelLab.Ip(node.Namespace, $"route add unreachable {MeshAddresses.Range} metric 1");
+        KernelLab.Ip(node.Namespace, $"route add unreachable {MeshAddresses.DefaultRange} metric 1");
         string before = Unreachable(node);
         node.Start();
         await node.ConvergeAsync(Intent(node, isInMesh));

@@ -14,6 +14,7 @@ public sealed class ClusterMemberTests
         ["https"] = [],
         ["address"] = [],
         ["mesh"] = [],
+        ["meshRange"] = ["10.77.0.0/17", "10.77.128.0/17"],
         ["url"] = ["https://kcore.example.org", "https://kcore.example.org:8443"],
         ["links"] = ["10.99.0.0/24", "10.99.0.0/23"],
         ["requireTotp"] = ["on", "off"],

@@ -1,7 +1,9 @@
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Mesh.Membership;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
@@ -12,6 +14,9 @@ namespace Kcore.Daemon.Tests.Dataplane.Mesh.Membership;
 public sealed class MeshChangeTests
 {
     private const ulong Step = 10;
+    private const string Proxy = "a proxy";
+
+    private static readonly IPNetwork Other = IPNetwork.Parse("10.77.0.0/17");
 
     [Theory]
     [InlineData("Preparing", "Entering")]
@@ -98,30 +103,58 @@ public sealed class MeshChangeTests
         Assert.Equal(success, MeshSetting.Of(merged.View, cluster: 1));
     }
 
+    [Fact]
+    public void The_range_changes_in_two_steps_and_the_second_one_waits_for_a_lost_node()
+    {
+        MeshSetting testing = At("TestingRange") with { OtherRange = Other, IsRangeFixed = true };
+
+        MeshSetting changing = MeshChange.Next(testing, CatalogWith(testing), TimeSpan.Zero)!;
+
+        Assert.Equal((MeshMode.ChangingRange, Other, testing.Range), (changing.Mode, changing.Range, changing.OtherRange));
+        Assert.Null(MeshChange.Next(changing, CatalogWith(testing), 10 * MeshChange.StepTimeout));
+        Assert.Null(MeshChange.Next(changing, CatalogWith(changing, status: MemberStatus.Dead), 10 * MeshChange.StepTimeout));
+        MeshSetting done = MeshChange.Next(changing, CatalogWith(changing), TimeSpan.Zero)!;
+        Assert.Equal((MeshMode.On, Other, null), (done.Mode, done.Range, done.OtherRange));
+    }
+
+    [Theory]
+    [InlineData("Preparing", false, "Preparing,10.198.0.0/17,auto,")]
+    [InlineData("Preparing", true, "Off,198.18.0.0/17,fixed, a proxy")]
+    [InlineData("TestingRange", true, "On,198.18.0.0/17,fixed, a proxy")]
+    public void A_used_range_leads_to_the_next_one_at_once_unless_a_user_has_set_it(string mode, bool isFixed, string expected)
+    {
+        MeshSetting setting = At(mode) with { IsRangeFixed = isFixed, OtherRange = mode == "Preparing" ? null : Other };
+
+        MeshSetting? next = MeshChange.Next(setting, CatalogWith(setting, obstacle: Proxy), TimeSpan.Zero);
+
+        Assert.Equal((expected, Step + 1), (next?.Value, next?.Step));
+    }
+
     private static MeshSetting At(string mode) => new(Enum.Parse<MeshMode>(mode), Step);
 
     private static CatalogSnapshot CatalogWith(
         MeshSetting setting, bool isReady = true, MemberStatus status = MemberStatus.Alive, string? obstacle = null)
     {
-        bool isInMesh = setting.IsAdvertised == isReady;
-        var test = new MeshTestFact(isReady ? Step : Step - 1, obstacle);
+        IPNetwork? ofA = setting.IsAdvertised ? setting.Range : null, ofB = setting.IsAdvertised == isReady ? setting.Range : null;
+        var test = new MeshTestFact(isReady ? Step : Step - 1, obstacle) { IsRangeInUse = obstacle == Proxy };
         return Snapshot(
-            [.. FactsOf(A, setting.IsAdvertised, new MeshTestFact(Step, Obstacle: null)), .. FactsOf(B, isInMesh, test)],
-            MemberAt(A, setting.IsAdvertised, MemberStatus.Alive),
-            MemberAt(B, isInMesh, status));
+            [.. FactsOf(A, ofA, new MeshTestFact(Step, Obstacle: null)), .. FactsOf(B, ofB, test)],
+            MemberAt(A, ofA, MemberStatus.Alive),
+            MemberAt(B, ofB, status));
     }
 
-    private static IPAddress AddressOf(NodeId node, bool isInMesh) =>
-        IPAddress.Parse($"{(isInMesh ? "198.18.0" : "192.0.2")}.{node.Value}");
+    private static IPAddress AddressOf(NodeId node, IPNetwork? range) =>
+        MeshAddresses.In(range ?? IPNetwork.Parse("192.0.2.0/24"), Ipv4.ToAddress((uint)node.Value));
 
-    private static Member MemberAt(NodeId node, bool isInMesh, MemberStatus status) =>
-        Member(node, status) with { Endpoint = new IPEndPoint(AddressOf(node, isInMesh), 7946) };
+    private static Member MemberAt(NodeId node, IPNetwork? range, MemberStatus status) =>
+        Member(node, status) with { Endpoint = new IPEndPoint(AddressOf(node, range), 7946) };
 
-    private static IEnumerable<CatalogEntry> FactsOf(NodeId node, bool isInMesh, MeshTestFact test)
+    private static IEnumerable<CatalogEntry> FactsOf(NodeId node, IPNetwork? range, MeshTestFact test)
     {
-        var fact = new NodeFact(Member(node).Name, AddressOf(node, isInMesh), false, "0.4.0", 1500, "eth0", false)
+        var fact = new NodeFact(Member(node).Name, AddressOf(node, range), false, "0.4.0", 1500, "eth0", false)
         {
-            AddressBesideMesh = isInMesh ? AddressOf(node, isInMesh: false) : null,
+            AddressBesideMesh = range is null ? null : AddressOf(node, range: null),
+            Level = (int)KcoreRelease.Unreleased,
         };
         return new object[] { fact, test }.Select(FactCodec.Publish)
             .Select(write => Entry(node, write.Key, (FactKind)write.Kind, write.Value));

@@ -25,7 +25,8 @@ internal sealed partial class MeshSimulation
 
     public static IPEndPoint? EndpointOf(SimulatedHost from, SimulatedHost to) => from.Device?.PeerOf(to.Key)?.Info.Endpoint;
 
-    public static void SendData(SimulatedHost from, SimulatedHost to) => from.Device?.Send(to.MeshAddress, payload: "data");
+    public static void SendData(SimulatedHost from, SimulatedHost to) =>
+        from.Device?.Send(MeshAddresses.Moved(to.MeshAddress, to.Range), payload: "data");
 
     /// <summary>The oracle. It assumes that each host can learn its outer endpoint from a server.</summary>
     public bool HasDirectPath(SimulatedHost a, SimulatedHost b)

@@ -55,6 +55,9 @@ internal sealed partial class MeshSimulation
     /// <summary>The number of questions that all nodes have sent.</summary>
     public long Questions { get; set; }
 
+    /// <summary>The number of packets that all hosts have sent: probes, gossip, keepalives and handshakes.</summary>
+    public long Packets { get; set; }
+
     /// <summary>The time for which each packet that arrives occupies the one CPU of all hosts. With zero, no packet waits.</summary>
     public TimeSpan CpuPerPacket { get; init; }
 
@@ -211,6 +214,7 @@ internal sealed partial class MeshSimulation
             return;
         }
 
+        Packets += IsTracing ? 0 : 1;
         SimulatedRouter? router = Routers.GetValueOrDefault(to.Address);
         bool isLocal = !isIpv6 && IsInOffice(to.Address);
         SimulatedHost? target =

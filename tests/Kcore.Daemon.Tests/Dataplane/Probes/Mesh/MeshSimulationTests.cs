@@ -115,6 +115,30 @@ public sealed class MeshSimulationTests(ITestOutputHelper output)
         world.Converge(limit: 330 * Second);
     });
 
+    [Fact]
+    public void A_member_that_has_missed_a_change_of_the_range_is_still_reached() => ForSeeds(4, seed =>
+    {
+        var world = new MeshSimulation(seed, size: 6, servers: 2);
+        world.Hosts.Skip(1).ToList().ForEach(host => host.Range = IPNetwork.Parse("10.198.0.0/17"));
+        world.Run(5 * Second);
+
+        world.Converge(Limit);
+    });
+
+    [Fact]
+    public void A_pair_with_traffic_among_30_nodes_leaves_a_cut_path_within_3_seconds() => ForSeeds(2, seed =>
+    {
+        var world = new MeshSimulation(seed, size: 30, servers: 0, isLan: true);
+        (SimulatedHost a, SimulatedHost b) = (world.Hosts[0], world.Hosts[1]);
+        world.Repeat(Second / 20, () => true, () => MeshSimulation.SendData(a, b));
+        world.Run(30 * Second);
+
+        world.Begin("a cut");
+        world.Cut(a, b);
+
+        world.Reconnect(limit: 3 * Second);
+    });
+
     private static void ForSeeds(int count, Action<int> run)
     {
         IEnumerable<int> seeds = Enumerable.Range(1, count * Rounds);

@@ -117,7 +117,7 @@ public sealed class PathFinderTests
         Assert.InRange(allocated / Rounds, 0, 4000);
     }
 
-    private static IPAddress AddressOf(int number) => MeshAddresses.In(MeshAddresses.Range, Ipv4.ToAddress((uint)number));
+    private static IPAddress AddressOf(int number) => MeshAddresses.In(MeshAddresses.DefaultRange, Ipv4.ToAddress((uint)number));
 
     private static IPEndPoint EndpointOf(int number) => new(IPAddress.Parse($"fd00::{number}"), MeshIntent.Port);
 

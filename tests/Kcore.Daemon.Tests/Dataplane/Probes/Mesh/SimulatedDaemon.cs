@@ -19,6 +19,7 @@ internal sealed class SimulatedDaemon
     private ValueList<MeshRoute> _reported = [];
     private MeshRoutes? _applied;
     private TimeSpan _readAt;
+    private TimeSpan _tickedAt;
     private int _readVersion;
     private bool _isApplying;
     private bool _hasMetMember;
@@ -38,7 +39,7 @@ internal sealed class SimulatedDaemon
     public void Start()
     {
         Observe();
-        _world.Repeat(Trial.Pace, () => IsRunning, Tick);
+        _world.Repeat(Trial.Pace, () => IsRunning, TickIfDue);
         _world.Repeat(DevicePoll, () => IsRunning, Configure);
     }
 
@@ -51,6 +52,7 @@ internal sealed class SimulatedDaemon
         var card = new MeshCard(_host.Id, "node", Cluster: 1, isMember ? MeshStance.On : MeshStance.Seeking, GossipPort: 7946)
         {
             Address = address,
+            Range = _host.Range,
             Key = address is null ? null : _host.Key,
         };
         CatalogRow[] others = [.. _host.Catalog.OfType<CatalogRow>().Where(row => row.Member.Node != _host.Id)];
@@ -102,10 +104,15 @@ internal sealed class SimulatedDaemon
         _host.Send(to, probe);
     }
 
-    private void Tick()
+    private void TickIfDue()
     {
-        Finder.Tick(_world.Now);
-        ApplySoon();
+        if (_world.Now >= _tickedAt + Finder.PauseAfter(_tickedAt))
+        {
+            _tickedAt = _world.Now;
+            Finder.Tick(_world.Now);
+            ApplySoon();
+        }
+
         CatalogRow? row = OwnRow;
         if (row is null && !_hasMetMember && Finder.Greetings.Any())
         {
@@ -156,7 +163,7 @@ internal sealed class SimulatedDaemon
             .. from route in routes.Peers
                let peer = _device.PeerOf(route.Key)
                where peer is not null
-               select route with { Endpoint = peer.Info.Endpoint, IsSilent = _counters[peer.Key].IsSilent },
+               select _counters[peer.Key].Report(route, peer.Info.Endpoint),
         ];
         if (!present.Equals(_reported))
         {

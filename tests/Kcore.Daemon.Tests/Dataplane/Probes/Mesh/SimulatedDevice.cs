@@ -10,12 +10,16 @@ namespace Kcore.Daemon.Tests.Dataplane.Probes.Mesh;
 internal sealed record InnerPacket(IPAddress Source, IPAddress Destination, object Payload);
 
 /// <param name="Inner">Null in a keepalive.</param>
-internal sealed record WireguardPacket(WireguardKey From, WireguardKey To, InnerPacket? Inner);
+internal sealed record WireguardPacket(WireguardKey From, WireguardKey To, InnerPacket? Inner, TimeSpan? SessionAt);
 
-/// <summary>A WireGuard device with routes, roaming, keepalives and allowed addresses, but without handshakes.</summary>
+/// <summary>A WireGuard device with routes, roaming, keepalives and allowed addresses. Handshakes only count as packets.</summary>
 internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
 {
     private const int RelayPrefix = 18, WrappingsMax = 4;
+    private const uint KeepaliveBytes = 32, DataBytes = 128;
+
+    /// <summary>REKEY_AFTER_TIME and KEEPALIVE_TIMEOUT of WireGuard's paper.</summary>
+    private static readonly TimeSpan SessionTime = TimeSpan.FromSeconds(120), PassiveKeepalive = TimeSpan.FromSeconds(10);
 
     private readonly Dictionary<WireguardKey, Peer> _peers = [];
     private readonly Dictionary<(uint Base, int Prefix), Peer> _allowed = [];
@@ -23,6 +27,7 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
     /// <summary>The address of this host in each relay range to which it has a route.</summary>
     private readonly Dictionary<uint, IPAddress> _ranges = [];
 
+    private HashSet<IPAddress> _addresses = [];
     private int _wrappings;
 
     /// <summary>All devices have this pair for <see cref="MeshPlan"/>, because a real one is slow to compute.</summary>
@@ -37,17 +42,18 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
 
     public Peer? PeerOf(WireguardKey key) => _peers.GetValueOrDefault(key);
 
-    public WireguardInfo Read() => new(Pair.Secret, SimulatedHost.Port, [.. _peers.Values.Select(peer => peer.Info)]);
+    public WireguardInfo Read() => new(Pair.Secret, SimulatedHost.Port, [.. _peers.Values.Select(peer => peer.Counted)]);
 
     public void Apply(MeshIntent mesh, WireguardChange change)
     {
         Address = mesh.Address;
+        _addresses = [mesh.Address, .. mesh.Further.Where(address => !MeshAddresses.IsRelayed(address))];
         if (!mesh.Undecided.Contains(MeshAddresses.RelayRange))
         {
             _ranges.Clear();
         }
 
-        foreach (IPAddress address in mesh.Further)
+        foreach (IPAddress address in mesh.Further.Where(MeshAddresses.IsRelayed))
         {
             _ranges[RangeOf(address)] = address;
         }
@@ -62,7 +68,7 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
     {
         foreach (Peer peer in _peers.Values)
         {
-            if (world.Now >= peer.KeepaliveAt)
+            if (world.Now >= peer.KeepaliveAt || world.Now >= peer.AnswerAt)
             {
                 Encrypt(peer, inner: null);
             }
@@ -88,7 +94,9 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
 
         if (!world.IsTracing)
         {
-            peer.Received++;
+            peer.Received += packet.Inner is null ? KeepaliveBytes : DataBytes;
+            peer.AnswerAt ??= packet.Inner is null ? null : world.Now + PassiveKeepalive;
+            peer.SessionAt = packet.SessionAt > peer.SessionAt || peer.SessionAt is null ? packet.SessionAt : peer.SessionAt;
             Move(peer, source, isRoaming: true);
         }
 
@@ -98,7 +106,7 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
             return;
         }
 
-        if (inner.Destination.Equals(Address))
+        if (_addresses.Contains(inner.Destination))
         {
             host.ReceiveInside(inner);
             return;
@@ -148,6 +156,11 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
         if (wanted.Keepalive is not null)
         {
             peer.Info = peer.Info with { Keepalive = wanted.Keepalive.Value };
+            peer.KeepaliveAt = null;
+        }
+
+        if (wanted.Keepalive > 0)
+        {
             Encrypt(peer, inner: null);
         }
 
@@ -183,19 +196,30 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
             return;
         }
 
-        if (!world.IsTracing && peer.Info.Keepalive > 0)
+        if (!world.IsTracing)
         {
-            peer.KeepaliveAt = world.Now + TimeSpan.FromSeconds(peer.Info.Keepalive);
+            NoteSent(peer, inner is null ? KeepaliveBytes : DataBytes);
         }
 
-        peer.Sent += world.IsTracing ? 0u : 1u;
         if (++_wrappings > WrappingsMax)
         {
             world.Fail($"a loop of relays: {host} wraps a packet again and again, now for {peer.Info.Endpoint}");
         }
 
-        host.Send(peer.Info.Endpoint, new WireguardPacket(host.Key, peer.Key, inner));
+        host.Send(peer.Info.Endpoint, new WireguardPacket(host.Key, peer.Key, inner, peer.SessionAt));
         _wrappings--;
+    }
+
+    private void NoteSent(Peer peer, uint bytes)
+    {
+        peer.KeepaliveAt = peer.Info.Keepalive > 0 ? world.Now + TimeSpan.FromSeconds(peer.Info.Keepalive) : null;
+        peer.AnswerAt = null;
+        peer.Sent += bytes;
+        if (peer.SessionAt is null || world.Now - peer.SessionAt >= SessionTime)
+        {
+            peer.SessionAt = world.Now;
+            world.Packets += 2;
+        }
     }
 
     internal sealed class Peer(WireguardKey key)
@@ -208,8 +232,18 @@ internal sealed class SimulatedDevice(MeshSimulation world, SimulatedHost host)
 
         public ulong Sent { get; set; }
 
-        public WireguardPeerInfo Counted => Info with { ReceivedBytes = Received, SentBytes = Sent };
+        public WireguardPeerInfo Counted => Info with
+        {
+            ReceivedBytes = Received,
+            SentBytes = Sent,
+            LastHandshake = Received == 0 ? null : DateTimeOffset.UnixEpoch + SessionAt,
+        };
 
-        public TimeSpan KeepaliveAt { get; set; } = TimeSpan.MaxValue;
+        public TimeSpan? KeepaliveAt { get; set; }
+
+        /// <summary>When received data gets a keepalive, unless another packet has been sent by then.</summary>
+        public TimeSpan? AnswerAt { get; set; }
+
+        public TimeSpan? SessionAt { get; set; }
     }
 }

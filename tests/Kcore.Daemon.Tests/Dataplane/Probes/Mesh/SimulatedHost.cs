@@ -21,12 +21,18 @@ internal sealed class SimulatedHost(MeshSimulation world, int index)
 
     public NodeId Id { get; } = new((UInt128)world.Random.NextInt64());
 
-    public IPAddress MeshAddress { get; } = MeshAddresses.In(MeshAddresses.Range, Ipv4.ToAddress((uint)index + 1));
+    public IPAddress MeshAddress { get; } = MeshAddresses.In(MeshAddresses.DefaultRange, Ipv4.ToAddress((uint)index + 1));
 
     /// <summary>The time for one way between this host and the middle of the internet.</summary>
     public TimeSpan Latency { get; } = world.Between(1, 40);
 
     public SimulatedRouter? Router { get; init; }
+
+    /// <summary>True if the host accepts only datagrams from the endpoints to which it has sent. These entries never expire.</summary>
+    public bool HasFirewall { get; set; }
+
+    /// <summary>The range of the mesh, as far as this host knows.</summary>
+    public IPNetwork Range { get; set; } = MeshAddresses.DefaultRange;
 
     public IPAddress? Address4 { get; set; }
 
@@ -68,7 +74,7 @@ internal sealed class SimulatedHost(MeshSimulation world, int index)
     /// <summary>Sends a datagram from the WireGuard port.</summary>
     public void Send(IPEndPoint to, object payload)
     {
-        if (MeshAddresses.IsRelayed(to.Address) || MeshAddresses.Contains(to.Address))
+        if (MeshAddresses.IsRelayed(to.Address) || Range.Contains(to.Address))
         {
             Device?.Send(to.Address, payload);
         }
@@ -85,7 +91,7 @@ internal sealed class SimulatedHost(MeshSimulation world, int index)
         {
             Device?.Receive(packet, source);
         }
-        else
+        else if (!HasFirewall || payload is not MeshProbe { IsAnswer: true, UsesOtherPort: true })
         {
             Daemon?.Receive((MeshProbe)payload, source);
         }
@@ -122,7 +128,7 @@ internal sealed class SimulatedHost(MeshSimulation world, int index)
             : Catalog[world.Random.Next(Catalog.Length)]?.Member.Address;
         if (to is not null)
         {
-            Device!.Send(to, new GossipPacket(this, Catalog, IsAnswer: false));
+            Device!.Send(MeshAddresses.Moved(to, Range), new GossipPacket(this, Catalog, IsAnswer: false));
         }
     }
 }

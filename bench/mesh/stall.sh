@@ -1,0 +1,40 @@
+# shellcheck shell=bash
+# A cluster in a LAN enters the mesh at once, and all its programs then stop for a moment.
+declare work
+
+# is_whole NODES: every tenth node sees all others alive, and they answer on direct paths.
+is_whole() {
+  local number filter="[.[] | select(.status == \"alive\" and .meshPath.kind == \"direct\" and .meshPath.answers)] | length == $1 - 1"
+  for ((number = 1; number <= $1; number += 10)); do
+    ctl "node$number" get nodes -o json | jq -e "$filter" || return
+  done
+}
+
+# measure_stall NODES
+measure_stall() {
+  local since processes
+  echo "A mesh of $1 nodes, seconds"
+  since=$SECONDS
+  form_cluster "$1" off
+  await "$1 members on node$1" has_members "node$1" "$1"
+  echo "  the joins: $((SECONDS - since))"
+  settle
+
+  since=$SECONDS
+  ctl node1 set cluster --mesh on &> "$work/switch.log" || fail "the change to the mesh failed: $(< "$work/switch.log")"
+  await "all paths" is_whole "$1"
+  echo "  the change to the mesh: $((SECONDS - since))"
+  settle
+
+  readarray -t processes < <(measured_processes)
+  kill -STOP "${processes[@]}"
+  sleep 2
+  kill -CONT "${processes[@]}"
+  since=$SECONDS
+  # The effects of the stall need some time to show.
+  sleep 10
+  await "all paths after the stall" is_whole "$1"
+  goal "all paths work after a stall of 2 s, checked from 10 s on" $((SECONDS - since)) 'at most' 30
+  echo "  CPU time afterwards, ms per second, as sum, kcored and wireguard-go: $(cpu_load 10)"
+  remove_hosts
+}
