@@ -200,7 +200,7 @@ internal static partial class FindingKinds
         Title = "another program has the range of the mesh on {nodes}",
         Rank = 44,
         Topic = FindingTopic.Nodes,
-        Meaning = "A device, a route or the name server of the host uses [the range of the mesh](mesh.md#addresses-and-mtu)",
+        Meaning = "A device, a route or the name server of the host uses [the range of the mesh](mesh.md#the-range)",
         Advice = "Give the mesh or that program another range",
     });
 
