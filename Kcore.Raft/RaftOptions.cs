@@ -16,8 +16,11 @@ public sealed record RaftOptions
     /// </summary>
     public int ElectionTicks { get; init; } = 10;
 
-    /// <summary>The most ticks that are added to <see cref="ElectionTicks"/> for a voter whose messages have lately come late.</summary>
-    public int SlowPathTicksMax { get; init; } = 20;
+    /// <summary>
+    /// The ticks that are added to <see cref="ElectionTicks"/> for a voter whose messages have lately come late. They are few, because
+    /// leases that need the log must outlast an election.
+    /// </summary>
+    public int SlowPathTicks { get; init; } = 10;
 
     /// <summary>The number of ticks that a write of this member may take. After that, it steps down as leader and starts no elections.</summary>
     public int StallTicks { get; init; } = 10;

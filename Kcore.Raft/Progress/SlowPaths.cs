@@ -13,7 +13,7 @@ internal sealed class SlowPaths(RaftOptions options)
     {
         public long? LateAt { get; init; }
 
-        public int ExtraTicks { get; init; }
+        public bool IsSlow { get; init; }
     }
 
     private int Memory => 30 * options.ElectionTicks;
@@ -24,7 +24,7 @@ internal sealed class SlowPaths(RaftOptions options)
     public int ExtraTicksOf(MemberId voter)
     {
         Path? path = _paths.GetValueOrDefault(voter);
-        return _now - path?.LateAt < Memory ? path!.ExtraTicks : 0;
+        return path?.IsSlow == true && _now - path.LateAt < Memory ? options.SlowPathTicks : 0;
     }
 
     /// <summary>Notes a heartbeat or its answer. One late message can be a pause of the sender, so only a second one counts.</summary>
@@ -35,10 +35,9 @@ internal sealed class SlowPaths(RaftOptions options)
         long gap = _now - last.HeardAt;
 
         // A longer gap was an outage.
-        if (term == last.Term && gap > 2 * options.HeartbeatTicks && gap <= options.ElectionTicks + (2 * options.SlowPathTicksMax))
+        if (term == last.Term && gap > 2 * options.HeartbeatTicks && gap <= options.ElectionTicks + (2 * options.SlowPathTicks))
         {
-            int extra = (int)Math.Min(Math.Max(2 * gap, last.ExtraTicks), options.SlowPathTicksMax);
-            next = next with { LateAt = _now, ExtraTicks = _now - last.LateAt < Memory ? extra : 0 };
+            next = next with { LateAt = _now, IsSlow = _now - last.LateAt < Memory };
         }
 
         _paths[voter] = next;

@@ -14,7 +14,7 @@ public sealed class SlowPathTests
     [Fact]
     public void A_leader_on_a_slow_path_outlasts_gaps_above_the_election_timeout()
     {
-        Gaps(6, 6, 15, 22, 22, 22);
+        Gaps(6, 6, 15, 15, 15, 15);
 
         Assert.Equal(RaftRole.Leader, _room[1].Role);
         Assert.DoesNotContain(_room.Sent, message => message is RaftMessage.VoteRequest && message.From != Members.Id(1));
@@ -22,7 +22,7 @@ public sealed class SlowPathTests
 
     [Theory]
     [InlineData(1, 0, 20)]
-    [InlineData(5, 0, 40)]
+    [InlineData(5, 0, 30)]
     [InlineData(5, 300, 20)]
     public void Only_repeated_and_recent_gaps_delay_the_election_after_a_crash(int gaps, int calmTicks, int ticksMax)
     {

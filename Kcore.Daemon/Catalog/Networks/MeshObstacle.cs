@@ -52,13 +52,20 @@ internal sealed record MeshObstacle(string Cause, Remedy Next)
     /// <param name="range">Null if the range stays.</param>
     /// <param name="moves">True if the nodes must change their addresses.</param>
     public static MeshObstacle? ToRange(IPNetwork? range, bool moves, CatalogSnapshot now) =>
-        (moves ? ToChanging(now) : null) ?? (range is null ? null : OfRanges([range.Value], now.View));
+        (moves ? ToChanging(now) ?? OfMigration(now.View) : null) ?? (range is null ? null : OfRanges([range.Value], now.View));
 
     /// <summary>Returns null if one of the ranges is free.</summary>
     private static MeshObstacle? OfRanges(ImmutableArray<IPNetwork> ranges, CatalogView view) =>
         ranges.Any(range => MeshRanges.UserOf(range, view) is null)
             ? null
             : new($"{MeshRanges.UserOf(ranges[0], view)} has addresses of the range {ranges[0]}", Remedy.ListAllNetworks);
+
+    /// <summary>The connections of the former addresses end with the change.</summary>
+    private static MeshObstacle? OfMigration(CatalogView view)
+    {
+        string? vm = view.Vms.Where(hosted => hosted.Fact.Destination is not null).Select(hosted => hosted.Fact.Name).FirstOrDefault();
+        return vm is null ? null : new($"VM '{vm}' is migrating", Remedy.Run("kctl get tasks"));
+    }
 
     private static MeshObstacle? OfPort(CatalogView view, ushort port)
     {

@@ -40,7 +40,7 @@ internal static class MeshRanges
 
     /// <summary>Returns the ranges that a change to the mesh may take, in order. Some of them may be in use.</summary>
     public static ImmutableArray<IPNetwork> Options(MeshSetting setting, CatalogSnapshot now) =>
-        setting.IsRangeFixed || now.AnyLacks(Feature.MeshRanges) ? [setting.Range] : Automatic;
+        setting.IsRangeFixed || setting.IsOn || now.AnyLacks(Feature.MeshRanges) ? [setting.Range] : Automatic;
 
     /// <summary>Returns the command that gives the mesh an automatic range other than <paramref name="taken"/>.</summary>
     public static Remedy Leaving(IPNetwork taken, CatalogView view)

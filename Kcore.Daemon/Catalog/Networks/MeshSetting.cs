@@ -29,7 +29,7 @@ internal enum MeshMode
     /// <summary>The nodes add addresses of another range and test them, but still use the present ones.</summary>
     TestingRange,
 
-    /// <summary>The nodes change to the tested range. This is never undone, because each node reaches the others in both ranges.</summary>
+    /// <summary>The nodes change to the tested range. This is never undone, because the probes also find a node that has missed it.</summary>
     ChangingRange,
 }
 

@@ -61,6 +61,7 @@ internal sealed partial class MeshLoop(
     private readonly MeshPort _port = new(keys.Directory, home, time);
     private readonly Dictionary<WireguardKey, MeshPeer> _told = [];
     private readonly RepairThrottle _repairs = new();
+    private readonly StaleConnections _connections = new(home, time);
     private readonly HandshakeOrder _order = new();
     private Dictionary<WireguardKey, (IPEndPoint? Endpoint, PeerCounters Counters)> _present = [];
     private MadeDevice? _made;
@@ -103,11 +104,13 @@ internal sealed partial class MeshLoop(
             if (mesh is not null)
             {
                 await KeepAsync(mesh, paths.Routes, holding, token);
+                await _connections.EndAsync(host, mesh, token);
                 _checked = inputs;
             }
             else if (MayRemove(intent))
             {
                 await RemoveAsync(token);
+                await _connections.EndAsync(host, device: null, token);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or NetlinkException or DataplaneException)

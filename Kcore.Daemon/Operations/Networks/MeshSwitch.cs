@@ -103,7 +103,7 @@ internal sealed class MeshSwitch(
         if (!keepsRange)
         {
             IPNetwork free = await FirstFreeAsync([wanted!.Value], refused, token);
-            next = moves ? next with { Mode = MeshMode.TestingRange, OtherRange = free } : next with { Range = free };
+            next = moves ? setting with { Mode = MeshMode.TestingRange, OtherRange = free } : next with { Range = free };
         }
 
         await change.BeginAsync(next.Mode == MeshMode.Off ? next.WhenOff() : next, $"a user has set the range to {receipt.Name}", token);

@@ -34,6 +34,11 @@ public sealed class MeshRangeTests(ITestOutputHelper output)
             (await SetAsync(home, "--mesh-range", "10.77.128.0/17")).OrThrow();
             await AssertRangeAsync(lan, "10.77.128.");
             await TransferAsync(left, far);
+            await Until.SeenAsync(WaitTimeout, "no connection hangs at a former address", async () =>
+            {
+                string open = (await Netns.ExecAsync(a.Namespace, "ss", "-Htn", "src", "10.198.0.0/17")).OrThrow().Stdout;
+                return open.Length == 0 ? null : open;
+            });
 
             await home.KillAsync();
             home.Start();

@@ -32,7 +32,7 @@ internal static class MeshChange
         }
 
         string? obstacle = members.Select(member => ObstacleOf(member, setting, now)).FirstOrDefault(text => text is not null);
-        if (obstacle is null)
+        if (obstacle is null || (setting.Mode == MeshMode.ChangingRange && waited >= StepTimeout))
         {
             // A success counts two, so that it wins against a node that has missed it and undoes the same step later.
             return After(setting) with { Step = setting.Step + 2 };
@@ -83,8 +83,13 @@ internal static class MeshChange
         MeshMode.Preparing => setting with { Mode = MeshMode.Entering },
         MeshMode.Entering or MeshMode.ChangingRange => setting with { Mode = MeshMode.On, OtherRange = null },
         MeshMode.Testing => setting with { Mode = MeshMode.Leaving },
-        MeshMode.TestingRange =>
-            setting with { Mode = MeshMode.ChangingRange, Range = setting.OtherRange ?? setting.Range, OtherRange = setting.Range },
+        MeshMode.TestingRange => setting with
+        {
+            Mode = MeshMode.ChangingRange,
+            Range = setting.OtherRange ?? setting.Range,
+            OtherRange = setting.Range,
+            IsRangeFixed = true,
+        },
         _ => setting.WhenOff(),
     };
 

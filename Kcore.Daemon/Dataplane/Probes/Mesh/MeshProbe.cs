@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster;
@@ -117,7 +118,8 @@ internal sealed record MeshProbe(bool IsAnswer, MeshCard From, NodeId? To, ulong
 
     private static IPNetwork RangeAt(IPAddress? first)
     {
-        IPNetwork range = first is null ? MeshAddresses.DefaultRange : new IPNetwork(first, MeshAddresses.PrefixLength);
-        return MeshRanges.FaultOf(range) is null ? range : throw new WireFormatException("not a range of the mesh");
+        first ??= MeshAddresses.DefaultRange.BaseAddress;
+        bool isPossible = first.AddressFamily == AddressFamily.InterNetwork && MeshRanges.FaultOf(MeshAddresses.RangeOf(first)) is null;
+        return isPossible ? MeshAddresses.RangeOf(first) : throw new WireFormatException("not a range of the mesh");
     }
 }

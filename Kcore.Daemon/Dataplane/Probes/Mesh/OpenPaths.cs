@@ -31,8 +31,9 @@ internal sealed class OpenPaths
 
     public void Clear()
     {
+        _hasNews |= _checks.Count > 0;
         _checks.Clear();
-        _asked = null;
+        (_asked, IsUnderWay) = (null, false);
     }
 
     /// <summary>Returns the peer that must be asked now, or null.</summary>

@@ -55,8 +55,14 @@ internal sealed partial class PathFinder
 
     private void CheckOpenPath(TimeSpan now)
     {
+        if (_peers.Count <= FewPeers)
+        {
+            _open.Clear();
+            return;
+        }
+
         IEnumerable<PeerPath> plain = _peers.Values.Where(peer => IsWithoutNat(peer) && peer.Answers(now));
-        bool isDue = _peers.Count > FewPeers && Routes?.IsSettled == true && !_budget.IsStrained(now);
+        bool isDue = Routes?.IsSettled == true && !_budget.IsStrained(now);
         PeerPath? next = isDue ? _open.Next(plain, now) : null;
         if (next is not null)
         {

@@ -81,6 +81,12 @@ internal sealed partial class PathFinder
     private PeerPath? TakeAnswer(MeshProbe answer, TimeSpan now)
     {
         MeshCard from = answer.From;
+        if (answer.Nonce - _firstNonce - 1 < _forgotten)
+        {
+            // Without this, the worst overload would look like silence, and the searches would grow.
+            _budget.NoteLateAnswer(now);
+        }
+
         if (!_pending.TryGetValue(answer.Nonce, out Pending? question) || (question.To ?? from.Node) != from.Node)
         {
             return null;

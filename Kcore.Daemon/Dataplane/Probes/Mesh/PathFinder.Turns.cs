@@ -22,7 +22,7 @@ internal sealed partial class PathFinder
     public TimeSpan PauseAfter(TimeSpan tick)
     {
         bool isCalm = tick >= _calmAt && !_isStale && _knocking.IsIdle && !_open.IsUnderWay
-            && !_pending.Values.Any(question => tick - question.At < Turns.Shortest);
+            && _inUse.Interval == Turns.Shortest && !_pending.Values.Any(question => tick - question.At < Turns.Shortest);
         return isCalm ? Turns.Shortest : Trial.Pace;
     }
 

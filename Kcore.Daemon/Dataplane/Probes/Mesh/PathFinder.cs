@@ -21,13 +21,14 @@ internal sealed partial class PathFinder(
 
     private const int RelaysMax = 8, SeenMax = 2, MirrorsMax = 2;
 
-    /// <summary>A later answer proves no path. Until the question is forgotten, it still shows overload.</summary>
+    /// <summary>A later answer proves no path, but it still shows overload.</summary>
     private static readonly TimeSpan AnswerWithin = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan QuestionMemory = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan StrangerMemory = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Settling = TimeSpan.FromSeconds(3);
 
+    private readonly ulong _firstNonce = firstNonce;
     private readonly SortedDictionary<NodeId, PeerPath> _peers = [];
     private readonly Dictionary<NodeId, MeshMember> _members = [];
     private readonly Dictionary<ulong, Pending> _pending = [];
@@ -46,6 +47,10 @@ internal sealed partial class PathFinder(
     private MeshSituation? _situation;
     private TimeSpan _inMeshSince;
     private ulong _nonce = firstNonce;
+
+    /// <summary>The number of questions up to the last one that was forgotten without an answer.</summary>
+    private ulong _forgotten;
+
     private int _directPaths;
     private bool _missesPeer;
 
@@ -156,6 +161,7 @@ internal sealed partial class PathFinder(
             if (now - question.At >= QuestionMemory)
             {
                 _pending.Remove(nonce);
+                _forgotten = Math.Max(_forgotten, nonce - _firstNonce);
             }
         }
 

@@ -104,23 +104,24 @@ public sealed class MeshChangeTests
     }
 
     [Fact]
-    public void The_range_changes_in_two_steps_and_the_second_one_waits_for_a_lost_node()
+    public void The_range_changes_in_two_steps_and_the_second_one_is_never_undone()
     {
-        MeshSetting testing = At("TestingRange") with { OtherRange = Other, IsRangeFixed = true };
+        MeshSetting testing = At("TestingRange") with { OtherRange = Other };
 
         MeshSetting changing = MeshChange.Next(testing, CatalogWith(testing), TimeSpan.Zero)!;
 
         Assert.Equal((MeshMode.ChangingRange, Other, testing.Range), (changing.Mode, changing.Range, changing.OtherRange));
-        Assert.Null(MeshChange.Next(changing, CatalogWith(testing), 10 * MeshChange.StepTimeout));
-        Assert.Null(MeshChange.Next(changing, CatalogWith(changing, status: MemberStatus.Dead), 10 * MeshChange.StepTimeout));
+        Assert.Null(MeshChange.Next(changing, CatalogWith(testing), TimeSpan.Zero));
+        Assert.Null(MeshChange.Next(changing, CatalogWith(changing, status: MemberStatus.Dead), TimeSpan.Zero));
         MeshSetting done = MeshChange.Next(changing, CatalogWith(changing), TimeSpan.Zero)!;
-        Assert.Equal((MeshMode.On, Other, null), (done.Mode, done.Range, done.OtherRange));
+        Assert.Equal("On,10.77.0.0/17,fixed,", done.Value);
+        Assert.Equal(done, MeshChange.Next(changing, CatalogWith(changing, status: MemberStatus.Dead), MeshChange.StepTimeout));
     }
 
     [Theory]
     [InlineData("Preparing", false, "Preparing,10.198.0.0/17,auto,")]
     [InlineData("Preparing", true, "Off,198.18.0.0/17,fixed, a proxy")]
-    [InlineData("TestingRange", true, "On,198.18.0.0/17,fixed, a proxy")]
+    [InlineData("TestingRange", false, "On a proxy")]
     public void A_used_range_leads_to_the_next_one_at_once_unless_a_user_has_set_it(string mode, bool isFixed, string expected)
     {
         MeshSetting setting = At(mode) with { IsRangeFixed = isFixed, OtherRange = mode == "Preparing" ? null : Other };

@@ -13,6 +13,18 @@ public sealed class MeshOverloadTests
     public void All_of_100_nodes_enter_the_mesh_at_once_and_recover_from_a_stall() => RecoverFromStall(size: 100);
 
     [Fact]
+    [Trait("Category", "long")]
+    public void A_queue_that_is_longer_than_the_memory_of_the_questions_ends_too()
+    {
+        var world = new MeshSimulation(seed: 1, size: 60, servers: 0, isLan: true) { CpuPerPacket = TimeSpan.FromMicroseconds(250) };
+        world.Stall(30 * Second);
+
+        world.Run(3 * Second);
+
+        world.Converge(limit: 240 * Second);
+    }
+
+    [Fact]
     public void Late_answers_cause_at_most_twice_as_many_questions()
     {
         MeshSimulation world = Started(size: 10);
