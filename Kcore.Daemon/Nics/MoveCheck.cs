@@ -137,6 +137,14 @@ internal static class MoveCheck
             throw Precondition($"network '{network.Name}' is in conflict: {conflict}", Remedy.ShowNetwork(network.Name));
         }
 
+        // Each lease of such a network is the subnet of a node.
+        if (network.Spec.IsRouted)
+        {
+            throw Precondition(
+                $"network '{network.Name}' is routed, so it has only containers and no NICs", Remedy.ListAllNetworks,
+                "a VM or a namespace needs a network of the type vxlan, nat or bridge");
+        }
+
         if (network.IsOverlay && vxlanDisabled)
         {
             throw Precondition(

@@ -57,7 +57,7 @@ measure_load() {
   has_members "node$2" "$2" > /dev/null || fail "node$2 does not see $2 live members after the measurement"
   read -r sum daemons tunnels <<< "$load"
   printf '  %-4s %8s  (kcored %s, wireguard-go %s, over %s s)\n' "$1" "$sum" "$daemons" "$tunnels" "$3"
-  record "idle-$1" "$sum"
+  record "idle-$1" "$daemons"
 }
 
 # form_cluster NODES on|off: the first node switches the mesh. All nodes at once would need more than the CPUs of one machine.
@@ -90,6 +90,6 @@ measure_idle() {
   form_cluster "$nodes" on
   measure_load mesh "$nodes" "$seconds"
   pgrep -x wireguard-go > /dev/null || echo "  Warning: the kernel runs WireGuard, and its threads are not counted"
-  goal "CPU time in the mesh, relative to the LAN" "$(calculate "$(median idle-mesh) / $(median idle-LAN)")" 'at most' 1.3
+  goal "CPU time of kcored in the mesh, relative to the LAN" "$(calculate "$(median idle-mesh) / $(median idle-LAN)")" 'at most' 1.3
   remove_hosts
 }

@@ -219,7 +219,10 @@ measure_round() {
   sleep 3
   for side; do
     stop_host "$side-c"
-    ip -n "$side-c" link delete kwg0 2> /dev/null || true
+    if [[ $side == kcore ]]; then
+      ip -n kcore-c link delete kwg0
+      ip -n kcore-c route flush type unreachable
+    fi
     since=$EPOCHREALTIME
     start_member "$side" c
     seconds=$(first_reply "$side-c" "$side-a" "$since")

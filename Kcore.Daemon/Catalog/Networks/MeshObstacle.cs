@@ -49,16 +49,14 @@ internal sealed record MeshObstacle(string Cause, Remedy Next)
         return obstacle ?? (setting.Failure is null ? null : new($"the last switch was undone: {setting.Failure}", Remedy.TurnMeshOn));
     }
 
-    /// <param name="range">Null if the range stays.</param>
-    /// <param name="moves">True if the nodes must change their addresses.</param>
-    public static MeshObstacle? ToRange(IPNetwork? range, bool moves, CatalogSnapshot now) =>
-        (moves ? ToChanging(now) ?? OfMigration(now.View) : null) ?? (range is null ? null : OfRanges([range.Value], now.View));
+    /// <summary>For another range of a mesh that is on.</summary>
+    public static MeshObstacle? ToMoving(CatalogSnapshot now) => ToChanging(now) ?? OfMigration(now.View);
 
     /// <summary>Returns null if one of the ranges is free.</summary>
     private static MeshObstacle? OfRanges(ImmutableArray<IPNetwork> ranges, CatalogView view) =>
         ranges.Any(range => MeshRanges.UserOf(range, view) is null)
             ? null
-            : new($"{MeshRanges.UserOf(ranges[0], view)} has addresses of the range {ranges[0]}", Remedy.ListAllNetworks);
+            : new($"{MeshRanges.UserOf(ranges[0], view)} has addresses of the range {ranges[0]}", Remedy.Run("kctl set cluster --help"));
 
     /// <summary>The connections of the former addresses end with the change.</summary>
     private static MeshObstacle? OfMigration(CatalogView view)

@@ -42,13 +42,9 @@ internal static class MeshRanges
     public static ImmutableArray<IPNetwork> Options(MeshSetting setting, CatalogSnapshot now) =>
         setting.IsRangeFixed || setting.IsOn || now.AnyLacks(Feature.MeshRanges) ? [setting.Range] : Automatic;
 
-    /// <summary>Returns the command that gives the mesh an automatic range other than <paramref name="taken"/>.</summary>
-    public static Remedy Leaving(IPNetwork taken, CatalogView view)
-    {
-        IEnumerable<IPNetwork> later = Automatic.Skip(Automatic.IndexOf(taken) + 1).Concat(Automatic.Remove(taken));
-        IPNetwork[] free = [.. later.Where(range => UserOf(range, view) is null)];
-        return free is [] ? Remedy.ListAllNetworks : Remedy.SetMeshRange(free[0].ToString());
-    }
+    /// <summary>Returns the free ranges to suggest instead of one. Those after it come first, so that advice leads in no circle.</summary>
+    public static IEnumerable<IPNetwork> InsteadOf(IPNetwork taken, CatalogView view) =>
+        Automatic.Skip(Automatic.IndexOf(taken) + 1).Union(Automatic.Remove(taken)).Where(range => UserOf(range, view) is null);
 
     /// <summary>Returns the range that the mesh uses and that overlaps a subnet, or null.</summary>
     public static IPNetwork? Overlapping(IPNetwork subnet, CatalogSnapshot now) =>

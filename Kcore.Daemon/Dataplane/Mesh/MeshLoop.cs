@@ -73,7 +73,8 @@ internal sealed partial class MeshLoop(
     private KernelNews? _news;
     private Inputs? _checked;
 
-    private sealed record Inputs(MeshRoutes? Routes, MeshIntent? Encrypted, NodeIntent? Self, Underlay Host, MeshKeys.Holding Key);
+    private sealed record Inputs(
+        MeshRoutes? Routes, MeshIntent? Encrypted, NodeIntent? Self, Underlay Host, MeshKeys.Holding Key, RunningProcess Ended);
 
     private bool IsSettledUnderlay => status.Current.IsUp && _settled is { IsUnderlay: true } && !_settled.Peers.Any(p => p.StartsFirst);
 
@@ -84,13 +85,13 @@ internal sealed partial class MeshLoop(
         WantedRoutes paths = read.Read(routes);
         Underlay host = read.Read(underlay);
         MeshKeys.Holding holding = read.Read(keys.Current);
-        read.Read(_keeper.Ends.Last);
+        RunningProcess ended = read.Read(_keeper.Ends.Last);
         if (!paths.IsKnown)
         {
             return;
         }
 
-        var inputs = new Inputs(paths.Routes, intent?.Mesh, intent?.Self, host, holding);
+        var inputs = new Inputs(paths.Routes, intent?.Mesh, intent?.Self, host, holding, ended);
         if (IsQuiet(inputs))
         {
             read.Within(_fullAt - Now < _quietInterval ? _fullAt - Now : _quietInterval);
@@ -134,7 +135,7 @@ internal sealed partial class MeshLoop(
         }
 
         _news ??= home.Run(KernelNews.Open);
-        return !_news.Take() && inputs == _checked && Now < _fullAt && _made?.Process is null or { IsAlive: true };
+        return !_news.Take() && inputs == _checked && Now < _fullAt;
     }
 
     /// <summary>A node without an intent is in no cluster. It removes only a device that it has set up to join one.</summary>

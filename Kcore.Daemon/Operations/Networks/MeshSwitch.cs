@@ -85,7 +85,7 @@ internal sealed class MeshSwitch(
     /// <exception cref="RefusedException">The text is no possible range, or the cluster cannot change now.</exception>
     public async Task<ChangeReceipt> SetRangeAsync(string text, CancellationToken token)
     {
-        IPNetwork? wanted = ParseRange(text);
+        IPNetwork? wanted = await ParseRangeAsync(text, token);
         CatalogSnapshot now = catalog.Current.Current;
         MeshSetting setting = role.SettingIn(now.View);
         var receipt = new ChangeReceipt("set", RangeKind, wanted?.ToString() ?? MeshInfo.AutomaticRange, self.Name);
@@ -98,7 +98,7 @@ internal sealed class MeshSwitch(
         string refused = $"the range of the mesh cannot be {receipt.Name}";
         now.Require(Feature.MeshRanges, refused);
         bool moves = !keepsRange && setting.Mode == MeshMode.On;
-        RequireCalm(setting, MeshObstacle.ToRange(keepsRange ? null : wanted, moves, now), refused);
+        RequireCalm(setting, moves ? MeshObstacle.ToMoving(now) : null, refused);
         MeshSetting next = setting with { IsRangeFixed = wanted.HasValue };
         if (!keepsRange)
         {
@@ -111,7 +111,7 @@ internal sealed class MeshSwitch(
     }
 
     /// <returns>Null if the cluster should choose.</returns>
-    private IPNetwork? ParseRange(string text)
+    private async Task<IPNetwork?> ParseRangeAsync(string text, CancellationToken token)
     {
         if (text.Trim().Equals(MeshInfo.AutomaticRange, StringComparison.OrdinalIgnoreCase))
         {
@@ -122,29 +122,29 @@ internal sealed class MeshSwitch(
         string? fault = parsed is null
             ? $"it is neither auto nor an IPv4 range of /{MeshAddresses.PrefixLength}"
             : MeshRanges.FaultOf(parsed.Value);
-        CatalogView view = catalog.Current.Current.View;
         return fault is null ? parsed : throw Errors.Invalid(
             $"the mesh cannot have the range '{(text.Length <= ShownMax ? text : text[..ShownMax] + "…")}', because {fault}",
-            MeshRanges.Leaving(role.SettingIn(view).Range, view));
+            await range.SuggestAsync(parsed ?? MeshAddresses.DefaultRange, token));
     }
 
     /// <summary>The other nodes check their own hosts during the change.</summary>
     private async Task<IPNetwork> FirstFreeAsync(ImmutableArray<IPNetwork> options, string refused, CancellationToken token)
     {
         CatalogView view = catalog.Current.Current.View;
-        string? firstUser = null;
-        foreach (IPNetwork option in options.Where(option => MeshRanges.UserOf(option, view) is null))
+        string? cause = null;
+        foreach (IPNetwork option in options)
         {
-            string? user = await range.FindAsync(option, countsWiderRoutes: options.Length > 1, token);
-            if (user is null)
+            string? inCatalog = MeshRanges.UserOf(option, view);
+            string? onHost = await range.FindAsync(option, token);
+            if (inCatalog is null && onHost is null)
             {
                 return option;
             }
 
-            firstUser ??= user;
+            cause ??= inCatalog is null ? $"on node {self.Name}, {onHost}" : $"{inCatalog} has addresses of the range {option}";
         }
 
-        throw Errors.Precondition($"{refused}, because on node {self.Name}, {firstUser}", MeshRanges.Leaving(options[0], view));
+        throw Errors.Precondition($"{refused}, because {cause}", await range.SuggestAsync(options[0], token));
     }
 
     private static void RequireCalm(MeshSetting setting, MeshObstacle? obstacle, string refused)

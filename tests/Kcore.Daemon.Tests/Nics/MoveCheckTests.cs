@@ -2,6 +2,7 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Nics;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
@@ -27,6 +28,17 @@ public sealed class MoveCheckTests
         CatalogSnapshot now = Bridge(Bridged);
         Movable movable = MoveCheck.Check(MoveCheck.Find("web-01", "lan", now, C), B, false, false, now);
         Assert.Equal((new NetworkUid(7), null), (movable.Network.Uid, movable.Lease));
+    }
+
+    [Fact]
+    public void A_routed_network_takes_no_NIC_because_its_address_would_count_as_a_subnet()
+    {
+        Network network = Prod().View.Networks["prod"];
+        Network routed = network with { Spec = network.Spec with { NodePrefix = 24 } };
+
+        RefusedException refusal = Assert.Throws<RefusedException>(() => MoveCheck.CheckNetwork(routed, A, "node-a", vxlanDisabled: false));
+
+        Assert.Contains("is routed", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -27,6 +27,10 @@ public sealed class MeshRangeTests(ITestOutputHelper output)
             await TransferAsync(left, far);
 
             AssertRefused(await SetAsync(b, "--mesh-range", "198.18.0.0/17"), "device proxy has the address 198.18.0.1");
+            (await Netns.ExecAsync(b.Namespace, "ip", "route", "add", "172.16.0.0/12", "dev", "eth0")).OrThrow();
+            KctlResult covered = await SetAsync(b, "--mesh-range", "172.20.0.0/17");
+            AssertRefused(covered, "has a route to 172.16.0.0/12");
+            AssertRefused(covered, "Next: kctl set cluster --mesh-range 10.141.128.0/17");
             await AddProxyAsync(home, "vpn", "10.77.0.1/30");
             AssertRefused(await SetAsync(a, "--mesh-range", "10.77.0.0/17"), "undone, because on node home, device vpn has the address");
             await AssertRangeAsync(lan, "10.198.0.");

@@ -86,8 +86,7 @@ internal sealed class MeshFacts(
     private async Task<MeshTestFact> TestAsync(MeshSetting setting, CatalogSnapshot now, CancellationToken token)
     {
         IPNetwork? tested = setting.TestedRange;
-        bool hasChoice = MeshRanges.Options(setting, now).Length > 1;
-        string? user = tested is null ? null : await range.FindAsync(tested.Value, countsWiderRoutes: hasChoice, token);
+        string? user = tested is null ? null : await range.FindAsync(tested.Value, token);
         return user is null
             ? new MeshTestFact(setting.Step, await FindObstacleAsync(tested, now, token))
             : new MeshTestFact(setting.Step, $"on node {self.Name}, {user}") { IsRangeInUse = true };

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster.Addressing;
@@ -35,25 +36,43 @@ internal sealed class RangeCheck(Published<MeshTask> task, ICatalog catalog, Hom
     public override IEnumerable<Finding> Findings => _finding is { } finding ? [.. base.Findings, finding] : base.Findings;
 
     /// <summary>Returns a clause that names the other user of the range, or null. Thread-safe.</summary>
-    /// <param name="countsWiderRoutes">True if a route such as 10.0.0.0/8 counts. Only a user can know that a part of it is free.</param>
-    public async Task<string?> FindAsync(IPNetwork range, bool countsWiderRoutes, CancellationToken token)
+    public async Task<string?> FindAsync(IPNetwork range, CancellationToken token)
     {
-        string? user = UserOnHost(range, countsWiderRoutes) ?? await AnswerInAsync(range, token);
+        string? user = UserOnHost(range) ?? await AnswerInAsync(range, token);
         return user is null ? null : $"{user}, which overlaps the range {range}";
+    }
+
+    /// <summary>Returns the command that sets a range which is free in the catalog and on this host. Thread-safe.</summary>
+    public async Task<Remedy> SuggestAsync(IPNetwork taken, CancellationToken token)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        foreach (IPNetwork other in MeshRanges.InsteadOf(taken, now.View).Except(MeshSetting.Of(now).RangesInUse))
+        {
+            if (await FindAsync(other, token) is null)
+            {
+                return Remedy.SetMeshRange(other.ToString());
+            }
+        }
+
+        return Remedy.Run("kctl set cluster --help");
     }
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
-        IPNetwork? range = RangeOf(read.Read(task, RangeOf));
-        string? user = range is null ? null : await FindAsync(range.Value, countsWiderRoutes: false, token);
-        _finding = user is null ? null
-            : FindingKinds.MeshRangeInUse.For($"{user} of the mesh", MeshRanges.Leaving(range!.Value, catalog.Current.Current.View));
+        MeshCard? card = CardOf(read.Read(task, CardOf));
+        string? user = card is null ? null : await FindAsync(card.Range, token);
+        _finding = user is null ? null : FindingOf($"{user} of the mesh", card!, await SuggestAsync(card!.Range, token));
         read.Within(user is null ? _pause : _pauseWhileUsed);
     }
 
-    private static IPNetwork? RangeOf(MeshTask wanted) => wanted.Situation?.Self.IsInMesh == true ? wanted.Situation.Self.Range : null;
+    private static MeshCard? CardOf(MeshTask wanted) => wanted.Situation?.Self.IsInMesh == true ? wanted.Situation.Self : null;
 
-    private string? UserOnHost(IPNetwork range, bool countsWiderRoutes)
+    private static Finding FindingOf(string cause, MeshCard own, Remedy change) => own.IsMember
+        ? FindingKinds.MeshRangeInUse.For(cause, change).WithAdvice("if this cuts the node off, stop that program during the change")
+        : FindingKinds.MeshRangeInUse.For(cause).WithAdvice("this host can join when the mesh has another range")
+            .WithHint($"run on a member: {change.Command}");
+
+    private string? UserOnHost(IPNetwork range)
     {
         using RouteSocket kernel = home.OpenRoute();
         int? own = kernel.FindLink(MeshAddresses.Device)?.Index;
@@ -66,11 +85,8 @@ internal sealed class RangeCheck(Published<MeshTask> task, ICatalog catalog, Hom
         // Further links have routes of Kcore to the addresses of the nodes.
         RouteInfo? route = kernel.DumpRoutes(AddressFamily.InterNetwork)
             .Where(r => r is { Kind: RouteKind.Unicast, LinkIndex: not null, Protocol: not KcoreMark.Protocol } && r.LinkIndex != own)
-            .FirstOrDefault(r => Counts(r.Destination));
+            .FirstOrDefault(r => r.Destination.PrefixLength >= PrefixLengthMin && HostSubnets.Overlap(r.Destination, range));
         return route is null ? null : $"device {kernel.FindLink(route.LinkIndex!.Value)?.Name} has a route to {route.Destination}";
-
-        bool Counts(IPNetwork routed) => range.Contains(routed.BaseAddress)
-            || (countsWiderRoutes && routed.PrefixLength >= PrefixLengthMin && routed.Contains(range.BaseAddress));
     }
 
     private async Task<string?> AnswerInAsync(IPNetwork range, CancellationToken token)

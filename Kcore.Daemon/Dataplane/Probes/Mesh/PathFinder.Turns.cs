@@ -13,7 +13,7 @@ internal sealed partial class PathFinder
     private readonly Turns _always = new(perSecond: 1);
 
     private readonly Turns _inUse = new(perSecond: 4);
-    private readonly Turns _idle = new(perSecond: 1);
+    private readonly Turns _idle = new(perSecond: 1.0 / 3);
     private HashSet<NodeId> _partners = [];
     private TimeSpan _calmAt;
     private int _firstInTurn;
