@@ -54,7 +54,7 @@ internal static class RebootCluster
         ClusterReport log = session.Client.GetCluster().Value;
         if (log is { Quorum: true, Margin: 0 } && log.Voters.Length >= 3 && log.Voters.All(voter => voter.State == "ok"))
         {
-            VmReceipts.Warn(session, ["the cluster has no quorum while the only relay of its voters reboots; kctl status names that node"]);
+            VmReceipts.Warn(session, ["the cluster has no quorum while the only relay of its voters reboots; kctl status names it"]);
         }
     }
 

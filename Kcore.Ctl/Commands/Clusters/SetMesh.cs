@@ -4,7 +4,7 @@ using Kcore.Ctl.Commands.Vms;
 
 namespace Kcore.Ctl.Commands.Clusters;
 
-/// <summary>Changes the mesh or its range. It says what will change, and waits until the nodes have made the change or undone it.</summary>
+/// <summary>Changes the mesh or its range. It says what will change, and waits until the nodes have made or undone it.</summary>
 internal static class SetMesh
 {
     /// <summary>Longer than the two steps of a change together.</summary>

@@ -29,7 +29,7 @@ internal enum MeshMode
     /// <summary>The nodes add addresses of another range and test them, but still use the present ones.</summary>
     TestingRange,
 
-    /// <summary>The nodes change to the tested range. This is never undone, because the probes also find a node that has missed it.</summary>
+    /// <summary>The nodes change to the tested range. This is never undone, because probes also find a node that has missed it.</summary>
     ChangingRange,
 }
 
@@ -70,7 +70,8 @@ internal sealed record MeshSetting(MeshMode Mode, ulong Step = 0, string? Failur
     public bool IsChanging => Mode is not (MeshMode.Off or MeshMode.On);
 
     /// <summary>The value is empty for a cluster without the mesh, so that the setting does not count as a use of the cluster.</summary>
-    public string Value => this is { Mode: MeshMode.Off, Failure: null, RangeFields: "" } ? "" : $"{Mode}{RangeFields} {Failure}".TrimEnd();
+    public string Value =>
+        this is { Mode: MeshMode.Off, Failure: null, RangeFields: "" } ? "" : $"{Mode}{RangeFields} {Failure}".TrimEnd();
 
     /// <summary>Empty for the default, which is all that version 0.4.0 can read.</summary>
     private string RangeFields => Range == MeshAddresses.DefaultRange && OtherRange is null && !IsRangeFixed

@@ -36,7 +36,7 @@ public sealed class MoveCheckTests
         Network network = Prod().View.Networks["prod"];
         Network routed = network with { Spec = network.Spec with { NodePrefix = 24 } };
 
-        RefusedException refusal = Assert.Throws<RefusedException>(() => MoveCheck.CheckNetwork(routed, A, "node-a", vxlanDisabled: false));
+        var refusal = Assert.Throws<RefusedException>(() => MoveCheck.CheckNetwork(routed, A, "node-a", vxlanDisabled: false));
 
         Assert.Contains("is routed", refusal.Message, StringComparison.Ordinal);
     }

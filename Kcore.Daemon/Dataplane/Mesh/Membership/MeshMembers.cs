@@ -29,7 +29,7 @@ internal static class MeshMembers
            select new MeshMember(node.Key, address, node.Value.Wireguard, FactOf<MeshEndsFact>(node.Key, view)?.Candidates ?? []),
     ];
 
-    /// <summary>Returns the nodes whose paths matter although they may carry little: for elections, for replicas, and after a loss.</summary>
+    /// <summary>Returns the nodes whose paths matter also without traffic: for elections, for replicas, and after a loss.</summary>
     public static ValueList<NodeId> Partners(NodeId self, CatalogSnapshot now)
     {
         IEnumerable<NodeId> voters = now.View.Voters.Contains(self) ? now.View.Voters : [];

@@ -78,10 +78,11 @@ public sealed class AutomaticMeshTests
         (Scene Scene, string Cause, string Next)[] cases =
         [
             (new() { Status = MemberStatus.Dead }, "node node-b is down", "kctl describe node node-b"),
-            (new() { More = [inRange] }, "network 'lab' has addresses", "kctl get networks"),
+            (new() { More = [inRange], Mesh = new(MeshMode.Off) { IsRangeFixed = true } }, "network 'lab' has", "kctl set cluster"),
             (new() { Spec = Overlay() with { Ports = forwarding } }, "51820/udp is forwarded", "kctl describe network prod"),
             (new() { Mesh = new(MeshMode.Off, Failure: "no path") }, "undone: no path", "kctl set cluster --mesh on"),
         ];
+        Assert.True(Switches(new() { More = [inRange] }, AutomaticMesh.Calm));
         Assert.All(cases, expected =>
         {
             Finding finding = FindingOf(expected.Scene)!;

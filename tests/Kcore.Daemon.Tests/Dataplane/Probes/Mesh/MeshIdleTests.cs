@@ -59,10 +59,10 @@ public sealed class MeshIdleTests(ITestOutputHelper output)
 
     private static int KeepalivesOf(SimulatedHost host) => host.Device!.Peers.Count(peer => peer.Info.Keepalive > 0);
 
-    /// <summary>A hundred hosts share one CPU.</summary>
+    /// <summary>A hundred hosts share one CPU. More hosts get one for each 10,000 paths, so 20 of 500 share one.</summary>
     private double PacketsOfIdleNode(int size)
     {
-        TimeSpan cpu = TimeSpan.FromMicroseconds(150) / Math.Max(1, size / 100);
+        TimeSpan cpu = TimeSpan.FromMicroseconds(150) / Math.Max(1, size * size / 10_000);
         var world = new MeshSimulation(seed: 1, size, servers: 0, isLan: true) { CpuPerPacket = cpu };
         world.Run(3 * Second);
         output.WriteLine($"{size} nodes have their paths after {world.Converge(limit: 60 * Second).TotalSeconds + 3:F0} s");

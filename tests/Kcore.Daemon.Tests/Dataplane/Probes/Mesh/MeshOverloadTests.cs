@@ -25,9 +25,11 @@ public sealed class MeshOverloadTests
     }
 
     [Fact]
-    public void Late_answers_cause_at_most_twice_as_many_questions()
+    public void Late_answers_on_paths_in_use_cause_at_most_twice_as_many_questions()
     {
         MeshSimulation world = Started(size: 10);
+        world.Hosts.ForEach(host => world.Repeat(Second / 10, () => true, () => SendToAll(host)));
+        world.Run(5 * Second);
         long idle = QuestionsDuring(world, () => world.Run(20 * Second));
 
         long late = QuestionsDuring(world, () =>
@@ -40,6 +42,8 @@ public sealed class MeshOverloadTests
         });
 
         Assert.InRange(late, 1, 2 * idle);
+
+        void SendToAll(SimulatedHost from) => world.Hosts.ForEach(to => MeshSimulation.SendData(from, to));
     }
 
     private static void RecoverFromStall(int size)
