@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# A cluster in a LAN enters the mesh at once, and all its programs then stop for a moment.
+# Nodes in a LAN join a mesh, and all their programs then stop for a moment.
 declare work
 
 # is_whole NODES: every tenth node sees all others alive, and they answer on direct paths.
@@ -15,15 +15,9 @@ measure_stall() {
   local since processes
   echo "A mesh of $1 nodes, seconds"
   since=$SECONDS
-  form_cluster "$1" off
-  await "$1 members on node$1" has_members "node$1" "$1"
-  echo "  the joins: $((SECONDS - since))"
-  settle
-
-  since=$SECONDS
-  ctl node1 set cluster --mesh on &> "$work/switch.log" || fail "the change to the mesh failed: $(< "$work/switch.log")"
+  form_cluster "$1" on
   await "all paths" is_whole "$1"
-  echo "  the change to the mesh: $((SECONDS - since))"
+  echo "  the joins, until all paths work: $((SECONDS - since))"
   settle
 
   readarray -t processes < <(measured_processes)
