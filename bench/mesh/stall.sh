@@ -1,6 +1,5 @@
 # shellcheck shell=bash
 # Nodes in a LAN join a mesh, and all their programs then stop for a moment.
-declare work
 
 # is_whole NODES: every tenth node sees all others alive, and they answer on direct paths.
 is_whole() {

@@ -2,7 +2,6 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Networks;

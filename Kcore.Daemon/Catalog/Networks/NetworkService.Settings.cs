@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
 
