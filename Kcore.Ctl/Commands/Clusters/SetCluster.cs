@@ -36,7 +36,7 @@ internal static class SetCluster
         var range = new Option<string?>("--mesh-range")
         {
             Description = "a private IPv4 range of /17 for the addresses of the nodes in the mesh. With auto, --mesh on chooses one",
-            HelpName = "RANGE|auto",
+            HelpName = "RANGE",
         };
         var totp = new Option<string?>("--require-totp")
         {

@@ -62,7 +62,7 @@ internal sealed record MeshObstacle(string Cause, Remedy Next)
     private static MeshObstacle? OfMigration(CatalogView view)
     {
         string? vm = view.Vms.Where(hosted => hosted.Fact.Destination is not null).Select(hosted => hosted.Fact.Name).FirstOrDefault();
-        return vm is null ? null : new($"VM '{vm}' is migrating", Remedy.Run("kctl get tasks"));
+        return vm is null ? null : new($"VM '{vm}' is migrating", Remedy.ListTasks);
     }
 
     private static MeshObstacle? OfPort(CatalogView view, ushort port)

@@ -88,9 +88,13 @@ public sealed class ConsoleHubTests : IAsyncLifetime
     {
         Socket guest = await StartAsync(writesLog: false);
         await using var user = new User(Line());
+
+        // The hub reads the log once after connecting, and would show a line twice that is logged before that.
+        await guest.SendAsync("> "u8.ToArray());
+        await user.SeesAsync("> ");
         await File.WriteAllTextAsync(LogPath, "first boot\n");
         await guest.SendAsync("first boot\n"u8.ToArray());
-        await user.SeesAsync("first boot\n");
+        await user.SeesAsync("> first boot\n");
 
         _listening.Dispose();
         guest.Dispose();
@@ -100,7 +104,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
         using Socket again = await _listening.AcceptAsync().WaitAsync(Timeout);
         await again.SendAsync("login: "u8.ToArray());
 
-        await user.SeesAsync("first boot\nsecond boot\nlogin: ");
+        await user.SeesAsync("> first boot\nsecond boot\nlogin: ");
     }
 
     [Fact]
