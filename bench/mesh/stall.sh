@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Nodes in a LAN join a mesh, and all their programs then stop for a moment.
+# Nodes in a LAN change to the mesh, and all their programs then stop for a moment.
 
 # is_whole NODES: every tenth node sees all others alive, and they answer on direct paths.
 is_whole() {
@@ -13,10 +13,15 @@ is_whole() {
 measure_stall() {
   local since processes
   echo "A mesh of $1 nodes, seconds"
+  form_cluster "$1" off
+  settle
   since=$SECONDS
-  form_cluster "$1" on
+  # kctl waits for two minutes. The change can take longer if all nodes share few CPUs.
+  ctl node1 set cluster --mesh on &> "$work/switch.log" || true
+  while status_of node1 '.mesh.state == "changing"' > /dev/null; do sleep 5; done
+  status_of node1 '.mesh.state == "on"' > /dev/null || fail "the change to the mesh failed: $(status_of node1 .mesh.problem)"
   await "all paths" is_whole "$1"
-  echo "  the joins, until all paths work: $((SECONDS - since))"
+  echo "  the change, until all paths work: $((SECONDS - since))"
   settle
 
   readarray -t processes < <(measured_processes)

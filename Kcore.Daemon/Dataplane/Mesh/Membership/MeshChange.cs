@@ -15,11 +15,11 @@ internal static class MeshChange
     public static readonly TimeSpan StepTimeout = TimeSpan.FromSeconds(45);
 
     /// <summary>Returns the next value of the setting, or null if this node has nothing to write.</summary>
-    /// <param name="waited">How long this node has known the present value.</param>
+    /// <param name="waited">The time since the last <see cref="MeshProgress"/>.</param>
     public static MeshSetting? Next(MeshSetting setting, CatalogSnapshot now, TimeSpan waited)
     {
         // After a partition, each part has its own first node, and each one undoes the change.
-        Member[] members = [.. now.Members.Where(m => m.Status != MemberStatus.Left).OrderBy(m => m.Id)];
+        Member[] members = MembersOf(now);
         if (!setting.IsChanging || members.FirstOrDefault(m => m.IsActive)?.Id != now.Gossip.Members.Self)
         {
             return null;
@@ -46,6 +46,12 @@ internal static class MeshChange
 
         return Undone(setting, lost is null ? obstacle : $"node {lost.Name} was lost");
     }
+
+    /// <summary>Returns the number of nodes that the present step waits for.</summary>
+    public static int Unready(MeshSetting setting, CatalogSnapshot now) =>
+        MembersOf(now).Count(member => ObstacleOf(member, setting, now) is not null);
+
+    private static Member[] MembersOf(CatalogSnapshot now) => [.. now.Members.Where(m => m.Status != MemberStatus.Left).OrderBy(m => m.Id)];
 
     private static MeshSetting? WithNextRange(MeshSetting setting, CatalogSnapshot now)
     {

@@ -22,7 +22,7 @@ internal sealed class MeshChangeLoop(
 
     private static readonly Subscription _needs = Subscription.Nodes.And(FactKind.Claim);
 
-    private (ulong Step, TimeSpan Since) _known;
+    private MeshProgress _progress;
     private TimeSpan? _possibleSince;
 
     /// <summary>Writes the first step of a change, and waits until the catalog shows it.</summary>
@@ -61,14 +61,14 @@ internal sealed class MeshChangeLoop(
         }
 
         read.Within(_pace);
-        _known = _known.Step == setting.Step ? _known : (setting.Step, Now);
+        _progress = _progress.After(setting.Step, MeshChange.Unready(setting, now), Now);
         FindLostNodes(setting, now);
         if (setting.IsChanging)
         {
             read.Read(catalog.Current, Subscription.AllButGuests);
         }
 
-        MeshSetting? next = MeshChange.Next(setting, now, Now - _known.Since);
+        MeshSetting? next = MeshChange.Next(setting, now, Now - _progress.At);
         if (next is not null)
         {
             string? reason = next.Failure is null ? null : $"the change was undone, because {next.Failure}";

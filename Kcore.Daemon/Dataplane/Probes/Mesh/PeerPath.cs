@@ -345,8 +345,9 @@ internal sealed class PeerPath
     {
         TimeSpan pauseMax = !_isLost && IsDirect ? ImprovePauseMax : SearchPauseMax;
         bool mayRelay = Port != 0 && !MeshAddresses.IsTemporary(Address) && !_trials.All.Any(t => AwaitsDevices(t, now));
-        var inMesh = new IPEndPoint(Address, Port);
-        IPEndPoint[] round = _search.TakeRound(now, pauseMax > interval ? pauseMax : interval, mayRelay ? relays : [], inMesh);
+        IReadOnlyList<IPAddress> usableRelays = mayRelay ? relays : [];
+        TimeSpan longestPause = pauseMax > interval ? pauseMax : interval;
+        IPEndPoint[] round = _search.TakeRound(now, longestPause, usableRelays, new IPEndPoint(Address, Port));
         IPEndPoint[] wanted = [.. round.Where(IsWorthAsking)];
         foreach (IPEndPoint endpoint in wanted)
         {

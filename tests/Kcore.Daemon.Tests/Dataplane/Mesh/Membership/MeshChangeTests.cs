@@ -50,6 +50,21 @@ public sealed class MeshChangeTests
     }
 
     [Fact]
+    public void The_timeout_counts_from_the_last_node_that_became_ready()
+    {
+        MeshSetting setting = At("Preparing");
+        int behind = MeshChange.Unready(setting, CatalogWith(setting, isReady: false));
+        int ready = MeshChange.Unready(setting, CatalogWith(setting));
+        MeshProgress begun = default(MeshProgress).After(Step, behind, TimeSpan.FromSeconds(1));
+        MeshProgress advanced = begun.After(Step, ready, TimeSpan.FromSeconds(40));
+
+        Assert.Equal(begun, begun.After(Step, behind, TimeSpan.FromSeconds(30)));
+        Assert.Equal(TimeSpan.FromSeconds(40), advanced.At);
+        Assert.Equal(advanced, advanced.After(Step, behind, TimeSpan.FromSeconds(50)).After(Step, ready, TimeSpan.FromSeconds(60)));
+        Assert.Equal(TimeSpan.FromSeconds(70), advanced.After(Step + 2, behind, TimeSpan.FromSeconds(70)).At);
+    }
+
+    [Fact]
     public void A_failed_test_becomes_the_reason()
     {
         MeshSetting setting = At("Preparing");
