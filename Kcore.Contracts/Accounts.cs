@@ -28,6 +28,9 @@ public sealed record SetUserRequest
     /// <summary>Names of VMs, which can end with <c>*</c>. A single <c>*</c> means all VMs.</summary>
     public ImmutableArray<string>? Vms { get; init; }
 
+    /// <summary>From now on. 0 means never.</summary>
+    public long? ExpiresAfterSeconds { get; init; }
+
     /// <summary>Removes the second factor.</summary>
     public bool? ResetTotp { get; init; }
 }

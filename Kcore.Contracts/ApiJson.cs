@@ -103,6 +103,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(CreateGroupRequest))]
 [JsonSerializable(typeof(SetGroupRequest))]
 [JsonSerializable(typeof(ImmutableArray<GroupSummary>))]
+[JsonSerializable(typeof(ImmutableArray<ForwardedPort>))]
 [JsonSerializable(typeof(GroupDetail))]
 [JsonSerializable(typeof(CreateAlertRequest))]
 [JsonSerializable(typeof(ImmutableArray<AlertSummary>))]

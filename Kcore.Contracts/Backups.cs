@@ -211,7 +211,10 @@ public static class BootCheckNames
 }
 
 /// <summary>A schedule and its backups, as all nodes know them.</summary>
-/// <param name="State"><c>Ready</c>, <c>Running</c> while backups are missing that a node makes now, or <c>Failed</c> if no node can make them.</param>
+/// <param name="State">
+/// <c>Ready</c>, <c>Running</c> while backups are missing that a node makes now, or <c>Failed</c> if no node can make them.
+/// <c>Degraded</c> if none is missing, but a VM <see cref="VmBackups.HasFailed"/>.
+/// </param>
 /// <param name="Next">When the next backups are due.</param>
 /// <param name="LastSuccess">Each VM has a reachable backup that is at least as new. Null if a VM has none.</param>
 /// <param name="Spec">The request that creates the schedule again.</param>
@@ -236,8 +239,9 @@ public sealed record ScheduleStatus(string Name, DateTimeOffset? LastSuccess, bo
 
 /// <summary>The backups of one VM.</summary>
 /// <param name="State">
-/// As for the schedule; <c>Waiting</c> before the first backup is due, <c>Deleted</c> if the VM does not exist, <c>Unreachable</c> if no
-/// live node can read a backup.
+/// As for the schedule; <c>Waiting</c> before the first backup is due, <c>Unreachable</c> if no live node can read a backup,
+/// <c>Unscheduled</c> if the schedule does not include the VM. A VM that does not exist is <c>Deleted</c>, or without backups
+/// <c>Missing</c>.
 /// </param>
 /// <param name="Latest">Time of the latest backup that a live node can read. Null if there is none.</param>
 /// <param name="Node">The node that made or found it.</param>
@@ -247,6 +251,12 @@ public sealed record ScheduleStatus(string Name, DateTimeOffset? LastSuccess, bo
 /// <param name="Failure">Null if the latest attempt succeeded.</param>
 public sealed record VmBackups(string Vm, string State, DateTimeOffset? Latest, string? Node, int Backups, long Bytes, long TotalBytes, BackupFailure? Failure)
 {
+    /// <summary>Whether the schedule backs the VM up. If not, it has only earlier backups, or those that a user has requested.</summary>
+    public bool? IsScheduled { get; init; }
+
+    /// <summary>True if the last backup or offsite copy has failed, or if the latest backup is unreachable.</summary>
+    public bool? HasFailed { get; init; }
+
     /// <summary>Time of a later backup that no live node can read. Null if there is none.</summary>
     public DateTimeOffset? Unreachable { get; init; }
 

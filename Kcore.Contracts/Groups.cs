@@ -40,12 +40,29 @@ public sealed record SetGroupRequest
     public ImmutableArray<string>? Outgoing { get; init; }
 
     public ImmutableArray<string>? RemoveOutgoing { get; init; }
+
+    /// <summary>If true, the group loses its list of <see cref="Allow"/>, and no longer limits who may connect.</summary>
+    public bool? LiftAllow { get; init; }
+
+    /// <summary>If true, the group loses its list of <see cref="Outgoing"/>, and no longer limits its members.</summary>
+    public bool? LiftOutgoing { get; init; }
 }
 
 /// <summary>One row of <c>kctl get groups</c>.</summary>
 /// <param name="Nics">The number of present members.</param>
 /// <param name="Spec">The request that creates the group again.</param>
-public sealed record GroupSummary(string Name, int Nics, CreateGroupRequest Spec);
+public sealed record GroupSummary(string Name, int Nics, CreateGroupRequest Spec)
+{
+    /// <summary>The members that match no guest. Null if there are none.</summary>
+    public ImmutableArray<string>? Unmatched { get; init; }
+
+    /// <summary>Only in the list for one guest: the members that match it. Empty if it has only inherited the limits.</summary>
+    public ImmutableArray<string>? MemberAs { get; init; }
+}
+
+/// <summary>One entry of <see cref="CreateGroupRequest.Members"/>.</summary>
+/// <param name="Guests">The number of guests that it matches.</param>
+public sealed record GroupPattern(string Member, int Guests);
 
 /// <summary>A group with its members, and what its rules did since the rules of the hosts were last written as a whole.</summary>
 /// <param name="Refused">Refused connections of the last hour.</param>
@@ -55,6 +72,14 @@ public sealed record GroupDetail(
 {
     /// <summary>The rules of <see cref="CreateGroupRequest.Outgoing"/>. Null if there are none.</summary>
     public ImmutableArray<GroupRuleCount>? Outgoing { get; init; }
+
+    public ImmutableArray<GroupPattern>? Patterns { get; init; }
+
+    /// <summary>The forwarded ports that lead to members.</summary>
+    public ImmutableArray<ForwardedPort>? Ports { get; init; }
+
+    /// <summary>The number of further NICs in the group, which the caller may not see. Null if there are none.</summary>
+    public int? HiddenNics { get; init; }
 }
 
 /// <summary>A NIC in a group.</summary>
@@ -63,7 +88,11 @@ public sealed record GroupMember(string Name, string Network, string? Address, s
 
 /// <param name="Rule">A rule as in <see cref="CreateGroupRequest.Allow"/>.</param>
 /// <param name="Admitted">The number of admitted connections. A UDP conversation counts again after some minutes, and other protocols count each packet.</param>
-public sealed record GroupRuleCount(string Rule, long Admitted);
+public sealed record GroupRuleCount(string Rule, long Admitted)
+{
+    /// <summary>True if no firewall group and no guest has the name in the rule, so that it allows nothing. Otherwise null.</summary>
+    public bool? IsUnmatched { get; init; }
+}
 
 /// <summary>Connections that no rule allows.</summary>
 /// <param name="Group">The group whose rules refused them.</param>
@@ -76,4 +105,7 @@ public sealed record RefusedConnection(string Group, string From, string At, str
 {
     /// <summary>True if the group limits what the sender may connect to. Null if it limits who may connect to the receiver.</summary>
     public bool? IsOutgoing { get; init; }
+
+    /// <summary>The rule that <see cref="Next"/> adds.</summary>
+    public string? Rule { get; init; }
 }

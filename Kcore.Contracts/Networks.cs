@@ -237,6 +237,17 @@ public sealed record NetworkSummary(
     /// <summary>The request that creates this network. Null unless the list was requested with <c>specs=true</c>.</summary>
     public CreateNetworkRequest? Spec { get; init; }
 
+    /// <summary>The only node of the network. Null if it is on all nodes, or if the row stands for the networks of several.</summary>
+    public string? Node { get; init; }
+
+    /// <summary>The number of live nodes on which it is ready.</summary>
+    public int? ReadyNodes { get; init; }
+
+    /// <summary>The number of NICs in the network.</summary>
+    public int? Nics { get; init; }
+
+    public bool? CanForwardPorts { get; init; }
+
     /// <summary>Whether the nodes give guests their addresses by DHCP. Only for a <c>vxlan</c> network.</summary>
     public bool? Dhcp { get; init; }
 }
@@ -355,6 +366,20 @@ public sealed record NetworkDetail
 
     public required ImmutableArray<NetworkNode> Nodes { get; init; }
 
+    /// <summary>The only node of the described network. Null if it is on all nodes.</summary>
+    public string? Node { get; init; }
+
+    /// <summary>
+    /// <c>Ready</c> on all nodes, <c>Failed</c> on a live one, <c>Degraded</c> if only dead ones lack it, or <c>Pending</c>.
+    /// </summary>
+    public string? State { get; init; }
+
+    /// <inheritdoc cref="NetworkSummary.ReadyNodes"/>
+    public int? ReadyNodes { get; init; }
+
+    /// <summary>The members of <see cref="ChangeNetworkRequest"/> that a network of this type takes.</summary>
+    public ImmutableArray<string>? Changeable { get; init; }
+
     /// <summary>The networks that conflict with this one and lost, or the network that took precedence over this one.</summary>
     public required ImmutableArray<string> Conflicts { get; init; }
 }
@@ -377,6 +402,9 @@ public sealed record PoolUsage(long Size, long Used, long Free, string? Next, lo
 /// </param>
 public sealed record NetworkNode(string Node, string NodeId, string? Vtep, string State, string? Reason, string Health, string? External = null, string? Warning = null)
 {
+    /// <summary>As <see cref="State"/>, but <c>Unknown</c> if the node is dead.</summary>
+    public string? PresentState { get; init; }
+
     /// <summary>The subnet that the node has for its containers. Only for <c>routed</c>.</summary>
     public string? Subnet { get; init; }
 

@@ -87,6 +87,10 @@ public sealed partial record Remedy
     public static Remedy ShowGroup(string name) =>
         Kctl($"describe group {name}").Button("Show the firewall group", "getGroup", ("name", name));
 
+    public static Remedy AllowIncoming(string group, string rule) => AddRule(group, "allow", rule);
+
+    public static Remedy AllowOutgoing(string group, string rule) => AddRule(group, "outgoing", rule);
+
     public static Remedy ShowSchedule(string name) =>
         Kctl($"describe schedule {name}").Button("Show the backup schedules", "listSchedules");
 
@@ -172,4 +176,8 @@ public sealed partial record Remedy
     public static Remedy SetMachine(string vm, string machine) => Kctl($"set vm {vm} --machine {machine}").Anywhere();
 
     public static Remedy DetachNic(string nic, string network) => Kctl($"detach nic {nic} --network {network}");
+
+    private static Remedy AddRule(string group, string list, string rule) =>
+        new Remedy($"kctl set group {group} --{list} {ShellWord.Of(rule)}").Anywhere()
+            .Button($"Allow {rule} in {group}", "setGroup", ("name", group)).Sending((list, new JsonArray(rule)));
 }

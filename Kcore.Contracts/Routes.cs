@@ -11,6 +11,8 @@ public static class Routes
     public const string RecoverFinalize = "/v1/cluster/recover-finalize";
     public const string Digest = "/v1/digest";
     public const string Networks = "/v1/networks";
+
+    public const string Ports = "/v1/ports";
     public const string NetworkPlan = "/v1/network-plan";
 
     /// <summary>Suffix of a network's path.</summary>

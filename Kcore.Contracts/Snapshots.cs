@@ -13,6 +13,9 @@ public sealed record SnapshotInfo(string Vm, string Name, string Node, DateTimeO
 
     /// <summary>In the answer to its creation: the disks that the snapshot leaves out. Null if there are none.</summary>
     public ImmutableArray<string>? OmittedDisks { get; init; }
+
+    /// <summary>In the answer to its creation: as <see cref="DiskConsistency"/>. Null if it is not known.</summary>
+    public string? Consistency { get; init; }
 }
 
 /// <param name="Snapshots">Sorted by VM, the oldest one first.</param>

@@ -30,6 +30,12 @@ public sealed record VmSummary(
     /// <summary>What the running guest has, if <c>kctl set vm</c> has changed the VM since it started. Null otherwise.</summary>
     public VmSize? UntilRestart { get; init; }
 
+    /// <summary>What changes at the next start of the running guest: <c>size</c> and <c>address</c>. Null if nothing does.</summary>
+    public ImmutableArray<string>? NeedsRestart { get; init; }
+
+    /// <summary>Only in lists. Null for the temporary VM of a boot check.</summary>
+    public VmCoverage? Backup { get; init; }
+
     /// <summary>Null if the VM has none.</summary>
     public string? Description { get; init; }
 
@@ -64,7 +70,33 @@ public sealed record VmSummary(
 /// does not answer.
 /// </param>
 /// <param name="Cause">Why the VM has entered this state. For <c>Syncing</c>, why it was degraded. Null if it is protected.</param>
-public sealed record VmHa(string State, string? Cause);
+public sealed record VmHa(string State, string? Cause)
+{
+    /// <summary>The node of the replica. Null until Kcore has chosen one.</summary>
+    public string? Peer { get; init; }
+
+    /// <summary>
+    /// <c>Complete</c>, <c>Syncing</c>, <c>Outdated</c>, <c>TakingOver</c> in a failover, <c>Down</c> if <see cref="Peer"/> is dead, or
+    /// <c>Unknown</c>. Null without a peer.
+    /// </summary>
+    public string? Replica { get; init; }
+}
+
+/// <summary>How the backup schedules cover a VM.</summary>
+/// <param name="Schedules">The schedules that back it up. Others can still have backups of it.</param>
+/// <param name="Failing">The schedules whose last backup or offsite copy of it has failed, or whose latest backup is unreachable.</param>
+/// <param name="IsRecent">Whether <see cref="Latest"/> is at most 36 hours old.</param>
+public sealed record VmCoverage(ImmutableArray<string> Schedules, ImmutableArray<string> Failing, bool IsRecent)
+{
+    /// <summary>The latest backup that a live node can read. Null if there is none.</summary>
+    public DateTimeOffset? Latest { get; init; }
+
+    /// <summary>The schedule that has <see cref="Latest"/>.</summary>
+    public string? LatestBy { get; init; }
+
+    /// <summary>When the next backup is due. Null without a schedule.</summary>
+    public DateTimeOffset? Next { get; init; }
+}
 
 /// <summary>The processors and the memory of a guest.</summary>
 public sealed record VmSize(int Cpu, long MemoryBytes);
@@ -204,6 +236,12 @@ public sealed record VmDiskInfo(string Path, long SizeBytes, long UsedBytes, str
 {
     /// <summary><c>disk0</c> is the disk from which the VM boots.</summary>
     public string? Name { get; init; }
+
+    /// <summary>The storage of the boot disk. Null for the usual directory, and for data disks.</summary>
+    public string? StorageName { get; init; }
+
+    /// <summary>True if the guest cannot write to the disk. Null otherwise.</summary>
+    public bool? ReadOnly { get; init; }
 
     /// <summary>Why the guest does not have the disk yet, or still has it. Null otherwise.</summary>
     public string? Reason { get; init; }

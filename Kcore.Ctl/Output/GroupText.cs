@@ -29,12 +29,22 @@ internal static class GroupText
 
     public static void WriteDetail(TextWriter output, GroupDetail group, TimeText times)
     {
-        new Labels()
+        Labels labels = new Labels()
             .Add("Name", group.Name)
             .Add("Members", string.Join(", ", group.Spec.Members ?? []))
             .Add("Allowed", Allowed(group.Spec))
-            .Add("Outgoing", Reachable(group.Spec))
-            .Write(output);
+            .Add("Outgoing", Reachable(group.Spec));
+        if (group.Ports is [_, ..] ports)
+        {
+            labels.Add("Forwarded ports", string.Join(", ", ports.Select(TextOf)));
+        }
+
+        if (group.HiddenNics is int hidden)
+        {
+            labels.Add("Hidden NICs", Number(hidden));
+        }
+
+        labels.Write(output);
         Section(output, Nics, group.Members.OrEmpty().Select(m => ImmutableArray.Create(m.Name, m.Network, m.Address ?? "", m.Node)));
         Section(output, Rules, group.Rules.OrEmpty().Select(r => ImmutableArray.Create(r.Rule, Number(r.Admitted))));
         Section(output, Outgoing, (group.Outgoing ?? []).OrEmpty().Select(r => ImmutableArray.Create(r.Rule, Number(r.Admitted))));
@@ -55,6 +65,8 @@ internal static class GroupText
             Table.Write(output, columns, all);
         }
     }
+
+    private static string TextOf(ForwardedPort port) => port.LimitedBy is [] ? $"{port.Rule} (open to everybody)" : port.Rule;
 
     private static string Allowed(CreateGroupRequest spec) => spec.Allow is not { } rules ? "everybody" : rules.IsEmpty ? "nobody" : string.Join(' ', rules);
 

@@ -140,7 +140,8 @@ internal static class NetworkText
         }
 
         ImmutableArray<NetworkNode> nodes = network.Nodes.OrEmpty();
-        labels.Add("Nodes", $"{nodes.Length} participating").Indent(nodes.Select(n => NodeLine(network, n)));
+        string ready = network.ReadyNodes < nodes.Length ? $", ready on {network.ReadyNodes}" : "";
+        labels.Add("Nodes", $"{nodes.Length} participating{ready}").Indent(nodes.Select(n => NodeLine(network, n)));
         if (!network.Conflicts.OrEmpty().IsEmpty)
         {
             labels.Add("Conflicts", $"{network.Conflicts.Length}").Indent(network.Conflicts);

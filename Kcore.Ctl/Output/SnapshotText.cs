@@ -8,9 +8,12 @@ internal static class SnapshotText
     /// <summary>Returns the name by which commands accept a snapshot.</summary>
     public static string NameOf(SnapshotInfo snapshot) => $"{snapshot.Vm}/{snapshot.Name}";
 
-    public static void WriteCreated(TextWriter output, SnapshotInfo snapshot) =>
+    public static void WriteCreated(TextWriter output, SnapshotInfo snapshot)
+    {
+        string state = snapshot.Consistency == DiskConsistency.Crash ? " (as after a power cut: no guest agent has frozen the files)" : "";
         output.WriteLine(Printable.Of(
-            $"created Snapshot '{NameOf(snapshot)}' on node {snapshot.Node}{Omissions.Clause(snapshot.OmittedDisks)}"));
+            $"created Snapshot '{NameOf(snapshot)}' on node {snapshot.Node}{Omissions.Clause(snapshot.OmittedDisks)}{state}"));
+    }
 
     public static void WriteList(TextWriter output, ImmutableArray<SnapshotInfo> snapshots, TimeText times)
     {

@@ -52,6 +52,11 @@ internal static class VmText
         {
             yield return $"{vm.Name} has {(vm.Cpu == 1 ? "1 CPU" : $"{vm.Cpu} CPUs")} and {ByteSize.Text(vm.MemoryBytes)} after kctl restart vm {vm.Name}";
         }
+
+        if (vm.NeedsRestart?.Contains("address") == true)
+        {
+            yield return $"{vm.Name} has another address after kctl restart vm {vm.Name}";
+        }
     }
 
     /// <summary>Returns names in the form that other commands accept. If several VMs have the same name, the node is appended.</summary>
@@ -303,7 +308,8 @@ internal static class VmText
             // The disk was created empty. Only data disks have names.
             if (disk.Name is not null)
             {
-                yield return $"  disk {disk.Name}{(disk.Reason is null ? "" : $": {disk.Reason}")}";
+                string access = disk.ReadOnly == true ? ", read-only" : "";
+                yield return $"  disk {disk.Name}{access}{(disk.Reason is null ? "" : $": {disk.Reason}")}";
             }
 
             yield break;

@@ -78,6 +78,15 @@ internal sealed class HostShell(Surroundings around, string subject, (string Des
     public void Check(string action, int code)
     {
         around.Interrupted.ThrowIfCancellationRequested();
+        if (code == Disconnected && remote is not null)
+        {
+            throw new CommandFailure(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"{action} failed on {subject}, because ssh could not log in or has lost its connection; its output is above",
+                ["ssh uses the keys of the user who runs kctl, which is root after sudo"],
+                Remedy.Run($"ssh-copy-id {ShellWord.Of(remote.Value.Destination)}")));
+        }
+
         if (code != 0)
         {
             throw new CommandFailure(

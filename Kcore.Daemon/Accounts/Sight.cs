@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.View;
 
 namespace Kcore.Daemon.Accounts;
@@ -6,6 +7,9 @@ namespace Kcore.Daemon.Accounts;
 /// <summary>Tells which guests an account may know of.</summary>
 internal sealed class Sight(Account account, CatalogView view)
 {
+    /// <summary>Stands for the name of a guest of others. No guest can have it.</summary>
+    public const string Hidden = "(hidden)";
+
     private static readonly char[] Separators = [' ', ',', ':', ';', '(', ')', '\'', '/', '@', '='];
 
     private readonly Lazy<HashSet<string>> _others = new(() => new(
@@ -24,6 +28,19 @@ internal sealed class Sight(Account account, CatalogView view)
     public bool Overlaps(string pattern) => account.Vms is not { } own
         || account.Covers(pattern.TrimEnd(GuestPattern.Wildcard))
         || own.Any(p => GuestPattern.Matches(pattern, p.TrimEnd(GuestPattern.Wildcard)));
+
+    public bool IsOfOthers(string guest) => _others.Value.Contains(guest);
+
+    /// <summary>Returns a member of a firewall group as the account may see it.</summary>
+    public string ShownMember(string pattern) => Overlaps(pattern) ? pattern : Hidden;
+
+    /// <summary>Returns a rule of a firewall group as the account may see it. The names of groups are no secret.</summary>
+    public string ShownRule(string text)
+    {
+        GroupRule rule = GroupRule.Parse(text);
+        bool namesGuest = rule.Name is not null && !rule.NamesHosts(view.Groups) && view.Groups.All(group => group.Name != rule.Name);
+        return namesGuest && !account.Covers(rule.Name) ? rule.TextFor(Hidden) : text;
+    }
 
     /// <summary>Whether the account may know of an object of a finding, such as <c>vm/db-01</c>. False for an unknown type.</summary>
     public bool MayKnow(string subject) => subject.Split('/') switch

@@ -37,8 +37,9 @@ internal static class FailedDrives
         from node in now.Gossip.Members.Members
         let failed = Of(node.Id, now)
         where node.IsActive && failed is not null
-        select FindingKinds.DriveFailed.For(node.Name, $"node {node.Name}: {failed.Fault}", ShowKernelLog(node)));
+        select FindingKinds.DriveFailed.For(node.Name, $"node {node.Name}: {failed.Fault}", ShowKernelLog(node, now)));
 
     /// <summary>The kernel names the device and the kind of each I/O error.</summary>
-    public static Remedy ShowKernelLog(Member node) => Remedy.Run($"ssh root@{node.Endpoint.Address} dmesg --level=crit,err,warn");
+    public static Remedy ShowKernelLog(Member node, CatalogSnapshot now) =>
+        Remedy.Run($"ssh root@{now.HostAddressOf(node)} dmesg --level=crit,err,warn");
 }

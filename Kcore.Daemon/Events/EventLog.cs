@@ -167,6 +167,9 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
         ? Read("ORDER BY sequence DESC LIMIT $0", (long)limit)
         : Read("WHERE instr(body, $1) > 0 ORDER BY sequence DESC LIMIT $0", (long)limit, Encoding.UTF8.GetBytes($"\"vm\":\"{JsonEncodedText.Encode(vm)}\""));
 
+    /// <summary>Returns the events that name a VM, newest first.</summary>
+    public List<EventInfo> OfAllVms() => Read("WHERE instr(body, $0) > 0 ORDER BY sequence DESC", "\"vm\":"u8.ToArray());
+
     private List<EventInfo> Read(string which, params object[] values)
     {
         Store();

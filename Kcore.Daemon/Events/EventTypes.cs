@@ -40,13 +40,16 @@ internal static class EventTypes
     public static readonly EventType VmDiskResized = new(Topic.Disks, "A disk of a VM was resized");
     public static readonly EventType VmDiskChanged = new(Topic.Disks, "A disk of a VM was left out of backups, or included again");
     public static readonly EventType VmDiskMoved = new(Topic.Disks, "A disk of a VM was moved to another storage");
+    public static readonly EventType DiskDeleted = new(Topic.Disks, "A detached disk was deleted with its data");
+    public static readonly EventType VmDisksRead = new(Topic.Disks, "A client reads disks of a VM, as for an export or a backup");
     public static readonly EventType VmSnapshotCreated = new(Topic.Disks, "A snapshot was created");
     public static readonly EventType VmSnapshotDeleted = new(Topic.Disks, "A snapshot was deleted");
     public static readonly EventType VmRolledBack = new(
         Topic.Disks,
         "A VM was rolled back. The event names the snapshot, and the disks that have become smaller");
+    public static readonly EventType VmRestored = new(Topic.Disks, "The disks of a VM were replaced by those of a backup");
     public static readonly EventType ImagePulled = new(Topic.Disks, "An image was downloaded, uploaded or fetched from another node");
-    public static readonly EventType ImageDeleted = new(Topic.Disks, "An image was deleted from the cache of the node");
+    public static readonly EventType ImageDeleted = new(Topic.Disks, "An image was deleted: on all nodes, or from the cache of one");
 
     public static readonly EventType VmMoved = new(
         Topic.Availability,
@@ -111,6 +114,7 @@ internal static class EventTypes
     public static readonly EventType VmBackedUp = new(Topic.Backups, "A schedule has backed up a VM");
     public static readonly EventType VmBackupFailed = new(Topic.Backups, "A schedule has failed to back up a VM");
     public static readonly EventType VmBackupsDeleted = new(Topic.Backups, "A user has deleted backups in the directory of a schedule");
+    public static readonly EventType BackupFileDownloaded = new(Topic.Backups, "A user downloads files of a guest from a backup");
     public static readonly EventType BackupCopied = new(Topic.Backups, "A schedule has made its offsite copy");
     public static readonly EventType BackupCopyFailed = new(Topic.Backups, "A schedule has failed to make its offsite copy");
     public static readonly EventType BackupCopyWarning = new(
@@ -249,6 +253,7 @@ internal static class EventTypes
     public static readonly EventType UserDeleted = new(Topic.Access, "A user was deleted");
     public static readonly EventType LoginLinkCreated = new(Topic.Access, "An existing user has got a new login link");
     public static readonly EventType RoleChanged = new(Topic.Access, "A user has got another role, or other VMs");
+    public static readonly EventType UserExpiryChanged = new(Topic.Access, "The access of a user has another end");
     public static readonly EventType SecondFactorAdded = new(Topic.Access, "A user has set up the second factor");
     public static readonly EventType SecondFactorRemoved = new(
         Topic.Access,

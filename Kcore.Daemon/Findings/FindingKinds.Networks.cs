@@ -175,7 +175,7 @@ internal static partial class FindingKinds
 
     public static readonly FindingKind TunnelBroken = Declare(new("paths", "broken", Severity.Failure)
     {
-        Title = "the tunnel from {nodes} to {peers} loses packets",
+        Title = "the tunnel between {ends} loses packets",
         Rank = 370,
         ObjectType = "node",
         Follows = Causes.Link | Causes.Cut,

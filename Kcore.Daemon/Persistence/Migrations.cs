@@ -42,6 +42,7 @@ internal static class Migrations
                 body BLOB NOT NULL, UNIQUE (time, reporter, sequence))
             """)),
         ("events-without-credentials", RemoveCredentialsFromEvents),
+        ("tasks", Sql("CREATE TABLE IF NOT EXISTS task (id TEXT NOT NULL UNIQUE, node TEXT NOT NULL, body BLOB NOT NULL)")),
     ];
 
     /// <summary>Runs the missing steps in one transaction. Writes nothing if none is missing.</summary>

@@ -17,7 +17,8 @@ internal static class Shown
     /// <summary>A list of VMs or NICs.</summary>
     public static AnswerFilter Guests => Edit((sight, all) => Keep(sight, all, "name"));
 
-    public static AnswerFilter Vm => (sight, vm) => WithShownUrls(sight.Account.Role == Role.Viewer ? WithoutSecrets(vm) : vm);
+    public static AnswerFilter Vm => (sight, vm) =>
+        Edit(GroupFilter.EditVm)(sight, sight.Account.Role == Role.Viewer ? WithoutSecrets(vm) : vm);
 
     public static AnswerFilter Images => (_, all) => WithShownUrls(all);
 
@@ -55,10 +56,27 @@ internal static class Shown
         Keep(sight, schedule["spec"]?["vms"], vm => (string?)vm);
     });
 
-    public static AnswerFilter Networks => EditEach(null, (sight, network) => PruneLists(sight, network["spec"]));
+    public static AnswerFilter Networks => EditEach(null, (sight, network) => KeepOwnRules(sight, network["spec"]?["publish"]));
 
-    /// <summary>A network or a node.</summary>
-    public static AnswerFilter Detail => Edit(PruneLists);
+    public static AnswerFilter Ports => Edit((sight, all) => Keep(sight, all, port => (string?)(port["guest"] ?? port["target"])));
+
+    public static AnswerFilter Network => Edit((sight, network) =>
+    {
+        KeepOwnRules(sight, network["published"]);
+        Keep(sight, network["publishedUrls"], port => TargetOf(port["port"]));
+        Keep(sight, network["floatingAddresses"], "nic");
+        foreach (JsonObject node in Items(network["nodes"]))
+        {
+            PruneText(sight, node, "reason");
+        }
+    });
+
+    public static AnswerFilter Node => Edit((sight, node) =>
+    {
+        Prune(sight, node["warnings"]);
+        PruneText(sight, node, "next");
+        Items(node["networks"]).ForEach(network => PruneText(sight, network, "reason"));
+    });
 
     /// <summary>The addresses of others stay in the list, so that a user can choose a free one.</summary>
     public static AnswerFilter Addresses => Edit((sight, report) =>
@@ -72,9 +90,9 @@ internal static class Shown
         }
     });
 
-    public static AnswerFilter Groups => EditEach(null, EditGroup);
+    public static AnswerFilter Groups => EditEach(null, GroupFilter.EditSummary);
 
-    public static AnswerFilter Group => Edit(EditGroup);
+    public static AnswerFilter Group => Edit(GroupFilter.EditDetail);
 
     public static AnswerFilter Findings => Edit(EditFindings);
 
@@ -84,7 +102,7 @@ internal static class Shown
         EditSummary(sight, status["summary"]);
         Prune(sight, status["degraded"]);
         PruneLists(sight, status["dataplane"]);
-        PruneNext(sight, status);
+        PruneText(sight, status, "next");
     });
 
     public static AnswerFilter Doctor => EditEach("checks", PruneLists);
@@ -103,13 +121,10 @@ internal static class Shown
     private static AnswerFilter EditEach(string? list, Action<Sight, JsonNode> edit) =>
         Edit((sight, answer) => Items(list is null ? answer : answer[list]).ForEach(item => edit(sight, item)));
 
-    private static void EditGroup(Sight sight, JsonNode group)
-    {
-        (group["spec"]?["members"] as JsonArray)?.RemoveAll(member => !sight.Overlaps((string?)member ?? ""));
-        Keep(sight, group["members"], "name");
-        PruneLists(sight, group["spec"]);
-        PruneLists(sight, group);
-    }
+    private static void KeepOwnRules(Sight sight, JsonNode? rules) => Keep(sight, rules, TargetOf);
+
+    /// <summary>Both forms of a forwarded port end with <c>NIC:PORT</c>.</summary>
+    private static string? TargetOf(JsonNode? rule) => ((string?)rule)?.Split(':', ' ') is [.., var nic, _] ? nic : null;
 
     private static void EditFindings(Sight sight, JsonNode? findings)
     {
@@ -157,9 +172,9 @@ internal static class Shown
 
     private static string? VmOfEvent(JsonNode e) => (string?)e["details"]?["vm"];
 
-    private static List<JsonObject> Items(JsonNode? list) => [.. (list as JsonArray)?.OfType<JsonObject>() ?? []];
+    public static List<JsonObject> Items(JsonNode? list) => [.. (list as JsonArray)?.OfType<JsonObject>() ?? []];
 
-    private static void Keep(Sight sight, JsonNode? list, string member) => Keep(sight, list, item => (string?)item[member]);
+    public static void Keep(Sight sight, JsonNode? list, string member) => Keep(sight, list, item => (string?)item[member]);
 
     private static void Keep(Sight sight, JsonNode? list, Func<JsonNode, string?> vmOf) =>
         (list as JsonArray)?.RemoveAll(item => item is null || !sight.Account.Covers(vmOf(item)));
@@ -174,14 +189,14 @@ internal static class Shown
             Prune(sight, member);
         }
 
-        PruneNext(sight, owner);
+        PruneText(sight, owner, "next");
     }
 
-    private static void PruneNext(Sight sight, JsonNode? owner)
+    private static void PruneText(Sight sight, JsonNode? owner, string member)
     {
-        if (owner is JsonObject members && NamesOthers(sight, members["next"]))
+        if (owner is JsonObject members && NamesOthers(sight, members[member]))
         {
-            members.Remove("next");
+            members.Remove(member);
         }
     }
 

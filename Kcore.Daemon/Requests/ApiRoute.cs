@@ -38,6 +38,9 @@ internal sealed record QueryParameter(string Name, bool IsFlag = false, bool IsL
 /// <param name="Answer">As the request, or <see cref="string"/> for plain text. Null if the connection changes to another protocol.</param>
 internal sealed record ApiRoute(string Method, Audience Audience, string Target, string Id, string Text, Type? Request, Type? Answer, RequestDelegate Serve)
 {
+    /// <summary>The query parameter that selects VMs before a limit applies. For a limited user, the gate sets it.</summary>
+    public const string VmPatterns = "vms";
+
     public string Path { get; } = Target.Split('?')[0];
 
     public ImmutableArray<QueryParameter> Query { get; } =
@@ -52,7 +55,7 @@ internal sealed record ApiRoute(string Method, Audience Audience, string Target,
     /// <summary>A user who must still add a second factor may use the route.</summary>
     public bool IsForSetup { get; init; }
 
-    /// <summary>The types of the events that the loop of the VM records for the request. They name its user.</summary>
+    /// <summary>The events that the loop of the VM records for the request, or that a GET causes. They name its user.</summary>
     public ImmutableArray<EventType> Events { get; init; } = [];
 
     /// <summary>What viewers and operators see of the answer. The <see cref="RouteTable"/> demands it, unless the path names a VM of the caller.</summary>

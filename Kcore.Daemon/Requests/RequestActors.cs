@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Events;
@@ -15,7 +16,10 @@ internal sealed class RequestActors(LocalNode self, EventLog events)
     public async Task ServeAsync(HttpContext context, RequestDelegate next)
     {
         HttpRequest request = context.Request;
-        if (HttpMethods.IsGet(request.Method) || ApiCaller.Of(context) is not { } caller)
+        ImmutableArray<EventType> caused = ApiRoute.Of(context)?.Events ?? [];
+
+        // A read has a user only if it is a download. Those of the daemon's jobs have events of their own.
+        if (ApiCaller.Of(context) is not { } caller || (HttpMethods.IsGet(request.Method) && (caused.IsEmpty || caller.Job is not null)))
         {
             await next(context);
             return;
@@ -24,7 +28,7 @@ internal sealed class RequestActors(LocalNode self, EventLog events)
         EventActor? actor = caller.ForwardedBy is null ? Local(caller, request.Headers.UserAgent.ToString()) : caller.Actor;
         actor = actor is not null && caller.UserId == ApiCaller.Nobody ? actor with { IsLimited = true } : actor;
 
-        using IDisposable onBehalf = events.Actors.Begin(actor, ApiMessage.Value(context, "name").Split('@')[0], ApiRoute.Of(context)?.Events ?? []);
+        using IDisposable onBehalf = events.Actors.Begin(actor, ApiMessage.Value(context, "name").Split('@')[0], caused);
         await next(context);
     }
 

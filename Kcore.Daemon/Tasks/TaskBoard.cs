@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Events;
+using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Tasks;
@@ -40,6 +41,9 @@ internal sealed partial class TaskBoard(
 
     private readonly Lock _listing = new();
     private ImmutableList<DaemonTask> _tasks = [.. (journal?.TakeInterrupted() ?? []).Select(task => Interrupted(task, time.GetUtcNow()))];
+
+    /// <summary>Replaced when a task has ended.</summary>
+    public Published<object> Ended { get; } = new(new object());
 
     public ImmutableArray<TaskInfo> List() => [.. _tasks.Where(t => !t.IsRefused).Select(t => t.Info)];
 
@@ -131,6 +135,7 @@ internal sealed partial class TaskBoard(
         }
 
         task.End(time.GetUtcNow(), failure);
+        Ended.Replace(new object());
     }
 
     private static partial class Log

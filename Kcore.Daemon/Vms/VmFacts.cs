@@ -74,6 +74,7 @@ internal sealed class VmFacts(
     {
         DrainedFrom = vm.DrainedFrom,
         UntilRestart = status.SizeUntilRestart(vm),
+        HasNextAddress = status.Process is not null && nics.HasNextAddress(vm),
         Description = vm.Spec.Description,
         Labels = vm.Spec.Labels,
         Apart = vm.Spec.Apart,

@@ -100,6 +100,7 @@ internal sealed class BackupPlace : IDisposable
         string[] Similar() => [.. Folders().Where(name => name.Equals(vm.Name, StringComparison.OrdinalIgnoreCase))];
         return Readable(() => BackupDirectory.FolderOf(Path, vm))
             ?? (Similar() is [var one] ? one : Array.Find(Similar(), name => name == vm.Name))
+            ?? Readable(() => BackupDirectory.BeforeAside(Path, vm.Name))
             ?? throw ProblemException.Invalid($"{Name} has no backup of VM '{vm.Name}'", Remedy.Run($"kctl backup list --from {From}"));
     }
 

@@ -89,7 +89,18 @@ public static class BackupDirectory
         : Names(directory).Where(folder => IsOf(directory, folder, vm.Instance)).MaxBy(folder => BackupFolder.All(directory, folder).Keys.Last());
 
     /// <summary>Returns the name of the folder of a machine that has lost its name to another one. No VM can have this name.</summary>
-    internal static string Aside(VmIdentity vm) => $"{vm.Name}.{string.Concat((vm.Instance ?? "").Where(char.IsAsciiLetterOrDigit).Take(8))}";
+    public static string Aside(VmIdentity vm) =>
+        $"{vm.Name}.{string.Concat((vm.Instance ?? "").Where(char.IsAsciiLetterOrDigit).Take(8))}";
+
+    /// <summary>
+    /// Returns the folder that gets a name of <see cref="Aside"/> at the first backup of the new VM. Null if there is none.
+    /// </summary>
+    internal static string? BeforeAside(string directory, string name)
+    {
+        string vm = VmOf(name);
+        string? instance = vm == name ? null : OwnerOf(directory, vm)?.Instance;
+        return instance is not null && Aside(new VmIdentity(vm, instance)) == name ? vm : null;
+    }
 
     /// <summary>
     /// Returns the name of the folder for the next backup of a VM. If possible, this is the name of the VM: the folder of another machine is moved aside,

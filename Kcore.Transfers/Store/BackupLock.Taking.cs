@@ -68,7 +68,9 @@ internal sealed partial class BackupLock
 
             Dispose();
             string holder = rivals.Length == 0 ? "" : $" ({rivals[0].Holder})";
-            string user = _kind == LockKind.Merge ? "a restore or an offsite copy reads" : "another command uses the backups in";
+            string user = _kind == LockKind.Merge
+                ? "an attached disk, a restore or an offsite copy reads"
+                : "another command uses the backups in";
             string obstacle = $"{user} {_folder}{holder}";
             bool isAlive = rivals.Length == 0 ? !hasKernelLock : rivals.Any(rival => !MayBeDead(rival) || _watch.WasRenewed(rival));
             if (isAlive && !waits)

@@ -143,7 +143,7 @@ public sealed class BackupLockTests : IDisposable
         IOException refusal = Assert.Throws<IOException>(() => files.WithoutReaders(() => merges++));
         files.WithoutReaders(() => merges++);
 
-        Assert.Equal($"a restore or an offsite copy reads {Folder} (process 4711 on node-b)", refusal.Message);
+        Assert.Equal($"an attached disk, a restore or an offsite copy reads {Folder} (process 4711 on node-b)", refusal.Message);
         Assert.Equal((1, 5 + LockWatch.SilentPollsMax), (merges, _polls));
     }
 

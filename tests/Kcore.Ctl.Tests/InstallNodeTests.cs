@@ -146,13 +146,15 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Empty(_calls);
     }
 
-    [Fact]
-    public void A_failed_program_ends_the_command()
+    [Theory]
+    [InlineData(3, "the installation failed on node-b with exit code 3")]
+    [InlineData(255, "Next: ssh-copy-id ")]
+    public void A_failed_program_ends_the_command(int code, string expected)
     {
         using var daemon = new FakeDaemon(Answer);
-        using Kctl kctl = new() { OnRun = call => call.Program == "ssh" ? 255 : 0 };
+        using Kctl kctl = new() { OnRun = call => call.Program == "ssh" ? code : 0 };
         Assert.Equal(ExitCode.Refused, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "node-b"));
-        Assert.Contains("the installation failed on node-b with exit code 255", kctl.Error, StringComparison.Ordinal);
+        Assert.Contains(expected, kctl.Error, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -67,11 +67,16 @@ internal sealed class AccountCommands(
         Argument<string?> name = NameArgument.Create("the user");
         (Option<string?> role, Option<string[]> vms) = RightsOptions();
         var reset = new Option<bool>("--reset-totp") { Description = "remove the second factor, for example after the loss of a phone" };
+        var expires = new Option<string?>("--expires")
+        {
+            Description = "end the access after this time, counted from now; never: do not end it",
+            HelpName = "DURATION",
+        };
         var command = new CommandWithExamples(
-            "user", "Change the role of a user, or reset the second factor.",
+            "user", "Change the role or the expiry of a user, or reset the second factor.",
             "kctl set user anna --role operator --vms '*'", "kctl set user anna --reset-totp")
         {
-            name, role, vms, reset,
+            name, role, vms, expires, reset,
         };
         return command.Does(open, (parsed, session) =>
         {
@@ -80,10 +85,16 @@ internal sealed class AccountCommands(
             {
                 Role = parsed.GetValue(role),
                 Vms = PatternsOf(parsed.GetValue(vms)),
+                ExpiresAfterSeconds = parsed.GetValue(expires)?.Trim() switch
+                {
+                    null => null,
+                    string text when text.Equals("never", StringComparison.OrdinalIgnoreCase) => 0,
+                    string text => RenewalOf(text, Remedy.Run($"kctl set user {ShellWord.Of(user)} --expires 90d")),
+                },
                 ResetTotp = parsed.GetValue(reset),
             };
-            session.PrintReceipt(request is { Role: null, Vms: null, ResetTotp: false }
-                ? throw CommandFailure.Invalid("give --role, --vms or --reset-totp", Remedy.Run("kctl set user --help"))
+            session.PrintReceipt(request is { Role: null, Vms: null, ExpiresAfterSeconds: null, ResetTotp: false }
+                ? throw CommandFailure.Invalid("give --role, --vms, --expires or --reset-totp", Remedy.Run("kctl set user --help"))
                 : session.Client.SetUser(user, request));
         });
     }
@@ -96,13 +107,7 @@ internal sealed class AccountCommands(
         return command.Does(open, (parsed, session) =>
         {
             string token = parsed.Required(name);
-            string text = parsed.Required(expires);
-
-            // Other durations without a unit are seconds, which would lock the users of the token out.
-            long seconds = char.IsAsciiLetter(text[^1]) && SecondsOf(text) is > 0 and var given
-                ? given
-                : throw CommandFailure.Invalid(
-                    $"--expires needs a time above 0 with a unit, such as 90d, and not '{text}'", Remedy.RenewToken(token));
+            long seconds = RenewalOf(parsed.Required(expires), Remedy.RenewToken(token));
             session.PrintReceipt(session.Client.RenewToken(token, new RenewTokenRequest { ExpiresAfterSeconds = seconds }));
         });
     }
@@ -170,6 +175,15 @@ internal sealed class AccountCommands(
 
     private static ImmutableArray<string>? PatternsOf(string[]? given) =>
         given is { Length: > 0 } ? [.. given.SelectMany(p => p.Split(','))] : null;
+
+    /// <summary>Other durations without a unit are seconds, which would lock the account out.</summary>
+    private static long RenewalOf(string text, Remedy next)
+    {
+        long seconds = text is [.., char unit] && char.IsAsciiLetter(unit) ? SecondsOf(text) : 0;
+        return seconds > 0
+            ? seconds
+            : throw CommandFailure.Invalid($"--expires needs a time above 0 with a unit, such as 90d, and not '{text}'", next);
+    }
 
     private static long SecondsOf(string text) => (long)Durations.Parse(text, TimeSpan.FromDays(3650), sample: "90d").TotalSeconds;
 

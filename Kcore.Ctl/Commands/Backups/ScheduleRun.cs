@@ -42,8 +42,8 @@ internal static class ScheduleRun
                 context.Token.ThrowIfCancellationRequested();
             }
 
-            states = Array.FindAll(states, vm => vm.State != "Deleted" || vms is not null);
-            if (Array.FindAll(states, vm => vm.State is "Failed" or "Deleted") is { Length: > 0 } failed)
+            states = Array.FindAll(states, vm => vm.State is not ("Deleted" or "Missing") || vms is not null);
+            if (Array.FindAll(states, vm => vm.State is "Failed" or "Deleted" or "Missing") is { Length: > 0 } failed)
             {
                 throw new CommandFailure(
                     new Problem(

@@ -67,19 +67,24 @@ internal static class GroupCommands
         var disallow = new Option<string[]>("--disallow") { Description = "remove a rule, as kctl describe group shows it; repeatable", HelpName = "RULE" };
         var outgoing = new Option<string[]>("--outgoing") { Description = "add an outgoing rule; none: allow no connection; repeatable", HelpName = "RULE" };
         var noOutgoing = new Option<string[]>("--remove-outgoing") { Description = "remove an outgoing rule, as kctl describe group shows it; repeatable", HelpName = "RULE" };
+        var lift = new Option<bool>("--lift-allow") { Description = "remove all rules and the limit, so that everybody may connect" };
+        var liftOutgoing = new Option<bool>("--lift-outgoing") { Description = "remove all outgoing rules and their limit" };
         var command = new CommandWithExamples(
             "group",
             $"Change the members or the rules of a firewall group. Open connections stay. {RuleHelp}",
             "kctl set group db --allow web:5432,8008",
             "kctl set group db --disallow 192.0.2.0/24:22 --member backup-01")
         {
-            name, members, gone, allow, disallow, outgoing, noOutgoing,
+            name, members, gone, allow, disallow, outgoing, noOutgoing, lift, liftOutgoing,
         };
         return command.Does(open, (parsed, session) =>
         {
             CreateGroupRequest now = Find(session, parsed.Required(name)).Value.Spec;
             string[] joined = parsed.GetValue(members) ?? [], left = parsed.GetValue(gone) ?? [];
-            if (new[] { members, gone, allow, disallow, outgoing, noOutgoing }.All(o => parsed.GetValue(o) is not { Length: > 0 }))
+            (bool lifts, bool liftsOutgoing) = (parsed.GetValue(lift), parsed.GetValue(liftOutgoing));
+            now = now with { Allow = lifts ? null : now.Allow, Outgoing = liftsOutgoing ? null : now.Outgoing };
+            if (!lifts && !liftsOutgoing
+                && new[] { members, gone, allow, disallow, outgoing, noOutgoing }.All(o => parsed.GetValue(o) is not { Length: > 0 }))
             {
                 throw CommandFailure.Invalid("nothing to change was given", Remedy.Run("kctl help set group"));
             }

@@ -44,6 +44,7 @@ internal static class ForeignPhrases
         ("vol-list *", "get disks"),
         ("operation list|ls", "get tasks"),
         ("health|check", "doctor"),
+        ("login|logon|signin", "ui"),
 
         // Commands that change something.
         ("run * --image", "create vm {0} --image"),

@@ -79,6 +79,18 @@ internal sealed class AccessGate(
             ? header[Scheme.Length..].Trim()
             : "";
 
+    /// <summary>Otherwise the entries of other teams would fill the limit of a list, before the filter removes them.</summary>
+    private static void SelectOwnVms(HttpRequest request, Account account, ApiRoute route)
+    {
+        if (account.Vms is null || request.Query.ContainsKey(ApiRoute.VmPatterns) || route.Query.All(p => p.Name != ApiRoute.VmPatterns))
+        {
+            return;
+        }
+
+        request.QueryString =
+            account.Vms.Value.Aggregate(request.QueryString, (query, pattern) => query.Add(ApiRoute.VmPatterns, pattern));
+    }
+
     private static async Task CreateForJobAsync(HttpContext context, string user, JobGrant job, RequestDelegate serve)
     {
         AccessRules.CheckJob(user, RequestJson.Parse(await KeepBodyAsync(context), ApiJson.Default.CreateVmRequest), job.ChangesNetworks);
@@ -113,6 +125,7 @@ internal sealed class AccessGate(
             if (account.Role != Role.Admin)
             {
                 await CheckAsync(context, account, route);
+                SelectOwnVms(context.Request, account, route);
             }
 
             await (account.Role != Role.Admin && route.Filter is { } filter && filter != Shown.All

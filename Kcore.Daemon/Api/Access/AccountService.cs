@@ -50,7 +50,7 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
         },
         token);
 
-    /// <summary>Changes the rights of a user, or removes the second factor. The password and the logins stay.</summary>
+    /// <summary>Changes the rights or the expiry of a user, or removes the second factor. The password and the logins stay.</summary>
     /// <exception cref="RefusedException">NotFound, InvalidArgument or PermissionDenied.</exception>
     public Task<ChangeReceipt> SetUserAsync(string name, SetUserRequest request, ApiCaller? caller, CancellationToken token) =>
         store.InTurnAsync(() => ChangeAsync(Find(AccountKind.User, name), request, caller), token);
@@ -157,10 +157,19 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
 
     private async Task<ChangeReceipt> ChangeAsync(Account before, SetUserRequest request, ApiCaller? caller)
     {
-        Account user = before.With(request.Role, request.Vms) with { Totp = request.ResetTotp == true ? null : before.Totp };
+        Account user = before.With(request.Role, request.Vms) with
+        {
+            Totp = request.ResetTotp == true ? null : before.Totp,
+            ExpiresAt = request.ExpiresAfterSeconds switch
+            {
+                null => before.ExpiresAt,
+                0 => null,
+                long seconds => Account.EndOf(seconds, time.GetUtcNow()),
+            },
+        };
         var receipt = new ChangeReceipt("updated", nameof(AccountKind.User), user.Name, self.Name);
         bool keepsRights = user.Rights() == before.Rights();
-        if (keepsRights && user.Totp == before.Totp)
+        if (keepsRights && user.Totp == before.Totp && user.ExpiresAt == before.ExpiresAt)
         {
             return new ChangeReceipt("unchanged", nameof(AccountKind.User), user.Name, self.Name);
         }
@@ -170,6 +179,13 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
         if (user.Totp != before.Totp)
         {
             events.Add(EventTypes.SecondFactorRemoved, $"the second factor of user '{user.Name}' was reset", self.Id.ToString());
+        }
+
+        if (user.ExpiresAt != before.ExpiresAt)
+        {
+            string end =
+                user.ExpiresAt is null ? "has no end" : string.Create(CultureInfo.InvariantCulture, $"ends at {user.ExpiresAt:u}");
+            events.Add(EventTypes.UserExpiryChanged, $"the access of user '{user.Name}' now {end}", self.Id.ToString());
         }
 
         if (keepsRights)

@@ -3,9 +3,11 @@ using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
 using Kcore.Transfers.Files;
@@ -21,7 +23,7 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// <summary>The routes of the files that a guest had at a backup. A live node that has the backup answers them.</summary>
 internal sealed partial class BackupFileEndpoints(
     BackupSchedules schedules, BackupRestore restores, BackupVisits visits, LocalNode self, CatalogHub catalog, NodeProxy proxy,
-    ILogger<BackupFileEndpoints> logger) : IApiEndpoints
+    EventLog events, ILogger<BackupFileEndpoints> logger) : IApiEndpoints
 {
     private readonly BackupHolders _holders = new(restores, self, catalog, proxy);
 
@@ -33,7 +35,8 @@ internal sealed partial class BackupFileEndpoints(
         Get<Stream>(Admin, "/v1/backups/{name}/vms/{vm}/{backup}/file?path&filesystem&end", "getBackupFile",
             "Returns a file of the guest in a backup, or a directory as a tar archive. After an error, the connection breaks off. "
                 + "A proxy can hide that, so the text of `end` follows the content if you give one, and then the problem if there is one.")
-            .Writes(call => AskAsync(call, isDownload: true, (list, job) => SendAsync(call, list, job))).Through(HolderAsync),
+            .Writes(call => AskAsync(call, isDownload: true, (list, job) => SendAsync(call, list, job))).Through(HolderAsync)
+            .Causes(EventTypes.BackupFileDownloaded),
     ];
 
     private static string VmOf(ApiCall call) => BackupRestore.CheckVm(call.Value("vm"));
@@ -44,6 +47,10 @@ internal sealed partial class BackupFileEndpoints(
     {
         // A browser must never show what a guest has written as a page of this node.
         string name = found.Entry.Kind == GuestFile.Directory ? found.Entry.Name + ".tar" : found.Entry.Name;
+        string vm = VmOf(call);
+        events.Add(
+            EventTypes.BackupFileDownloaded, $"VM {vm}: {FactText.Shortened(found.Path)} was downloaded from backup {BackupOf(call)}",
+            self.Id.ToString(), details: ("vm", vm));
         HttpResponse response = call.Http.Response;
         response.ContentType = "application/octet-stream";
         response.Headers.ContentDisposition = new ContentDispositionHeaderValue("attachment") { FileNameStar = name }.ToString();

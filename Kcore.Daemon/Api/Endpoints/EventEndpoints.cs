@@ -24,12 +24,13 @@ internal sealed class EventEndpoints(
     [
         Get<EventInfo>(Viewer, "/v1/events?since&follow!&targetNode", "streamEvents", "Sends the events of a node after the sequence number `since`.")
             .Writes(call => EventsAsync(call.Http)).Through(target.Named("these events")).Shows(Shown.Event),
-        Get<EventReport>(Viewer, "/v1/events/recent?all!&brief!&limit&vm&targetNode", "listEvents",
-            "Lists the latest events of a node or all nodes, oldest first. `limit` is 200 by default, and at most 1000.")
+        Get<EventReport>(Viewer, "/v1/events/recent?all!&brief!&limit&vm&vms*&targetNode", "listEvents",
+            "Lists the latest events of a node or all nodes, oldest first. `limit` is 200 by default, and at most 1000. "
+            + "`vms` selects VMs by patterns. Its default is the patterns of the user.")
             .Answers(call => recent.ReportAsync(call.Http, call.Caller, call.Token)).Through(target.Named("these events")).Shows(Shown.Events),
-        Get<TimelineReport>(Viewer, "/v1/timeline?limit&vm&user", "getTimeline",
-            "Lists what users have done, and what has happened to VMs and nodes, oldest first. `limit` is as for events.")
-            .Answers(call => timeline.ReportAsync(TimelineReports.QueryOf(call.Http.Request.Query), call.Token)).Shows(Shown.Timeline),
+        Get<TimelineReport>(Viewer, "/v1/timeline?limit&vm&vms*&user", "getTimeline",
+            "Lists what users have done, and what has happened to VMs and nodes, oldest first. `limit` and `vms` are as for events.")
+            .Answers(call => timeline.ReportAsync(TimelineQuery.Of(call.Http.Request.Query), call.Token)).Shows(Shown.Timeline),
     ];
 
     /// <summary>Sends one JSON object per line: the stored events, and with <c>follow=true</c> also new ones as they occur.</summary>

@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Events;
 using Kcore.Daemon.Operations.Reports;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
@@ -20,14 +21,16 @@ internal sealed class ExportEndpoints(
     public IEnumerable<ApiRoute> Declare() =>
     [
         Upgrade(Operator, "/v1/vms/{name}/disk?point&since&moment&disks&disk&limit&sums&sumKey", "readDisk", "Serves a disk by the protocol `nbd`.")
-            .Writes(ReadAsync).Through(vmRoutes.OwnerAsync).Through(transfers.ReadAsync).OnlyWith("point", "since").OnlyWith("sums", "sumKey"),
+            .Writes(ReadAsync).Through(vmRoutes.OwnerAsync).Through(transfers.ReadAsync).OnlyWith("point", "since")
+            .OnlyWith("sums", "sumKey").Causes(EventTypes.VmDisksRead),
         Get<Stream>(Operator, "/v1/vms/{name}/uefi-variables", "getUefiVariables", "Returns the UEFI variables, compressed with gzip.")
             .Writes(call => SendAsync(call, FirmwareOf(call).Variables)).Through(vmRoutes.OwnerAsync),
         Get<Stream>(Operator, "/v1/vms/{name}/tpm", "getTpm", "Returns the state of the TPM, compressed with gzip.")
             .Writes(call => SendAsync(call, FirmwareOf(call).Tpm)).Through(vmRoutes.OwnerAsync),
         Upgrade(Operator, "/v1/vms/{name}/snapshots/{snapshot}/disk?moment&disks&disk&limit&sums&sumKey", "readSnapshotDisk",
             "Serves a disk of a snapshot by the protocol `nbd`.")
-            .Writes(ReadAsync).Through(places.OwnerAsync).Through(transfers.ReadAsync).OnlyWith("sums", "sumKey"),
+            .Writes(ReadAsync).Through(places.OwnerAsync).Through(transfers.ReadAsync).OnlyWith("sums", "sumKey")
+            .Causes(EventTypes.VmDisksRead),
         Get<Stream>(Operator, "/v1/vms/{name}/snapshots/{snapshot}/uefi-variables", "getSnapshotUefiVariables", "Returns the UEFI variables of a snapshot.")
             .Writes(call => SendAsync(call, FirmwareOf(call).Variables)).Through(places.OwnerAsync),
         Get<Stream>(Operator, "/v1/vms/{name}/snapshots/{snapshot}/tpm", "getSnapshotTpm", "Returns the state of the TPM in a snapshot.")
@@ -42,6 +45,12 @@ internal sealed class ExportEndpoints(
     {
         var query = DiskQuery.Of(parameter => call.Query[parameter]);
         Task ServeAsync(Func<Task<Stream>> accept) => reader.ServeAsync(locals.Find(call.Name), SnapshotOf(call), query, accept, call.Token);
+
+        // The further connections of a moment belong to its first one.
+        if (EventActors.Current is not null && (query.Moment is null || query.Disk is null))
+        {
+            locals.Of(locals.Find(call.Name)).Event(EventTypes.VmDisksRead, ": a client reads its disks, as for an export or a backup");
+        }
 
         string source = $"{call.Name}/{call.Value("snapshot")}".TrimEnd('/');
         return query is { Moment: not null, Disk: null }

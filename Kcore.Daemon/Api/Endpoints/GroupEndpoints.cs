@@ -16,18 +16,22 @@ internal sealed class GroupEndpoints(GroupService groups, GroupReports reports, 
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
-        Get<ImmutableArray<GroupSummary>>(Viewer, "/v1/groups", "listGroups", "Lists the firewall groups.")
-            .Answers(_ => reports.List()).Shows(Shown.Groups),
+        Get<ImmutableArray<GroupSummary>>(Viewer, "/v1/groups?guest", "listGroups",
+            "Lists the firewall groups. `guest` selects those that limit this guest.")
+            .Answers(call => reports.List(call.Text("guest"))).Shows(Shown.Groups),
         Post<CreateGroupRequest, ChangeReceipt>(OperatorOfAll, "/v1/groups?update!&dryRun!", "createGroup", "Creates a firewall group.")
             .Answers((call, request) => groups.CreateAsync(request, call.Flag("update"), call.Flag("dryRun"), IsAdmin(call), call.Token))
             .Shows(Shown.All),
         Get<GroupDetail>(Viewer, "/v1/groups/{name}?local!", "getGroup", "Describes a firewall group with its members, counts and refused connections.")
             .Answers(DescribeAsync).Shows(Shown.Group),
-        Patch<SetGroupRequest, ChangeReceipt>(OperatorOfAll, "/v1/groups/{name}", "setGroup",
-            "Adds and removes members and rules of a firewall group. The rule `none` removes the present rules of its list.")
-            .Answers((call, request) => groups.ChangeAsync(call.Name, request, IsAdmin(call), call.Token)).Shows(Shown.All),
-        Delete<ChangeReceipt>(OperatorOfAll, "/v1/groups/{name}", "deleteGroup", "Deletes a firewall group.")
-            .Answers(call => groups.DeleteAsync(call.Name, call.Token)).Shows(Shown.All),
+        Patch<SetGroupRequest, ChangeReceipt>(OperatorOfAll, "/v1/groups/{name}?dryRun!", "setGroup",
+            "Adds and removes members and rules of a firewall group. The rule `none` removes the present rules of its list. "
+            + "The warnings of a dry run name the guests that the change cuts off or opens.")
+            .Answers((call, request) => groups.ChangeAsync(call.Name, request, call.Flag("dryRun"), IsAdmin(call), call.Token))
+            .Shows(Shown.All),
+        Delete<ChangeReceipt>(OperatorOfAll, "/v1/groups/{name}?dryRun!", "deleteGroup",
+            "Deletes a firewall group. The warnings of a dry run name the effects.")
+            .Answers(call => groups.DeleteAsync(call.Name, call.Flag("dryRun"), call.Token)).Shows(Shown.All),
     ];
 
     private static bool IsAdmin(ApiCall call) => call.Caller?.Grant is null or { Account.Role: Role.Admin };

@@ -25,16 +25,19 @@ internal sealed class NetworkEndpoints(
 
     public IEnumerable<ApiRoute> Declare() =>
     [
-        Get<ImmutableArray<NetworkSummary>>(Viewer, "/v1/networks?all!&specs!", "listNetworks",
-            "Lists the networks. `all` includes `default`. `specs` returns the requests that create them again.")
-            .Answers(call => List(call.Flag("all"), call.Flag("specs"))).Shows(Shown.Networks),
+        Get<ImmutableArray<NetworkSummary>>(Viewer, "/v1/networks?all!&each!&specs!", "listNetworks",
+            "Lists the networks. `all` includes `default`. `each` has a row for each of several networks with one name. "
+            + "`specs` returns the requests that create them again.")
+            .Answers(call => List(call.Flag("all"), call.Flag("each"), call.Flag("specs"))).Shows(Shown.Networks),
+        Get<ImmutableArray<ForwardedPort>>(Viewer, Routes.Ports, "listPorts", "Lists the forwarded ports of all networks.")
+            .Answers(_ => reports.Ports()).Shows(Shown.Ports),
         Post<CreateNetworkRequest, ChangeReceipt>(Admin, "/v1/networks?dryRun!&update!", "createNetwork", "Creates a network.")
             .Answers((call, request) => CreateAsync(request, call.Flag("update"), call.Flag("dryRun"), call.Token)),
         Post<NetworkPlanRequest, ImmutableArray<ChangeReceipt>>(Admin, "/v1/network-plan?update!", "planNetworks",
             "Checks several networks against each other, and changes nothing. `update=false` refuses changes of existing networks.")
             .Answers((call, request) => networks.TryAsync(request.Networks, call.Flag("update", usual: true), call.Token)).Through(WithLargeBody),
         Get<NetworkDetail>(Viewer, "/v1/networks/{name}?targetNode", "getNetwork", "Describes a network.")
-            .Answers(call => reports.Describe(call.Name, call.Query["targetNode"])).Shows(Shown.Detail),
+            .Answers(call => reports.Describe(call.Name, call.Query["targetNode"])).Shows(Shown.Network),
         Post<ChangeNetworkRequest, ChangeReceipt>(Admin, "/v1/networks/{name}?targetNode", "setNetwork",
             "Adds and removes forwarded ports, and changes the given settings.")
             .Answers((call, request) => changes.ChangeAsync(call.Name, call.Query["targetNode"], request, call.Caller, call.Token)),
@@ -49,7 +52,7 @@ internal sealed class NetworkEndpoints(
         return serve(context);
     }
 
-    private ImmutableArray<NetworkSummary> List(bool all, bool specs) => !specs ? reports.List(all)
+    private ImmutableArray<NetworkSummary> List(bool all, bool each, bool specs) => !specs ? reports.List(all, each)
         : !all ? reports.Specs()
         : throw Errors.Invalid("specs and all exclude each other, because no request creates the network 'default'");
 

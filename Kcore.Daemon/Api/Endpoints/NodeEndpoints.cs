@@ -23,12 +23,14 @@ internal sealed class NodeEndpoints(
         Get<ImmutableArray<NodeSummary>>(Viewer, "/v1/nodes", "listNodes", "Lists the nodes.")
             .Answers(_ => reports.List()).Shows(Shown.All),
         Get<NodeDetail>(Viewer, "/v1/nodes/{name}", "getNode", "Describes the node with this name or id.")
-            .Answers(call => reports.Describe(call.Name)).Shows(Shown.Detail),
+            .Answers(call => reports.Describe(call.Name)).Shows(Shown.Node),
         Delete<ChangeReceipt>(Admin, "/v1/nodes/{name}?force!", "removeNode", "Removes another node permanently.")
             .Answers(call => removals.RemoveAsync(call.Name, call.Flag("force"), call.Token)),
-        Post<DrainRequest, ChangeReceipt>(Admin, "/v1/node/drain?targetNode", "drainNode",
-            "Makes a node refuse new NICs and pass on its vote. `undo` reverts this. With `move`, the `task` in the receipt moves its VMs away or back.")
-            .Answers((call, request) => drains.DrainAsync(call.Query["targetNode"], request, call.Caller, call.Token)),
+        Post<DrainRequest, ChangeReceipt>(Admin, "/v1/node/drain?targetNode&dryRun!", "drainNode",
+            "Makes a node refuse new NICs and pass on its vote. `undo` reverts this. With `move`, the `task` in the receipt moves its "
+            + "VMs away or back. The warnings of a dry run name the VMs that cannot fail over while the node is off.")
+            .Answers((call, request) =>
+                drains.DrainAsync(call.Query["targetNode"], request, call.Flag("dryRun"), call.Caller, call.Token)),
         Post<LeaveRequest, ChangeReceipt>(Admin, "/v1/node/leave?targetNode", "leaveCluster", "Makes a node leave its cluster. `force` detaches its NICs.")
             .Answers((call, request) => departures.LeaveAsync(request, call.Token)).Through(target.Named("this command")),
         Post<ResetRequest, ChangeReceipt>(Admin, "/v1/node/reset", "resetNode", "Makes this node forget its cluster, and restarts its daemon.")

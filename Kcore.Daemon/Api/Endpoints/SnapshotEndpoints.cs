@@ -46,11 +46,13 @@ internal sealed class SnapshotEndpoints(
     private TaskPlan RollbackOf(string vm, string snapshot, bool force) => new(
         "rollback",
         vm,
-        $"roll VM {vm} back to snapshot {snapshot}",
+        locals.Of(locals.Find(vm)).RestoredSnapshot == snapshot
+            ? $"put the restored disks of VM {vm} in place"
+            : $"roll VM {vm} back to snapshot {snapshot}",
         async (task, token) =>
             task.Keep(new VmProgress { Vm = await snapshots.RollBackAsync(vm, snapshot, force, task.Report, token, daemon.ApplicationStopping) }))
     {
-        Events = [EventTypes.VmRolledBack],
+        Events = [EventTypes.VmRolledBack, EventTypes.VmRestored],
         TooLate = () => locals.Find(vm).Phase != VmPhase.RollingBack ? null : Errors.Precondition(
             $"the disks of VM '{vm}' are already being replaced",
             Remedy.ListSnapshots(vm), "the present disks become a snapshot, to which the VM can be rolled back"),

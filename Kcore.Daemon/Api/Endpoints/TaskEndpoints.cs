@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Operations.Timeline;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
@@ -11,7 +12,8 @@ using static Kcore.Daemon.Requests.Declaration;
 namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>Serves the routes of tasks and other long work. The id of a task names the node to which a request is forwarded.</summary>
-internal sealed class TaskEndpoints(TaskBoard tasks, DiskTransfers transfers, CatalogHub catalog, NodeSurvey survey, TargetNode target, NodeProxy proxy)
+internal sealed class TaskEndpoints(
+    TaskBoard tasks, TaskKeeping kept, DiskTransfers transfers, CatalogHub catalog, NodeSurvey survey, TargetNode target, NodeProxy proxy)
     : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
@@ -43,8 +45,8 @@ internal sealed class TaskEndpoints(TaskBoard tasks, DiskTransfers transfers, Ca
 
     private async Task<TaskReport> ListAsync(ApiCall call)
     {
-        (TaskReport[] found, ImmutableArray<string> missing) = await AskAsync(call, Routes.Tasks, new TaskReport(tasks.List(), []));
-        return new TaskReport([.. found.SelectMany(r => r.Tasks).OrderBy(t => t.StartedAt)], missing);
+        (TaskReport[] found, ImmutableArray<string> missing) = await AskAsync(call, Routes.Tasks, new TaskReport(kept.List(), []));
+        return new TaskReport([.. found.SelectMany(r => r.Tasks).DistinctBy(t => t.Id).OrderBy(t => t.StartedAt)], missing);
     }
 
     private async Task<TransferReport> ListTransfersAsync(ApiCall call)

@@ -8,6 +8,7 @@ using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
 using Kcore.Daemon.Vms.Commands;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Http;
 using static Kcore.Daemon.Requests.Audience;
@@ -18,14 +19,14 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// <summary>The routes that create, show, change and delete VMs.</summary>
 internal sealed class VmEndpoints(
     VmRoutes vmRoutes, VmCreation creation, VmService vms, LocalVms locals, VmReports reports, VmChanges settings, VmRename rename,
-    VmNicService nics, VmDoctor doctor, CatalogHub catalog) : IApiEndpoints
+    VmNicService nics, VmDoctor doctor, BackupReports backups, CatalogHub catalog) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
         Get<ImmutableArray<VmSummary>>(Viewer, "/v1/vms", "listVms",
             "Lists the VMs of the cluster by name. `untilRestart` has the size of a running guest if that of the VM was changed. `protected` is false if "
             + "the VM should be protected, but is not now.")
-            .Answers(_ => reports.List()).Shows(Shown.Guests),
+            .Answers(_ => List()).Shows(Shown.Guests),
         Post<CreateVmRequest, VmProgress>(Operator,
             "/v1/vms?dryRun!&update!&pull!&replaces&plannedNetwork*&plannedDisk!&plannedAddresses!&plannedBytes", "createVm",
             "Creates a VM. `update` changes an existing VM to match, and moves it if `targetNode` is another node. With `anyNode`, Kcore chooses the "
@@ -67,6 +68,12 @@ internal sealed class VmEndpoints(
             .Answers(call => nics.DetachAsync(call.Name, call.Value("nic"), call.Token))
             .Through(vmRoutes.OwnerAsync).Causes(EventTypes.VmNicDetached),
     ];
+
+    private ImmutableArray<VmSummary> List()
+    {
+        BackupCoverage coverage = backups.Coverage();
+        return [.. reports.List().Select(vm => vm with { Backup = coverage.Of(vm.Name) })];
+    }
 
     private Task ServeDoctorAsync(HttpContext context, RequestDelegate serve)
     {

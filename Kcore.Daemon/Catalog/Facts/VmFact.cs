@@ -90,6 +90,9 @@ internal sealed record VmFact(
     /// <summary>The node that gets a replica while the one in the Raft log still counts.</summary>
     public NodeId? NextReplica { get; init; }
 
+    /// <summary>Whether the running guest gets another address at its next start.</summary>
+    public bool HasNextAddress { get; init; }
+
     public bool Equals(VmFact? other) =>
         other is not null
         && (Id, Name, Cpus, MemoryBytes, DiskBytes, State, Reason, CreatedAt, DrainedFrom, UntilRestart)
@@ -97,6 +100,7 @@ internal sealed record VmFact(
         && (Description, Labels, Cover, StartedAt, After, Instance, SeeksFailover)
             == (other.Description, other.Labels, other.Cover, other.StartedAt, other.After, other.Instance, other.SeeksFailover)
         && (FailoverCause, LacksMirror, NextReplica) == (other.FailoverCause, other.LacksMirror, other.NextReplica)
+        && HasNextAddress == other.HasNextAddress
         && (Apart, Destination, HaState, HaCause) == (other.Apart, other.Destination, other.HaState, other.HaCause)
         && Attachments.AsSpan().SequenceEqual(other.Attachments.AsSpan());
 

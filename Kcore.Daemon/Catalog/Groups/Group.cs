@@ -82,8 +82,8 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
         return Spec with
         {
             Members = [.. Without(Spec.Members, [.. (changes.RemoveMembers ?? []).Select(Member)], "member"), .. changes.Members ?? []],
-            Allow = Changed(Spec.Allow, changes.Allow ?? [], changes.RemoveAllow),
-            Outgoing = Changed(Spec.Outgoing, changes.Outgoing ?? [], changes.RemoveOutgoing),
+            Allow = Changed(changes.LiftAllow == true ? null : Spec.Allow, changes.Allow ?? [], changes.RemoveAllow),
+            Outgoing = Changed(changes.LiftOutgoing == true ? null : Spec.Outgoing, changes.Outgoing ?? [], changes.RemoveOutgoing),
         };
 
         ImmutableArray<string>? Changed(ImmutableArray<string>? rules, ImmutableArray<string> added, ImmutableArray<string>? removed)

@@ -4,6 +4,7 @@ using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Reconciliation;
@@ -28,27 +29,60 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
     }
 
     /// <inheritdoc cref="Group.With" path="/exception"/>
-    public async Task<ChangeReceipt> ChangeAsync(string name, SetGroupRequest changes, bool isAdmin, CancellationToken token)
+    public async Task<ChangeReceipt> ChangeAsync(string name, SetGroupRequest changes, bool isDry, bool isAdmin, CancellationToken token)
     {
         using Turn turn = await Turn.TakeAsync(_turn, token);
-        CreateGroupRequest changed = catalog.Current.Current.View.FindGroup(name.Trim()).With(changes);
-        return await ApplyAsync(changed, updates: true, isDry: false, isAdmin, token);
+        CatalogView view = catalog.Current.Current.View;
+        Group present = view.FindGroup(name.Trim());
+        CreateGroupRequest changed = present.With(changes);
+        ChangeReceipt receipt = await ApplyAsync(changed, updates: true, isDry, isAdmin, token);
+        if (!isDry)
+        {
+            return receipt;
+        }
+
+        // The user has been told about the rules and members that were there before.
+        IEnumerable<string> effects =
+            GroupEffects.Of(present, Group.Of(changed), [.. changes.RemoveAllow ?? [], .. changes.RemoveOutgoing ?? []], view);
+        IEnumerable<string> unmatched = (receipt.Unmatched ?? []).Except(present.Spec.Members ?? []).Select(UnmatchedText);
+        return receipt with
+        {
+            Warnings = [.. effects, .. unmatched, .. (receipt.Warnings ?? []).Except(GroupWarnings.Of(present, view, self.Id))],
+        };
     }
 
     /// <summary>
     /// Deletes a group. Its rules no longer limit connections. Rules that name it then admit only a guest with this name.
     /// </summary>
     /// <exception cref="RefusedException">NotFound.</exception>
-    public async Task<ChangeReceipt> DeleteAsync(string name, CancellationToken token)
+    public async Task<ChangeReceipt> DeleteAsync(string name, bool isDry, CancellationToken token)
     {
         using Turn turn = await Turn.TakeAsync(_turn, token);
-        Group group = catalog.Current.Current.View.FindGroup(name.Trim());
+        CatalogView view = catalog.Current.Current.View;
+        Group group = view.FindGroup(name.Trim());
+        if (isDry)
+        {
+            return new ChangeReceipt("would delete", "Group", group.Name, self.Name)
+            {
+                Warnings = [.. GroupEffects.Of(group, null, [], view)],
+            };
+        }
+
         await ClusterSetting.SetAsync(self, cluster, catalog, Group.SettingOf(group.Name), "", token);
         events.Add(EventTypes.GroupDeleted, $"firewall group '{group.Name}' deleted", self.Id.ToString(), group.Name);
         return new ChangeReceipt("deleted", "Group", group.Name, self.Name);
     }
 
     public void Dispose() => _turn.Dispose();
+
+    /// <summary>An event would call a missing limit "none", which in a rule means the opposite.</summary>
+    private static CreateGroupRequest InWords(CreateGroupRequest spec) => spec with
+    {
+        Allow = spec.Allow is [] ? ["none"] : spec.Allow ?? ["no limit"],
+        Outgoing = spec.Outgoing is [] ? ["none"] : spec.Outgoing ?? ["no limit"],
+    };
+
+    private static string UnmatchedText(string member) => $"no guest matches {member} yet";
 
     private async Task<ChangeReceipt> ApplyAsync(
         CreateGroupRequest request, bool updates, bool isDry, bool isAdmin, CancellationToken token)
@@ -97,7 +131,7 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         {
             await ClusterSetting.SetAsync(self, cluster, catalog, Group.SettingOf(wanted.Name), wanted.Text, token);
             CreateGroupRequest before = present?.Spec ?? new CreateGroupRequest { Name = wanted.Name };
-            string changes = ChangeText.Between(before, wanted.Spec, ApiJson.Default.CreateGroupRequest);
+            string changes = ChangeText.Between(InWords(before), InWords(wanted.Spec), ApiJson.Default.CreateGroupRequest);
             events.Add(
                 present is null ? EventTypes.GroupCreated : EventTypes.GroupChanged, $"firewall group '{wanted.Name}': {changes}",
                 self.Id.ToString(), wanted.Name);

@@ -104,7 +104,16 @@ internal static class PortChecks
     {
         // If the request gives the network IPv6, all ports open at IPv6 addresses. Otherwise those that an older version published stay closed there.
         bool opens = present?.Prefix6 is null || !hasIpv6;
-        return PublishText.Arrange([.. ports.Rules.Select(Settle).Select(r => opens ? r with { AtIpv6 = true } : r).Distinct()]);
+        return PublishText.Arrange(
+            [.. ports.Rules.Select(WithSpellingOfNic).Select(Settle).Select(r => opens ? r with { AtIpv6 = true } : r).Distinct()]);
+
+        // Firewall groups and the DNS ignore case, so users expect that here too.
+        PublishRule WithSpellingOfNic(PublishRule rule)
+        {
+            string[] alike =
+                [.. now.View.Nics.Select(n => n.Fact.Name).Where(name => name.Equals(rule.Nic, StringComparison.OrdinalIgnoreCase))];
+            return alike is [] || alike.Contains(rule.Nic) ? rule : rule with { Nic = alike[0] };
+        }
 
         PublishRule Settle(PublishRule rule)
         {

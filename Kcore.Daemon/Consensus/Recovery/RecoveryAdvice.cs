@@ -35,7 +35,7 @@ internal sealed record RecoveryAdvice(string Condition, string Text, Remedy? Nex
         }
 
         Remedy next =
-            isHere ? Remedy.Run($"kcored recover {flags}") : Remedy.Run($"ssh root@{other!.Endpoint.Address} kcored recover {flags}");
+            isHere ? Remedy.Run($"kcored recover {flags}") : Remedy.Run($"ssh root@{now.HostAddressOf(other!)} kcored recover {flags}");
         return new RecoveryAdvice(condition, $"{condition}: {next.Command}", next)
         {
             HasSuspects = lost.Any(n => now.MemberOf(n) is { Status: MemberStatus.Suspect }),

@@ -5,6 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Daemon.Findings;
@@ -19,11 +20,27 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
 
     public IEnumerable<Finding> Findings => Of(catalog.Current.Current, kernel.Status.Current.Groups);
 
-    public ImmutableArray<GroupSummary> List()
+    /// <param name="guest">Selects the groups that limit this guest. Null selects all.</param>
+    public ImmutableArray<GroupSummary> List(string? guest)
     {
         CatalogView view = catalog.Current.Current.View;
-        return [.. view.Groups.Select(g => new GroupSummary(g.Name, view.Nics.Count(n => g.Includes(n.Fact.Name)), g.Spec))];
+        string[] nics = [.. view.Nics.Select(nic => nic.Fact.Name)];
+        GroupedNic? asked = guest is null ? null : GroupedNic.Named(guest.Trim(), view);
+        return [.. view.Groups.Where(group => asked is null || group.Limits(asked)).Select(Summarise)];
+
+        GroupSummary Summarise(Group group) => new(group.Name, nics.Count(group.Includes), group.Spec)
+        {
+            Unmatched = GuestPattern.Unmatched(group.Spec.Members ?? [], nics),
+            MemberAs = asked is null ? null : [.. (group.Spec.Members ?? []).Where(member => GuestPattern.Matches(member, asked.Name))],
+        };
     }
+
+    /// <summary>Returns the connections of a VM of this node that its firewall groups have refused.</summary>
+    public ImmutableArray<RefusedConnection> RefusedAt(string vm) =>
+    [
+        .. Refused(catalog.Current.Current, kernel.Status.Current.Groups).Select(refused => refused.Connection)
+            .Where(refused => GuestPattern.IsNicOf(refused.IsOutgoing == true ? refused.From : refused.At, vm)),
+    ];
 
     /// <summary>Describes a group with the counts of this node.</summary>
     /// <exception cref="RefusedException">NotFound.</exception>
@@ -32,6 +49,8 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
         CatalogSnapshot now = catalog.Current.Current;
         Group group = now.View.FindGroup(name.Trim());
         GroupTraffic traffic = kernel.Status.Current.Groups;
+        RuleParties parties = new(now.View, now.Gossip.Members.Self);
+        string[] nics = [.. now.View.Nics.Select(nic => nic.Fact.Name)];
         return new GroupDetail(
             group.Name,
             group.Spec,
@@ -50,12 +69,21 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             [])
         {
             Outgoing = group.IsLimited ? Counts(group.Outgoing, isOutgoing: true) : null,
+            Patterns = [.. (group.Spec.Members ?? []).Select(member => new GroupPattern(member, GuestsOf(member)))],
+            Ports = [.. ForwardedPorts.In(now).Where(port => port.Guest is not null && group.Includes(port.Guest))],
         };
+
+        int GuestsOf(string member) =>
+            nics.Where(nic => GuestPattern.Matches(member, nic)).Select(nic => GuestPattern.OwnerOf(nic).ToString()).Distinct().Count();
 
         ImmutableArray<GroupRuleCount> Counts(ImmutableArray<GroupRule> rules, bool isOutgoing) =>
         [
             .. rules.Select(r => new GroupRuleCount(
-                r.Text, (long)(traffic.Admitted.FirstOrDefault(a => a.Group == group.Name && a.Rule == r.Text && a.IsOutgoing == isOutgoing)?.Packets ?? 0))),
+                r.Text, (long)(traffic.Admitted.FirstOrDefault(a =>
+                    a.Group == group.Name && a.Rule == r.Text && a.IsOutgoing == isOutgoing)?.Packets ?? 0))
+            {
+                IsUnmatched = parties.Unmatched([r]).Any() ? true : null,
+            }),
         ];
     }
 
@@ -89,13 +117,18 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
         {
             // The numbers are not part of the text, because each new text is an event.
             string who = Who(refused), why = $"no rule of firewall group {refused.Group} allows it";
-            yield return FindingKinds.ConnectionRefused.For(name, $"the client {who}: {why}", Remedy.ShowGroup(refused.Group)) with
+            yield return FindingKinds.ConnectionRefused.For(name, $"{Subject(refused)}: {why}", Remedy.ShowGroup(refused.Group)) with
             {
                 TextInCheck = string.Create(
                     CultureInfo.InvariantCulture,
                     $"{who} ({refused.Times} times, last {refused.Last.UtcDateTime:HH:mm} UTC): {why}. If it should: {refused.Next}"),
             };
         }
+
+        // A sentence cannot begin with a name or an address, because it gets a capital letter.
+        static string Subject(RefusedConnection refused) => refused.IsOutgoing == true
+            ? $"the guest {Who(refused)}"
+            : $"a connection from {Who(refused)}";
 
         static string Who(RefusedConnection refused) => refused.IsOutgoing == true
             ? $"{refused.From} may not connect to {refused.At}, {refused.Port}"
@@ -125,12 +158,12 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             RefusedConnection connection = refused.IsOutgoing
                 ? new RefusedConnection(
                     group.Name, refused.Nic, other, port.ToString(), (long)refused.Packets, refused.Last,
-                    Remedy.Run($"kctl set group {group.Name} --outgoing {rule}").Command)
+                    Remedy.AllowOutgoing(group.Name, rule).Command)
                 { IsOutgoing = true }
                 : new RefusedConnection(
                     group.Name, other, refused.Nic, port.ToString(), (long)refused.Packets, refused.Last,
-                    Remedy.Run($"kctl set group {group.Name} --allow {rule}").Command);
-            yield return (connection, refused.IsForwarded);
+                    Remedy.AllowIncoming(group.Name, rule).Command);
+            yield return (connection with { Rule = rule }, refused.IsForwarded);
         }
     }
 

@@ -9,12 +9,26 @@ namespace Kcore.Daemon.Operations.Diagnosis;
 
 /// <param name="Expected">Null if Kcore does not know the address.</param>
 /// <param name="Used">The address at which the guest answers at its port. Null if it is silent.</param>
-internal sealed record NicAnswer(VmNicInfo Nic, IPAddress? Expected, IPAddress? Used);
+internal sealed record NicAnswer(VmNicInfo Nic, IPAddress? Expected, IPAddress? Used)
+{
+    /// <summary>The IPv6 address that Kcore has assigned. Null if there is none.</summary>
+    public IPAddress? Ipv6 { get; init; }
+
+    public bool AnswersIpv6 { get; init; }
+}
 
 /// <summary>What the node of a VM has found out about it.</summary>
 internal sealed record VmEvidence(VmSummary Vm)
 {
     public ImmutableArray<NicAnswer> Nics { get; init; } = [];
+
+    /// <summary>The forwarded TCP ports.</summary>
+    public ImmutableArray<PortTrial> Ports { get; init; } = [];
+
+    /// <summary>The firewall groups that limit the VM.</summary>
+    public ImmutableArray<VmGroupInfo> Groups { get; init; } = [];
+
+    public ImmutableArray<RefusedConnection> Refused { get; init; } = [];
 
     public AgentState Agent { get; init; }
 
@@ -39,6 +53,9 @@ internal static class VmCheckRules
     /// <summary>The part of the time for which the vCPUs may wait.</summary>
     private const double CpuWaitMax = 0.2;
 
+    /// <summary>From this part on, a guest has used up its vCPUs or its memory.</summary>
+    private const double UsedUp = 0.9;
+
     /// <summary>With this average number of requests in progress, the guest nearly always waits for a disk.</summary>
     private const double BusyQueue = 0.7;
 
@@ -48,7 +65,8 @@ internal static class VmCheckRules
     public static VmDiagnosis Of(VmEvidence found)
     {
         bool runs = found.Vm.State == "Running";
-        VmCheck[] ofGuest = runs ? [.. found.Nics.Select(nic => Network(found.Vm.Name, nic)), .. Load(found), Agent(found)] : [];
+        IEnumerable<VmCheck> nics = found.Nics.Select(nic => Network(found.Vm.Name, nic));
+        VmCheck[] ofGuest = runs ? [.. nics, .. AccessChecks.Of(found), .. Load(found), Agent(found)] : [];
         ImmutableArray<VmCheck> checks = [State(found.Vm), .. ofGuest, Replica(found.Vm), Backup(found)];
         VmCheck verdict = checks.FirstOrDefault(check => check.Result == Failed) ?? checks.FirstOrDefault(check => check.Result == Warning)
             ?? new VmCheck("all", Ok, "no check has found a problem");
@@ -100,6 +118,7 @@ internal static class VmCheckRules
             : new("packets", Warning, Text($"the ports of the guest drop {dropped:0} packets a second"), Remedy.ListNicsWide);
         yield return Disks(found);
         yield return Cpu(found);
+        yield return Memory(found);
     }
 
     private static VmCheck Disks(VmEvidence found)
@@ -140,12 +159,30 @@ internal static class VmCheckRules
     {
         double? part = found.Usage?.CpuWait / (found.Usage?.Processors ?? 1);
         string text = Text($"the vCPUs wait for a CPU of the host {part * 100:0} % of the time");
+        double? busy = found.Usage?.Cpu / (found.Usage?.Processors ?? 1);
         return part switch
         {
+            null or < CpuWaitMax when busy >= UsedUp =>
+                new("cpu", Warning, Text($"the guest uses up its vCPUs: {Math.Min(1, busy.Value) * 100:0} %"), Remedy.ShowUsage),
             null => new("cpu", Ok, "the hypervisor gives no figures"),
             < CpuWaitMax => new("cpu", Ok, text),
             _ => new("cpu", Warning, $"the guest gets too little CPU time: {text}", Remedy.ShowNodeUsage),
         };
+    }
+
+    private static VmCheck Memory(VmEvidence found)
+    {
+        long? used = found.Usage?.GuestMemoryBytes;
+        long size = found.Vm.UntilRestart?.MemoryBytes ?? found.Vm.MemoryBytes;
+        if (used is null)
+        {
+            return new("memory", Ok, "the guest gives no figures");
+        }
+
+        string figures = $"{ByteSize.Text(used.Value, size)}, without its caches";
+        return used >= UsedUp * size
+            ? new("memory", Warning, $"the guest has used up its memory: {figures}", Remedy.ShowVm(found.Vm.Name))
+            : new("memory", Ok, $"the guest uses {figures}");
     }
 
     private static VmCheck Agent(VmEvidence found) => found.Agent switch
@@ -171,9 +208,16 @@ internal static class VmCheckRules
             return new("backup", Warning, $"the last backup has failed: {failing.Failure!.Reason}", Remedy.ShowSchedule(schedule));
         }
 
+        (schedule, VmBackups? lost) = found.Backups.FirstOrDefault(backup => backup.State.Unreachable is not null);
+        if (lost is not null)
+        {
+            return new("backup", Warning, "no live node can read its latest backup", Remedy.ShowSchedule(schedule));
+        }
+
         DateTime? latest = found.Backups.Max(backup => backup.State.Latest)?.UtcDateTime;
         string text = latest is null ? "no schedule has made a backup" : Text($"the last backup is of {latest:yyyy-MM-dd HH:mm} UTC");
-        return new("backup", Ok, text);
+        bool isLeftOut = latest is not null && found.Backups.All(backup => backup.State.IsScheduled == false);
+        return new("backup", Ok, isLeftOut ? $"{text}, and no schedule makes a further one" : text);
     }
 
     private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);

@@ -16,7 +16,7 @@ internal sealed class DrainTasks(
     LocalNode self, CatalogHub catalog, NodeDepartures departures, TargetNode target, NodeProxy proxy, VmReports reports, TaskBoard tasks, IVmMover mover)
 {
     /// <param name="name">Null for this node.</param>
-    public async Task<ChangeReceipt> DrainAsync(string? name, DrainRequest request, ApiCaller? caller, CancellationToken token)
+    public async Task<ChangeReceipt> DrainAsync(string? name, DrainRequest request, bool isDry, ApiCaller? caller, CancellationToken token)
     {
         NodeId? other = target.Other(name);
         var plain = new DrainRequest { Undo = request.Undo };
@@ -30,6 +30,15 @@ internal sealed class DrainTasks(
         if (other is not null)
         {
             proxy.CheckFirstHop(caller, "this command");
+        }
+
+        if (isDry)
+        {
+            CatalogSnapshot now = catalog.Current.Current;
+            return new ChangeReceipt(request.Undo ? "would undrain" : "would drain", "Node", now.NameOf(other ?? self.Id), self.Name)
+            {
+                Warnings = request.Undo ? null : [.. DrainWarnings.Of(other ?? self.Id, now)],
+            };
         }
 
         ChangeReceipt receipt = await (other is { } node

@@ -130,7 +130,8 @@ internal sealed class HostReboot(
             await notice.WithdrawAsync();
 
             // In maintenance mode, the node would hold no replicas until somebody notices.
-            await (refills ? drains.DrainAsync(null, new DrainRequest { Undo = true, Move = true }, caller, daemon.ApplicationStopping)
+            await (refills
+                ? drains.DrainAsync(null, new DrainRequest { Undo = true, Move = true }, isDry: false, caller, daemon.ApplicationStopping)
                 : Task.CompletedTask);
             throw;
         }
@@ -143,7 +144,8 @@ internal sealed class HostReboot(
     /// <returns>Why VMs have stayed.</returns>
     private async Task<ImmutableArray<string>> DrainAsync(DaemonTask task, ApiCaller? caller, CancellationToken token)
     {
-        DaemonTask moves = tasks.Find((await drains.DrainAsync(null, new DrainRequest { Move = true }, caller, token)).Task!);
+        DaemonTask moves =
+            tasks.Find((await drains.DrainAsync(null, new DrainRequest { Move = true }, isDry: false, caller, token)).Task!);
         try
         {
             await moves.FollowAsync(PassOn, token);

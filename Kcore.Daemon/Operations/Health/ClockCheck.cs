@@ -114,10 +114,11 @@ internal sealed class ClockCheck(LocalNode self, CatalogHub catalog, NodeProxy p
             from peer in _peers
             let other = TimeOf(peer) ?? host
             where !ClockSkew.Agree(host, other)
+            let address = catalog.Current.Current.HostAddressOf(peer.Node)
             select FindingKinds.ClockDiffers.For(
                 peer.Node.Name,
                 $"the clock is {TextOf(host - other)} that of node {peer.Node.Name}",
-                isSynchronised ? RemoteFindings.On(peer.Node, Synchronise).Anywhere() : Synchronise),
+                isSynchronised ? RemoteFindings.On(address, Synchronise).Anywhere() : Synchronise),
         _ => [],
     };
 

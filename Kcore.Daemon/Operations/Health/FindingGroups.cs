@@ -10,6 +10,12 @@ namespace Kcore.Daemon.Operations.Health;
 /// <param name="Following">Its consequences.</param>
 internal sealed record FindingGroup(FindingSummary Summary, ImmutableArray<FindingInfo> Own, ImmutableArray<FindingInfo> Following)
 {
+    /// <summary>Returns the finding of <see cref="Own"/> from which a consequence follows.</summary>
+    public required Func<FindingInfo, FindingInfo> RootOf { get; init; }
+
+    /// <summary>Returns the VMs of one finding. Those of a lost node have their fates.</summary>
+    public required Func<FindingInfo, IEnumerable<AffectedVm>> VmsOf { get; init; }
+
     /// <summary>What an acknowledgement must cover.</summary>
     public IEnumerable<string> Marks => Own.Concat(Following).Select(FindingMarks.OfContent);
 }
@@ -35,13 +41,14 @@ internal static class FindingGroups
             .. from finding in all.OrderBy(FindingOrder.RankOf)
                group finding by FindingTitles.IdOf(causes.RootOf(finding)) into cause
                let isOwn = cause.ToLookup(f => FindingTitles.IdOf(f) == cause.Key)
-               let shown = acknowledged.Applied(GroupOf([.. isOwn[true]], [.. isOwn[false]], fates, self))
+               let shown = acknowledged.Applied(GroupOf([.. isOwn[true]], [.. isOwn[false]], fates, causes, self))
                orderby Array.IndexOf(Categories, shown.Summary.Category), FindingOrder.RankOf(shown.Own[0]), cause.Key
                select shown,
         ];
     }
 
-    private static FindingGroup GroupOf(FindingInfo[] own, FindingInfo[] following, ILookup<string?, AffectedVm> fates, string self)
+    private static FindingGroup GroupOf(
+        FindingInfo[] own, FindingInfo[] following, ILookup<string?, AffectedVm> fates, FindingCauses causes, string self)
     {
         // Of several dead nodes, the advice begins with one whose VMs are down.
         FindingInfo lead = own.Where(f => f.Severity == own[0].Severity)
@@ -51,11 +58,7 @@ internal static class FindingGroups
         FindingInfo[] voters = lead.Is(FindingKinds.QuorumLost) ? [.. following.Where(LostNodes.IsLoss)] : [];
         string title = FindingTitles.TitleOf(own, self)
             + (voters is [] ? "" : $": no answer from {FindingTitles.Listed(voters.Select(FindingTitles.PeerOf).OfType<string>())}");
-        ImmutableArray<AffectedVm> vms =
-        [
-            .. own.Concat(voters).SelectMany(f => LostNodes.IsLoss(f) ? fates[f.Object].Where(VmFates.IsFate) : f.Vms ?? [])
-                .OrderBy(VmFates.UrgencyOf).DistinctBy(vm => vm.Name),
-        ];
+        ImmutableArray<AffectedVm> vms = [.. own.Concat(voters).SelectMany(VmsOf).OrderBy(VmFates.UrgencyOf).DistinctBy(vm => vm.Name)];
 
         // Without a link, the advice of a consequence can do harm, such as a recovery beside a working cluster.
         bool hasAdvice = !FindingCauses.IsDisconnection(lead);
@@ -76,7 +79,10 @@ internal static class FindingGroups
             Consequences = consequences.IsEmpty ? null : consequences,
             Action = lead.Action,
         };
-        return new FindingGroup(summary, [.. own], [.. following]);
+        return new FindingGroup(summary, [.. own], [.. following]) { RootOf = causes.RootOf, VmsOf = VmsOf };
+
+        IEnumerable<AffectedVm> VmsOf(FindingInfo finding) =>
+            LostNodes.IsLoss(finding) ? fates[finding.Object].Where(VmFates.IsFate) : finding.Vms ?? [];
     }
 
     private static string?[] ObjectsOf(FindingInfo finding) =>

@@ -67,5 +67,5 @@ internal static class FindingTitles
     /// <summary>An object has the form <c>type/name</c> or <c>type/name@node</c>.</summary>
     private static string NameOf(FindingInfo finding) => (finding.Object ?? "").Split('/', 2)[^1].Split('@')[0];
 
-    private static string? NodeOf(FindingInfo finding) => finding.Node ?? (finding.Object?.Split('@') is [_, var node] ? node : null);
+    public static string? NodeOf(FindingInfo finding) => finding.Node ?? (finding.Object?.Split('@') is [_, var node] ? node : null);
 }

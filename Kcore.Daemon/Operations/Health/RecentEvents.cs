@@ -56,12 +56,10 @@ internal sealed class RecentEvents : IFindingSource
     private static Finding FindingOf(FindingKind kind, string name, EventInfo[] same)
     {
         EventInfo last = same[^1];
-        string at = last.Time.UtcDateTime.ToString("HH:mm 'UTC'", CultureInfo.InvariantCulture);
+        string at = TimeOf(last);
         string[] vms = [.. same.Select(VmOf).OfType<string>().Distinct(StringComparer.Ordinal)];
         string times = same.Length == 1 ? $"at {at}" : $"{same.Length} times within an hour, last at {at}";
-        string text = kind == FindingKinds.FailedOver
-            ? $"failover from node {name} at {at}: {string.Join(", ", vms.Select(vm => $"VM {vm}"))}"
-            : $"{last.Message} ({times})";
+        string text = kind == FindingKinds.FailedOver ? FailoversFrom(name, same) : $"{last.Message} ({times})";
         Remedy next = last.Type switch
         {
             nameof(EventTypes.VmCrashed) => Remedy.ShowVm(vms[0]),
@@ -70,6 +68,18 @@ internal sealed class RecentEvents : IFindingSource
         };
         return kind.For(name, text, next).WithGuests(vms) with { Vms = vms };
     }
+
+    /// <summary>A node can fail twice within an hour, so each VM stands behind the time of its own failover.</summary>
+    private static string FailoversFrom(string node, EventInfo[] failovers)
+    {
+        IEnumerable<string> times =
+            from failover in failovers
+            group $"VM {VmOf(failover)}" by TimeOf(failover) into same
+            select $"at {same.Key}: {string.Join(", ", same.Distinct(StringComparer.Ordinal))}";
+        return $"failover from node {node} {string.Join("; ", times)}";
+    }
+
+    private static string TimeOf(EventInfo item) => item.Time.UtcDateTime.ToString("HH:mm 'UTC'", CultureInfo.InvariantCulture);
 
     private void Take(EventInfo item)
     {

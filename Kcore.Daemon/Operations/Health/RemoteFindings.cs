@@ -1,3 +1,4 @@
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -16,8 +17,8 @@ internal static class RemoteFindings
     /// <summary>The last findings of the dead nodes.</summary>
     public static IEnumerable<FindingInfo> OfDead(CatalogSnapshot now) => Of(now, now.Members.Where(m => m.Status == MemberStatus.Dead));
 
-    /// <summary>Uses the address of the node, because its name need not be in DNS.</summary>
-    public static Remedy On(Member node, Remedy local) => Remedy.Run($"ssh root@{node.Endpoint.Address} {ShellWord.Of(local.Command)}");
+    /// <summary>Uses the address of the host, because its name need not be in DNS.</summary>
+    public static Remedy On(IPAddress host, Remedy local) => Remedy.Run($"ssh root@{host} {ShellWord.Of(local.Command)}");
 
     private static IEnumerable<FindingInfo> Of(CatalogSnapshot now, IEnumerable<Member> members) =>
         from member in members
@@ -25,13 +26,13 @@ internal static class RemoteFindings
         from fact in now.View.Origins[member.Id].Findings
         where fact.Kind is not null
         orderby member.Name, fact.Slot
-        select InfoOf(fact, member);
+        select InfoOf(fact, member, now.HostAddressOf(member));
 
-    private static FindingInfo InfoOf(FindingFact fact, Member node)
+    private static FindingInfo InfoOf(FindingFact fact, Member node, IPAddress host)
     {
         FindingKind? kind = FindingKinds.Find(fact.Check, fact.Kind);
         (string cause, string? advice) = fact.Parts();
-        var finding = new Finding(fact.Key(), fact.Severity, kind?.WithoutCode(cause) ?? cause, NextOf(fact, node))
+        var finding = new Finding(fact.Key(), fact.Severity, kind?.WithoutCode(cause) ?? cause, NextOf(fact, host))
         {
             Nature = fact.Nature,
             Vms = fact.Vms?.Split(' ', StringSplitOptions.RemoveEmptyEntries) ?? (fact.Key().Vm is { } vm ? [vm] : []),
@@ -45,9 +46,9 @@ internal static class RemoteFindings
         };
     }
 
-    private static Remedy? NextOf(FindingFact fact, Member node) => fact.ReadRemedy() switch
+    private static Remedy? NextOf(FindingFact fact, IPAddress host) => fact.ReadRemedy() switch
     {
-        { RunsAnywhere: false } local => On(node, local),
+        { RunsAnywhere: false } local => On(host, local),
         var next => next,
     };
 }

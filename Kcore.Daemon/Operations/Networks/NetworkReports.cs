@@ -28,21 +28,25 @@ internal sealed class NetworkReports(
     LocalNode self, CatalogHub catalog, Published<Underlay> underlay, PathObservationSets paths, DataplaneReports kernel,
     DataplaneOptions options, ClusterLoop cluster)
 {
+    private const string UnknownState = "Unknown";
+
     /// <summary>Returns one row per name. Several nodes may each have a local network with the same name; <c>describe</c> shows them separately.</summary>
     /// <param name="all">Includes the network <c>default</c>, which every node has for itself.</param>
-    public ImmutableArray<NetworkSummary> List(bool all)
+    /// <param name="each">Returns a row for each of these networks, except for <c>default</c>.</param>
+    public ImmutableArray<NetworkSummary> List(bool all, bool each = false)
     {
         CatalogSnapshot now = catalog.Current.Current;
         return
         [
             .. now.View.AllNetworks
                 .Where(n => all || n.Name != NetworkService.DefaultName)
-                .GroupBy(n => n.Name, StringComparer.Ordinal)
-                .OrderBy(g => g.Key, StringComparer.Ordinal)
-                .Select(g => (Network: g.OrderBy(n => n.Home is null || n.Home == self.Id ? 0 : 1).First(), Nodes: g.Sum(n => Members(n, now).Count())))
-                .Select(g => Summarise(g.Network, g.Nodes, now)),
+                .GroupBy(n => (n.Name, Home: each && n.Name != NetworkService.DefaultName ? n.Home : null))
+                .Select(same => Summarise([.. same.OrderBy(n => n.Home is null || n.Home == self.Id ? 0 : 1)], now))
+                .OrderBy(row => row.Name, StringComparer.Ordinal).ThenBy(row => row.Node, StringComparer.Ordinal),
         ];
     }
+
+    public ImmutableArray<ForwardedPort> Ports() => [.. ForwardedPorts.In(catalog.Current.Current)];
 
     /// <summary>
     /// Returns one row for each request that is needed to create all networks again. A name has several rows if several nodes have a local network with this
@@ -58,10 +62,34 @@ internal sealed class NetworkReports(
                from node in network.Home is { } home ? [home] : network.Spec.Nodes.Only.IsEmpty ? (NodeId?[])[null] : network.Spec.Nodes.Only.Select(n => (NodeId?)n)
                let place = node is { } id ? now.NameOf(id) : null
                orderby network.Name, place
-               select Summarise(network, Members(network, now).Count(), now)
+               select Summarise([network], now)
                    with { Spec = NetworkService.RequestOf(network.Name, PortChecks.Named(network.Spec, now), place, now) },
         ];
     }
+
+    /// <param name="same">Networks of one name. The first one gives the settings.</param>
+    private NetworkSummary Summarise(Network[] same, CatalogSnapshot now)
+    {
+        string[] states = [.. same.SelectMany(network => Members(network, now)).Select(part => PresentStateOf(part.Node, part.Fact, now))];
+        return Summarise(same[0], states.Length, now) with
+        {
+            Node = same is [{ Home: NodeId home }] ? now.NameOf(home) : null,
+            ReadyNodes = states.Count(state => state == nameof(ObjectState.Ready)),
+            Nics = same.Sum(network => now.View.NicsOf(network.Uid).Count()),
+            CanForwardPorts = same[0].Name != NetworkService.DefaultName
+                && same[0].Spec is { Type: NetworkType.Nat } or { Type: NetworkType.Vxlan, IsRouted: false, Isolated: false },
+        };
+    }
+
+    private static string PresentStateOf(NodeId node, ParticipationFact fact, CatalogSnapshot now) =>
+        now.MemberOf(node)?.Status == MemberStatus.Dead ? UnknownState : fact.State.ToString();
+
+    private static string StateOf(string?[] states) => states switch
+    {
+        _ when states.Contains(nameof(ObjectState.Failed)) => nameof(ObjectState.Failed),
+        _ when states is [] || states.Contains(nameof(ObjectState.Pending)) => nameof(ObjectState.Pending),
+        _ => states.Contains(UnknownState) ? "Degraded" : nameof(ObjectState.Ready),
+    };
 
     private NetworkSummary Summarise(Network network, int nodes, CatalogSnapshot now) => new(
         network.Name,
@@ -173,7 +201,14 @@ internal sealed class NetworkReports(
             ],
             Conflicts = [.. copies.SelectMany(n => n.Fault is { } lost ? n.Losers.Insert(0, lost) : n.Losers)],
         };
-        return NetworkSetting.AddTo(detail, spec);
+        string?[] states = [.. detail.Nodes.Select(node => node.PresentState)];
+        return NetworkSetting.AddTo(detail, spec) with
+        {
+            Node = network.Home is null ? null : now.NameOf(network.Home.Value),
+            State = StateOf(states),
+            ReadyNodes = states.Count(state => state == nameof(ObjectState.Ready)),
+            Changeable = ChangeableSettings.Of(network),
+        };
     }
 
     /// <summary>In a routed network, each node is the gateway of its own subnet. Null while this node has none.</summary>
@@ -246,6 +281,7 @@ internal sealed class NetworkReports(
                 ? PathFinding.Of(now.NameOf(node), sight, underlay.Current)?.What
             : null)
     {
+        PresentState = PresentStateOf(node, fact, now),
         Subnet = SubnetOf(network, node, now)?.ToString(),
         Uplink = network.Spec.AllNodes ? fact.Connection?.Uplink : null,
     };

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Events;
@@ -25,15 +24,16 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, Timeline
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public async Task<EventReport> ReportAsync(HttpContext context, ApiCaller? caller, CancellationToken token)
     {
-        TimelineQuery query = TimelineReports.QueryOf(context.Request.Query);
-        (int limit, string? vm) = (query.Limit, query.Vm);
-        var own = new EventReport([.. events.Last(limit, vm).AsEnumerable().Reverse()], []);
+        TimelineQuery query = TimelineQuery.Of(context.Request.Query);
+        int limit = query.Limit;
+        List<EventInfo> last = query.Vm is null && query.SelectsVms ? events.OfAllVms() : events.Last(limit, query.Vm);
+        var own = new EventReport([.. last.Where(query.Matches).Take(limit).Reverse()], []);
         if (!context.Flag("all"))
         {
             return context.Flag("brief") ? new EventReport([.. WithoutSteps(own.Events)], []) : own;
         }
 
-        string path = string.Create(CultureInfo.InvariantCulture, $"{Routes.RecentEvents}?limit={limit}{(vm is null ? "" : $"&vm={Uri.EscapeDataString(vm)}")}");
+        string path = Routes.RecentEvents + query.ToQueryString();
 
         // The timeline also has the events of nodes that are dead or gone.
         Task<EventReport> kept = timeline.EventsAsync(query, token);

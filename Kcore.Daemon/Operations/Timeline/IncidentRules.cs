@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Findings;
@@ -13,7 +12,7 @@ internal sealed class IncidentRules
     /// <summary>A failure becomes an incident after this time, and ends when it has been gone as long.</summary>
     public static readonly TimeSpan Lasting = TimeSpan.FromSeconds(15);
 
-    private const int OpenMax = 50, RecordsMax = 6, LinesMax = 20, ObjectsMax = 100;
+    private const int OpenMax = 50, SameMax = 10, RecordsMax = 6, LinesMax = 20, ObjectsMax = 100;
 
     private readonly HoldingSince<string> _present = new();
     private readonly HoldingSince<(string Cause, DateTimeOffset Since)> _absent = new();
@@ -34,7 +33,7 @@ internal sealed class IncidentRules
             .DistinctBy(incident => incident.Cause).ToDictionary(incident => incident.Cause);
 
         // A finding that has become the consequence of another one has not ended.
-        HashSet<string> lasting = [.. findings.All.Where(Counts).Select(CauseOf)];
+        HashSet<string> lasting = [.. findings.All.Where(Counts).Select(IncidentCauses.Of)];
         _present.Update(seen.Keys.Except(open.Select(incident => incident.Cause)), now);
         _absent.Update(open.Where(known => !lasting.Contains(known.Cause)).Select(known => (known.Cause, known.Since)), now);
 
@@ -48,7 +47,7 @@ internal sealed class IncidentRules
             else if (incident.Records.Length < RecordsMax && seen.TryGetValue(incident.Cause, out RecordedIncident? present))
             {
                 RecordedIncident grown = Grown(incident, present);
-                if (grown.Consequences.Length > incident.Consequences.Length)
+                if (grown.Consequences.Length > incident.Consequences.Length || grown.Following.Length > incident.Following.Length)
                 {
                     changes.Add((EventTypes.IncidentChanged, grown));
                 }
@@ -67,27 +66,32 @@ internal sealed class IncidentRules
     private static bool Counts(FindingInfo finding) =>
         finding.Is(FindingKinds.NodeRebooting) || finding is { Severity: FindingInfos.Failure, Nature: null };
 
-    /// <summary>Each lost node is an incident of its own, because one can stay dead for weeks.</summary>
-    private static string CauseOf(FindingInfo finding) =>
-        LostNodes.IsLoss(finding) ? $"{FindingTitles.IdOf(finding)}@{finding.Object}" : FindingTitles.IdOf(finding);
-
     private static IEnumerable<RecordedIncident> IncidentsOf(FindingGroup shown, DateTimeOffset clock)
     {
-        ImmutableArray<AffectedVm> vms = [.. (shown.Summary.Vms ?? []).Concat(shown.Following.SelectMany(f => f.Vms ?? []))];
-        IEnumerable<string> lines = (shown.Summary.Consequences ?? []).Select(following => following.Title)
-            .Concat(vms.Where(VmFates.IsFate).Select(vm => vm.Text!));
-        return
-            from finding in shown.Own.Where(Counts)
-            group finding by CauseOf(finding) into same
-            let first = same.First()
-            let title = LostNodes.IsLoss(first) ? FindingTitles.TitleOf([first], "") : shown.Summary.Title
-            let lost = first.Is(FindingKinds.QuorumLost) ? shown.Following.Where(LostNodes.IsLoss) : []
-            let objects = same.Concat(lost).SelectMany(ObjectsOf).Concat(vms.Select(vm => $"vm/{vm.Name}"))
-            select new RecordedIncident(same.Key, clock, title, first.Is(FindingKinds.NodeRebooting))
-            {
-                Objects = [.. objects.Distinct().Take(ObjectsMax)],
-                Consequences = [.. lines.Distinct().Take(LinesMax)],
-            };
+        // A failure of all nodes must leave room for other incidents.
+        IGrouping<string, FindingInfo>[] causes = [.. shown.Own.Where(Counts).GroupBy(IncidentCauses.Of).OrderBy(same => same.Key)];
+        return causes.Take(SameMax).Select(same => IncidentOf(same.Key, [.. same], shown, isAlone: causes.Length == 1, clock));
+    }
+
+    /// <param name="isAlone">Whether the group has no other incident.</param>
+    private static RecordedIncident IncidentOf(string cause, FindingInfo[] same, FindingGroup shown, bool isAlone, DateTimeOffset clock)
+    {
+        FindingInfo first = same[0];
+        FindingInfo[] following = [.. shown.Following.Where(finding => same.Contains(shown.RootOf(finding)))];
+        AffectedVm[] vms = [.. same.Concat(following).SelectMany(shown.VmsOf)];
+        IEnumerable<string> titles = isAlone
+            ? (shown.Summary.Consequences ?? []).Select(consequence => consequence.Title)
+            : following.Where(finding => finding.KnownKind() is not { IsOver: true }).Select(finding => finding.Text);
+        IEnumerable<FindingInfo> lost = first.Is(FindingKinds.QuorumLost) ? following.Where(LostNodes.IsLoss) : [];
+        IEnumerable<string> objects = same.Concat(lost).SelectMany(ObjectsOf).Concat(vms.Select(vm => $"vm/{vm.Name}"));
+        string title = isAlone && !LostNodes.IsLoss(first) ? shown.Summary.Title : FindingTitles.TitleOf(same, "");
+        return new RecordedIncident(cause, clock, title, first.Is(FindingKinds.NodeRebooting))
+        {
+            Kind = $"{first.Check}/{first.Kind}",
+            Objects = [.. objects.Distinct().Take(ObjectsMax)],
+            Following = [.. following.Where(Counts).Select(IncidentCauses.Of).Distinct().Take(ObjectsMax)],
+            Consequences = [.. titles.Concat(vms.Where(VmFates.IsFate).Select(vm => vm.Text!)).Distinct().Take(LinesMax)],
+        };
     }
 
     private static IEnumerable<string> ObjectsOf(FindingInfo finding) =>
@@ -96,6 +100,7 @@ internal sealed class IncidentRules
     private static RecordedIncident Grown(RecordedIncident known, RecordedIncident present) => known with
     {
         Objects = [.. known.Objects.Union(present.Objects).Take(ObjectsMax)],
+        Following = [.. known.Following.Union(present.Following).Take(ObjectsMax)],
         Consequences = [.. known.Consequences.Union(present.Consequences.Append(present.Title)).Except([known.Title]).Take(LinesMax)],
     };
 }

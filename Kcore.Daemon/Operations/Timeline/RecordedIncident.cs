@@ -13,7 +13,13 @@ internal sealed record RecordedIncident(string Cause, DateTimeOffset Since, stri
 
     private const char Separator = '\n';
 
+    /// <summary>The kind of its finding, as <c>check/name</c>.</summary>
+    public required string Kind { get; init; }
+
     public ImmutableArray<string> Objects { get; init; } = [];
+
+    /// <summary>The causes of the failures that have followed from this one.</summary>
+    public ImmutableArray<string> Following { get; init; } = [];
 
     public ImmutableArray<string> Consequences { get; init; } = [];
 
@@ -27,7 +33,7 @@ internal sealed record RecordedIncident(string Cause, DateTimeOffset Since, stri
     [
         (IdKey, Cause), ("since", TextOf(Since)), ("until", Until is null ? "" : TextOf(Until.Value)), ("title", Title),
         ("planned", IsPlanned ? "true" : "false"), ("objects", string.Join(Separator, Objects)),
-        ("consequences", string.Join(Separator, Consequences)),
+        ("consequences", string.Join(Separator, Consequences)), ("kind", Kind), ("following", string.Join(Separator, Following)),
     ];
 
     /// <summary>Returns the incidents that some of these events record, in the order of their beginning.</summary>
@@ -42,7 +48,9 @@ internal sealed record RecordedIncident(string Cause, DateTimeOffset Since, stri
         let last = records.FirstOrDefault(e => e.Type == nameof(EventTypes.IncidentEnded)) ?? records.Last()
         select new RecordedIncident(records.Key.Cause, records.Key.Since, last.Detail("title") ?? "", last.Detail("planned") == "true")
         {
+            Kind = last.Detail("kind") ?? IncidentCauses.KindOf(records.Key.Cause),
             Objects = LinesOf(last.Detail("objects")),
+            Following = LinesOf(last.Detail("following")),
             Consequences = LinesOf(last.Detail("consequences")),
             Until = TimeOf(last.Detail("until")),
             Records = [.. records],
@@ -54,6 +62,6 @@ internal sealed record RecordedIncident(string Cause, DateTimeOffset Since, stri
     private static string TextOf(DateTimeOffset time) =>
         time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
 
-    private static DateTimeOffset? TimeOf(string? text) =>
+    public static DateTimeOffset? TimeOf(string? text) =>
         DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time) ? time : null;
 }

@@ -2,6 +2,7 @@ using System.Globalization;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon.Requests;
+using Kcore.Daemon.Tasks;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -10,17 +11,17 @@ using Microsoft.AspNetCore.Routing;
 namespace Kcore.Daemon.Operations.Timeline;
 
 /// <summary>The routes by which other nodes add to the timeline of this one, and read it.</summary>
-internal sealed class TimelineEndpoints(TimelineStore store) : INodeEndpoints
+internal sealed class TimelineEndpoints(TimelineStore store, TaskArchive tasks) : INodeEndpoints
 {
-    private const string Root = "/v1/timeline-nodes";
+    private const string Root = "/v1/timeline-nodes", TasksPath = "/tasks";
     private const long MaxBatch = 4 << 20;
 
     /// <param name="sender">The node that sends the request.</param>
     public static string PathOf(NodeId sender) => string.Create(CultureInfo.InvariantCulture, $"{Root}/{sender.Value:x32}");
 
-    public static string PathOf(NodeId sender, TimelineQuery query) => string.Create(
-        CultureInfo.InvariantCulture,
-        $"{PathOf(sender)}?limit={query.Limit}&vm={Uri.EscapeDataString(query.Vm ?? "")}&user={Uri.EscapeDataString(query.User ?? "")}");
+    public static string PathOf(NodeId sender, TimelineQuery query) => PathOf(sender) + query.ToQueryString();
+
+    public static string TasksOf(NodeId sender) => PathOf(sender) + TasksPath;
 
     /// <summary>Whether the request is no change by a user, so that it does not belong into the log.</summary>
     public static bool IsRoutine(PathString path) => path.StartsWithSegments(Root, StringComparison.Ordinal);
@@ -36,7 +37,12 @@ internal sealed class TimelineEndpoints(TimelineStore store) : INodeEndpoints
             store.Add((await ApiMessage.Body(context, Replies.Json.EventReport)).Events, isOwn: false);
             await ApiMessage.Reply(context, new EventReport([], []), ApiJson.Default.EventReport);
         });
+        NodeRoutes.Map(routes.MapPost, Root, TasksPath, MaxBatch, async (context, _) =>
+        {
+            tasks.Add((await ApiMessage.Body(context, Replies.Json.TaskReport)).Tasks);
+            await ApiMessage.Reply(context, new TaskReport([], []), ApiJson.Default.TaskReport);
+        });
         NodeRoutes.Map(routes.MapGet, Root, "", maxBody: 0, (context, _) =>
-            ApiMessage.Reply(context, Answer(store, TimelineReports.QueryOf(context.Request.Query)), ApiJson.Default.EventReport));
+            ApiMessage.Reply(context, Answer(store, TimelineQuery.Of(context.Request.Query)), ApiJson.Default.EventReport));
     }
 }

@@ -1,30 +1,27 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Events;
-using Kcore.Daemon.Findings;
 
 namespace Kcore.Daemon.Operations.Timeline;
 
-/// <summary>Makes one entry of each incident and of the events that have followed from it. Pure.</summary>
+/// <summary>Makes one entry of each incident and of all that has followed from it by a declared cause. Pure.</summary>
 internal static class TimelineFold
 {
-    /// <summary>The recorder notices a beginning or an end at most this late.</summary>
-    private static readonly TimeSpan Before = TimeSpan.FromSeconds(10);
-
-    /// <summary>An incident explains only what happens around its beginning and its end, because it can last for weeks.</summary>
-    private static readonly TimeSpan After = TimeSpan.FromMinutes(5);
+    /// <summary>The findings of one fault appear and end at most this far apart.</summary>
+    private static readonly TimeSpan Spread = IncidentRules.Lasting + IncidentEffects.Delay;
 
     private static readonly string[] UserKeys = ["user", "login", "userNode", "via"];
 
     /// <param name="events">Oldest first, and each once.</param>
     public static IEnumerable<TimelineEntry> Of(IReadOnlyList<EventInfo> events, TimelineQuery query)
     {
-        List<RecordedIncident> incidents = Joined(RecordedIncident.In(events));
+        RecordedIncident[] recorded = [.. RecordedIncident.In(events)];
+        List<RecordedIncident> incidents = Joined([.. recorded.Concat(PowerCuts.In(events, recorded)).OrderBy(one => one.Since)]);
         ILookup<int, EventInfo> caused = events.Where(e => e.Detail(RecordedIncident.IdKey) is null && query.Matches(e))
-            .Select(WithNodeName).ToLookup(e => incidents.FindLastIndex(incident => Explains(incident, e)));
+            .Select(WithNodeName).ToLookup(e => incidents.FindLastIndex(incident => IncidentEffects.Explains(incident, e)));
         IEnumerable<TimelineEntry> folded =
             from item in incidents.Index()
-            where caused.Contains(item.Index) || (query.User is null && (query.Vm is null || item.Item.Objects.Contains($"vm/{query.Vm}")))
+            where caused.Contains(item.Index) || query.Matches(item.Item)
             select EntryOf(item.Item, [.. caused[item.Index]]);
         return folded.Concat(caused[-1].Select(e => new TimelineEntry(e))).OrderBy(entry => entry.Event.Time);
     }
@@ -33,57 +30,59 @@ internal static class TimelineFold
     private static EventInfo WithNodeName(EventInfo e) =>
         e with { Message = e.Message.Replace("this node", $"node {e.Reporter}", StringComparison.Ordinal) };
 
-    /// <summary>Two nodes can have recorded the same fault, each from its side. A reboot hides no failure.</summary>
-    private static List<RecordedIncident> Joined(IEnumerable<RecordedIncident> incidents)
+    /// <param name="incidents">In the order of their beginning.</param>
+    private static List<RecordedIncident> Joined(RecordedIncident[] incidents)
     {
         List<RecordedIncident> joined = [];
         foreach (RecordedIncident next in incidents)
         {
-            int index = joined.FindLastIndex(known => known.IsPlanned == next.IsPlanned && next.Since - known.Since <= After
-                && !(known.Until < next.Since) && known.Objects.Intersect(next.Objects).Any());
-            if (index < 0)
+            int same = joined.FindLastIndex(known => IsSameFault(known, next));
+            int cause = joined.FindLastIndex(known => Follows(next, known));
+            if (same >= 0)
             {
-                joined.Add(next);
-                continue;
+                DateTimeOffset? end =
+                    joined[same].Until is null || next.Until is null ? null : new[] { joined[same].Until, next.Until }.Max();
+                joined[same] = With(joined[same], next) with { Until = end };
             }
-
-            RecordedIncident first = joined[index];
-            joined[index] = first with
+            else if (cause >= 0)
             {
-                Until = first.Until is null || next.Until is null ? null : new[] { first.Until, next.Until }.Max(),
-                Objects = [.. first.Objects.Union(next.Objects)],
-                Consequences = [.. first.Consequences.Append(next.Title).Union(next.Consequences).Except([first.Title])],
-            };
+                joined[cause] = With(joined[cause], next);
+            }
+            else
+            {
+                // A consequence can be recorded a moment before its cause.
+                List<RecordedIncident> early = joined.FindAll(known => Follows(known, next));
+                joined.RemoveAll(early.Contains);
+                joined.Add(early.Aggregate(next, With));
+            }
         }
 
         return joined;
     }
 
-    private static bool Explains(RecordedIncident incident, EventInfo e)
+    /// <summary>Two recorders can have seen one fault, and one fault can begin and end on several nodes at once.</summary>
+    private static bool IsSameFault(RecordedIncident known, RecordedIncident next)
     {
-        bool isDuring = e.Time >= incident.Since - Before && !(e.Time > incident.Until + After);
-        bool isNear = incident.IsPlanned || e.Time <= incident.Since + After || e.Time >= incident.Until - Before;
-        if (!isDuring || !isNear || e.Type == nameof(EventTypes.ClusterJoined))
+        if (known.Cause == next.Cause)
         {
-            return false;
+            return !(known.Until < next.Since);
         }
 
-        bool concernsNode = new[] { e.Reporter, e.Detail("from"), e.Detail("to") }.OfType<string>()
-            .Any(node => incident.Objects.Contains(FindingKey.ObjectOfNode(node)));
-        if (incident.IsPlanned)
-        {
-            return concernsNode && IsStepOfReboot(e);
-        }
-
-        return e.Detail("user") is null && (concernsNode || incident.Objects.Contains($"vm/{e.Detail("vm")}"));
+        bool endsTogether = known.Until == next.Until || (known.Until - next.Until)?.Duration() <= Spread;
+        return !next.IsPlanned && endsTogether && next.Since - known.Since <= IncidentEffects.Delay
+            && IncidentCauses.FailureOf(known.Cause) == IncidentCauses.FailureOf(next.Cause);
     }
 
-    private static bool IsStepOfReboot(EventInfo e) => e.Type switch
+    /// <summary>An incident that begins before its cause, or outlasts it, keeps its own row.</summary>
+    private static bool Follows(RecordedIncident incident, RecordedIncident cause) =>
+        cause.Following.Contains(incident.Cause) && incident.Since >= cause.Since - Spread
+        && (cause.Until is null || incident.Until <= cause.Until + Spread);
+
+    private static RecordedIncident With(RecordedIncident whole, RecordedIncident part) => whole with
     {
-        nameof(EventTypes.VmMoved) or nameof(EventTypes.NodeDrained) or nameof(EventTypes.NodeUndrained)
-            or nameof(EventTypes.NodeRebooting) => true,
-        nameof(EventTypes.VmStarted) or nameof(EventTypes.VmStopped) => e.Detail("user") is null,
-        _ => false,
+        Objects = [.. whole.Objects.Union(part.Objects)],
+        Following = [.. whole.Following.Union(part.Following)],
+        Consequences = [.. whole.Consequences.Append(part.Title).Union(part.Consequences).Except([whole.Title])],
     };
 
     private static TimelineEntry EntryOf(RecordedIncident incident, ImmutableArray<EventInfo> events)

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon.Persistence;
@@ -6,14 +7,6 @@ using Kcore.Daemon.Reconciliation;
 using Microsoft.Data.Sqlite;
 
 namespace Kcore.Daemon.Operations.Timeline;
-
-/// <summary>Which events a reader wants. Null selects all.</summary>
-/// <param name="User">Also matches the user who has logged in before <c>sudo</c>.</param>
-internal sealed record TimelineQuery(int Limit, string? Vm = null, string? User = null)
-{
-    public bool Matches(EventInfo e) =>
-        (Vm is null || e.Detail("vm") == Vm) && (User is null || e.Detail("user") == User || e.Detail("login") == User);
-}
 
 /// <summary>The events of the timeline that this node has: its own, and those that other nodes have sent.</summary>
 /// <remarks>All methods can throw <see cref="StorageException"/>.</remarks>
@@ -58,13 +51,20 @@ internal sealed class TimelineStore(StateDatabase database)
             position, onlyOwn, (long)limit));
 
     /// <summary>Returns the latest events that match, without those of incidents.</summary>
-    public List<EventInfo> Last(TimelineQuery query) => database.Read(connection => SqlStatement.Query(
-        connection,
-        """
-        SELECT body FROM timeline WHERE NOT is_incident AND $0 IN ('', vm) AND $1 IN ('', user, login) ORDER BY time DESC LIMIT $2
-        """,
-        Decode,
-        query.Vm ?? "", query.User ?? "", (long)query.Limit));
+    public List<EventInfo> Last(TimelineQuery query) => database.Read(connection =>
+    {
+        List<string> vms =
+            query.SelectsVms ? SqlStatement.Query(connection, "SELECT DISTINCT vm FROM timeline", row => row.GetString(0)) : [];
+        return SqlStatement.Query(
+            connection,
+            """
+            SELECT body FROM timeline WHERE NOT is_incident AND (NOT $0 OR vm IN (SELECT value FROM json_each($1)))
+                AND $2 IN ('', user, login) ORDER BY time DESC LIMIT $3
+            """,
+            Decode,
+            query.SelectsVms, new JsonArray([.. vms.Where(vm => vm != "" && query.Selects(vm)).Select(vm => (JsonNode)vm)]).ToJsonString(),
+            query.User ?? "", (long)query.Limit);
+    });
 
     public List<EventInfo> LastOfIncidents(int limit) => database.Read(connection =>
         SqlStatement.Query(connection, "SELECT body FROM timeline WHERE is_incident ORDER BY time DESC LIMIT $0", Decode, (long)limit));

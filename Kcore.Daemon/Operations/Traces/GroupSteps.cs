@@ -33,7 +33,7 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
 
         return new(
             Name, Failed, $"no outgoing rule of {Names(groups)} allows {guest.Name} to connect to {path.To.Name} on {path.Port}",
-            Remedy.Run($"kctl set group {groups[0].Name} --outgoing {RuleFor(parties.NameOf(target, isOutgoing: true), path.Port)}"));
+            Remedy.AllowOutgoing(groups[0].Name, path.Port.InRules.RuleFor(parties.NameOf(target, isOutgoing: true))));
     }
 
     /// <summary>Returns null if the target is no guest, or if the probe has ended before the rules.</summary>
@@ -88,10 +88,10 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
     private TraceStep Refusal(Group[] groups, Party source, RuleParties parties)
     {
         string seenAs = source.Address.Equals(path.From.Address) ? "" : $", which arrives as {source.Address},";
-        string rule = RuleFor(parties.NameOf(source, isOutgoing: false), path.LastPort);
+        string rule = path.LastPort.InRules.RuleFor(parties.NameOf(source, isOutgoing: false));
         return new(
             Name, Failed, $"no rule of {Names(groups)} allows {path.From.Name}{seenAs} to connect to {path.Last.Name} on {path.LastPort}",
-            Remedy.Run($"kctl set group {groups[0].Name} --allow {rule}"));
+            Remedy.AllowIncoming(groups[0].Name, rule));
     }
 
     private string Exemption() => path switch
@@ -117,6 +117,4 @@ internal sealed class GroupSteps(TracePath path, TraceEvidence found, CatalogSna
 
     private static string Names(Group[] groups) =>
         $"firewall group{(groups.Length == 1 ? "" : "s")} {string.Join(", ", groups.Select(group => group.Name))}";
-
-    private static string RuleFor(string party, TracedPort port) => ShellWord.Of(port.InRules.RuleFor(party));
 }

@@ -51,6 +51,14 @@ internal sealed record TraceRequest(GivenEnd From, GivenEnd To, TracedPort Port,
             : new TraceRequest(source, target, port, isIpv6);
     }
 
+    public static bool IsOfOneMachine(IPAddress address)
+    {
+        byte first = address.GetAddressBytes()[0];
+        return address.AddressFamily == AddressFamily.InterNetworkV6
+            ? first is not (0 or 0xff) && !address.IsIPv6LinkLocal
+            : first is not (0 or 127 or >= 224);
+    }
+
     private static (GivenEnd, TracedPort) End(string? given, string role)
     {
         string text = (given ?? "").Trim();
@@ -98,11 +106,9 @@ internal sealed record TraceRequest(GivenEnd From, GivenEnd To, TracedPort Port,
             throw Invalid($"'{host}' is not an address", "an IPv6 address with a port needs brackets: [2001:db8::5]:80");
         }
 
-        byte first = address.GetAddressBytes()[0];
-        bool isSpecial = isIpv6 ? first is 0 or 0xff || address.IsIPv6LinkLocal : first is 0 or 127 or >= 224;
-        return isSpecial
-            ? throw Invalid($"{address} is not the address of one machine in a network")
-            : new IPAddress(address.GetAddressBytes());
+        return IsOfOneMachine(address)
+            ? new IPAddress(address.GetAddressBytes())
+            : throw Invalid($"{address} is not the address of one machine in a network");
     }
 
     private static TracedPort PortOf(string text)

@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Net;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
@@ -17,6 +19,8 @@ internal sealed class Tracer(LocalNode self, CatalogHub catalog, ProbeStation st
     /// <summary>For each call. A station waits up to 6 s for guests that do not answer.</summary>
     private static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(10);
 
+    private static readonly TimeSpan NameLimit = TimeSpan.FromSeconds(3);
+
     /// <summary>One trace while it runs.</summary>
     /// <param name="Absent">Why a node does not take part. The probes cross it anyway, because its kernel needs no daemon.</param>
     private sealed record Run(uint Id, TracePath Path, CatalogSnapshot Now, ConcurrentDictionary<NodeId, string> Absent);
@@ -24,7 +28,7 @@ internal sealed class Tracer(LocalNode self, CatalogHub catalog, ProbeStation st
     public async Task<TraceReport> RunAsync(TraceRequest request, CancellationToken token)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        TracePlan plan = TracePlan.Of(request, now);
+        TracePlan plan = TracePlan.Of(request with { To = await ResolveAsync(request, now, token) }, now);
         ImmutableArray<TraceStep> steps = plan.Steps;
         if (plan.Path is not null)
         {
@@ -34,6 +38,31 @@ internal sealed class Tracer(LocalNode self, CatalogHub catalog, ProbeStation st
         }
 
         return new TraceReport(request.From.Text, request.To.Text, steps, TraceSteps.Verdict(steps));
+    }
+
+    /// <summary>Asks the name server of this host for a target that has a domain, and that the catalog does not know.</summary>
+    private async Task<GivenEnd> ResolveAsync(TraceRequest request, CatalogSnapshot now, CancellationToken token)
+    {
+        GivenEnd target = request.To;
+        bool isOutside = target.Address is null && target.Text.Contains('.', StringComparison.Ordinal)
+            && Uri.CheckHostName(target.Text) == UriHostNameType.Dns
+            && !target.Text.TrimEnd('.').EndsWith(DerivedNames.GuestDomain, StringComparison.OrdinalIgnoreCase);
+        if (!isOutside || new TraceEnds(now, request.IsIpv6).Of(target) is not [])
+        {
+            return target;
+        }
+
+        using TimeLimit limit = new(NameLimit, time, token);
+        try
+        {
+            AddressFamily family = request.IsIpv6 ? AddressFamily.InterNetworkV6 : AddressFamily.InterNetwork;
+            IPAddress[] found = await Dns.GetHostAddressesAsync(target.Text, family, limit.Token).WaitAsync(limit.Token);
+            return target with { Address = found.FirstOrDefault(TraceRequest.IsOfOneMachine) };
+        }
+        catch (Exception e) when (e is SocketException or ArgumentException || limit.IsOver)
+        {
+            return target;
+        }
     }
 
     private async Task<TraceEvidence> CollectAsync(Run run, CancellationToken token)

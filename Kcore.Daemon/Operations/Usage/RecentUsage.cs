@@ -19,6 +19,28 @@ internal sealed class RecentUsage(StateDatabase database)
     /// <summary>Oldest first. A point without figures is a time in which the daemon did not run.</summary>
     public IEnumerable<ImmutableArray<GuestUsage>> Points => _points.Select(point => point.Figures);
 
+    /// <summary>As <see cref="Points"/>, with their times.</summary>
+    public IReadOnlyList<(DateTimeOffset At, ImmutableArray<GuestUsage> Figures)> Timed => _points;
+
+    /// <summary>Adds the measurements of another node where this one has none of that guest.</summary>
+    public void Adopt(IEnumerable<TimedUsage> measurements)
+    {
+        foreach ((DateTimeOffset at, GuestUsage point) in measurements)
+        {
+            while (_points.Count is > 0 and < PointsMax && _points[0].At - at > Interval / 2)
+            {
+                _points.Insert(0, (_points[0].At - Interval, []));
+            }
+
+            int index = _points.FindLastIndex(own => (own.At - at).Duration() <= Interval / 2);
+            if (index >= 0 && !_points[index].Figures.Any(own => own.Name == point.Name && own.Cpu is not null))
+            {
+                _points[index] = (_points[index].At, _points[index].Figures.RemoveAll(own => own.Name == point.Name).Add(point));
+                _unstored = Math.Max(_unstored, _points.Count - index);
+            }
+        }
+    }
+
     /// <summary>Reads what an earlier daemon has stored.</summary>
     /// <exception cref="StorageException">The database could not be read.</exception>
     public void Load(DateTimeOffset now)

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Persistence;
+using Microsoft.Data.Sqlite;
 
 namespace Kcore.Daemon.Operations.Usage;
 
@@ -11,6 +12,8 @@ namespace Kcore.Daemon.Operations.Usage;
 internal sealed class UsageArchive(StateDatabase database)
 {
     public static readonly TimeSpan Slot = TimeSpan.FromMinutes(10), Retention = TimeSpan.FromDays(7);
+
+    private static readonly long SlotsKept = Retention.Ticks / Slot.Ticks;
 
     private readonly Dictionary<string, UsageAverage> _current = new(StringComparer.Ordinal);
     private long _slot;
@@ -80,40 +83,67 @@ internal sealed class UsageArchive(StateDatabase database)
             return;
         }
 
+        TryWrite(connection =>
+        {
+            // The second condition removes the rows of a slot that is written again, after the clock was set back.
+            foreach (string table in (string[])["usage", "guest_memory", "guest_load"])
+            {
+                SqlStatement.Run(connection, $"DELETE FROM {table} WHERE slot <= $0 OR slot = $1", _slot - SlotsKept, _slot);
+            }
+
+            Insert(connection, [.. _current.Select(guest => (_slot, guest.Value.ToPoint(guest.Key)))]);
+        });
+    }
+
+    /// <summary>Returns the stored slots of a guest that have ended after a time.</summary>
+    /// <exception cref="StorageException">The database could not be read.</exception>
+    public ImmutableArray<TimedUsage> Since(string name, DateTimeOffset since, DateTimeOffset now) =>
+    [
+        .. Load(name, Math.Max(SlotOf(since), SlotOf(now) - SlotsKept), SlotOf(now) - 1).Where(slot => slot.Key < SlotOf(now))
+            .Select(slot => new TimedUsage(DateTimeOffset.UnixEpoch + (Slot * slot.Key), slot.Value)),
+    ];
+
+    /// <summary>Adds the slots of another node where this one has none of that guest.</summary>
+    public void Adopt(IReadOnlyCollection<TimedUsage> slots)
+    {
+        if (slots.Count > 0)
+        {
+            TryWrite(connection => Insert(connection, [.. slots.Select(slot => (SlotOf(slot.At), slot.Point))]));
+        }
+    }
+
+    private static void Insert(SqliteConnection connection, (long Slot, GuestUsage Point)[] rows)
+    {
+        SqlStatement.RunEach(
+            connection,
+            "INSERT OR IGNORE INTO usage VALUES ($0, $1, $2, $3, $4, $5, $6)",
+            from row in rows
+            let point = row.Point
+            select new object[]
+            {
+                row.Slot, point.Name, point.Cpu ?? 0, point.MemoryBytes ?? 0, point.Received, point.Sent, point.Dropped,
+            });
+        SqlStatement.RunEach(
+            connection,
+            "INSERT OR IGNORE INTO guest_memory VALUES ($0, $1, $2)",
+            from row in rows
+            where row.Point.GuestMemoryBytes is not null
+            select new object[] { row.Slot, row.Point.Name, row.Point.GuestMemoryBytes.GetValueOrDefault() });
+        SqlStatement.RunEach(
+            connection,
+            "INSERT OR IGNORE INTO guest_load VALUES ($0, $1, $2, $3, $4, $5, $6)",
+            from row in rows
+            let disk = row.Point.Disk
+            where disk is not null
+            let wait = (object?)row.Point.CpuWait ?? DBNull.Value
+            select new[] { row.Slot, row.Point.Name, disk.Read, disk.Written, disk.Operations, disk.Queue, wait });
+    }
+
+    private void TryWrite(Action<SqliteConnection> write)
+    {
         try
         {
-            database.Write(connection =>
-            {
-                SqlStatement.Run(connection, "DELETE FROM usage WHERE slot <= $0", _slot - (Retention.Ticks / Slot.Ticks));
-                SqlStatement.RunEach(
-                    connection,
-                    "INSERT OR REPLACE INTO usage VALUES ($0, $1, $2, $3, $4, $5, $6)",
-                    from guest in _current
-                    let point = guest.Value.ToPoint(guest.Key)
-                    select new object[] { _slot, point.Name, point.Cpu ?? 0, point.MemoryBytes ?? 0, point.Received, point.Sent, point.Dropped });
-
-                // The second condition removes the rows of a slot that is written again, after the clock was set back.
-                SqlStatement.Run(connection, "DELETE FROM guest_memory WHERE slot <= $0 OR slot = $1", _slot - (Retention.Ticks / Slot.Ticks), _slot);
-                SqlStatement.RunEach(
-                    connection,
-                    "INSERT INTO guest_memory VALUES ($0, $1, $2)",
-                    from guest in _current
-                    let used = guest.Value.ToPoint(guest.Key).GuestMemoryBytes
-                    where used is not null
-                    select new object[] { _slot, guest.Key, used.GetValueOrDefault() });
-
-                SqlStatement.Run(
-                    connection, "DELETE FROM guest_load WHERE slot <= $0 OR slot = $1", _slot - (Retention.Ticks / Slot.Ticks), _slot);
-                SqlStatement.RunEach(
-                    connection,
-                    "INSERT INTO guest_load VALUES ($0, $1, $2, $3, $4, $5, $6)",
-                    from guest in _current
-                    let point = guest.Value.ToPoint(guest.Key)
-                    let disk = point.Disk
-                    where disk is not null
-                    let wait = (object?)point.CpuWait ?? DBNull.Value
-                    select new[] { _slot, guest.Key, disk.Read, disk.Written, disk.Operations, disk.Queue, wait });
-            });
+            database.Write(write);
         }
         catch (StorageException)
         {

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Records;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Operations.Usage;
@@ -11,7 +13,7 @@ namespace Kcore.Daemon.Operations.Usage;
 /// The figures of the host and its running VMs also go to the <see cref="UsageArchive"/>.
 /// </summary>
 internal sealed class UsageHistory(
-    LocalNode self, UsageMeter meter, RecentUsage recent, UsageArchive archive, TimeProvider time, ILogger logger)
+    LocalNode self, UsageMeter meter, RecentUsage recent, UsageArchive archive, VmTable vms, TimeProvider time, ILogger logger)
     : HostReconciler("the history of the usage", time, logger)
 {
     public static readonly TimeSpan Interval = RecentUsage.Interval;
@@ -59,10 +61,11 @@ internal sealed class UsageHistory(
         {
             Disk = DiskActivity.Sum(point.Guests.Select(g => g.Disk)),
         };
+        GuestUsage[] guests = [.. point.Guests.Select(Keyed)];
         lock (_turn)
         {
-            recent.Add(Time.GetUtcNow(), [host, .. point.Guests.Take(GuestsMax)]);
-            archive.Add(Time.GetUtcNow(), point.Guests.Where(g => g.Cpu is not null).Take(GuestsMax).Append(host));
+            recent.Add(Time.GetUtcNow(), [host, .. guests.Take(GuestsMax)]);
+            archive.Add(Time.GetUtcNow(), guests.Where(g => g.Cpu is not null).Take(GuestsMax).Append(host));
         }
     }
 
@@ -71,22 +74,61 @@ internal sealed class UsageHistory(
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public UsageSeries Report(string? guest, string? range)
     {
-        lock (_turn)
+        string name = guest ?? HostName;
+        VmRecord? vm = VmOf(name);
+        using Lock.Scope one = _turn.EnterScope();
+        DateTimeOffset now = Time.GetUtcNow();
+        (TimeSpan interval, Func<string, ImmutableArray<GuestUsage>> read) = range?.Trim().ToUpperInvariant() switch
         {
-            return range?.Trim().ToUpperInvariant() switch
-            {
-                null or "" or "HOUR" => new UsageSeries(
-                    self.Name, guest, (int)Interval.TotalSeconds, [.. recent.Points.Select(p => PointOf(p, guest ?? HostName))]),
-                "DAY" => Archived(guest, TimeSpan.FromDays(1), UsageArchive.Slot),
-                "WEEK" => Archived(guest, UsageArchive.Retention, TimeSpan.FromHours(1)),
-                _ => throw Errors.Invalid($"range '{range}' is not hour, day or week"),
-            };
+            null or "" or "HOUR" => (Interval, RecentOf),
+            "DAY" => Archived(TimeSpan.FromDays(1), UsageArchive.Slot),
+            "WEEK" => Archived(UsageArchive.Retention, TimeSpan.FromHours(1)),
+            _ => throw Errors.Invalid($"range '{range}' is not hour, day or week"),
+        };
+        ImmutableArray<GuestUsage> points = read(name);
+        if (vm is not null)
+        {
+            // Version 0.4.0 has stored the figures of VMs by name. Those from before the creation belong to a deleted VM.
+            int first = points.Length - (int)((now - vm.CreatedAt) / interval);
+            points = [.. read(KeyOf(vm.Id)).Select((own, index) => own.Cpu is null && index >= first ? Either(points[index], own) : own)];
         }
+
+        return new UsageSeries(self.Name, guest, (int)interval.TotalSeconds, [.. points.Select(point => point with { Name = name })]);
+
+        (TimeSpan, Func<string, ImmutableArray<GuestUsage>>) Archived(TimeSpan length, TimeSpan step) =>
+            (step, key => archive.Read(key, now, length, step));
+
+        static GuestUsage Either(GuestUsage named, GuestUsage own) => named.Cpu is null ? own : named;
     }
 
-    private UsageSeries Archived(string? guest, TimeSpan range, TimeSpan interval) =>
-        new(self.Name, guest, (int)interval.TotalSeconds, archive.Read(guest ?? HostName, Time.GetUtcNow(), range, interval));
+    /// <summary>Returns the figures of a VM that this node has had, or has got from another one.</summary>
+    public UsagePast PastOf(UInt128 vm, DateTimeOffset since)
+    {
+        string key = KeyOf(vm);
+        using Lock.Scope one = _turn.EnterScope();
+        IEnumerable<TimedUsage> points =
+            from measured in recent.Timed
+            from point in measured.Figures
+            where measured.At > since && point.Name == key && point.Cpu is not null
+            select new TimedUsage(measured.At, point);
+        return new UsagePast([.. points], archive.Since(key, since, Time.GetUtcNow()));
+    }
 
-    private static GuestUsage PointOf(ImmutableArray<GuestUsage> all, string name) =>
-        all.FirstOrDefault(g => g.Name == name) ?? new GuestUsage(name, null, null, 0, 0, 0);
+    /// <summary>Adds the figures of other nodes.</summary>
+    public void Adopt(IReadOnlyCollection<UsagePast> pasts)
+    {
+        using Lock.Scope one = _turn.EnterScope();
+        recent.Adopt(pasts.SelectMany(past => past.Recent));
+        archive.Adopt([.. pasts.SelectMany(past => past.Slots)]);
+    }
+
+    /// <summary>The figures of a VM are stored by its id, so that they follow a rename. No guest can have this name.</summary>
+    private static string KeyOf(UInt128 vm) => string.Create(CultureInfo.InvariantCulture, $"/{vm:x}");
+
+    private VmRecord? VmOf(string guest) => vms.Current.Current.Find(guest) is { IsHere: true } vm ? vm : null;
+
+    private GuestUsage Keyed(GuestUsage point) => VmOf(point.Name) is { } vm ? point with { Name = KeyOf(vm.Id) } : point;
+
+    private ImmutableArray<GuestUsage> RecentOf(string key) =>
+        [.. recent.Points.Select(all => all.FirstOrDefault(point => point.Name == key) ?? new GuestUsage(key, null, null, 0, 0, 0))];
 }

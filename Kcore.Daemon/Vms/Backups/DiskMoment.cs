@@ -48,6 +48,9 @@ internal sealed record DiskQuery(PointName? Point, string? Moment, string? Disk,
 /// <param name="Ended">Cancelled when the disks cannot be read any more.</param>
 internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection, Task>, CancellationToken, Task> Open, CancellationToken Ended)
 {
+    /// <summary>As <see cref="DiskConsistency"/>.</summary>
+    public string Consistency { get; init; } = DiskConsistency.Stopped;
+
     /// <summary>Calls <see cref="DiskPoint.ExportChangesAsync"/> if a guest writes the disk, and returns whether it has.</summary>
     public Func<Disk, Task<bool>> TryExportChanges { get; init; } = _ => Task.FromResult(false);
 

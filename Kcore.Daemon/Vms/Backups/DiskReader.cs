@@ -206,7 +206,11 @@ internal sealed class DiskReader(
 
             await local.WhileAsync(
                 v => HasAll(v, disks),
-                t => use(new DiskMoment(disks, OpenDiskAsync, t) { TryExportChanges = disk => TryExportChangesAsync(disk, t) }),
+                t => use(new DiskMoment(disks, OpenDiskAsync, t)
+                {
+                    Consistency = point.Consistency,
+                    TryExportChanges = disk => TryExportChangesAsync(disk, t),
+                }),
                 token);
         }
         finally

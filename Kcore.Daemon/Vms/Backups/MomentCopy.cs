@@ -15,6 +15,11 @@ internal sealed class MomentCopy(DiskReader reader, DiskSource source)
     /// <summary>Null is no limit.</summary>
     public SendingPace? Pace { get; init; }
 
+    /// <summary>
+    /// As <see cref="DiskConsistency"/>, after <see cref="RunAsync"/>. Null if the file system has shared the disk at once.
+    /// </summary>
+    public string? Consistency { get; private set; }
+
     /// <summary>Fills and flushes the copies.</summary>
     /// <exception cref="RefusedException">A disk cannot be read, or there is not enough space.</exception>
     /// <exception cref="IOException">The copy has failed.</exception>
@@ -56,6 +61,7 @@ internal sealed class MomentCopy(DiskReader reader, DiskSource source)
 
         async Task CopyAllAsync(DiskMoment moment)
         {
+            Consistency = moment.Consistency;
             await AtMoment();
             foreach (DiskPair copy in copies)
             {

@@ -19,7 +19,7 @@ namespace Kcore.Daemon.Vms.Commands;
 /// <summary>Attaches, enlarges and detaches data disks of this node's VMs, and deletes kept disks, at the request of users.</summary>
 internal sealed class DiskService(
     LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, VmReports reports, ProtectionService protection, VmDisks disks, VmDirectories directories,
-    SizeWarnings sizes, ICatalog catalog, TimeProvider time)
+    SizeWarnings sizes, ICatalog catalog, EventLog events, TimeProvider time)
 {
     /// <summary>How long a command waits for the guest. <see cref="GuestDisks"/> continues afterwards.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(12);
@@ -126,7 +126,7 @@ internal sealed class DiskService(
             return changed;
         }, token);
         LocalVm local = locals.Of(vm);
-        local.Event(EventTypes.VmDiskAttached, $" has a new disk {added!.Name}");
+        local.Event(EventTypes.VmDiskAttached, $" has a new disk {added!.Name}{(added.BackupFile is null ? "" : ", which is a backup")}");
         await TimeLimit.TryAsync(t => local.Status.WhenAsync(IsSettled, t), Timeout, time, token);
         return Describe(vm, added.Name);
 
@@ -240,11 +240,15 @@ internal sealed class DiskService(
 
         // In a shared directory, the file can be the disk of a guest that runs on another node.
         directories.Sharing.CheckOwn(kept.Storage);
+        string? formerVm = FormerVm.Read(kept);
         Checked(() =>
         {
             OwnFiles.Delete(kept, DiskWarrant.Named);
             return true;
         });
+        events.Add(
+            EventTypes.DiskDeleted, $"detached disk {kept.Name} was deleted on node {self.Name}", self.Id.ToString(),
+            details: formerVm is null ? [] : [("vm", formerVm)]);
         return new ChangeReceipt("deleted", "Disk", kept.Name, self.Name);
     }
 

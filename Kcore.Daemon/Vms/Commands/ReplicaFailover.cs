@@ -128,8 +128,12 @@ internal sealed class ReplicaFailover(
         row.Ending == ReplicationEnd.None && row.Copy == self.Id && !now.View.Removals.ContainsKey(row.Owner);
 
     /// <summary>Returns the address of a node whose host answers pings. Otherwise null.</summary>
-    private IPAddress? AnsweringAddress(NodeId node) =>
-        hosts.Current.Of(node) == HostState.Answers ? catalog.Current.Current.MemberOf(node)?.Endpoint.Address : null;
+    private IPAddress? AnsweringAddress(NodeId node)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        Member? member = hosts.Current.Of(node) == HostState.Answers ? now.MemberOf(node) : null;
+        return member is null ? null : now.HostAddressOf(member);
+    }
 
     private Finding? FindingOf(ProtectionFact row, CatalogSnapshot now)
     {

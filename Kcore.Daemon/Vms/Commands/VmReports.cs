@@ -43,7 +43,7 @@ internal sealed class VmReports(
             .Select(v => (self.Id, Summarise(v) with
             {
                 Protected = protection.Describe(v)?.IsComplete,
-                Ha = HaOf(protection.StatusOf(v)),
+                Ha = HaOf(v, now),
                 StartedAt = locals.Of(v).Status.Current.StartedAt,
                 InstanceId = nics.InstanceOf(v),
                 AddressLearnt = IsLearnt(v),
@@ -87,6 +87,7 @@ internal sealed class VmReports(
             CreatedAt = vm.CreatedAt,
             Networks = [.. vm.Nics.Select(n => n.Network).Distinct(StringComparer.Ordinal)],
             UntilRestart = status.SizeUntilRestart(vm),
+            NeedsRestart = PendingChanges(status.SizeUntilRestart(vm), status.Process is not null && nics.HasNextAddress(vm)),
             Description = vm.Spec.Description,
             Apart = vm.Spec.Apart,
             Labels = VmNotes.LabelsIn(vm.Spec.Labels),
@@ -107,7 +108,7 @@ internal sealed class VmReports(
             Summary = Summarise(vm) with
             {
                 Protected = copyInfo?.IsComplete,
-                Ha = HaOf(protection.StatusOf(vm)),
+                Ha = HaOf(vm, now),
                 StartedAt = status.StartedAt,
                 AddressLearnt = IsLearnt(vm),
             },
@@ -143,8 +144,14 @@ internal sealed class VmReports(
                     ShownUrl.Of(vm.Image.Asked), vm.Image.Sha256 ?? "", ShownUrl.Of(vm.Image.Source) ?? "")
                 {
                     Name = VmDisk.Boot,
+                    StorageName = vm.Storage,
                 },
-                .. DisksOf(vm).Skip(1).Select(d => new VmDiskInfo(d.Path, d.SizeBytes, d.UsedBytes, "", "", "") { Name = d.Name, Reason = d.Reason }),
+                .. DisksOf(vm).Skip(1).Select(d => new VmDiskInfo(d.Path, d.SizeBytes, d.UsedBytes, "", "", "")
+                {
+                    Name = d.Name,
+                    Reason = d.Reason,
+                    ReadOnly = d.ReadOnly,
+                }),
             ],
             Warnings = [.. WarningsOf(vm), .. new[] { OrderWarning(vm), addresses.ProblemOf(vm) }.OfType<string>()],
             Devices = devices.Of(vm),
@@ -158,7 +165,7 @@ internal sealed class VmReports(
             Copy = copyInfo,
             Groups = [.. now.View.Groups.Where(g => g.Includes(vm.Name)).Select(InfoOf)],
             InheritedGroups = inherited.Length == 0 ? null : [.. inherited.Select(InfoOf)],
-            Published = [.. PortsOf(vm, now)],
+            Published = [.. PortsOf(vm).Select(port => new VmPortInfo(port.Network, port.Rule) { Urls = port.Urls })],
             Snapshots = [.. SnapshotFiles.Of(directories.Of(vm)).Select(s => _snapshots.Describe(s, self.Name))],
         };
     }
@@ -295,14 +302,12 @@ internal sealed class VmReports(
         };
     }
 
-    /// <summary>Returns the published ports that lead to a VM of this node. A rule without a target leads to the only NIC of its network.</summary>
-    private IEnumerable<VmPortInfo> PortsOf(VmRecord vm, CatalogSnapshot now) =>
-        from network in now.View.AllNetworks
-        where (network.Home ?? self.Id) == self.Id && vm.Nics.Any(n => n.Network == network.Name)
-        from rule in PortChecks.Named(network.Spec, now).Ports.Rules
-        let nic = rule.Nic ?? (now.View.NicsOf(network.Uid).Take(2).ToArray() is [var only] ? only.Fact.Name : null)
-        where GuestPattern.IsNicOf(nic, vm.Name)
-        select new VmPortInfo(network.Name, (rule with { Nic = nic }).ToString()) { Urls = PortUrls.Of(rule, network, now) };
+    /// <summary>Returns the forwarded ports that lead to a VM of this node, also before the catalog has its NICs.</summary>
+    public IEnumerable<ForwardedPort> PortsOf(VmRecord vm) =>
+        from port in ForwardedPorts.In(catalog.Current.Current)
+        where (port.NetworkNode ?? self.Name) == self.Name && vm.Nics.Any(nic => nic.Network == port.Network)
+        where GuestPattern.IsNicOf(port.Guest ?? port.Target, vm.Name)
+        select port;
 
     /// <summary>Returns the nodes that have a VM with this name, starting with this node.</summary>
     private (NodeId Node, UInt128 Id)[] Places(string name)
@@ -349,25 +354,28 @@ internal sealed class VmReports(
             CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(vm.Fact.CreatedAt),
             Networks = [.. nics.OfType<NicFact>().Select(n => now.View.NetworksByUid.GetValueOrDefault(n.Network)?.Name).OfType<string>().Distinct()],
             UntilRestart = vm.Fact.UntilRestart,
+            NeedsRestart = PendingChanges(vm.Fact.UntilRestart, vm.Fact.HasNextAddress),
             InstanceId = vm.Fact.Instance,
             Apart = vm.Fact.Apart,
             Description = vm.Fact.Description,
             Labels = VmNotes.LabelsIn(vm.Fact.Labels),
             Protected = vm.Fact.Cover == VmCover.None ? null : isHeard && vm.Fact.Cover == VmCover.Complete,
-            Ha = HaOf(vm, isHeard, now),
+            Ha = HaReports.Of(vm, isHeard, now),
             ReplicaNode = ReplicaNodeOf(vm.Fact.Id, now),
             StartedAt = isHeard && vm.Fact.StartedAt > 0 ? DateTimeOffset.FromUnixTimeSeconds(vm.Fact.StartedAt) : null,
         };
     }
 
-    private static VmHa? HaOf(HaStatus? status) => status is null ? null : new VmHa(status.State.ToString(), status.Cause?.Text);
-
-    private static VmHa? HaOf(HostedVm vm, bool isHeard, CatalogSnapshot now) => vm.Fact switch
+    private static ImmutableArray<string>? PendingChanges(VmSize? present, bool hasNextAddress) => (present, hasNextAddress) switch
     {
-        { Cover: VmCover.None } => null,
-        _ when isHeard => new VmHa(vm.Fact.HaState.ToString(), vm.Fact.HaCause),
-        _ => HaOf(HaStates.OfSilent(vm.Node, now.View.Protections.GetValueOrDefault(vm.Fact.Id))),
+        (null, false) => null,
+        (null, true) => ["address"],
+        (_, false) => ["size"],
+        _ => ["size", "address"],
     };
+
+    private VmHa? HaOf(VmRecord vm, CatalogSnapshot now) =>
+        protection.StatusOf(vm) is { } status ? HaReports.Of(status.State, status.Cause?.Text, vm.Protection!.Peer, now) : null;
 
     private static string? ReplicaNodeOf(UInt128 vm, CatalogSnapshot now) =>
         now.View.Protections.GetValueOrDefault(vm) is { IsComplete: true, Ending: ReplicationEnd.None } row ? now.NameOf(row.Copy) : null;

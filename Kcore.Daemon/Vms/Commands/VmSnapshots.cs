@@ -85,10 +85,11 @@ internal sealed class VmSnapshots(
         {
             // The job may have waited for a resize.
             VmRecord present = table.Current.Current.Find(vm.Id) ?? vm;
-            await copy.TakeAsync(present, snapshot, report, ended);
+            string? consistency = await copy.TakeAsync(present, snapshot, report, ended);
             Commit(vm, local, snapshot, now);
             ImmutableArray<string> omitted = [.. present.Disks.Where(d => d.IsOmitted && !d.IsLeaving).Select(d => d.Name)];
-            return _snapshots.Describe(snapshot, self.Name) with { OmittedDisks = omitted.IsEmpty ? null : omitted };
+            return _snapshots.Describe(snapshot, self.Name)
+                with { OmittedDisks = omitted.IsEmpty ? null : omitted, Consistency = consistency };
         }, token);
     }
 
@@ -98,6 +99,7 @@ internal sealed class VmSnapshots(
         SnapshotFiles.Date(snapshot.Unfinished, date);
         Change(vm, () => Host.Files.Move(snapshot.Unfinished, snapshot.Disk));
         Host.Files.FlushDirectory(snapshot.Vm.Directory);
+        local.RestoredSnapshot = isRestored ? snapshot.Name : local.RestoredSnapshot;
         local.Event(EventTypes.VmSnapshotCreated, $" has a new snapshot {snapshot.Name}{(isRestored ? ", restored from a backup" : "")}");
     }
 

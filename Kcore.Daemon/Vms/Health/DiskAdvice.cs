@@ -32,7 +32,7 @@ internal sealed record DiskAdvice(string Text, Remedy? Next)
         Member? self = now.Gossip.Members.Find(now.Gossip.Members.Self);
         return new DiskAdvice(
             "check the drive, and save the data of the guest; then migrate the VM, or restore a backup if its disk stays unreadable",
-            self is null ? Remedy.ShowStatus : FailedDrives.ShowKernelLog(self));
+            self is null ? Remedy.ShowStatus : FailedDrives.ShowKernelLog(self, now));
     }
 
     /// <remarks>The restore lacks <c>--force</c>, so it does not end a guest that runs.</remarks>

@@ -80,6 +80,11 @@ internal sealed partial class ImageStore
         }
 
         await DeleteOnAllAsync([.. meant.Select(held => held.Image)], token);
+        if (meant.Any(held => held.Node != node))
+        {
+            events.Add(EventTypes.ImageDeleted, $"image {meant[0].Image.Name} was deleted on all nodes");
+        }
+
         return meant.Select(held => held.Node).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal);
     }
 

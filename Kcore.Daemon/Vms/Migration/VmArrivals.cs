@@ -466,8 +466,10 @@ internal sealed class VmArrivals(
             Nics = ArrivalRules.NicsOf(v, catalog.Current.Current.View, attachments.Current.Current),
         }) ?? throw Missing(vm.Id);
         _heardAt.TryRemove(vm.Id, out _);
-        string from = vm.Move is { } move ? $" from node {catalog.Current.Current.NameOf(move.Peer)}" : "";
-        events.Add(EventTypes.VmArrived, $"VM {vm.Name} moved{from} to node {self.Name}", self.Id.ToString(), null, ("vm", vm.Name));
+        string? source = vm.Move is { } move ? catalog.Current.Current.NameOf(move.Peer) : null;
+        events.Add(
+            EventTypes.VmArrived, $"VM {vm.Name} moved{(source is null ? "" : $" from node {source}")} to node {self.Name}",
+            self.Id.ToString(), null, source is null ? [("vm", vm.Name)] : [("vm", vm.Name), ("from", source)]);
         return ready;
     }
 

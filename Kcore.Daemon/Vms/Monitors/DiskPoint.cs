@@ -21,6 +21,9 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
     /// <summary>The name under which NBD clients find the changes of <see cref="ExportChangesAsync"/>.</summary>
     public const string Moment = "moment";
 
+    /// <summary>As <see cref="DiskConsistency"/>, after <see cref="BeginAsync"/>.</summary>
+    public string Consistency { get; private set; } = DiskConsistency.Crash;
+
     private const string Changes = DirtyBitmaps.Frozen + Moment;
     private const string Before = "before";
     private const string Filter = "keeper";
@@ -63,6 +66,7 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
 
         // The moment that is read is the one when the disks begin to use the filters. One command changes all of them, and writes to any disk wait until it is done.
         bool isFrozen = await agent.FrozenAsync(guest, files.Agent, () => guest.Graph.UseAsync(present.Select(d => (d, d.Own(Filter))), token), token);
+        Consistency = isFrozen ? DiskConsistency.FileSystem : DiskConsistency.Crash;
         foreach (Disk disk in present)
         {
             string? changes = await BitmapsOf(disk).FreezeAsync(name, token);
@@ -73,7 +77,7 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
                 await guest.ExecuteAsync("blockdev-add", Aligned(point, access, nodes.First(n => n.Name == disk.Node).Bytes), token);
             }
 
-            await _exports.AddAsync(point, isExact ? access : point, disk.Export, isFrozen ? DiskConsistency.FileSystem : DiskConsistency.Crash, changes, token, disk.Node);
+            await _exports.AddAsync(point, isExact ? access : point, disk.Export, Consistency, changes, token, disk.Node);
         }
 
         return present;

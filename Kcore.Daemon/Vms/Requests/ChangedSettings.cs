@@ -29,7 +29,7 @@ internal static class ChangedSettings
                 isRenewed: !before.Isos.SequenceEqual(after.Isos)),
             "boot" => Change("boot", v => v.BootsFromIso ? "iso" : "disk"),
             "allowSpoofing" => Change("spoofing allowed on", v => string.Join(", ", v.Nics.Where(n => n.AllowSpoofing).Select(n => n.Key))),
-            "ip" => Change("addresses", v => string.Join(", ", v.Nics.Where(n => n.Address is not null).Select(AddressOf))),
+            "ip" => Change("addresses", v => string.Join(", ", v.Nics.Select(AddressOf))),
             "vlans" => Change("VLANs", v => string.Join(", ", v.Nics.Where(n => !n.Vlans.IsEmpty).Select(n => $"{n.Vlans} on {n.Key}"))),
             "link" => Change("link down on", v => string.Join(", ", v.Nics.Where(n => n.IsLinkDown == true).Select(n => n.Key))),
             HardwareChanges.NicModel =>
@@ -51,7 +51,7 @@ internal static class ChangedSettings
         };
     }
 
-    private static string AddressOf(VmNic nic) => $"{nic.Address} on {nic.Key}";
+    private static string AddressOf(VmNic nic) => $"{nic.Address?.ToString() ?? "automatic"} on {nic.Key}";
 
     private static string? HardwareOf(VmRecord vm) => vm.Hardware is not { } hardware ? null : string.Join(
         ", ",

@@ -188,7 +188,7 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, VmDirectories dir
         string end = file is not null ? $"which is kept as {_store.Kept.Keep(file, local.First.Name, disk.KeptAs!, disk)}"
             : disk.BackupFile is null ? "whose file is missing" : "which it has read in a backup";
         table.Change(vm, v => v with { Disks = [.. v.Disks.Where(d => d.Port != disk.Port || !d.IsLeaving)] });
-        local.Event(EventTypes.VmDiskDetached, $" has lost its disk {disk.Name}, {end}");
+        local.Event(EventTypes.VmDiskDetached, $" has detached its disk {disk.Name}, {end}");
     }
 
     /// <summary>Returns the description of a disk for the hypervisor.</summary>

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
@@ -111,6 +112,11 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
 
     /// <inheritdoc cref="VmDetail.InstanceId"/>
     public string? InstanceOf(VmRecord vm) => vm.InstanceId ?? Of(vm).FirstOrDefault()?.AttachmentId;
+
+    /// <summary>Whether a NIC of the VM has another address than its record asks for.</summary>
+    public bool HasNextAddress(VmRecord vm) => vm.Nics.Any(nic =>
+        nic.Address is not null && Of(vm, nic)?.Address is string present
+        && nic.NextAddress(IPAddress.Parse(present.Split('/')[0])) is not null);
 
     /// <summary>Returns what the hypervisor needs for the NICs that are attached.</summary>
     public IEnumerable<VmLaunchNic> LaunchOf(VmRecord vm) =>

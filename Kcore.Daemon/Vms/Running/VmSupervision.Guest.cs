@@ -73,7 +73,7 @@ internal sealed partial class VmSupervision
 
             switch (before.State, obstacle)
             {
-                case (VmState.Paused, null):
+                case (VmState.Paused, null) when report.State != GuestState.Waiting:
                     local.Event(EventTypes.VmResumed, " continues");
                     break;
                 case (not VmState.Running, null):

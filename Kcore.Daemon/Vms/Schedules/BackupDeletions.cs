@@ -3,6 +3,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Tasks;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Transfers.Restores;
 using Kcore.Transfers.Store;
 
@@ -10,7 +11,8 @@ namespace Kcore.Daemon.Vms.Schedules;
 
 /// <summary>Deletes backups in the directory of a schedule on this node, and lets all nodes read it again.</summary>
 internal sealed class BackupDeletions(
-    LocalNode self, BackupSchedules schedules, BackupSurveys surveys, TaskBoard tasks, TransferWorkers workers, EventLog events)
+    LocalNode self, BackupSchedules schedules, BackupSurveys surveys, TaskBoard tasks, TransferWorkers workers, VmTable vms,
+    EventLog events)
 {
     /// <summary>Checks a request, and returns its job.</summary>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
@@ -45,7 +47,7 @@ internal sealed class BackupDeletions(
         return tasks.Start(new TaskPlan("prune", vm, $"delete {what} of VM {vm}", async (task, token) =>
         {
             task.Keep(new VmProgress { State = "Deleting" });
-            DeletedBackups deleted = (await workers.RunAsync(new WorkerOrder { Deletion = job }, JobGrant.OfDaemon, task, token)).Deleted!;
+            DeletedBackups deleted = await DeleteAsync(job, task, token);
             events.Add(EventTypes.VmBackupsDeleted, $"VM {vm}: {what} deleted in {job.Origin.From}", self.Id.ToString(), null, ("vm", vm));
             await schedules.UpdateAsync(state.Schedule.Name, [job.Vm], Note, token);
             await surveys.RunAsync(state.Schedule.Name, token);
@@ -59,4 +61,26 @@ internal sealed class BackupDeletions(
             };
         }));
     }
+
+    /// <summary>The lock on the backups names only a process, so the refusal gets the disk of this node that may hold it.</summary>
+    private async Task<DeletedBackups> DeleteAsync(DeleteJob job, DaemonTask task, CancellationToken token)
+    {
+        try
+        {
+            return (await workers.RunAsync(new WorkerOrder { Deletion = job }, JobGrant.OfDaemon, task, token)).Deleted!;
+        }
+        catch (RefusedException e) when (ReadersOf(job.Vm.Name) is [var (vm, disk), ..])
+        {
+            throw Errors.Precondition(
+                $"VM '{vm}' reads a backup of VM '{job.Vm.Name}' as its disk {disk}", Remedy.DetachDisk(vm, disk), e.Problem.Message);
+        }
+    }
+
+    private (string Vm, string Disk)[] ReadersOf(string backedUp) =>
+    [
+        .. from vm in vms.Current.Current.Records.Values
+           from disk in vm.Disks
+           where disk.BackupFile?.Contains($"/{backedUp}/", StringComparison.Ordinal) == true
+           select (vm.Name, disk.Name),
+    ];
 }

@@ -18,6 +18,8 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
     public ImmutableArray<BackupSummary> List() =>
         [.. schedules.Current.Select(s => Summarise(s) with { TimeZone = HostZone.TextOf(s.Schedule.ZoneOr(schedules.Zone), time.GetUtcNow()) })];
 
+    public BackupCoverage Coverage() => new([.. schedules.Current.Select(Summarise)], time.GetUtcNow());
+
     /// <returns>Null if there are no schedules.</returns>
     public ImmutableArray<ScheduleStatus>? Status() => schedules.Current is { IsEmpty: false } states
         ? [.. states.Select(s => new ScheduleStatus(s.Schedule.Name, s.LastSuccess, s.Schedule.Repository is not null, s.LastCopy))]
@@ -108,18 +110,22 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
     internal static BackupSummary Summarise(ScheduleState state)
     {
         var failures = state.Failures.GroupBy(f => f.Vm, StringComparer.Ordinal).ToDictionary(f => f.Key, f => f.MaxBy(a => a.Failed), StringComparer.Ordinal);
+        ImmutableArray<VmBackups> vms =
+        [
+            .. from vm in state.Vms
+               where vm.Exists || vm.Latest is null || (vm.Reach.Latest ?? vm.Reach.Unreachable) is not null
+               let summary = Summarise(vm, failures.GetValueOrDefault(vm.Vm))
+               select summary with { HasFailed = HasFailed(summary) },
+        ];
         return new BackupSummary(
             state.Schedule.Name,
             !state.HasNode || state.Vms.Any(v => v is { Missing: not null, Node: null }) ? "Failed"
-                : state.Vms.Any(v => v.Missing is not null) ? "Running" : "Ready",
+                : state.Vms.Any(v => v.Missing is not null) ? "Running"
+                : vms.Any(vm => vm.HasFailed == true) ? "Degraded" : "Ready",
             state.Next,
             state.LastSuccess,
             state.Schedule.Spec,
-            [
-                .. from vm in state.Vms
-                   where vm.Exists || vm.Latest is null || (vm.Reach.Latest ?? vm.Reach.Unreachable) is not null
-                   select Summarise(vm, failures.GetValueOrDefault(vm.Vm)),
-            ])
+            vms)
         {
             LastCopy = state.LastCopy,
             FreeBytes =
@@ -127,14 +133,19 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
         };
     }
 
+    private static bool HasFailed(VmBackups vm) =>
+        vm.State == "Failed" || (vm.Failure ?? vm.CopyFailure) is not null || vm.Unreachable is not null;
+
     private static VmBackups Summarise(VmBackupState vm, BackupFact? failure) => new(
         vm.Vm,
         vm switch
         {
+            { Exists: false, Latest: null } => "Missing",
             { Exists: false } => "Deleted",
             { Missing: not null, Node: null } => "Failed",
             { Missing: not null } => "Running",
             { Reach: { Latest: null, Unreachable: not null } } => "Unreachable",
+            { IsScheduled: false } => "Unscheduled",
             { Reach.Latest: null } or { Overdue: not null } => "Waiting",
             _ => "Ready",
         },
@@ -145,6 +156,7 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
         vm.Reach.Latest?.TotalBytes ?? 0,
         failure is { Failed: { } failed, Remedy: var next } ? new BackupFailure(failure.Node, failed, failure.Failure ?? "unknown", next) : null)
     {
+        IsScheduled = vm is { Exists: true, IsScheduled: true },
         Unreachable = vm.Reach.Unreachable?.Made,
         Copied = vm.Copy.Copied,
         CopyFailure = vm.Copy.Failure is { CopyFailed: { } at } copy ? new BackupFailure(copy.Node, at, copy.CopyFailure ?? "unknown", null) : null,

@@ -210,6 +210,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
             .. from vm in isDry ? [] : (spec.Vms ?? []).Except(now.View.Vms.Select(v => v.Fact.Name))
                select $"schedule '{spec.Name}' names VM '{vm}', which does not exist",
             .. lacks,
+            .. present is not null && present.Spec.To != spec.To ? LeftBehind(present, now) : [],
         ];
         string verb = (isDry, present) switch
         {
@@ -220,6 +221,11 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         };
         return Receipt(verb, spec.Name) with { Warnings = warnings.IsEmpty ? null : warnings };
     }
+
+    private static IEnumerable<string> LeftBehind(BackupSchedule present, CatalogSnapshot now) =>
+        now.View.Backups.Any(fact => fact.Schedule == present.Name && fact.Made is not null)
+            ? [$"the present backups stay in {present.Spec.To}; schedule '{present.Name}' cannot restore them until you move them along"]
+            : [];
 
     private IEnumerable<string> OwnKeys(CatalogSnapshot now) => Own(now).Select(f => FactKeys.Backup(f.Schedule, f.Vm));
 

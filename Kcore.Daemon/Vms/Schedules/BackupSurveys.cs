@@ -61,11 +61,11 @@ internal sealed class BackupSurveys(
         }
     }
 
-    /// <summary>Returns the folders by the present names of their VMs.</summary>
+    /// <summary>Returns the folders by the present names of their VMs. A deleted VM whose name is taken gets a longer one.</summary>
     private static Dictionary<string, SurveyedVm> ByName(ImmutableArray<SurveyedVm> folders, Machines machines) => (
         from vm in folders
-        let name = machines.NameOf(vm.Vm.Name, vm.Vm.Instance)
-        where name is not null && ObjectName.IsValid(BackupDirectory.VmOf(name))
+        let name = machines.NameOf(vm.Vm.Name, vm.Vm.Instance) ?? BackupDirectory.Aside(vm.Vm)
+        where ObjectName.IsValid(BackupDirectory.VmOf(name))
         orderby vm.Latest descending
         select vm with { Vm = vm.Vm with { Name = name } })
         .DistinctBy(vm => vm.Vm.Name)

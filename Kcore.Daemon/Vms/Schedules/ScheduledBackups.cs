@@ -85,7 +85,7 @@ internal sealed class ScheduledBackups(
                 ImmutableArray<VmBackupState> affected = e is StuckException ? due : [next];
                 string? host = e is StuckException ? null : next.Host;
                 await schedules.UpdateAsync(name, affected.Select(IdentityOf), Failed(e.Problem, time.GetUtcNow(), host), token);
-                Event(EventTypes.VmBackupFailed, next.Vm, $"was not backed up: {e.Problem.Message}");
+                Event(EventTypes.VmBackupFailed, next.Vm, $"has no new backup of schedule '{name}': {e.Problem.Message}");
                 failures.AddRange(affected.Select(vm => $"VM '{vm.Vm}': {e.Problem.Message}"));
                 tried.UnionWith(affected.Select(vm => vm.Vm));
             }

@@ -17,7 +17,8 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
     /// <summary>Copies the disks, as they are at one moment, to the unfinished files of a snapshot.</summary>
     /// <exception cref="RefusedException">A disk cannot be read, or there is not enough space.</exception>
     /// <exception cref="IOException">The copy has failed.</exception>
-    public async Task TakeAsync(VmRecord vm, SnapshotFiles snapshot, Action<TransferProgress> report, CancellationToken token)
+    /// <returns>As <see cref="MomentCopy.Consistency"/>.</returns>
+    public async Task<string?> TakeAsync(VmRecord vm, SnapshotFiles snapshot, Action<TransferProgress> report, CancellationToken token)
     {
         _files.CheckSizes(vm, "get a snapshot");
         DiskSet disks = _files.AttachedOf(vm with { Disks = vm.Disks.RemoveAll(d => d.IsOmitted) });
@@ -28,6 +29,7 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
             AtMoment = () => snapshot.Vm.Firmware.CaptureAsync(snapshot.Firmware, time, token),
         };
         await copy.RunAsync(copies, report, token);
+        return copy.Consistency;
     }
 
     /// <summary>Copies a snapshot to the files that <see cref="SnapshotDisks.Replace"/> expects.</summary>

@@ -50,14 +50,16 @@ internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRun
                 IsRestarting = v.IsWanted,
             }
             : v);
+        string target = local.RollbackTarget is null ? "a snapshot" : $"snapshot {local.RollbackTarget}";
+        bool isRestore = local.RollbackTarget is not null && local.RollbackTarget == local.RestoredSnapshot;
         string[] facts =
         [
-            $" was rolled back to {(local.RollbackTarget is { } target ? $"snapshot {target}" : "a snapshot")}",
+            isRestore ? " was restored from a backup" : $" was rolled back to {target}",
             .. RollbackDisks.Shrinking(VmDisk.Boot, vm.DiskBytes ?? bytes, bytes),
             .. vm.Disks.SelectMany(old => disks.Where(d => d.Name == old.Name).SelectMany(d => RollbackDisks.Shrinking(d.Name, old.Bytes, d.Bytes))),
             $"its previous state is snapshot {before.Name}",
         ];
-        local.Event(EventTypes.VmRolledBack, string.Join("; ", facts));
+        local.Event(isRestore ? EventTypes.VmRestored : EventTypes.VmRolledBack, string.Join("; ", facts));
         return TimeSpan.Zero;
     }
 }

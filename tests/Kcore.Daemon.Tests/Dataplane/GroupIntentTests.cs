@@ -75,7 +75,7 @@ public sealed class GroupIntentTests
         ];
 
         Assert.Equal(
-            ["the client web-02 was refused at db-01, tcp 22: no rule of firewall group db allows it"], Refusals("10.88.0.11:22"));
+            ["a connection from web-02 was refused at db-01, tcp 22: no rule of firewall group db allows it"], Refusals("10.88.0.11:22"));
         Assert.Empty(Refusals("10.88.0.12:22"));
     }
 
@@ -146,7 +146,7 @@ public sealed class GroupIntentTests
             ]);
 
         Finding finding = Assert.Single(GroupReports.Of(now, traffic), f => f.Severity == Severity.Warning);
-        Assert.Equal("the client db-01 may not connect to web-02, tcp 80: no rule of firewall group db allows it", finding.Text);
+        Assert.Equal("the guest db-01 may not connect to web-02, tcp 80: no rule of firewall group db allows it", finding.Text);
         Assert.EndsWith("If it should: kctl set group db --outgoing web:80", finding.TextInCheck, StringComparison.Ordinal);
     }
 
@@ -278,9 +278,9 @@ public sealed class GroupIntentTests
 
         Assert.Equal(
             [
-                ("the client web-02 was refused at db-01, tcp 22: no rule of firewall group db allows it",
+                ("a connection from web-02 was refused at db-01, tcp 22: no rule of firewall group db allows it",
                     "kctl set group db --allow web:22"),
-                ("the client 192.0.2.7 was refused at db-01, udp 53: no rule of firewall group db allows it",
+                ("a connection from 192.0.2.7 was refused at db-01, udp 53: no rule of firewall group db allows it",
                     "kctl set group db --allow 192.0.2.7:53/udp"),
             ],
             GroupReports.Of(now, traffic).Where(f => f.Text.Contains("refused", StringComparison.Ordinal)).Select(f => (f.Text, f.TextInCheck.Split("If it should: ")[1])));

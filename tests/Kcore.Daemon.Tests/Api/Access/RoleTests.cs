@@ -19,7 +19,8 @@ public sealed class RoleTests
     private const string Viewing = """
         logIn logOut whoAmI listVms getVm pingVm listDisks listSnapshots listImages listSchedules listBackups listGroups getGroup listNetworks getNetwork
         listAddresses listNics listNodes getNode getCluster getVersion getOpenApi getStatus getDoctor getDigest getUsage getUsageHistory streamEvents
-        listEvents getTimeline listStorages diagnoseVm listTasks listFindings setPassword listLogins deleteLogin offerTotp setTotp
+        listEvents getTimeline listPorts listStorages diagnoseVm listTasks listFindings setPassword listLogins deleteLogin
+        offerTotp setTotp
         """;
 
     private const string Operating = """
@@ -104,7 +105,7 @@ public sealed class RoleTests
             select $"{method} {endpoint.RoutePattern.RawText}")
             .ToLookup(route => route.Split('/')
                 is [_, _, "arrivals" or "copies" or "copying-nodes" or "offered-images" or "code-attempts" or "timeline-nodes"
-                    or "trace-nodes", ..]);
+                    or "trace-nodes" or "usage-of-vms", ..]);
         Assert.Equal(betweenNodes[false].Order(StringComparer.Ordinal), DeclaredRoutes.All.Select(r => $"{r.Method} {r.Path}").Order(StringComparer.Ordinal));
         await AllAsync(admin, 404, betweenNodes[true].Select(route => Filled(route, "1")));
 
@@ -182,6 +183,30 @@ public sealed class RoleTests
         Assert.DoesNotContain("guest.raw", (await shop.SendAsync("GET /v1/images")).Text, StringComparison.Ordinal);
         await AllAsync(shop, 400, ["POST /v1/vms {'name':'shop-2','disks':[{'image':'guest.raw'}],'nics':[{'network':'private'}]}"]);
         await AllAsync(shop, 403, ["POST /v1/vms/Shop-1/disks {'from':'shop-1-data'}", "DELETE /v1/kept-disks/shop-1-data"]);
+    }
+
+    [Fact]
+    public async Task A_team_sees_less_of_groups_and_of_the_timeline_but_nothing_false()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        TokenClient root = new(bench.Socket), shop = await root.CreateAsync("shop", "operator", "shop-*");
+        await bench.CreateAsync("shop-db", "--stopped");
+        await bench.CreateAsync("web", "--stopped");
+        await bench.RunAsync("create group web --member web");
+        await bench.RunAsync("create group db --member shop-db --allow web:5432");
+        await bench.RunAsync("create group bank --member shop-db --allow vault:22");
+        await bench.RunAsync("set vm web --description later");
+
+        Assert.Equal("web:5432", (string?)(await shop.SendAsync("GET /v1/groups/db")).Json["rules"]![0]!["rule"]);
+        Assert.Equal("(hidden):22", (string?)(await shop.SendAsync("GET /v1/groups/bank")).Json["spec"]!["allow"]![0]);
+        Assert.DoesNotContain("vault", (await shop.SendAsync("GET /v1/vms/shop-db")).Text, StringComparison.Ordinal);
+        Assert.Equal(1, (int?)(await shop.SendAsync("GET /v1/groups/web")).Json["hiddenNics"]);
+        foreach (string list in (string[])["timeline?limit=1", "events/recent?limit=1", "events/recent?limit=1&all=true"])
+        {
+            await Until.SeenAsync(list, async () =>
+                (await shop.SendAsync($"GET /v1/{list}")).Text is var text && text.Contains("shop-db", StringComparison.Ordinal)
+                    ? null : text);
+        }
     }
 
     [Fact]

@@ -132,11 +132,13 @@ public sealed class GroupTests
         await groups.CreateAsync(Db, updates: false, isDry: false, isAdmin: true, default);
 
         await Task.WhenAll(
-            Enumerable.Range(0, 8).Select(i => groups.ChangeAsync("db", new() { Members = [$"m{i}"] }, isAdmin: true, default)));
+            Enumerable.Range(0, 8).Select(i =>
+                groups.ChangeAsync("db", new() { Members = [$"m{i}"] }, isDry: false, isAdmin: true, default)));
 
         Assert.Equal(10, node.Get<CatalogHub>().Current.Current.View.FindGroup("db").Spec.Members!.Value.Length);
-        await groups.DeleteAsync("db", default);
-        await Assert.ThrowsAsync<RefusedException>(() => groups.ChangeAsync("db", new() { Members = ["late"] }, isAdmin: true, default));
+        await groups.DeleteAsync("db", isDry: false, default);
+        await Assert.ThrowsAsync<RefusedException>(() =>
+            groups.ChangeAsync("db", new() { Members = ["late"] }, isDry: false, isAdmin: true, default));
     }
 
     [Fact]
@@ -166,9 +168,10 @@ public sealed class GroupTests
             () => groups.CreateAsync(tooLong, updates: true, isDry: false, isAdmin: true, default));
         Assert.Equal(ErrorCode.InvalidArgument, refusal.Problem.Code);
 
-        Assert.Equal("deleted", (await groups.DeleteAsync("db", default)).Verb);
+        Assert.Equal("deleted", (await groups.DeleteAsync("db", isDry: false, default)).Verb);
         Assert.Empty(node.Catalog.Current.Current.View.Groups);
-        Assert.Equal(ErrorCode.NotFound, (await Assert.ThrowsAsync<RefusedException>(() => groups.DeleteAsync("db", default))).Problem.Code);
+        Assert.Equal(ErrorCode.NotFound,
+            (await Assert.ThrowsAsync<RefusedException>(() => groups.DeleteAsync("db", isDry: false, default))).Problem.Code);
     }
 
     [Theory]

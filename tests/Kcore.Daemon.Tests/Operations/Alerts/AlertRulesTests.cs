@@ -276,7 +276,7 @@ public sealed class AlertRulesTests
         _dead = ["n3"];
         Pass(60, TunnelTo("n2"), TunnelTo("n3"));
         Pass(60, TunnelTo("n3"));
-        Assert.Equal("solved: the tunnel from node n1 to node n2 loses packets", Titles.Last());
+        Assert.Equal("solved: the tunnel between nodes n1 and n2 loses packets", Titles.Last());
 
         static FindingInfo TunnelTo(string peer) =>
             new("paths", "failure", peer) { Node = "n1", Kind = "broken", Object = $"node/{peer}" };

@@ -39,5 +39,34 @@ public sealed class VmCheckRulesTests
         Assert.Contains("another VM", VerdictOf(Well with { Usage = victim, Neighbours = [culprit] }), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void A_guest_that_has_used_up_its_vCPUs_or_its_memory_is_named()
+    {
+        Assert.Equal("the guest uses up its vCPUs: 100 %", VerdictOf(Well with { Usage = Idle with { Cpu = 2.1 } }));
+        Assert.Matches("^the guest has used up its memory", VerdictOf(Well with { Usage = Idle with { GuestMemoryBytes = 1 } }));
+    }
+
+    [Fact]
+    public void A_closed_forwarded_port_and_missing_IPv6_are_named()
+    {
+        var port = new ForwardedPort("private", "8080:db:80/tcp", 8080, "tcp", "db", 80) { Urls = [], LimitedBy = [] };
+        NicAnswer silent = Well.Nics[0] with { Ipv6 = IPAddress.Parse("fd00::2") };
+
+        Assert.Matches(@"port 80 \(forwarded from 8080\)", VerdictOf(Well with { Ports = [new PortTrial(port, Accepts: false)] }));
+        Assert.Matches("^no check", VerdictOf(Well with { Ports = [new PortTrial(port, Accepts: true)] }));
+        Assert.Matches("^the guest does not answer at fd00::2", VerdictOf(Well with { Nics = [silent] }));
+    }
+
+    [Fact]
+    public void A_firewall_group_that_refuses_connections_is_named_without_their_source()
+    {
+        var refused = new RefusedConnection("closed", "bank", "db", "tcp 22", 3, DateTimeOffset.UnixEpoch, "");
+
+        Assert.Equal(
+            "firewall group closed has refused connections to the guest at tcp 22 within the last hour",
+            VerdictOf(Well with { Refused = [refused] }));
+        Assert.Matches("lets nobody connect", VerdictOf(Well with { Groups = [new VmGroupInfo("closed", [])] }));
+    }
+
     private static string VerdictOf(VmEvidence found) => VmCheckRules.Of(found).Verdict.Text;
 }

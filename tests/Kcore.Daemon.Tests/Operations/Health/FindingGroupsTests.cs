@@ -85,7 +85,7 @@ public sealed class FindingGroupsTests
             Failure("paths broken node/node-c", "node-a"));
 
         Assert.Equal(
-            ["no direct connection between nodes node-a and node-b", "the tunnel from node node-a to node node-c loses packets"],
+            ["no direct connection between nodes node-a and node-b", "the tunnel between nodes node-a and node-c loses packets"],
             shown.Select(finding => finding.Title));
     }
 

@@ -35,6 +35,22 @@ public sealed class UsageArchiveTests : IDisposable
     }
 
     [Fact]
+    public void The_figures_of_another_node_fill_only_the_gaps()
+    {
+        (RecentUsage recent, UsageArchive archive) = (new(_test.Database), new(_test.Database));
+        recent.Add(Noon, [Point("web", 1)]);
+        archive.Add(Noon, [Point("web", 1)]);
+        archive.Store();
+
+        recent.Adopt([new(Noon.AddSeconds(-31), Point("web", 2)), new(Noon.AddSeconds(3), Point("web", 3))]);
+        archive.Adopt([new(Noon.AddMinutes(-10), Point("web", 2)), new(Noon, Point("web", 3))]);
+
+        Assert.Equal([2, null, 1], recent.Points.Select(figures => figures.FirstOrDefault()?.Cpu));
+        Assert.Equal(
+            [2, 1], archive.Since("web", Noon.AddHours(-1), Noon.AddMinutes(10)).Select(slot => slot.Point.Cpu).OrderDescending());
+    }
+
+    [Fact]
     public void The_averages_survive_a_restart_and_the_time_without_a_daemon_is_a_gap()
     {
         var archive = new UsageArchive(_test.Database);

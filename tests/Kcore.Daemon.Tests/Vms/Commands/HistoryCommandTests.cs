@@ -37,6 +37,21 @@ public sealed class HistoryCommandTests
     }
 
     [Fact]
+    public async Task An_export_has_its_user_and_a_lifted_limit_does_not_read_as_none()
+    {
+        await using VmBench bench = await VmBench.StartAsync("node-a");
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync($"create backup nightly --to {Directory.CreateDirectory(bench.PathOf("share")).FullName} --new");
+        await bench.RunAsync("backup vm db --schedule nightly --wait");
+        await bench.RunAsync($"export vm db {bench.PathOf("copy.raw")}");
+        await bench.RunAsync("create group closed --member db --allow none");
+        await bench.RunAsync("set group closed --lift-allow");
+
+        await HasEventsAsync(bench, "VM db: a client reads its disks.*", @"group 'closed': allow: \[none\] → \[no limit\]");
+        Assert.Equal(2, (await bench.RunAsync("events")).Stdout.Split("a client reads its disks").Length);
+    }
+
+    [Fact]
     public async Task Events_name_the_source_of_a_copy_a_restore_and_a_roll_back()
     {
         await using VmBench bench = await VmBench.StartAsync("node-a");
