@@ -71,7 +71,10 @@ async function followEvents(after?: number) {
 
 /** Begins to read the cluster, for as long as the page is open. */
 export function connect() {
-  const answers = { status: watch("getStatus", {}), nodes: watch("listNodes", {}), vms: watch("listVms", {}), networks: watch("listNetworks", { all: true }) };
+  const answers = {
+    status: watch("getStatus", {}), nodes: watch("listNodes", {}), vms: watch("listVms", {}),
+    networks: watch("listNetworks", { all: true, each: true }),
+  };
   effect(() => {
     const report = answers.status.value.value, members = answers.nodes.value.value, guests = answers.vms.value.value, all = answers.networks.value.value;
     if (!report || !members || !guests || !all) return;

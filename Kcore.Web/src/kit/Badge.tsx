@@ -10,12 +10,15 @@ const ICONS: Record<Tone, LucideIcon> = { good: Circle, warn: TriangleAlert, bad
 const TONES: [Tone, string[]][] = [
   ["good", ["Running", "Restored", "Ready", "Attached", "alive", "held", "done", "ok"]],
   ["bad", ["Down", "Failed", "Invalid", "Lost", "Unavailable", "Unknown", "dead", "failed"]],
-  ["warn", ["Paused", "PendingAddress", "Missing", "suspect", "orphaned", "warning"]],
+  ["warn", ["Paused", "Degraded", "PendingAddress", "Missing", "suspect", "orphaned", "warning"]],
   ["busy", ["Pulling", "Creating", "Starting", "Stopping", "Moving", "Failing over", "Deleting", "Detaching", "Pending", "running"]],
 ];
 
 /** The states whose name in the API is not the word of the field. */
-const WORDS: Record<string, string> = { Moving: "Migrating", Pulling: "Downloading", Kept: "Detached", PendingAddress: "No address", ok: "OK" };
+const WORDS: Record<string, string> = {
+  Moving: "Migrating", Pulling: "Downloading", Kept: "Detached", PendingAddress: "No address", ok: "OK",
+  Unscheduled: "Not in the schedule",
+};
 
 export const toneOf = (state: string) => TONES.find(([, states]) => states.includes(state))?.[0] ?? "quiet";
 

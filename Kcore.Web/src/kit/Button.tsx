@@ -1,6 +1,6 @@
 import { Check, Copy, LoaderCircle, type LucideIcon } from "lucide-preact";
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { lost } from "../api/cluster";
 import type { Operation } from "../api/types";
 import { may } from "../api/user";
@@ -22,7 +22,12 @@ export interface ButtonProps {
 }
 
 export function Button({ needs, kind, icon: Icon, label, href, disabled, onClick, children }: ButtonProps) {
-  const [isBusy, setBusy] = useState(false);
+  const [isBusy, setBusy] = useState(false), element = useRef<HTMLButtonElement>(null);
+  useLayoutEffect(() => {
+    // A button that removes its own row would take the keyboard focus along.
+    const button = element.current;
+    return () => { if (button && button === document.activeElement) button.closest<HTMLElement>("section.card, main")?.focus(); };
+  }, []);
   if (needs && !may(needs)) return null;
   const look = `button ${kind ?? ""} ${children ? "" : "square"}`, content = <>{isBusy ? <LoaderCircle class="spin" /> : Icon && <Icon />}{children}</>;
   if (href) return <a class={look} href={href} aria-label={label}>{content}</a>;
@@ -35,7 +40,7 @@ export function Button({ needs, kind, icon: Icon, label, href, disabled, onClick
 
   // A disabled button would lose the keyboard focus, so a busy one only ignores clicks.
   return (
-    <button type="button" class={look} aria-label={label} title={children ? undefined : label} aria-busy={isBusy}
+    <button ref={element} type="button" class={look} aria-label={label} title={children ? undefined : label} aria-busy={isBusy}
       disabled={disabled || Boolean(needs && lost.value)} onClick={() => isBusy || void click()}>
       {content}
     </button>

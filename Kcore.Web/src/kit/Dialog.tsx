@@ -6,6 +6,7 @@ import { Refusal, type Report } from "../api/client";
 import type { Schema } from "../api/types";
 import { Button, CopyButton } from "./Button";
 import { Failure, Warning } from "./Failure";
+import { needsKctl, withLabels } from "./fieldNames";
 import { inOwnZone } from "./format";
 import { notify, notifyError } from "./notices";
 import { Progress } from "./Progress";
@@ -72,10 +73,23 @@ export interface DialogProps {
   command?: string;
   /** What will happen. */
   outcome?: ComponentChildren;
+  /** Stands above the buttons, where it is visible without scrolling. */
+  warning?: ComponentChildren;
   children?: ComponentChildren;
 }
 
-export function Dialog({ title, submit, isDanger, isWide, disabled, onSubmit, dryRun, remedy, command, outcome, children }: DialogProps) {
+/** A form has its own fields for what the command of a declaration or a help page would show. */
+function inWordsOf(form: HTMLFormElement, error: Error) {
+  if (!(error instanceof Refusal)) return error;
+  const { message, details = [], action, next } = error.problem, isOfKctl = action?.declares ?? /^kctl help |--help$/.test(next ?? "");
+  return new Refusal({
+    ...error.problem, message: withLabels(message, form), next: isOfKctl ? undefined : next,
+    details: details.map(line => withLabels(line, form)).filter(line => !needsKctl(line)),
+  });
+}
+
+export function Dialog(props: DialogProps) {
+  const { title, submit, isDanger, isWide, disabled, onSubmit, dryRun, remedy, command, outcome, warning, children } = props;
   const close = useClose(), id = useId(), form = useRef<HTMLFormElement>(null);
   const [error, setError] = useState<Error>(), [step, setStep] = useState<Schema<"VmProgress">>();
   const [question, setQuestion] = useState<{ about: string; warnings: string[] }>(), about = dryRun ? JSON.stringify(dryRun.request) : "";
@@ -95,7 +109,7 @@ export function Dialog({ title, submit, isDanger, isWide, disabled, onSubmit, dr
       if (typeof next === "string" && element?.isConnected) go(next);
       if (next !== STAY_OPEN) close();
     } catch (thrown) {
-      if (element?.isConnected) setError(thrown as Error);
+      if (element?.isConnected) setError(inWordsOf(element, thrown as Error));
       else notifyError(thrown);
     } finally {
       setStep(undefined);
@@ -116,6 +130,7 @@ export function Dialog({ title, submit, isDanger, isWide, disabled, onSubmit, dr
               <span>Equivalent command</span><CopyButton text={command} what="the command">Copy</CopyButton><code>{command}</code>
             </div>
           )}
+          {!error && warning}
           {error && <Failure error={error} remedy={own} onRemedied={remedied} />}
           {question?.about === about && !disabled && (
             <div class="question" role="alert">

@@ -2,6 +2,7 @@
 
 import { ChevronRight, type LucideIcon } from "lucide-preact";
 import type { ComponentChildren } from "preact";
+import { useEffect, useRef } from "preact/hooks";
 import type { Answer } from "../api/query";
 import { Failure, Warning } from "./Failure";
 import { age, moment } from "./format";
@@ -31,17 +32,23 @@ export const PageHead = ({ title, parent, symbol, badge, subtitle, children }: H
   </>
 );
 
-export const Tabs = ({ tabs, current }: { tabs: { title: string; href: string }[]; current: string }) => (
-  <nav class="tabs" aria-label="Sections">
-    {tabs.map(tab => <a key={tab.href} href={tab.href} aria-current={tab.href === current ? "page" : undefined}>{tab.title}</a>)}
-  </nav>
-);
+export function Tabs({ tabs, current }: { tabs: { title: string; href: string }[]; current: string }) {
+  const bar = useRef<HTMLElement>(null);
+
+  // On a phone, the bar is wider than the screen.
+  useEffect(() => { bar.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" }); }, [current]);
+  return (
+    <nav class="tabs" aria-label="Sections" ref={bar}>
+      {tabs.map(tab => <a key={tab.href} href={tab.href} aria-current={tab.href === current ? "page" : undefined}>{tab.title}</a>)}
+    </nav>
+  );
+}
 
 /** `id` names the card for tests and links. A table in a card reaches its edges. */
 export const Card = ({ id, title, icon: Icon, actions, children }: Parent & {
   id?: string; title: string; icon?: LucideIcon; actions?: ComponentChildren
 }) => (
-  <section class="card" id={id}>
+  <section class="card" id={id} tabIndex={-1}>
     <div class="card-head">{Icon && <Icon />}<h2>{title}</h2><div class="buttons">{actions}</div></div>
     {children}
   </section>
@@ -77,9 +84,15 @@ export const Incomplete = ({ missing }: { missing: string[] }) => missing.length
   : <Warning>The list is incomplete: {missing.slice(0, 3).join("; ")}{missing.length > 3 && `, and ${missing.length - 3} more`}</Warning>;
 
 /** A link to the view of an object. */
-export const Link = ({ page, name }: { page: string; name: string }) => <a class="name" href={href(page, name)}>{name}</a>;
+export const Link = ({ page, name }: { page: string; name: string }) =>
+  <a class="name" href={href(page, name)} title={name}>{name}</a>;
 
-export const Time = ({ of }: { of: string }) => <time dateTime={of} title={Date.parse(of) < Date.now() ? `${age(of)} ago` : undefined}>{moment(of)}</time>;
+/** `isExact` adds the seconds. */
+export const Time = ({ of, isExact }: { of: string; isExact?: boolean }) => (
+  <time dateTime={of} title={Date.parse(of) < Date.now() ? `${age(of)} ago` : undefined}>
+    {moment(of)}{isExact && `:${String(new Date(of).getSeconds()).padStart(2, "0")}`}
+  </time>
+);
 
 interface SegmentsProps { label: string; value: string; onChange: (value: string) => void; options: { value: string; title: string; count?: number }[] }
 

@@ -12,8 +12,11 @@ const inUnit = (bytes: number, unit: number) => String(Number((bytes / 1024 ** u
 
 export const size = (bytes: number) => `${inUnit(bytes, scale(bytes))} ${UNITS[scale(bytes)]}`;
 
-/** A part in the unit of its whole, such as "1.5 of 64 GiB". */
-export const sizeOf = (part: number, whole: number) => `${inUnit(part, scale(whole))} of ${size(whole)}`;
+/** A part of a whole, such as "1.5 of 64 GiB". A small part has its own unit, because it would be rounded to nothing. */
+export function sizeOf(part: number, whole: number) {
+  const isSmall = part > 0 && scale(part) < scale(whole);
+  return `${isSmall ? size(part) : inUnit(part, scale(whole))} of ${size(whole)}`;
+}
 
 export const percent = (part: number, whole: number) => whole > 0 ? Math.min(100, Math.round(100 * part / whole)) : 0;
 

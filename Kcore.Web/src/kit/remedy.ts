@@ -1,7 +1,7 @@
 // Turns the action of a finding or a refusal into a button.
 
 import { endOf, send } from "../api/client";
-import type { Action, Operation } from "../api/types";
+import type { Action, Operation, Schema } from "../api/types";
 import { may } from "../api/user";
 import { notify } from "./notices";
 
@@ -21,8 +21,12 @@ export function remedyOf(action: Action | undefined): Remedy | undefined {
   const { label, arguments: values = {}, body } = action, handler = handlers[operation];
 
   async function call() {
-    const { warnings } = await endOf(await send(operation ?? "", values, body === undefined ? undefined : JSON.parse(body)));
-    notify(`Done: ${label}`, warnings);
+    const end = await endOf(await send(operation ?? "", values, body === undefined ? undefined : JSON.parse(body)));
+
+    // Some operations answer at once, and do their work in a task.
+    const { task } = end as Pick<Schema<"ChangeReceipt">, "task">;
+    const later = task ? await endOf(await send("followTask", { id: task })) : undefined;
+    notify(`Done: ${label}`, [...end.warnings, ...later?.warnings ?? []]);
   }
 
   return { label, run: handler ? () => handler(values) : call };

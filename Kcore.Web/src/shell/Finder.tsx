@@ -8,6 +8,7 @@ import { go, href } from "../kit/route";
 import { editSchedule } from "../views/backups/EditSchedule";
 import { connectLan } from "../views/networks/ConnectLan";
 import { createNetwork } from "../views/networks/CreateNetwork";
+import { hrefOfNetwork } from "../views/networks/NetworkLink";
 import { addNode } from "../views/nodes/AddNode";
 import { tabsOf } from "../views/sections";
 import { addAlert } from "../views/settings/Alerts";
@@ -37,8 +38,8 @@ const objects = (): Hit[] => [
     icon: Box, run: () => go(href("vms", addressOf(vm))),
   })),
   ...nodes.value.map(node => ({ title: node.name, detail: node.address, icon: Server, run: () => go(href("nodes", node.name)) })),
-  ...networks.value.map(({ name, type, gatewayIp }) =>
-    ({ title: name, detail: `${type} ${gatewayIp}`, icon: Network, run: () => go(href("networks", name)) })),
+  ...networks.value.map(({ name, node, type, gatewayIp }) =>
+    ({ title: name, detail: `${type} ${gatewayIp}`, icon: Network, run: () => go(hrefOfNetwork(name, node)) })),
 ];
 
 const views = () => ENTRIES.flatMap(entry =>

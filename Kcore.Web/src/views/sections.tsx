@@ -2,7 +2,8 @@
 
 import type { ComponentChildren } from "preact";
 import type { Operation } from "../api/types";
-import { may } from "../api/user";
+import { may, user } from "../api/user";
+import { listOf } from "../kit/format";
 import { PageHead, Tabs } from "../kit/Layout";
 import { href, route } from "../kit/route";
 
@@ -46,6 +47,13 @@ export const isForbidden = (page: string) =>
 
 export const isIn = (section: Section, page: string) => section.tabs.some(tab => tab.page === page) || Boolean(section.further?.includes(page));
 
+/** Tells a user who is limited to some VMs that the lists are shorter than the truth. */
+export function Hidden() {
+  const own = user.value?.vms;
+  const seen = own?.length ? `the VMs ${listOf(own)}` : "the cluster";
+  return own && <small id="hidden">You see only {seen}. Other guests are hidden.</small>;
+}
+
 /** The title and the tabs of the section of the present view. Its children are the buttons of the view. */
 export function SectionTitle({ children }: { children?: ComponentChildren }) {
   const { page } = route.value, section = Object.values<Section>(sections).find(one => isIn(one, page)) ?? sections.nodes, tabs = tabsOf(section);
@@ -53,6 +61,7 @@ export function SectionTitle({ children }: { children?: ComponentChildren }) {
     <>
       <PageHead title={section.title}>{children}</PageHead>
       {tabs.length > 1 && <Tabs tabs={tabs.map(tab => ({ title: tab.title, href: href(tab.page) }))} current={href(page)} />}
+      <Hidden />
     </>
   );
 }

@@ -50,6 +50,28 @@ public sealed class AppearanceTests : PageTest
     [InlineData("empty", true)]
     public Task In_the_other_combinations(string state, bool isPhone) => On_a_light_desktop_or_a_dark_phone(state, isPhone);
 
+    [Trait("Category", "slow")]
+    [Fact]
+    public async Task Long_names_fit_both_screens_in_both_themes()
+    {
+        static string Long(string name) => $"{name}-of-the-accounting-department-in-the-branch-office";
+        await OpenAsync("overview", cluster =>
+        {
+            MadeUpData.Office(cluster);
+            Array.ForEach(["web-01", "node-b", "nightly"], name => cluster.Replace(name, Long(name)));
+        });
+        foreach (string view in (string[])["overview", "vms", "networks", "groups", "ports", "backups", "timeline", .. Objects])
+        {
+            await Page.GoAsync(view.Replace("web-01", Long("web-01"), StringComparison.Ordinal));
+            foreach (Appearance appearance in (Appearance[])[new(390, false), Appearance.DarkPhone, new(1280, true), Appearance.Desktop])
+            {
+                _faults.AddRange(await appearance.FaultsAsync(Page, $"long {view}"));
+            }
+        }
+
+        Assert.True(_faults.Count == 0, string.Join('\n', _faults));
+    }
+
     [Fact]
     public async Task A_phone_shows_six_VMs_and_the_filters_on_request()
     {

@@ -30,7 +30,9 @@ internal static class MadeUpData
     public static void Empty(MadeUpCluster cluster)
     {
         Nodes(cluster, ["node-a"], []);
-        foreach (string path in (string[])[Routes.Networks, Routes.Groups, Routes.Images, Routes.Backups, Routes.Alerts, Routes.Users, Routes.Tokens])
+        string[] lists =
+            [Routes.Networks, Routes.Ports, Routes.Groups, Routes.Images, Routes.Backups, Routes.Alerts, Routes.Users, Routes.Tokens];
+        foreach (string path in lists)
         {
             cluster.Answer(path, "[]");
         }
@@ -113,6 +115,10 @@ internal static class MadeUpData
         Id = $"vm-{index:x8}", vm.Name, vm.Cpu, MemoryBytes = vm.Memory * GiB, DiskBytes = 40 * GiB, vm.State, vm.Node, Address = AddressOf(index),
         Networks = (string[])["private"], vm.Description, Labels = vm.Team is null ? null : new { vm.Team }, StartedAt = Ago(290),
         Protected = vm.Replica is null ? (bool?)null : vm.Replica != vm.Node, ReplicaNode = vm.Replica,
+        Ha = vm.Replica is null ? null
+            : vm.Replica == vm.Node ? new VmHa("Degraded", "node node-b is dead") { Peer = "node-b", Replica = "Down" }
+            : new VmHa("Protected", null) { Peer = vm.Replica, Replica = "Complete" },
+        Backup = new VmCoverage(["nightly"], [], IsRecent: true) { Latest = Ago(9), LatestBy = "nightly", Next = Ago(-15) },
         Reason = vm.State == "Unknown" ? $"node {vm.Node} does not answer" : null,
     };
 
@@ -206,17 +212,26 @@ internal static class MadeUpData
     {
         cluster.Answer(Routes.Networks, """
             [{"name":"private","type":"vxlan","gatewayIp":"10.20.0.1","internalNetmask":"255.255.255.0","vlan":0,"overlay":true,"nodes":3,"dhcp":true,
-              "spec":{"name":"private","publish":["8443:web-01:443","8081:gone:80"]}},
-             {"name":"lan","type":"bridge","gatewayIp":"","internalNetmask":"","vlan":0,"overlay":false,"nodes":2,"allNodes":true,"spec":{"name":"lan"}},
+              "readyNodes":3,"nics":10,"canForwardPorts":true},
+             {"name":"lan","type":"bridge","gatewayIp":"","internalNetmask":"","vlan":0,"overlay":false,"nodes":2,"allNodes":true,
+              "readyNodes":2,"nics":0},
              {"name":"default","type":"nat","gatewayIp":"10.88.0.1","internalNetmask":"255.255.255.0","vlan":0,"overlay":false,"nodes":1,
-              "spec":{"name":"default"}}]
+              "readyNodes":1,"nics":0}]
             """);
+        ForwardedPort https = new("private", "8443:web-01:443/tcp", 8443, "tcp", "web-01", 443)
+        {
+            Guest = "web-01", Urls = ["https://192.168.10.11:8443"], LimitedBy = ["web"],
+        };
+        ForwardedPort gone = new("private", "8081:gone:80/tcp", 8081, "tcp", "gone", 80) { Urls = [], LimitedBy = [] };
+        cluster.Answer(Routes.Ports, (ForwardedPort[])[https, gone]);
         cluster.Answer(Routes.Networks + "/*", """
             {"name":"private","type":"vxlan","overlay":true,"bridge":"kbr-private","gatewayIp":"10.20.0.1","internalNetmask":"255.255.255.0","vlan":0,
              "networkCidr":"10.20.0.0/24","outboundNat":true,"allowedTcpPorts":[],"allowedUdpPorts":[],"encryption":"wireguard","mtu":1370,"dhcp":true,
-             "published":["8443/tcp -> web-01:443"],"floatingAddresses":[],"conflicts":[],
+             "published":["8443/tcp -> web-01:443"],"floatingAddresses":[],"conflicts":[],"state":"Ready","readyNodes":2,
+             "changeable":["externalIp","enableOutboundNat","encryption","isolated","publicAccess","dhcp","adopt","ipv6","ipv6Prefix"],
              "addresses":{"size":253,"used":2,"free":240,"resting":0,"parked":0,"released":11},
-             "nodes":[{"node":"node-a","nodeId":"a","state":"Ready","health":"alive"},{"node":"node-b","nodeId":"b","state":"Ready","health":"alive"}]}
+             "nodes":[{"node":"node-a","nodeId":"a","state":"Ready","presentState":"Ready","health":"alive"},
+                      {"node":"node-b","nodeId":"b","state":"Ready","presentState":"Ready","health":"alive"}]}
             """);
         cluster.Answer(Routes.Ips, """
             {"network":"private","type":"vxlan","subnet":"10.20.0.0/24","size":253,"used":2,"free":240,"resting":0,"released":11,"orphaned":0,
@@ -228,14 +243,20 @@ internal static class MadeUpData
         var web = new { Name = "web", Members = (string[])["web-*"], Allow = (string[])["any:443"] };
         var db = new { Name = "db", Members = (string[])["db-01"], Allow = (string[])["web:5432", "admins"] };
         cluster.Answer(Routes.Groups, (object[])[new { db.Name, Nics = 1, Spec = db }, new { web.Name, Nics = 2, Spec = web }]);
+        cluster.Answer($"{Routes.Groups}?guest=web-01", (object[])[new { web.Name, Nics = 2, Spec = web, MemberAs = web.Members }]);
         foreach (var group in new[] { web, db })
         {
             cluster.Answer($"{Routes.Groups}/{group.Name}", new
             {
-                group.Name, Spec = group, Unanswered = _none, Rules = group.Allow.Select(rule => new GroupRuleCount(rule, 12)),
+                group.Name, Spec = group, Unanswered = _none, Patterns = group.Members.Select(member => new GroupPattern(member, 1)),
+                Rules = group.Allow.Select(rule => new GroupRuleCount(rule, 12) { IsUnmatched = rule == "admins" }),
+                Ports = (ForwardedPort[])[https with { Guest = $"{group.Name}-01", LimitedBy = [] }],
                 Members = (GroupMember[])[new($"{group.Name}-01", "private", "10.20.0.13", "node-a")],
                 Refused = (RefusedConnection[])[
-                    new(group.Name, "wiki", $"{group.Name}-01", "tcp 22", 14, Ago(0.1), $"kctl set group {group.Name} --allow 10.20.0.18:22"),
+                    new(group.Name, "wiki", $"{group.Name}-01", "tcp 22", 14, Ago(0.1), $"kctl set group {group.Name} --allow wiki:22")
+                    {
+                        Rule = "wiki:22",
+                    },
                 ],
             });
         }
@@ -283,7 +304,7 @@ internal static class MadeUpData
             Name = "nightly", State = "Ready", Next = Ago(-15), LastSuccess = Ago(9),
             Spec = new { Name = "nightly", To = "/mnt/backup", At = "01:00", Nodes = (string[])["node-a"], KeepDaily = 7, KeepWeekly = 4 },
             Vms = vms.Select(vm =>
-                new { Vm = vm.Name, State = "Ready", Latest = Ago(9), Node = "node-a", Backups = 11, Bytes = GiB / 4, TotalBytes = 12 * GiB }),
+                new VmBackups(vm.Name, "Ready", Ago(9), "node-a", 11, GiB / 4, 12 * GiB, null) { IsScheduled = true }),
         }]);
         cluster.Answer(Routes.Backups + "/nightly/vms/*", Enumerable.Range(0, 11).Reverse().Select(day =>
             new { Name = $"backup-{day}", Time = Ago(9 + (24 * day)), Bytes = GiB / 4, Disks = (string[])["disk0"] }));

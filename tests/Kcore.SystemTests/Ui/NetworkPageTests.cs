@@ -12,16 +12,14 @@ public sealed class NetworkPageTests : PageTest
         await Page.SeesAsync("11 of deleted guests", "#addresses");
         Assert.Equal("11,240", Page.Run("return ['released', 'free'].map(kind => all(`.addresses .${kind}`).length).join()"));
         await Page.SeesAsync("gone, port 80 Matches no guest", "#ports");
-        await Page.PressAsync("Forward a port");
-        await Page.FillAsync(("guest", "web-0"));
-        await Page.SeesAsync("No guest of private matches web-0.", "dialog");
-        await Page.PressAsync("Cancel", "More actions", "Delete…");
+        await Page.PressAsync("More actions", "Delete…");
         await Page.SeesAsync("Delete or detach them first: web-01 on node-a", "dialog");
         await Page.PressAsync("Close");
         Assert.Empty(Cluster.Changes);
 
         await Page.PressAsync("Stop forwarding port 8081");
-        await Cluster.ChangedAsync("POST /v1/networks/private", """{"unpublish":["8081:gone:80"]}""");
+        await Page.FinishAsync("Stop forwarding");
+        await Cluster.ChangedAsync("POST /v1/networks/private", """{"unpublish":["8081:gone:80/tcp"]}""");
         await Page.PressAsync("Reclaim…");
         await Page.FinishAsync("Reclaim");
         await Cluster.ChangedAsync("POST /v1/networks/private/reclaim");
@@ -50,25 +48,46 @@ public sealed class NetworkPageTests : PageTest
     }
 
     [Fact]
+    public async Task A_refusal_in_a_dialog_names_the_field_instead_of_the_flag()
+    {
+        await OpenAsync("networks");
+        Cluster.Refusal = new Problem(
+            ErrorCode.InvalidArgument, "--gateway-ip is not an address", ["--pod-cidr is for containers"],
+            Remedy.Declare("kctl create network --help"));
+        await Page.PressAsync("Create network");
+        await Page.FillAsync(("name", "lab"));
+        await Page.PressAsync("Create");
+        await Page.SeesAsync("is not an address", "dialog [role=alert]");
+        Assert.Equal("“Gateway and subnet” is not an address", Page.Text("dialog [role=alert]"));
+    }
+
+    [Fact]
     public async Task Groups_allow_refused_connections_and_a_guest_loses_its_last_group_only_after_a_question()
     {
         const string Update = "PATCH /v1/groups/db";
         await OpenAsync("groups/db");
-        await Page.SeesAsync("There is no firewall group or guest admins", "#rules");
+        await Page.SeesAsync("admins No firewall group or guest has this name", "#rules");
+        await Page.SeesAsync("leads to port 443 of db-01. Everybody may connect there.", "#rules");
+        Cluster.Reply = new { Warnings = (string[])["everybody may then connect to db-01"] };
         await Page.PressAsync("Remove db-01");
-        await Page.SeesAsync("because no other group limits that: db-01", "dialog");
+        await Page.SeesAsync("may then connect to db-01", "dialog");
         Assert.Empty(Cluster.Changes);
         await Page.FinishAsync("Remove");
         await Cluster.ChangedAsync(Update, """{"removeMembers":["db-01"]}""");
 
-        await Page.PressAsync("Allow 10.20.0.18:22");
-        await Cluster.ChangedAsync(Update, """{"allow":["10.20.0.18:22"]}""");
+        Cluster.Reply = new { };
+        await Page.PressAsync("Allow wiki:22");
+        await Cluster.ChangedAsync(Update, """{"allow":["wiki:22"]}""");
+        await Page.PressAsync("Allow everybody");
+        await Cluster.ChangedAsync(Update, """{"liftAllow":true}""");
         await Page.PressAsync("Remove admins");
         await Cluster.ChangedAsync(Update, """{"removeAllow":["admins"]}""");
         await Page.PressAsync("Add members");
         await Page.FillAsync(("members", "web-* mial"));
-        await Page.SeesAsync("No guest matches mial.", "dialog");
-        await Page.FinishAsync("Add");
+        Cluster.Reply = new { Warnings = (string[])["no guest matches mial yet"] };
+        await Page.PressAsync("Add");
+        await Page.SeesAsync("matches mial yet", ".question");
+        await Page.FinishAsync("Add anyway");
         await Cluster.ChangedAsync(Update, """{"members":["web-*","mial"]}""");
 
         await Page.GoAsync("groups");

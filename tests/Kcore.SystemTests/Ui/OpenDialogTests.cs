@@ -24,8 +24,8 @@ public sealed partial class OpenDialogTests(ITestOutputHelper output)
         "DownloadImage", "Import", "RemoveNode", "Reserve", "TakeSnapshot", "useNewAccount",
 
         // They request one action, and no field shows a present setting.
-        "AttachDevice", "EnterCode", "FailOver", "LogIn", "Maintenance", "MoveDisk", "RenewToken", "Restore", "SecondFactor", "SetUpTotp",
-        "Trace", "useNewPassword",
+        "AttachDevice", "EnterCode", "FailOver", "LogIn", "Maintenance", "MoveDisk", "MoveReplica", "RenewToken", "Restore",
+        "SecondFactor", "SetUpTotp", "Trace", "useNewPassword",
     ];
 
     /// <summary>Each case continues with the objects of the one before it. DIR is the directory of the test.</summary>
@@ -55,10 +55,16 @@ public sealed partial class OpenDialogTests(ITestOutputHelper output)
             "describe network outer", "'ipv6Cidr'", "'dhcp':true"),
         new("ForwardPort", "networks/inner > Forward a port", ("guest", "pet"), "set network inner --publish 8081:pet:81",
             "describe network inner", "*:8080/tcp", "*:8081/tcp") { More = [("port", "8080"), ("to", "80")] },
-        new("AddMembers", "groups/db > Add members", ("members", "mine"), "set group db --allow any:22", Group, "'mine'", "'any:22'"),
+        new("AddMembers", "groups/db > Add members", ("members", "mine"), "set group db --allow any:22", Group, "'mine'", "'any:22'")
+        {
+            Confirmation = "Add anyway",
+        },
         new("AddRules", "groups/db > Allow connections", ("rules", "any:80"), "set group db --allow any:81",
             Group, "'any:80'", "'any:81'"),
-        new("Join", "vms/pet/firewall > Join a group", ("group", "db"), "set group db --member their", Group, "'pet'", "'their'"),
+        new("Join", "vms/pet/firewall > Join a group", ("group", "db"), "set group db --member their", Group, "'pet'", "'their'")
+        {
+            Confirmation = "Join anyway",
+        },
         new("EditSchedule", "backups > More actions for nightly > Change…", ("at", "03:00"),
             "set schedule nightly --keep-daily 30 --keep-monthly 12",
             "describe schedule nightly", "'at':'03:00'", "'keepDaily':30", "'keepMonthly':12"),

@@ -37,7 +37,7 @@ function Happening({ entry: { event, incident } }: { entry: Entry }) {
       <summary>{head} <small>{count(parts, "consequence")}</small></summary>
       <ul>
         {incident.consequences.map(line => <li key={line}>{inOwnZone(line)}</li>)}
-        {incident.events.map(step => <li key={keyOf(step)}><Time of={step.time} /> {inOwnZone(step.message)}</li>)}
+        {incident.events.map(step => <li key={keyOf(step)}><Time of={step.time} isExact /> {inOwnZone(step.message)}</li>)}
       </ul>
     </details>
   );
@@ -46,7 +46,7 @@ function Happening({ entry: { event, incident } }: { entry: Entry }) {
 const textOf = (entry: Entry) => [...eventsOf(entry).map(event => event.message), ...entry.incident?.consequences ?? []].join(" ");
 
 const COLUMNS: Column<Entry>[] = [
-  { title: "Time", order: ({ event }) => -Date.parse(event.time), cell: ({ event }) => <Time of={event.time} /> },
+  { title: "Time", order: ({ event }) => -Date.parse(event.time), cell: ({ event }) => <Time of={event.time} isExact /> },
   { title: "What happened", kind: "text", value: textOf, cell: entry => <Happening entry={entry} /> },
   { title: "User", value: ({ event }) => actorOf(event) },
 ];

@@ -16,14 +16,11 @@ import { SectionTitle } from "../sections";
 import { DeleteButton } from "./DeleteBackups";
 import { TestDirectory } from "./DirectoryTest";
 import { editSchedule } from "./EditSchedule";
-import { hasFailed, nextOf, retentionOf, timesOf, type Schedule } from "./schedule";
+import { exists, nextOf, retentionOf, timesOf, type Schedule } from "./schedule";
 import { BackUpButton, BackupState, Failures, RestoreButton, backUp } from "./Series";
 
 /** A card shows this many VMs at first, so that the browser stays fast and the next schedule is in reach. */
 const ROWS = 20, MORE_ROWS = 200;
-
-/** The temporary VMs of boot checks, which no schedule backs up. */
-const CHECK_PREFIX = "kcore-check-";
 
 function deleteSchedule({ name, spec }: Schedule) {
   const losses = ["the schedule, and with it all further backups", spec.copyTo && `the stored password of ${spec.copyTo}`];
@@ -37,7 +34,8 @@ function deleteSchedule({ name, spec }: Schedule) {
 /** The VMs of a schedule. Those with a failure come first. */
 function ScheduleVms({ of: { name, vms: all } }: { of: Schedule }) {
   const [filter, setFilter] = useState(""), [length, setLength] = useState(ROWS), term = filter.trim().toLowerCase();
-  const found = all.filter(({ vm }) => vm.toLowerCase().includes(term)).sort((a, b) => Number(hasFailed(b)) - Number(hasFailed(a)) || compare(a.vm, b.vm));
+  const found = all.filter(({ vm }) => vm.toLowerCase().includes(term))
+    .sort((a, b) => Number(b.hasFailed ?? false) - Number(a.hasFailed ?? false) || compare(a.vm, b.vm));
   return (
     <>
       {(all.length > ROWS || filter) && (
@@ -49,7 +47,7 @@ function ScheduleVms({ of: { name, vms: all } }: { of: Schedule }) {
       )}
       <Table label={`VMs of ${name}`} rows={found.slice(0, length)} keyOf={series => series.vm}
         columns={[
-          { title: "VM", cell: ({ vm, state }) => <a class="name" href={state === "Deleted" ? href("vms", vm) : href("vms", vm, "backups")}>{vm}</a> },
+          { title: "VM", cell: row => <a class="name" href={href("vms", row.vm, ...exists(row) ? ["backups"] : [])}>{row.vm}</a> },
           { title: "State", kind: "text", cell: series => <><BackupState of={series.state} /><Failures of={series} /></> },
           { title: "Last backup", cell: ({ latest }) => latest ? <Time of={latest} /> : "None" },
           { title: "Backups", kind: "number", cell: ({ latest, backups, totalBytes }) => latest && `${backups} · ${size(totalBytes)}` },
@@ -65,12 +63,12 @@ function ScheduleVms({ of: { name, vms: all } }: { of: Schedule }) {
 }
 
 function ScheduleCard({ of: schedule }: { of: Schedule }) {
-  const { name, spec, state, lastSuccess, lastCopy } = schedule, failed = schedule.vms.filter(hasFailed).length;
+  const { name, spec, state, lastSuccess, lastCopy } = schedule, failed = schedule.vms.filter(vm => vm.hasFailed).length;
   const spaceOf = (all: Schedule["vms"]) => all.reduce((sum, series) => sum + series.totalBytes, 0);
   const space = spaceOf(schedule.vms), ofDeleted = spaceOf(schedule.vms.filter(series => series.state === "Deleted"));
 
   // A user with only some VMs must name them. The daemon lists no others.
-  const own = user.value?.vms && schedule.vms.filter(series => series.state !== "Deleted").map(series => series.vm);
+  const own = user.value?.vms && schedule.vms.filter(series => series.isScheduled).map(series => series.vm);
   const actions = <>
     {own?.length !== 0 && <Button needs="runSchedule" onClick={() => backUp(name, own)}>Back up {own ? "my VMs" : "all"} now</Button>}
     <Menu label={`More actions for ${name}`} look="button square" items={[
@@ -111,10 +109,8 @@ function ScheduleCard({ of: schedule }: { of: Schedule }) {
 }
 
 /** Names the VMs that no schedule backs up. */
-function Uncovered({ schedules }: { schedules: Schedule[] }) {
-  if (schedules.some(({ spec }) => !spec.vms)) return null;
-  const covered = new Set(schedules.flatMap(({ spec }) => spec.vms ?? []));
-  const names = vms.value.map(vm => vm.name).filter(name => !covered.has(name) && !name.startsWith(CHECK_PREFIX)), shown = names.slice(0, ROWS);
+function Uncovered() {
+  const names = vms.value.filter(vm => vm.backup?.schedules.length === 0).map(vm => vm.name), shown = names.slice(0, ROWS);
   return names.length === 0 ? null : (
     <Warning>
       <p id="uncovered">
@@ -136,7 +132,7 @@ export function Backups() {
           <div class="card">
             <Empty icon={Archive} title="No backup schedules" action={add}>A schedule backs up every VM each night to another disk or a NAS.</Empty>
           </div>
-        ) : <><Uncovered schedules={schedules} />{schedules.map(schedule => <ScheduleCard key={schedule.name} of={schedule} />)}</>}
+        ) : <><Uncovered />{schedules.map(schedule => <ScheduleCard key={schedule.name} of={schedule} />)}</>}
       </Loaded>
     </>
   );

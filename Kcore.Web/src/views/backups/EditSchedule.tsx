@@ -40,7 +40,7 @@ type Form = ReturnType<typeof useForm<Fields>>;
 function requestOf(values: Fields): Spec {
   const { name, to, offsite } = values;
   return {
-    name, to, nodes: values.nodes, at: values.at.split(/\s*,\s*|(?<=\d)\s+(?=\d)/).join(","), timeZone: values.timeZone || undefined,
+    name, to, nodes: values.nodes, at: values.at.split(/\s*,\s*|(?<=\d)\s+(?=\d)/).join(","), timeZone: values.timeZone,
     vms: words(values.vms), keepDaily: Number(values.keepDaily), keepWeekly: Number(values.keepWeekly),
     keepMonthly: Number(values.keepMonthly), keepLast: Number(values.keepLast),
     limit: values.limit, check: values.check !== "", boot: values.check === "boot",
@@ -79,7 +79,7 @@ function Further({ form: { values, field }, zone }: { form: Form; zone: string |
         hint={unknown.length > 0 && `There is no VM with the name ${listOf(unknown)}.`} />
       <Row>
         <TextField label="Time zone" placeholder={zone ?? "That of the node"} suggestions={Intl.supportedValuesOf("timeZone")}
-          {...field("timeZone")} />
+          required={Boolean(zone)} {...field("timeZone")} />
         <TextField label="Also keep the latest" type="number" min={0} unit="backups" {...field("keepLast")} />
       </Row>
       <Row>
@@ -122,6 +122,9 @@ function EditSchedule({ present, addsOffsite }: { present: Spec | undefined; add
   return (
     <Dialog title={present ? `Change the schedule ${present.name}` : "Add a backup schedule"} submit={present ? "Save" : "Create schedule"} isWide
       disabled={present && !isChanged}
+      dryRun={present && changes.to !== undefined && {
+        request: changes, send: () => call("setSchedule", { name: present.name, dryRun: true }, changes),
+      }}
       onSubmit={save} remedy={directoryRemedy} command={present ? undefined : commandOf(request)} outcome={`${retentionOf(request)}.`}>
       <Row>
         {!present && (

@@ -7,7 +7,7 @@ import { Button } from "../../kit/Button";
 import { ago, inOwnZone, listOf, momentInText } from "../../kit/format";
 import { notify } from "../../kit/notices";
 import { restoreVm } from "./Restore";
-import type { Series } from "./schedule";
+import { exists, type Series } from "./schedule";
 import "./backups.css";
 
 interface Props { schedule: string; series: Series }
@@ -20,7 +20,8 @@ export async function backUp(schedule: string, vms?: string[]) {
 
 /** The state of a schedule, or of one of its VMs. */
 export const BackupState = ({ of }: { of: string }) =>
-  of === "Running" ? <Badge tone="busy">Backing up</Badge>
+  of === "Missing" ? <Badge tone="warn">No such VM</Badge>
+    : of === "Running" ? <Badge tone="busy">Backing up</Badge>
     : of === "Failed" || of === "Unreachable" ? <Badge tone="warn">{of}</Badge> : <State of={of} />;
 
 const Reason = ({ what, of }: { what: string; of: Schema<"BackupFailure"> | undefined }) => !of ? null : (
@@ -34,8 +35,9 @@ export const Failures = ({ of }: { of: Series }) => <>
   {of.unreachable && <small class="backup-failure">No live node finds the backup of {momentInText(of.unreachable)}.</small>}
 </>;
 
-export const BackUpButton = ({ schedule, series: { vm, state } }: Props) => state === "Deleted" ? null
-  : <Button needs="runSchedule" label={`Back up now: ${vm}`} onClick={() => backUp(schedule, [vm])}>Back up now</Button>;
+export const BackUpButton = ({ schedule, series }: Props) => exists(series) && (
+  <Button needs="runSchedule" label={`Back up now: ${series.vm}`} onClick={() => backUp(schedule, [series.vm])}>Back up now</Button>
+);
 
 export const RestoreButton = ({ schedule, series: { vm, latest }, kind }: Props & { kind?: "link" }) => !latest ? null
   : <Button needs="restoreBackup" kind={kind} label={`Restore ${vm}`} onClick={() => restoreVm(schedule, vm)}>Restore</Button>;

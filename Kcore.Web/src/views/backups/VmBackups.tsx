@@ -4,18 +4,19 @@ import { Archive, Check, TriangleAlert } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { vms } from "../../api/cluster";
 import { useQuery } from "../../api/query";
+import type { Vm } from "../../api/types";
 import { Badge, Mark } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
 import { Warning } from "../../kit/Failure";
-import { count, moment, size } from "../../kit/format";
+import { count, listOf, moment, size } from "../../kit/format";
 import { Card, Empty, Loaded, Time } from "../../kit/Layout";
 import { Table } from "../../kit/Table";
-import { lacksBackup, seriesOf, type LatestBackup } from "../vms/vm";
+import { seriesOf, type LatestBackup } from "../vms/vm";
 import { DeleteButton } from "./DeleteBackups";
 import { editSchedule } from "./EditSchedule";
 import { FilesButton } from "./Files";
 import { restoreVm } from "./Restore";
-import { hasFailed, nextOf, timesOf } from "./schedule";
+import { nextOf, timesOf } from "./schedule";
 import { BackUpButton, BackupState, Failures, RestoreButton } from "./Series";
 import { useBackups } from "./useBackups";
 
@@ -32,9 +33,12 @@ function SeriesCard({ of: series }: { of: LatestBackup }) {
         <DeleteButton schedule={schedule.name} series={series} />
         {answer.error && <RestoreButton schedule={schedule.name} series={series} />}
       </>}>
-      <p class="series-times">{timesOf(schedule)}, to {schedule.spec.to}. {copied && <>The offsite copy has the backup of <Time of={copied} />.</>}</p>
+      <p class="series-times">
+        {series.isScheduled ? `${timesOf(schedule)}, to ${schedule.spec.to}.` : "The schedule makes no further backups of it."}
+        {copied && <> The offsite copy has the backup of <Time of={copied} />.</>}
+      </p>
       {(series.failure ?? series.copyFailure ?? series.unreachable) && <Warning><Failures of={series} /></Warning>}
-      {!latest ? !series.unreachable && <Empty title="No backups yet">The next run is {nextOf(schedule)}.</Empty> : (
+      {!latest ? !series.unreachable && series.isScheduled && <Empty title="No backups yet">The next run is {nextOf(schedule)}.</Empty> : (
         <Loaded answer={answer}>
           {backups => <>
             <Table label={`Backups by ${schedule.name}`} rows={isAll ? backups : backups.slice(0, ROWS)} keyOf={backup => backup.name}
@@ -66,9 +70,12 @@ export function VmBackups({ name }: { name: string }) {
   const answer = useQuery("listSchedules", {}), all = seriesOf(answer.value ?? [], name);
   return (
     <Loaded answer={answer}>
-      {() => all.length > 0 ? all.map(series => <SeriesCard key={series.schedule.name} of={series} />) : vms.value.some(vm => vm.name === name) && (
-        <div class="card" id="backups"><Empty icon={Archive} title="No schedule backs up this VM" action={<AddSchedule />} /></div>
-      )}
+      {() => <>
+        {vms.value.some(vm => vm.name === name && vm.backup?.schedules.length === 0) && (
+          <div class="card" id="backups"><Empty icon={Archive} title="No schedule backs up this VM" action={<AddSchedule />} /></div>
+        )}
+        {all.map(series => <SeriesCard key={series.schedule.name} of={series} />)}
+      </>}
     </Loaded>
   );
 }
@@ -88,32 +95,34 @@ function Marks({ of: series }: { of: LatestBackup }) {
         {marks.map(({ isGood, text }, i) =>
           <span key={i} role="img" class={isGood ? "good" : "warn"} title={text} aria-label={text}>{isGood ? <Check /> : <TriangleAlert />}</span>)}
       </div>
-      <div class="backup-line">
-        <small title={error?.message}>{latest && stored}</small><small>Next: {nextOf(schedule)}</small>
-      </div>
+      <small title={error?.message}>{latest && stored}</small>
     </>
   );
 }
 
 /** The card in the summary of a VM. */
-export function LastBackup({ name }: { name: string }) {
-  const answer = useQuery("listSchedules", {}), [series] = seriesOf(answer.value ?? [], name);
-  const isAtRisk = !series || hasFailed(series) || lacksBackup(series), note = series?.state === "Running" ? "Backing up now by" : "Backup schedule";
+export function LastBackup({ vm: { name, backup } }: { vm: Vm }) {
+  const all = seriesOf(useQuery("listSchedules", {}).value ?? [], name);
+  if (!backup) return null;
+  const { schedules, failing, isRecent, latest, latestBy, next } = backup;
+  const isAtRisk = !isRecent || failing.length > 0 || schedules.length === 0;
+  const seriesBy = (schedule: string | undefined) => all.find(series => series.schedule.name === schedule);
+  const stored = seriesBy(latestBy), scheduled = seriesBy(schedules[0]), marked = stored ?? scheduled;
+  const note = all.some(series => series.state === "Running") ? "Backing up now by" : "Backup schedule";
   return (
     <Card id="last-backup" title="Last backup" icon={Archive}
-      actions={series && <RestoreButton kind="link" schedule={series.schedule.name} series={series} />}>
-      <Loaded answer={answer}>
-        {() => <>
-          <div class="backup-line">
-            <div>
-              <b class={`last-backup ${isAtRisk ? "warn" : ""}`}>{isAtRisk && <Mark tone="warn" />}{series?.latest ? <Time of={series.latest} /> : "None"}</b>
-              <small>{series ? `${note} “${series.schedule.name}”` : "No schedule backs up this VM."}</small>
-            </div>
-            {series ? <BackUpButton schedule={series.schedule.name} series={series} /> : <AddSchedule />}
-          </div>
-          {series && <><Failures of={series} /><Marks of={series} /></>}
-        </>}
-      </Loaded>
+      actions={stored && <RestoreButton kind="link" schedule={stored.schedule.name} series={stored} />}>
+      <div class="backup-line">
+        <div>
+          <b class={`last-backup ${isAtRisk ? "warn" : ""}`}>{isAtRisk && <Mark tone="warn" />}{latest ? <Time of={latest} /> : "None"}</b>
+          <small>{schedules.length > 0 ? `${note} ${listOf(schedules.map(one => `“${one}”`))}`
+            : "No schedule backs up this VM."}</small>
+        </div>
+        {schedules.length === 0 ? <AddSchedule /> : scheduled && <BackUpButton schedule={scheduled.schedule.name} series={scheduled} />}
+      </div>
+      {all.map(series => <Failures key={series.schedule.name} of={series} />)}
+      {marked && <Marks of={marked} />}
+      {next && <small>Next: {moment(next)}</small>}
     </Card>
   );
 }

@@ -22,8 +22,8 @@ export const timesOf = ({ spec, timeZone }: Schedule) => `Every day at ${listOf(
 /** The next run in the zone of the browser. It names this zone if the times of the schedule are in another one. */
 export const nextOf = ({ next, timeZone }: Schedule) => `${moment(next)}${timeZone === ownZone ? "" : ` your time (${ownZone})`}`;
 
-export const hasFailed = (series: Series) =>
-  series.state === "Failed" || Boolean(series.failure ?? series.copyFailure ?? series.unreachable);
+/** False for a deleted VM, and for a name in the schedule that no VM has. */
+export const exists = ({ state }: Series) => state !== "Deleted" && state !== "Missing";
 
 /** Whether a directory is an SMB share with a user, who has a password. */
 export const hasLogin = (to = "") => /^(smb3?|cifs):\/\/[^/]+@/i.test(to);

@@ -9,12 +9,12 @@ import { href } from "../../kit/route";
 import { List, type Column } from "../../kit/Table";
 import { SectionTitle } from "../sections";
 import { CreateGroup } from "./dialogs";
-import { incomingText, matches, outgoingText, useGuests } from "./rules";
+import { incomingText, outgoingText } from "./rules";
 
 type Group = Schema<"GroupSummary">;
 
 const Rules = ({ of, text }: { of: string[] | undefined; text: string }) =>
-  <>{of?.length ? of.map(rule => <div key={rule}><code>{rule}</code></div>) : text}</>;
+  <>{of?.length ? of.map((rule, i) => <div key={i}><code>{rule}</code></div>) : text}</>;
 
 export const RULE_COLUMNS: Column<Group>[] = [
   { title: "Who may connect", kind: "text", value: g => incomingText(g.spec), cell: g => <Rules of={g.spec.allow} text={incomingText(g.spec)} /> },
@@ -22,15 +22,13 @@ export const RULE_COLUMNS: Column<Group>[] = [
 ];
 
 export function Groups() {
-  const answer = useQuery("listGroups", {}), guests = useGuests();
+  const answer = useQuery("listGroups", {});
   const columns: Column<Group>[] = [
     { title: "Name", value: group => group.name, cell: group => <Link page="groups" name={group.name} /> },
     {
       title: "Members", kind: "text", value: group => group.spec.members?.join(" "),
-      cell: ({ spec: { members = [] } }) => {
-        const unknown = members.filter(member => !guests.some(guest => matches(member, guest)));
-        return <>{members.join(", ")}{unknown.length > 0 && <small class="warn">No guest matches {listOf(unknown)}</small>}</>;
-      },
+      cell: ({ spec: { members = [] }, unmatched }) =>
+        <>{members.join(", ")}{unmatched && unmatched.length > 0 && <small class="warn">No guest matches {listOf(unmatched)}</small>}</>,
     },
     ...RULE_COLUMNS,
     { title: "NICs", kind: "number", value: group => group.nics },

@@ -92,9 +92,9 @@ function EnterCode({ request }: { request: Schema<"LoginRequest"> }) {
 
 function ChoosePassword({ account }: { account: Schema<"AccountInfo"> }) {
   const { fields, save } = useNewPassword(account);
-  const other = account.hasPassword
-    ? <Button kind="link" onClick={() => admit(account)}>Keep my password</Button>
-    : <Button kind="link" onClick={logOut}>Log out</Button>;
+
+  // The login of a link may set a password without the present one, so it must not stay.
+  const other = <Button kind="link" onClick={logOut}>{account.hasPassword ? "Log in with my password" : "Log out"}</Button>;
   return (
     <Page title="Choose a password" foot={other} lead={<>Your name is <b>{account.name}</b>. With it and this password, you can log in on every node.</>}>
       <Form submit="Set password" onSubmit={async () => admit(await save())}>{fields}</Form>

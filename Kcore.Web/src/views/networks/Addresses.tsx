@@ -1,5 +1,6 @@
 import { Grid3x3 } from "lucide-preact";
 import { call } from "../../api/client";
+import { networks } from "../../api/cluster";
 import { useQuery } from "../../api/query";
 import type { Schema } from "../../api/types";
 import { Button } from "../../kit/Button";
@@ -68,8 +69,10 @@ const Reclaim = ({ pool: { network } }: Props) => (
   </Dialog>
 );
 
-export function Addresses({ network: { name, type } }: { network: Schema<"NetworkDetail"> }) {
-  const answer = useQuery("listAddresses", { network: name, local: true }), known = answer.value;
+export function Addresses({ network: { name, type, node } }: { network: Schema<"NetworkDetail"> }) {
+  // The serving node would describe its own network of this name.
+  const targetNode = networks.value.filter(network => network.name === name).length > 1 ? node : undefined;
+  const answer = useQuery("listAddresses", { network: name, local: true, targetNode }), known = answer.value;
   const released = known ? known.size - known.used - known.free - known.parked.length : 0;
 
   // The DHCP server of a LAN assigns its addresses, so Kcore does not know which of them are free.

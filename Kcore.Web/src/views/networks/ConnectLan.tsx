@@ -27,7 +27,8 @@ function ConnectLan() {
 
   async function connect() {
     const request = { name, type: "bridge", allNodes: true, uplink: uplink || undefined, vlanId: Number(vlan) || undefined };
-    notify(`The network ${name} was created`, (await call("createNetwork", {}, request)).warnings);
+    const { verb, warnings } = await call("createNetwork", {}, request);
+    notify(`The network ${name} ${verb === "created" ? "was created" : "exists already"}`, warnings);
     return href("networks", name);
   }
 

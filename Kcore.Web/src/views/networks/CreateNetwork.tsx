@@ -55,8 +55,10 @@ function CreateNetwork() {
   };
 
   async function create() {
-    notify(`The network ${name} was created`, (await call("createNetwork", {}, request)).warnings);
-    return href("networks", name);
+    const { verb, warnings } = await call("createNetwork", {}, request);
+    notify(`The network ${name} ${verb === "created" ? "was created" : "exists already"}`, warnings);
+    const isRepeated = isLocal && networks.value.some(other => other.name === name && other.node !== values.node);
+    return href("networks", isRepeated ? `${name}@${values.node}` : name);
   }
 
   return (

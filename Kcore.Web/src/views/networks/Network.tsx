@@ -13,10 +13,11 @@ import { Card, Columns, Fact, Facts, Link, Loaded, PageHead, SectionHead } from 
 import { Menu } from "../../kit/Menu";
 import { Table } from "../../kit/Table";
 import { Incidents } from "../overview/Incidents";
+import { Hidden } from "../sections";
 import { Addresses } from "./Addresses";
-import { ChangeNetwork, homeOf } from "./ChangeNetwork";
+import { ChangeNetwork } from "./ChangeNetwork";
 import { kindOf } from "./choices";
-import { useForwarding } from "./forwarding";
+import { forwarding } from "./forwarding";
 import { NicList } from "./Nics";
 import { PortsCard } from "./Ports";
 import { numberOf } from "./subnets";
@@ -28,7 +29,7 @@ const PARENT = { title: "Networks", href: "#/networks" }, NODES_MAX = 6, GUESTS_
 const onOff = (isOn: boolean | undefined) => isOn ? "On" : "Off";
 
 function DeleteNetwork({ network }: Props) {
-  const { name } = network, targetNode = homeOf(network), { value, error } = useQuery("listNics", { network: name });
+  const { name } = network, targetNode = network.node, { value, error } = useQuery("listNics", { network: name });
   const users = value?.filter(nic => !targetNode || nic.node === targetNode) ?? [];
   if (users.length > 0) {
     return (
@@ -77,7 +78,8 @@ function Settings({ network }: Props) {
 
 /** Nodes with a problem come first. */
 function NodeStates({ network }: Props) {
-  const [isOpen, setOpen] = useState(false), isFine = (node: Schema<"NetworkNode">) => Number(node.state === "Ready" && !node.warning);
+  const [isOpen, setOpen] = useState(false);
+  const isFine = (node: Schema<"NetworkNode">) => Number(node.presentState === "Ready" && !node.warning);
   const rows = [...network.nodes].sort((a, b) => isFine(a) - isFine(b) || compare(a.node, b.node));
   return (
     <Card id="network-nodes" title="Nodes" icon={Server}
@@ -87,7 +89,10 @@ function NodeStates({ network }: Props) {
           { title: "Node", cell: node => <><Link page="nodes" name={node.node} /><small>{node.uplink ?? node.subnet}</small></> },
           {
             title: "State", kind: "text",
-            cell: node => <><State of={node.state} /><small>{node.reason}</small>{node.warning && <small class="warn">{node.warning}</small>}</>,
+            cell: ({ presentState = "Unknown", health, reason, warning }) => <>
+              <State of={presentState} /><small>{health === "dead" ? "The node is down" : reason}</small>
+              {warning && <small class="warn">{warning}</small>}
+            </>,
           },
         ]} />
     </Card>
@@ -95,10 +100,9 @@ function NodeStates({ network }: Props) {
 }
 
 function Details({ network }: Props) {
-  const { name, type } = network, home = homeOf(network), nics = useQuery("listNics", { network: name }), isOwn = name !== "default";
-  const forwarding = useForwarding().value?.find(other => other.name === name && other.home === home);
-  const ready = network.nodes.filter(node => node.state === "Ready").length;
-  const state = network.nodes.some(node => node.state === "Failed") ? "Failed" : ready < network.nodes.length ? "Pending" : "Ready";
+  const { name, type, state = "Unknown", readyNodes: ready } = network, nics = useQuery("listNics", { network: name });
+  const isOwn = name !== "default", home = isOwn ? network.node : undefined;
+  const withPorts = forwarding().find(other => other.name === name && other.node === home);
   return (
     <>
       <PageHead title={name} parent={PARENT} symbol={<NetworkIcon />} badge={<State of={state} />}
@@ -110,18 +114,20 @@ function Details({ network }: Props) {
           ]} />
         </>}
       </PageHead>
+      <Hidden />
       {network.conflicts.map(text => <Warning key={text}>{text}</Warning>)}
       <Incidents findings={findingsOf(`network/${name}`)} />
       <Columns><Settings network={network} /><NodeStates network={network} /></Columns>
-      {forwarding && <PortsCard networks={[forwarding]} />}
+      {withPorts && <PortsCard network={withPorts} />}
       {type !== "routed" && <Addresses network={network} />}
       <SectionHead title="NICs" />
-      <Loaded answer={nics}>{rows => <NicList rows={rows} />}</Loaded>
+      <Loaded answer={nics}>{rows => <NicList rows={rows.filter(nic => (home ?? nic.node) === nic.node)} />}</Loaded>
     </>
   );
 }
 
+/** @param name Has the node after an `@` if several nodes have a network with this name. */
 export function Network({ name }: { name: string }) {
-  const answer = useQuery("getNetwork", { name });
+  const [plain = "", targetNode] = name.split("@"), answer = useQuery("getNetwork", { name: plain, targetNode });
   return <>{!answer.value && <PageHead title={name} parent={PARENT} />}<Loaded answer={answer}>{network => <Details network={network} />}</Loaded></>;
 }

@@ -2,11 +2,13 @@ import { EthernetPort } from "lucide-preact";
 import { addressOf, vms } from "../../api/cluster";
 import { useQuery } from "../../api/query";
 import type { Schema } from "../../api/types";
+import { user } from "../../api/user";
 import { State } from "../../kit/Badge";
 import { Empty, Link, Loaded } from "../../kit/Layout";
 import { href } from "../../kit/route";
 import { List, type Column } from "../../kit/Table";
 import { SectionTitle } from "../sections";
+import { NetworkLink } from "./NetworkLink";
 import { addressesOf, NicAddresses } from "./NicAddresses";
 
 type Nic = Schema<"NicInfo">;
@@ -23,7 +25,7 @@ export function NicList({ rows }: { rows: Nic[] }) {
         return vm ? <a class="name" href={href("vms", addressOf(vm))}>{name}</a> : name;
       },
     },
-    { title: "Network", value: nic => nic.network, cell: nic => <Link page="networks" name={nic.network} /> },
+    { title: "Network", value: nic => nic.network, cell: nic => <NetworkLink name={nic.network} node={nic.node} /> },
     { title: "Address", value: nic => addressesOf(nic).join(" "), cell: nic => <NicAddresses nic={nic} /> },
     { title: "MAC", value: nic => nic.mac },
     { title: "Node", value: nic => nic.node, cell: nic => <Link page="nodes" name={nic.node} /> },
@@ -32,7 +34,11 @@ export function NicList({ rows }: { rows: Nic[] }) {
   return (
     <List id="nics" label="NICs" placeholder="Guest, address or MAC" columns={columns} rows={rows} keyOf={nicKey}
       filters={[{ name: "state", title: "State", valuesOf: nic => [nic.state] }]}
-      empty={<Empty icon={EthernetPort} title="No NICs">A VM gets a NIC when you create it, and further ones in its tab “Network”.</Empty>} />
+      empty={
+        <Empty icon={EthernetPort} title={user.value?.vms ? "No NICs of your VMs" : "No NICs"}>
+          A VM gets a NIC when you create it, and further ones in its tab “Network”.
+        </Empty>
+      } />
   );
 }
 

@@ -64,8 +64,10 @@ function Path({ steps, verdict }: Schema<"TraceReport">) {
 export function Trace() {
   const { values, field } = useForm({ from: "", to: "" }), [answer, setAnswer] = useState<Answer<Schema<"TraceReport">>>();
   const guests = [...new Set(useQuery("listVms", {}).value?.map(vm => vm.name))];
+  const isBusy = Boolean(answer && !answer.value && !answer.error);
   function run(event: Event) {
     event.preventDefault();
+    if (isBusy) return;
     setAnswer({});
     get("trace", values, TIMEOUT).then(value => setAnswer({ value }), (error: Error) => setAnswer({ error }));
   }
@@ -79,7 +81,7 @@ export function Trace() {
             <TextField label="From" hint="A guest, a node or an address" suggestions={guests} required {...field("from")} />
             <TextField label="To" hint="The same, with a port such as db-01:5432" suggestions={guests} required {...field("to")} />
           </Row>
-          <button type="submit" class="button primary" disabled={answer && !answer.value && !answer.error}>Send probes</button>
+          <button type="submit" class="button primary" aria-busy={isBusy}>Send probes</button>
         </form>
       </Card>
       {answer && <Loaded answer={answer}>{report => <Path {...report} />}</Loaded>}

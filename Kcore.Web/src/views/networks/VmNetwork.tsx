@@ -8,12 +8,12 @@ import { Button } from "../../kit/Button";
 import { Dialog, openDialog } from "../../kit/Dialog";
 import { Checkbox, More, Row, Select, TextField, useEdit, useForm } from "../../kit/Form";
 import { command } from "../../kit/format";
-import { Card, Link, Loaded } from "../../kit/Layout";
+import { Card } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { Table, type Column } from "../../kit/Table";
 import { NicAddresses } from "./NicAddresses";
 import { networkChoices } from "./choices";
-import { serves, useForwarding } from "./forwarding";
+import { NetworkLink } from "./NetworkLink";
 import { PortsCard } from "./Ports";
 
 type Nic = Schema<"VmNicInfo">;
@@ -78,22 +78,28 @@ const Detach = ({ vm, nic }: { vm: Vm; nic: Nic }) => (
   </Dialog>
 );
 
-function Connect({ vm, nic }: { vm: Vm; nic: Nic }) {
-  const request = { link: "up", network: nic.mac };
+function SetLink({ vm, nic }: { vm: Vm; nic: Nic }) {
+  const connects = nic.link === "down", request = { link: connects ? "up" : "down", network: nic.mac };
+  const verb = connects ? "Connect" : "Disconnect";
+  const set = async () =>
+    notify(`${vm.name} was ${verb.toLowerCase()}ed`, (await call("setVm", { name: addressOf(vm) }, request)).warnings);
   return (
-    <Dialog title={`Connect ${vm.name} to ${nic.network}?`} submit="Connect"
-      command={command("kctl", "set", "vm", vm.name, "--link", "up", "--network", nic.mac)}
-      onSubmit={async () => notify(`${vm.name} was connected`, (await call("setVm", { name: addressOf(vm) }, request)).warnings)}>
-      <p>If the VM is a clone, check at its console that the guest has no static address of its original.</p>
+    <Dialog title={`${verb} ${vm.name} ${connects ? "to" : "from"} ${nic.network}?`} submit={verb} isDanger={!connects} onSubmit={set}
+      command={command("kctl", "set", "vm", vm.name, "--link", request.link, "--network", nic.mac)}>
+      <p>
+        {connects ? "If the VM is a clone, check at its console that the guest has no static address of its original."
+          : "This is like pulling its cable. The VM keeps its address."}
+      </p>
     </Dialog>
   );
 }
 
-const COLUMNS: Column<Nic>[] = [
+const columnsOf = (vm: Vm): Column<Nic>[] => [
   {
     title: "Network",
     cell: ({ network, vlans, allowSpoofing }) => <>
-      <Link page="networks" name={network} /><small>{[vlans && `VLANs ${vlans}`, allowSpoofing && "Spoofing allowed"].filter(Boolean).join(" · ")}</small>
+      <NetworkLink name={network} node={vm.node} />
+      <small>{[vlans && `VLANs ${vlans}`, allowSpoofing && "Spoofing allowed"].filter(Boolean).join(" · ")}</small>
     </>,
   },
   { title: "Address", cell: nic => <><NicAddresses nic={nic} />{nic.nextAddress && <small>{nic.nextAddress} after a restart</small>}</> },
@@ -105,20 +111,17 @@ const COLUMNS: Column<Nic>[] = [
 ];
 
 export function VmNetwork({ vm, detail: { nics } }: { vm: Vm; detail: Schema<"VmDetail"> }) {
-  const forwarding = useForwarding(), free = networkChoices().filter(choice => nics.every(nic => nic.network !== choice.value));
+  const free = networkChoices().filter(choice => nics.every(nic => nic.network !== choice.value));
   const hasSeveral = nics.filter(nic => nic.state !== "Detaching").length > 1;
   return (
     <>
       <Card id="nics" title="NICs" icon={EthernetPort}
         actions={free.length > 0 &&
           <Button needs="attachVmNic" onClick={() => openDialog(<AttachNic vm={vm} choices={free} />)}>Attach a NIC</Button>}>
-        <Table label="NICs" columns={COLUMNS} rows={nics} keyOf={nic => nic.network} empty={<p>The VM has no NIC.</p>}
+        <Table label="NICs" columns={columnsOf(vm)} rows={nics} keyOf={nic => nic.name ?? nic.network} empty={<p>The VM has no NIC.</p>}
           actions={nic => nic.state !== "Detaching" && <>
-            {nic.link === "down" && (
-              <Button needs="setVm" label={`Connect to ${nic.network}`} onClick={() => openDialog(<Connect vm={vm} nic={nic} />)}>
-                Connect…
-              </Button>
-            )}
+            <Button needs="setVm" label={`${nic.link === "down" ? "Connect to" : "Disconnect from"} ${nic.network}`}
+              onClick={() => openDialog(<SetLink vm={vm} nic={nic} />)}>{nic.link === "down" ? "Connect…" : "Disconnect…"}</Button>
             <Button needs="setVm" label={`Change the NIC on ${nic.network}`}
               onClick={() => openDialog(<ChangeNic vm={vm} nic={nic} />)}>Change…</Button>
             {hasSeveral && (
@@ -126,7 +129,7 @@ export function VmNetwork({ vm, detail: { nics } }: { vm: Vm; detail: Schema<"Vm
             )}
           </>} />
       </Card>
-      <Loaded answer={forwarding}>{all => <PortsCard vm={vm} networks={all.filter(network => serves(network, vm))} />}</Loaded>
+      <PortsCard vm={vm} />
     </>
   );
 }

@@ -3,7 +3,8 @@ import type { Network } from "../../api/types";
 import { compare } from "../../kit/format";
 import { subnetOf } from "./subnets";
 
-export const isOnAllNodes = (network: Pick<Network, "type" | "allNodes">) => ["vxlan", "routed"].includes(network.type) || Boolean(network.allNodes);
+const isOnAllNodes = (network: Pick<Network, "type" | "allNodes">) =>
+  ["vxlan", "routed"].includes(network.type) || Boolean(network.allNodes);
 
 /** Who reaches the guests, in a few words. */
 export function kindOf(network: Pick<Network, "type" | "allNodes" | "vlan">) {
@@ -11,7 +12,7 @@ export function kindOf(network: Pick<Network, "type" | "allNodes" | "vlan">) {
   return `${kind}, ${isOnAllNodes(network) ? "on all nodes" : "one node only"}`;
 }
 
-export function vmsByNetwork() {
+function vmsByNetwork() {
   const counts = new Map<string, number>();
   for (const name of vms.value.flatMap(vm => vm.networks ?? [])) counts.set(name, (counts.get(name) ?? 0) + 1);
   return counts;

@@ -35,6 +35,7 @@ export function Maintenance({ name, isEnding }: { name: string; isEnding: boolea
   return (
     <Dialog title={isEnding ? `End the maintenance mode of ${name}` : `Put ${name} into maintenance mode`}
       submit={isEnding ? "End maintenance mode" : "Start maintenance mode"} onSubmit={() => drain(name, { undo: isEnding, move })}
+      dryRun={!isEnding && { request: {}, send: () => call("drainNode", { targetNode: name, dryRun: true }, {}) }}
       command={command("kctl", "node", "drain", name, isEnding && "--undo", move && "--move")} outcome={move && "Migrations continue if you close this page."}>
       <p>{isEnding ? "The node accepts new guests again." : "The node then accepts no new guests. Work on one host at a time."}</p>
       {affected.length > 0 && <Radios label={count(affected.length, "VM")} options={options} {...field("move")} />}
@@ -44,7 +45,7 @@ export function Maintenance({ name, isEnding }: { name: string; isEnding: boolea
 
 /** Says whether a node in maintenance mode can be switched off. */
 export function Leftovers({ name, own }: { name: string; own: Vm[] }) {
-  const tasks = useQuery("listTasks", {}).value?.tasks.filter(task => task.kind === "drain" && task.node === name) ?? [];
+  const tasks = useQuery("listTasks", {}).value?.tasks.filter(task => task.kind === "drain" && task.subject === name) ?? [];
   const last = tasks.sort((a, b) => Date.parse(a.startedAt) - Date.parse(b.startedAt)).at(-1), isRunning = last?.state === "running";
   if (own.length === 0) return <Card id="drained" title="Ready for maintenance" icon={Wrench}><p>The node is in maintenance mode, and has no VMs.</p></Card>;
   return (

@@ -10,7 +10,6 @@ import { command, count, listOf, moment } from "../../kit/format";
 import { notify } from "../../kit/notices";
 import { href } from "../../kit/route";
 import { restoreVm } from "../backups/Restore";
-import { latestBackups } from "../vms/vm";
 import { Maintenance } from "./Maintenance";
 
 const NAMES_MAX = 20, RESTORES_MAX = 5;
@@ -19,8 +18,8 @@ const NAMES_MAX = 20, RESTORES_MAX = 5;
 export function RemoveNode({ node: { name, status } }: { node: Node }) {
   const isAlive = status === "alive", own = vms.value.filter(vm => vm.node === name), nics = useQuery("listNics", {}).value ?? [];
   const guests = [...new Set([...own, ...nics.filter(nic => nic.node === name)].map(guest => guest.name))];
-  const backups = latestBackups(useQuery("listSchedules", isAlive ? null : {}).value), { field } = useForm({ confirmed: false });
-  const restorable = own.flatMap(vm => backups.get(vm.name) ?? []).filter(backup => backup.latest);
+  const { field } = useForm({ confirmed: false });
+  const restorable = own.flatMap(({ name: vm, backup }) => !isAlive && backup?.latestBy ? { vm, ...backup } : []);
 
   async function remove() {
     if (!isAlive && (await get("listNodes", {})).some(node => node.name === name && node.status === "alive")) {
@@ -45,8 +44,8 @@ export function RemoveNode({ node: { name, status } }: { node: Node }) {
       )}
       {!isAlive && own.length > 0 && <>
         <p><b>Restore its VMs on another node first.</b> If the host only needs a repair, do not remove it: its VMs return with it.</p>
-        {restorable.slice(0, RESTORES_MAX).map(({ vm, latest = "", schedule }) => (
-          <Warning key={vm} action={<Button needs="restoreBackup" onClick={() => restoreVm(schedule.name, vm)}>Restore {vm}</Button>}>
+        {restorable.slice(0, RESTORES_MAX).map(({ vm, latest = "", latestBy = "" }) => (
+          <Warning key={vm} action={<Button needs="restoreBackup" onClick={() => restoreVm(latestBy, vm)}>Restore {vm}</Button>}>
             The last backup of {vm}: {moment(latest)}
           </Warning>
         ))}

@@ -1,9 +1,7 @@
 import { ChevronRight, TriangleAlert } from "lucide-preact";
 import { nodes, status, vms } from "../../api/cluster";
 import { stateOf } from "../../api/findings";
-import { useQuery } from "../../api/query";
 import { count } from "../../kit/format";
-import { lacksBackup, latestBackups } from "../vms/vm";
 
 const NOT_RUNNING = ["Down", "Failed", "Paused", "Failing over", "Unknown", "Stopped"];
 
@@ -22,12 +20,12 @@ const listOf = (lacking: number, filter: string) => lacking > 0 ? `#/vms?vms-has
 
 /** Each count opens its list. */
 export function Counts() {
-  const schedules = useQuery("listSchedules", {}).value, backups = latestBackups(schedules), all = vms.value;
+  const all = vms.value;
   const number = (has: (vm: typeof all[0]) => unknown) => all.filter(has).length;
   const others = NOT_RUNNING.map(state => ({ state, sum: number(vm => stateOf(vm) === state) })).filter(({ sum }) => sum > 0);
   const lacking = number(vm => vm.protected === false);
-  const failed = number(vm => backups.get(vm.name)?.failure), unprotected = number(vm => vm.protected === undefined);
-  const unsaved = number(vm => lacksBackup(backups.get(vm.name))), hasQuorum = status.value?.consensus.quorum;
+  const failed = number(vm => vm.backup?.failing.length), unprotected = number(vm => vm.protected === undefined);
+  const unsaved = number(vm => vm.backup?.isRecent === false), hasQuorum = status.value?.consensus.quorum;
   const ofAll = `of ${count(all.length, "VM")}`;
   return (
     <nav class="card counts" id="counts" aria-label="Counts">
@@ -35,9 +33,11 @@ export function Counts() {
         note={others.map(({ state, sum }) => `${sum} ${state.toLowerCase()}`).join(", ")} />
       <Count title="Nodes online" href="#/nodes" value={nodes.value.filter(node => node.status === "alive").length} unit={`of ${nodes.value.length}`}
         note={hasQuorum ? "Quorum holds" : "No quorum"} isWarning={!hasQuorum} />
-      <Count title="High availability" href={listOf(unprotected, "No+high+availability")} value={all.length - unprotected} unit={ofAll}
+      <Count title="High availability" value={all.length - unprotected} unit={ofAll}
+        href={lacking > 0 ? listOf(lacking, "Not+protected+now") : listOf(unprotected, "No+high+availability")}
         note={lacking > 0 && `${lacking} at risk`} isWarning={lacking > 0} />
-      <Count title="Recent backup" href={listOf(unsaved, "No+recent+backup")} value={schedules ? all.length - unsaved : "–"} unit={ofAll}
+      <Count title="Recent backup" value={all.length - unsaved} unit={ofAll}
+        href={failed > 0 ? listOf(failed, "Backup+failed") : listOf(unsaved, "No+recent+backup")}
         note={failed > 0 && `${count(failed, "backup")} failed`} isWarning={failed > 0} />
     </nav>
   );

@@ -3,8 +3,8 @@
 import { BellOff, ChevronRight, CircleAlert, History, Info, TriangleAlert, Unplug, type LucideIcon } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { call } from "../../api/client";
+import { vms } from "../../api/cluster";
 import { FATES, fatesOf, type Finding } from "../../api/findings";
-import { useQuery } from "../../api/query";
 import type { Schema } from "../../api/types";
 import { State } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
@@ -13,7 +13,6 @@ import { capitalized, count, inOwnZone, momentInText } from "../../kit/format";
 import { Link } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { remedyOf } from "../../kit/remedy";
-import { latestBackups } from "../vms/vm";
 
 type Affected = Schema<"AffectedVm">;
 
@@ -27,11 +26,10 @@ function Summary({ fates }: { fates: Affected[] }) {
 }
 
 function Fates({ fates, next }: { fates: Affected[]; next: Affected | undefined }) {
-  const [isOpen, setOpen] = useState(false), schedules = useQuery("listSchedules", {}).value, backups = latestBackups(schedules);
+  const [isOpen, setOpen] = useState(false);
   const backupOf = (name: string) => {
-    const latest = backups.get(name)?.latest;
-    return latest ? `Last backup: ${momentInText(latest)}. It lacks all later changes.`
-      : backups.get(name)?.unreachable ? "No live node finds its backups." : schedules && "No backup schedule has a backup of it.";
+    const latest = vms.value.find(vm => vm.name === name)?.backup?.latest;
+    return latest ? `Last backup: ${momentInText(latest)}. It lacks all later changes.` : "No live node has a backup of it.";
   };
   return (
     <ul>

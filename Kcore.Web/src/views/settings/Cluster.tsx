@@ -49,7 +49,7 @@ function Access({ cluster: { https, address } }: Props) {
   );
 }
 
-const Defaults = ({ cluster: { defaultEncryption = "none", pathMtu, mesh } }: Props) => (
+const Defaults = ({ cluster: { defaultEncryption = "none", pathMtu, transitRange, mesh } }: Props) => (
   <Card id="overlays" title="Networks between the hosts" icon={Network}>
     <Facts>
       <Fact name="Encryption" action={change("the default encryption", <ChangeEncryption initial={defaultEncryption} />)}>
@@ -57,6 +57,10 @@ const Defaults = ({ cluster: { defaultEncryption = "none", pathMtu, mesh } }: Pr
       </Fact>
       <Fact name="Path MTU" action={change("the path MTU", <ChangeSetting setting="pathMtu" initial={`${pathMtu ?? ""}`} />)}>
         {pathMtu ? `${pathMtu} bytes` : <Unset />}
+      </Fact>
+      <Fact name="Transit range"
+        action={change("the transit range", <ChangeSetting setting="transitRange" initial={transitRange ?? ""} />)}>
+        {transitRange}
       </Fact>
       <Fact name="Mesh" action={mesh?.state !== "changing" && change("the mesh", <ChangeMesh initial={mesh?.state ?? "off"} />)}>
         {!mesh || mesh.state === "off" ? "Off" : `${wordOf(mesh.state)}, UDP port ${mesh.port}`}

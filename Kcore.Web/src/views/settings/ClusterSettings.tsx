@@ -28,6 +28,10 @@ const TEXTS = {
     title: "Range of the mesh", label: "IPv4 range", words: ["set", "cluster", "--mesh-range"],
     hint: "A private range of /17 for the nodes. A change stops traffic between hosts for a moment. Empty lets the next switch choose.",
   },
+  transitRange: {
+    title: "Transit range", label: "IPv4 range", words: ["cluster", "set", "transit-range"],
+    hint: "A range of /18 from which the nodes route to guests on other nodes. Change it if your LAN uses the same addresses.",
+  },
   pathMtu: {
     title: "Path MTU", label: "Bytes", words: ["cluster", "set", "path-mtu"],
     hint: "The largest packet that all paths between the hosts carry. Overlays derive their MTU from it. Empty uses the MTU of each host.",
@@ -44,14 +48,14 @@ async function save(title: string, request: Schema<"ClusterSettingsRequest">) {
 interface SettingProps { setting: Setting; initial: string; proposed?: string; isInUse?: boolean }
 
 export function ChangeSetting({ setting, initial, proposed = initial, isInUse }: SettingProps) {
-  const unset = setting === "meshRange" ? "auto" : "off";
+  const unset = setting === "meshRange" ? "auto" : "off", isRequired = setting === "transitRange";
   const { values, field, changes, isChanged } =
     useEdit({ [setting]: initial }, all => ({ [setting]: all[setting] || unset }), { [setting]: proposed });
   const { title, label, hint, words } = TEXTS[setting], value = values[setting] || unset;
   return (
     <Dialog title={title} submit="Save" command={command("kctl", ...words, value)} disabled={!isChanged}
       onSubmit={() => save(title, changes)}>
-      <TextField label={label} hint={hint} {...field(setting)} />
+      <TextField label={label} hint={hint} required={isRequired} {...field(setting)} />
       {isHttps && isInUse && isChanged && (
         <Warning>
           This page will lose its connection.{" "}

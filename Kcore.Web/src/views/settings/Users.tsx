@@ -9,17 +9,19 @@ import { Badge } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
 import { ConfirmLoss, Dialog, STAY_OPEN, openDialog } from "../../kit/Dialog";
 import { Warning } from "../../kit/Failure";
-import { Checkbox, useEdit, useForm } from "../../kit/Form";
+import { Checkbox, Select, useEdit, useForm } from "../../kit/Form";
 import { command, listOf, momentInText, words } from "../../kit/format";
 import { Card, Empty, Fact, Facts, Loaded } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { Table, type Column } from "../../kit/Table";
 import { Logins } from "../login/Logins";
 import { SectionTitle } from "../sections";
-import { COLUMNS, Rights, Secret, isOver, useNewAccount, type Account } from "./accounts";
+import { COLUMNS, DURATIONS, Rights, Secret, isOver, secondsOf, useNewAccount, type Account } from "./accounts";
 import { HttpsIsOff } from "./ClusterSettings";
 
 type Receipt = Schema<"AccountReceipt">;
+
+const ENDS = DURATIONS.map(({ value, label }) => ({ value, label: `After ${label}` }));
 
 const LoginLink = ({ receipt }: { receipt: Receipt }) => (
   <Dialog title={`Login link for ${receipt.name}`}>
@@ -40,12 +42,14 @@ function AddUser({ users }: { users: Account[] }) {
 }
 
 function ChangeUser({ account }: { account: Account }) {
-  const { name } = account, { changes, isChanged, field } = useEdit(
-    { role: account.role, vms: account.vms?.join(" ") ?? "", resetTotp: false },
-    ({ role, vms, resetTotp }) => ({ role, vms: role === "admin" || !vms ? ["*"] : words(vms), resetTotp }));
+  const { name } = account, { values, changes, isChanged, field } = useEdit(
+    { role: account.role, vms: account.vms?.join(" ") ?? "", days: "", resetTotp: false },
+    ({ role, vms, days, resetTotp }) =>
+      ({ role, vms: role === "admin" || !vms ? ["*"] : words(vms), expiresAfterSeconds: secondsOf(days), resetTotp }));
   const flags = [
     ...changes.role ? ["--role", changes.role] : [],
     ...changes.vms?.flatMap(pattern => ["--vms", pattern]) ?? [],
+    ...values.days ? ["--expires", values.days === "0" ? "never" : `${values.days}d`] : [],
     ...changes.resetTotp ? ["--reset-totp"] : [],
   ];
   return (
@@ -53,6 +57,8 @@ function ChangeUser({ account }: { account: Account }) {
       outcome="New rights count at once, also for the tokens of this user, and end open consoles."
       onSubmit={async () => notify(`The user ${name} was changed`, (await call("setUser", { name }, changes)).warnings)}>
       <Rights role={field("role")} vms={field("vms")} />
+      <Select label="Access ends" options={[{ value: "", label: "As before" }, { value: "0", label: "Never" }, ...ENDS]}
+        {...field("days")} />
       {account.hasTotp && (
         <Checkbox label="Reset the second factor" hint="For a lost phone. The next login needs no code." {...field("resetTotp")} />
       )}

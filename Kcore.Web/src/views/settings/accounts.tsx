@@ -19,7 +19,7 @@ const ROLES = [
   { value: "admin", label: "Admin", hint: "May do everything, and is as powerful as root on every host." },
 ];
 
-const DURATIONS = [{ value: "1", label: "1 day" }, ...[7, 30, 90, 365].map(days => ({ value: `${days}`, label: `${days} days` }))];
+export const DURATIONS = [{ value: "1", label: "1 day" }, ...[7, 30, 90, 365].map(days => ({ value: `${days}`, label: `${days} days` }))];
 
 export const secondsOf = (days: string) => days ? Number(days) * DAY / 1000 : undefined;
 

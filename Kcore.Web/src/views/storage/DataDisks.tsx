@@ -17,7 +17,7 @@ export type Disk = Schema<"DiskInfo">;
 
 const REMARKS: Record<string, string> = {
   Waiting: "The VM gets it at its next start",
-  Detaching: "The guest has not released it yet. At the latest, the VM loses it when it stops",
+  Detaching: "The VM keeps it until it stops, at the latest",
 };
 
 export const usageOf = (disk: Disk) =>
@@ -126,7 +126,7 @@ export function DataDisks({ vm }: { vm: Vm }) {
           <Table label="Data disks" rows={disks.filter(disk => disk.name !== "disk0")} keyOf={disk => disk.name}
             columns={[
               { title: "Disk", cell: disk => <>{disk.name}{!REMARKS[disk.state] && <div><small>/dev/disk/by-id/virtio-{disk.name}</small></div>}</> },
-              { title: "Size", cell: usageOf },
+              { title: "Size", cell: disk => disk.readOnly ? <>{size(disk.sizeBytes)}<small>Read-only</small></> : usageOf(disk) },
               { title: "In backups", cell: disk => <BackupSwitch vm={vm} disk={disk} /> },
               {
                 title: "State", kind: "text",
@@ -134,9 +134,12 @@ export function DataDisks({ vm }: { vm: Vm }) {
               },
             ]}
             actions={disk => disk.state !== "Detaching" && <>
-              <Button needs="setDisk" label={`Resize ${disk.name}`} onClick={() => openDialog(<ResizeDisk vm={vm} disk={disk} />)}>Resize</Button>
-              <Button needs="moveDisk" label={`Move ${disk.name}`}
-                onClick={() => openDialog(<MoveDisk vm={vm} disk={disk} />)}>Move</Button>
+              {!disk.readOnly && <>
+                <Button needs="setDisk" label={`Resize ${disk.name}`}
+                  onClick={() => openDialog(<ResizeDisk vm={vm} disk={disk} />)}>Resize</Button>
+                <Button needs="moveDisk" label={`Move ${disk.name}`}
+                  onClick={() => openDialog(<MoveDisk vm={vm} disk={disk} />)}>Move</Button>
+              </>}
               <Button needs="detachDisk" label={`Detach ${disk.name}`} onClick={() => openDialog(<DetachDisk vm={vm} disk={disk} />)}>Detach</Button>
             </>}
             empty={missing.length === 0 && <Empty title="No data disks">A data disk keeps its data when you detach it, and fits into another VM.</Empty>} />

@@ -1,3 +1,4 @@
+import { useEffect } from "preact/hooks";
 import { useQuery } from "../../api/query";
 import { Select, type Bound } from "../../kit/Form";
 import { size } from "../../kit/format";
@@ -10,7 +11,11 @@ const USUAL = "default";
  * @param otherwise What happens without a choice.
  */
 export function StorageSelect({ node, otherwise, ...field }: Bound<string> & { node: string; otherwise: string }) {
-  const storages = (useQuery("listStorages", {}).value?.storages ?? []).filter(one => !node || one.node === node);
+  const all = useQuery("listStorages", {}).value?.storages, storages = all?.filter(one => !node || one.node === node) ?? [];
+
+  // The user may have chosen the storage before the node.
+  const isLacking = field.value !== "" && storages.length > 0 && storages.every(one => one.name !== field.value);
+  useEffect(() => { if (isLacking) field.onChange(""); });
   if (!field.value && storages.every(one => one.name === USUAL)) return null;
   const free = new Map(storages.map(({ name, space }) => [name, node && space ? ` · ${size(space.freeBytes)} free` : ""]));
   const names = new Set([...free.keys(), field.value].filter(Boolean));

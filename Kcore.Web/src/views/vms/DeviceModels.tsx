@@ -30,12 +30,18 @@ function modelsOf({ spec, nics }: Props["detail"]) {
 
 function ChangeModels({ vm, detail }: Props) {
   const { controller, nics } = modelsOf(detail);
-  const present: Record<string, string> = { controller, ...Object.fromEntries(nics.map((nic, i) => [`nic${i}`, nic.model])) };
+  const { hardware } = detail.spec ?? {}, others = hardware?.disks?.filter(disk => disk.name !== (hardware.bootDisk ?? "disk0")) ?? [];
+  const present: Record<string, string> = {
+    controller, tpm: hardware?.tpm ?? "none", ...Object.fromEntries(nics.map((nic, i) => [`nic${i}`, nic.model])),
+    ...Object.fromEntries(others.map((disk, i) => [`disk${i}`, disk.controller ?? "virtio-blk"])),
+  };
   const { field, changes, isChanged } = useEdit(present, values => values);
 
   async function save() {
     const requests: Schema<"SetVmRequest">[] = [
       ...changes.controller ? [{ controller: changes.controller }] : [],
+      ...changes.tpm ? [{ tpm: changes.tpm }] : [],
+      ...others.map((disk, i) => ({ controller: changes[`disk${i}`], forDisk: disk.name })).filter(request => request.controller),
       ...nics.map((nic, i) => ({ nicModel: changes[`nic${i}`], network: nic.mac })).filter(request => request.nicModel),
     ];
     const warnings: string[] = [];
@@ -48,6 +54,9 @@ function ChangeModels({ vm, detail }: Props) {
       outcome={isOn(vm) && "Shut the VM down first."}>
       <Select label="Controller of the boot disk" options={optionsOf(detail.spec?.hardware ? IMPORTED_CONTROLLERS : CONTROLLERS)}
         hint="The guest boots only if it has the driver. You can change back." {...field("controller")} />
+      {others.map((disk, i) =>
+        <Select key={disk.name} label={`Controller of ${disk.name}`} options={optionsOf(IMPORTED_CONTROLLERS)} {...field(`disk${i}`)} />)}
+      {hardware && <Select label="TPM" options={["none", "tis", "crb"]} hint="The TPM keeps its state." {...field("tpm")} />}
       {nics.map((nic, i) =>
         <Select key={nic.mac} label={`NIC on ${nic.network}`} hint={nic.mac} options={optionsOf(NICS)} {...field(`nic${i}`)} />)}
     </Dialog>

@@ -7,7 +7,7 @@ import type { Schema, Vm } from "../../api/types";
 import { may, user } from "../../api/user";
 import { Button } from "../../kit/Button";
 import { Dialog, openDialog } from "../../kit/Dialog";
-import { Checkbox, MemoryField, Row, Select, SizeField, TextArea, TextField, changesOf, useEdit } from "../../kit/Form";
+import { Checkbox, MemoryField, More, Row, Select, SizeField, TextArea, TextField, changesOf, useEdit } from "../../kit/Form";
 import { count, parseSize, size, sizeOf, sizeText, words } from "../../kit/format";
 import { Card, Columns, Fact, Facts, Time } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
@@ -38,12 +38,13 @@ function ChangeHardware({ vm, detail }: Props) {
   const present = {
     cpu: `${vm.cpu}`, memory: sizeText(vm.memoryBytes), disk: sizeText(vm.diskBytes), restart: detail.restart, after: detail.spec?.after ?? "",
     shutdown: `${shutdownTimeoutOf(detail)}`, cpuType: detail.spec?.cpuType ?? "", bootDisk: detail.spec?.hardware?.bootDisk ?? "disk0",
-    apart: detail.spec?.apart ?? "",
+    apart: detail.spec?.apart ?? "", afterTimeout: `${detail.spec?.afterTimeoutSeconds ?? ""}`, machine: "",
   };
-  const { field, changes, isChanged } = useEdit(present, values => ({
+  const { values: { after }, field, changes, isChanged } = useEdit(present, values => ({
     cpu: Number(values.cpu), memoryBytes: parseSize(values.memory), storageSizeBytes: parseSize(values.disk),
     restart: values.restart, after: values.after, shutdownTimeoutSeconds: Number(values.shutdown),
     cpuType: values.cpuType || "common", bootDisk: values.bootDisk, apart: values.apart,
+    afterTimeoutSeconds: Number(values.afterTimeout) || undefined, machine: values.machine || undefined,
   }));
   const resizes = Boolean(changes.cpu ?? changes.memoryBytes ?? changes.storageSizeBytes);
   return (
@@ -64,9 +65,14 @@ function ChangeHardware({ vm, detail }: Props) {
       <Select label="Start again by itself" options={RESTARTS} {...field("restart")} />
       <TextField label="Start after" placeholder="No other VM" hint="Each start waits until this VM answers a ping." {...field("after")}
         suggestions={vms.value.map(other => other.name).filter(name => name !== vm.name)} />
+      {after && <TextField label="Wait for it at most, in seconds" type="number" min={1} {...field("afterTimeout")} />}
       <TextField {...APART} {...field("apart")} />
       <TextField label="Shutdown timeout in seconds" type="number" min={1} max={1500} required {...field("shutdown")}
         hint="A guest that needs longer is switched off, also when its host shuts down." />
+      <More summary="Machine type">
+        <TextField label="Machine type of QEMU" placeholder="Unchanged" suggestions={["newest"]} hint="It counts from the next start."
+          {...field("machine")} />
+      </More>
     </Dialog>
   );
 }
@@ -159,6 +165,7 @@ export function Hardware({ vm, detail }: Props) {
             <Fact name="vCPU"><Later now={`${now.cpu}`} later={`${vm.cpu}`} />{detail.cpuType && `, ${detail.cpuType}`}</Fact>
             <Fact name="Memory"><Later now={size(now.memoryBytes)} later={size(vm.memoryBytes)} /></Fact>
             <Fact name="Boot disk">{boot && `${sizeOf(boot.usedBytes, boot.sizeBytes)} used${boot.image ? `, from ${boot.image}` : ""}`}</Fact>
+            <Fact name="Storage">{boot && (boot.storageName ?? "default")}</Fact>
             <Fact name="CD drives" action={<>{isos.length > 0 && eject}{edit("the ISO files", () => changeIsos(vm))}</>}>
               {isos.map(iso => shownImage(iso.image)).join(", ") || "Empty"}
             </Fact>

@@ -1,12 +1,13 @@
 import { Check, ChevronRight, Server, ShieldCheck } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { call, each } from "../../api/client";
-import { addressOf, lost, networks, nodes } from "../../api/cluster";
+import { addressOf, lost, networks, nodes, servers } from "../../api/cluster";
 import type { Schema, Vm } from "../../api/types";
 import { may } from "../../api/user";
 import { Badge } from "../../kit/Badge";
+import { Button } from "../../kit/Button";
 import { Dialog, openDialog } from "../../kit/Dialog";
-import { Checkbox, Switch, useForm } from "../../kit/Form";
+import { Checkbox, Select, Switch, useForm } from "../../kit/Form";
 import { listOf, percent } from "../../kit/format";
 import { Card, Link } from "../../kit/Layout";
 import { attempt, notify } from "../../kit/notices";
@@ -68,33 +69,62 @@ const End = ({ node, role, look = "" }: { node?: string; role: string; look?: st
   </div>
 );
 
-/** The switch shows the setting, and the line between the nodes the fact. It is green only if a failover would work now. */
-export function HighAvailability({ vm, copy }: { vm: Vm; copy: Schema<"VmCopyInfo"> | undefined }) {
-  const isWanted = Boolean(copy) || vm.protected !== undefined, obstacle = isWanted ? undefined : obstacleTo(vm.networks ?? []);
-  const tone = copy?.isComplete && !lost.value ? "good" : copy && !copy.reason ? "busy" : isWanted ? "warn" : "quiet", progress = copy?.progress;
-  const word = {
-    good: "In sync", busy: `Copying${progress?.totalBytes ? ` ${percent(progress.doneBytes, progress.totalBytes)}%` : ""}`,
-    warn: "Not protected", quiet: "No replica",
-  }[tone];
-  const state = haStateOf(vm);
-  const obstacleNow = copy?.reason === vm.ha?.cause ? undefined : copy?.reason;
-  const toggle = (
-    <Switch label="High availability" name="protect" value={isWanted} disabled={!may("setVm") || Boolean(obstacle ?? lost.value) || vm.state === "Unknown"}
-      onChange={protect => void attempt(() => setProtection([vm], protect))} />
-  );
+/** The words for each state of the replica: on the line between the nodes, and below the other node. */
+const REPLICAS: Record<string, { line: string; role: string } | undefined> = {
+  Complete: { line: "In sync", role: "Holds the replica" },
+  Syncing: { line: "Copying", role: "Gets the replica" },
+  Outdated: { line: "Not protected", role: "Has no current replica" },
+  TakingOver: { line: "Failing over", role: "Takes the VM over" },
+  Down: { line: "Not protected", role: "Is down" },
+  Unknown: { line: "Unknown", role: "Holds the replica" },
+};
+
+function MoveReplica({ vm }: { vm: Vm }) {
+  const options = servers.value.map(node => node.name).filter(name => name !== vm.node && name !== vm.ha?.peer);
+  const { values, field } = useForm({ copyOn: options[0] ?? "" });
+  const save = async () => notify(`${vm.name} was changed`, (await call("setVm", { name: addressOf(vm) }, values)).warnings);
   return (
-    <Card id="high-availability" title="High availability" icon={ShieldCheck} actions={toggle}>
+    <Dialog title={`Move the replica of ${vm.name}`} submit="Move" onSubmit={save}
+      outcome="The present replica counts until the new one is complete.">
+      <Select label="To" options={options} {...field("copyOn")} />
+    </Dialog>
+  );
+}
+
+/** The switch shows the setting, and the line between the nodes the fact. It is green only if a failover would work now. */
+export function HighAvailability({ vm, detail }: { vm: Vm; detail: Schema<"VmDetail"> | undefined }) {
+  const { ha } = vm, obstacle = ha ? undefined : obstacleTo(vm.networks ?? []), state = haStateOf(vm);
+  const replica = REPLICAS[ha?.replica ?? ""];
+
+  // The details are another answer, which can be older than the list.
+  const copy = detail?.summary.ha?.state === ha?.state && detail?.summary.node === vm.node ? detail.copy : undefined;
+  const isBusy = ha?.replica === "Syncing" || ha?.replica === "TakingOver", progress = copy?.progress;
+  const tone = !ha ? "quiet" : isBusy ? "busy" : vm.protected && ha.replica === "Complete" ? "good" : "warn";
+  const done = progress?.totalBytes && ha?.replica === "Syncing" ? ` ${percent(progress.doneBytes, progress.totalBytes)}%` : "";
+  const word = !ha ? "No replica" : tone === "warn" && ha.replica === "Complete" ? state ?? "" : (replica?.line ?? "Not protected") + done;
+  const obstacleNow = copy?.reason === ha?.cause ? undefined : copy?.reason;
+  const actions = <>
+    {ha?.peer && servers.value.length > 2 && (
+      <Button needs="setVm" kind="link" onClick={() => openDialog(<MoveReplica vm={vm} />)}>Move the replica</Button>
+    )}
+    <Switch label="High availability" name="protect" value={Boolean(ha)}
+      onChange={protect => void attempt(() => setProtection([vm], protect))}
+      disabled={!may("setVm") || Boolean(obstacle ?? lost.value) || vm.state === "Unknown"} />
+  </>;
+  return (
+    <Card id="high-availability" title="High availability" icon={ShieldCheck} actions={actions}>
       <div class="replication">
-        <End node={vm.node} role={vm.state === "Running" ? "Runs the VM" : "Has the VM"} look="owner" />
+        <End node={vm.node} role={{ Running: "Runs the VM", Unknown: "Does not answer" }[vm.state] ?? "Has the VM"} look="owner" />
         <div class={`line ${tone}`}><Badge tone={tone} icon={tone === "good" ? Check : undefined}>{word}</Badge><ChevronRight /></div>
-        <End node={copy?.node} role={copy?.nextNode ? `Holds the replica until ${copy.nextNode} has it` : "Holds the replica"}
-          look={copy?.node ? "" : "absent"} />
+        <End node={ha?.peer} look={ha?.peer && ha.replica !== "Down" ? "" : "absent"}
+          role={copy?.nextNode ? `Holds the replica until ${copy.nextNode} has it` : replica?.role ?? "For a replica"} />
       </div>
-      {state && vm.ha?.cause && <p><b>{state}.</b> First cause: {vm.ha.cause}.</p>}
+      {state && ha?.cause && <p><b>{state}.</b> First cause: {ha.cause}.</p>}
       <p>{{
-        good: `If ${vm.node} fails, ${vm.name} restarts on ${copy?.node} with every flushed write.`,
-        busy: "The VM is protected when its replica is complete.",
-        warn: `The VM would not fail over now${obstacleNow ? `: ${obstacleNow}` : ""}.`,
+        good: `If ${vm.node} fails, ${vm.name} restarts on ${ha?.peer} with every flushed write.`,
+        busy: ha?.replica === "Syncing" ? "The VM is protected when its replica is complete." : `The VM restarts on ${ha?.peer}.`,
+        warn: ha?.state === "Unknown" ? `${vm.node} does not answer.`
+          : `The VM would not fail over now${obstacleNow ? `: ${obstacleNow}` : ""}.`,
         quiet: obstacle ?? `If ${vm.node} fails, ${vm.name} is down until the node returns, or until you restore a backup.`,
       }[tone]}</p>
     </Card>

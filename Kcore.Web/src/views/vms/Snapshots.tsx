@@ -11,6 +11,7 @@ import { listOf, moment, size } from "../../kit/format";
 import { Card, Empty, Time } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { Table } from "../../kit/Table";
+import { isOn } from "./vm";
 
 type Snapshot = Schema<"SnapshotInfo">;
 type Detail = Schema<"VmDetail">;
@@ -22,12 +23,14 @@ export function TakeSnapshot({ vm }: { vm: Vm }) {
     const { snapshot, warnings } = await follow(report, "createSnapshot", { name: addressOf(vm) }, { name: values.name || undefined });
     notify(`The snapshot ${snapshot?.name ?? ""} of ${vm.name} was taken`, [
       ...warnings, ...(snapshot?.omittedDisks ?? []).map(disk => `it leaves the disk ${disk} out`),
+      ...snapshot?.consistency === "crash" ? ["no guest agent has frozen the files, so it has the disks as after a power cut"] : [],
     ]);
   }
 
   return (
     <Dialog title={`Take a snapshot of ${vm.name}`} submit="Take the snapshot" onSubmit={take}>
       <TextField label="Name" placeholder="Chosen from the time" {...field("name")} />
+      {isOn(vm) && <p>If the guest runs no guest agent, the snapshot has its disks as after a power cut.</p>}
     </Dialog>
   );
 }

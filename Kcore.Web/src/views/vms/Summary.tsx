@@ -78,9 +78,9 @@ function Access({ vm, detail }: Props) {
 
 export const Summary = ({ vm, detail }: Props) => (
   <>
-    <Columns><HighAvailability vm={vm} copy={detail?.copy} />{may("getVmLog") && <LastOutput name={addressOf(vm)} />}</Columns>
-    <Columns><Access vm={vm} detail={detail} /><LastBackup name={vm.name} /></Columns>
-    <VmDoctor key={vm.id} name={addressOf(vm)} />
+    <Columns><HighAvailability vm={vm} detail={detail} />{may("getVmLog") && <LastOutput name={addressOf(vm)} />}</Columns>
+    <Columns><Access vm={vm} detail={detail} /><LastBackup vm={vm} /></Columns>
+    <VmDoctor key={[vm.id, vm.state, vm.node, vm.startedAt, JSON.stringify(detail?.spec)].join()} name={addressOf(vm)} />
     {isOn(vm) && <Load node={vm.node} guest={vm.name} capacity={capacityOf(vm)} />}
   </>
 );

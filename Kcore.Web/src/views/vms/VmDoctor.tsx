@@ -7,13 +7,13 @@ import { State } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
 import { RemedyButton } from "../../kit/Failure";
 import { capitalized, inOwnZone } from "../../kit/format";
-import { Card, Fact, Facts, Loaded } from "../../kit/Layout";
+import { Card, Fact, Facts, Loaded, Time } from "../../kit/Layout";
 
-const TITLES: Record<string, string | undefined> = { cpu: "CPU", agent: "Guest agent" };
+const TITLES: Record<string, string | undefined> = { cpu: "CPU", agent: "Guest agent", ipv6: "IPv6", groups: "Firewall groups" };
 
 const sentence = (text: string) => capitalized(inOwnZone(text));
 
-const Diagnosis = ({ checks, verdict }: Schema<"VmDiagnosis">) => (
+const Diagnosis = ({ checks, verdict, checkedAt }: Schema<"VmDiagnosis">) => (
   <Facts>
     {checks.map(check => (
       <Fact key={check.name + check.text} name={TITLES[check.name] ?? capitalized(check.name)} action={<State of={check.result} />}>
@@ -21,10 +21,11 @@ const Diagnosis = ({ checks, verdict }: Schema<"VmDiagnosis">) => (
       </Fact>
     ))}
     <Fact name="Verdict" action={<RemedyButton action={verdict.action} />}><b>{sentence(verdict.text)}</b></Fact>
+    <Fact name="Checked">{checkedAt && <Time of={checkedAt} isExact />}</Fact>
   </Facts>
 );
 
-/** The checks send packets to the guest, so they run only on request. */
+/** The checks send packets to the guest, so they run only on request. The caller changes the key when the VM changes. */
 export function VmDoctor({ name }: { name: string }) {
   const [answer, setAnswer] = useState<Answer<Schema<"VmDiagnosis">>>();
   function check() {

@@ -7,7 +7,7 @@ import type { Schema, Vm } from "../../api/types";
 import { Mark, State, toneOf } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
 import { RemedyButton, Warning } from "../../kit/Failure";
-import { age, inOwnZone, size } from "../../kit/format";
+import { age, inOwnZone, listOf, size } from "../../kit/format";
 import { Empty, Loaded, PageHead, Tabs } from "../../kit/Layout";
 import { Menu, allowed } from "../../kit/Menu";
 import { Progress } from "../../kit/Progress";
@@ -80,6 +80,7 @@ export function VmPage({ name }: { name: string }) {
       <Head vm={vm} detail={detail} />
       <Tabs tabs={TABS.map(title => ({ title, href: hrefOf(title) }))} current={hrefOf(current)} />
       <Trouble vm={vm} />
+      {vm.needsRestart && <Warning><p id="needs-restart">Needs a restart for its new {listOf(vm.needsRestart)}.</p></Warning>}
       {detail?.progress && <Progress of={detail.progress} />}
       {current === "Summary" && <Summary vm={vm} detail={detail} />}
       {current === "Summary" && detail?.warnings.map(text => <Warning key={text}>{text}</Warning>)}

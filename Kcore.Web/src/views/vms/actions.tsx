@@ -14,11 +14,13 @@ import { changeIsos } from "./Hardware";
 import { setProtection } from "./HighAvailability";
 import { MigrateVms } from "./MigrateVms";
 import { TakeSnapshot } from "./Snapshots";
-import { isOff, isOn, type LatestBackup } from "./vm";
+import { isOff, isOn } from "./vm";
 
 const WAYS = {
   stop: { verb: "Shut down", text: "Kcore presses the power button. A guest that is not off after its shutdown timeout is switched off." },
-  restart: { verb: "Restart", text: "The guest shuts down, and starts again. Changes of vCPUs, memory and keys then take effect." },
+  restart: {
+    verb: "Restart", text: "The guest shuts down, and starts again. Changes of vCPUs, memory, addresses and keys then take effect.",
+  },
   force: { verb: "Force off", text: "This is like a power cut: the guest loses what it has not saved." },
 };
 
@@ -59,22 +61,23 @@ export const furtherActions = (vm: Vm): Items => vm.state === "Unknown" ? ending
   ...endings([vm]),
 ];
 
-/** Each VM is backed up by the schedule that has made its latest backup. */
-async function backUp(vms: Vm[], backups: Map<string, LatestBackup>) {
-  const scheduleOf = (vm: Vm) => backups.get(vm.name)?.schedule.name, left = vms.filter(vm => !scheduleOf(vm)).map(vm => vm.name);
+const scheduleOf = (vm: Vm) => vm.backup?.schedules[0];
+
+async function backUp(vms: Vm[]) {
+  const left = vms.filter(vm => !scheduleOf(vm)).map(vm => vm.name);
   for (const name of new Set(vms.flatMap(vm => scheduleOf(vm) ?? []))) {
     await call("runSchedule", { name }, { vms: vms.filter(vm => scheduleOf(vm) === name).map(vm => vm.name) });
   }
   notify(`The backup of ${count(vms.length - left.length, "VM")} has begun`, left.length > 0 ? [`No backup schedule covers ${listOf(left)}.`] : []);
 }
 
-export function bulkActions(vms: Vm[], backups: Map<string, LatestBackup>): Items {
+export function bulkActions(vms: Vm[]): Items {
   const without = vms.filter(vm => vm.protected === undefined), having = vms.filter(vm => vm.protected !== undefined);
   return [
     ...powerActions(vms),
     vms.some(canMigrate) &&
       { label: "Live migration", icon: ArrowRightLeft, needs: "moveVm", run: () => openDialog(<MigrateVms vms={vms.filter(canMigrate)} />) },
-    vms.some(vm => backups.has(vm.name)) && { label: "Back up", icon: Archive, needs: "runSchedule", run: () => backUp(vms, backups) },
+    vms.some(scheduleOf) && { label: "Back up", icon: Archive, needs: "runSchedule", run: () => backUp(vms) },
     without.length > 0 && { label: "Turn on high availability", icon: ShieldCheck, needs: "setVm", run: () => setProtection(without, true) },
     having.length > 0 && { label: "Turn off high availability…", icon: ShieldOff, needs: "setVm", run: () => setProtection(having, false) },
     ...endings(vms),

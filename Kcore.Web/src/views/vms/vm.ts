@@ -1,10 +1,7 @@
 // What the views need to know about a VM.
 
 import type { Schema, Vm } from "../../api/types";
-import { isFuture, size } from "../../kit/format";
-
-/** A backup is recent if it is not older than this. The longest interval of a schedule is a day. */
-const RECENT = 36 * 3600_000;
+import { size } from "../../kit/format";
 
 export type LatestBackup = Schema<"VmBackups"> & { schedule: Schema<"BackupSummary"> };
 
@@ -25,21 +22,9 @@ export const capacityOf = (vm: Vm) => vm.untilRestart ?? vm;
 
 export const sizeLine = ({ cpu, memoryBytes }: Schema<"VmSize">) => `${cpu} vCPU · ${size(memoryBytes)}`;
 
-/** A date in the future comes from a wrong clock, so every other backup is preferred. */
-const rankOf = ({ latest }: LatestBackup) => !latest ? 0 : isFuture(latest) ? 1 : Date.parse(latest);
-
-const allSeries = (schedules: Schema<"BackupSummary">[]) =>
-  schedules.flatMap(schedule => schedule.vms.map((backups): LatestBackup => ({ ...backups, schedule })));
-
-/** Returns the backups of a VM by each schedule. The one with the latest reachable backup comes first. */
+/** Returns the backups of a VM by each schedule. */
 export const seriesOf = (schedules: Schema<"BackupSummary">[], name: string) =>
-  allSeries(schedules).filter(series => series.vm === name).sort((a, b) => rankOf(b) - rankOf(a));
-
-/** Returns for each VM the schedule with its latest reachable backup. */
-export const latestBackups = (schedules: Schema<"BackupSummary">[] = []) =>
-  new Map(allSeries(schedules).sort((a, b) => rankOf(a) - rankOf(b)).map(backups => [backups.vm, backups]));
-
-export const lacksBackup = (backups: LatestBackup | undefined) => !backups || Date.now() - rankOf(backups) > RECENT;
+  schedules.flatMap(schedule => schedule.vms.filter(({ vm }) => vm === name).map((backups): LatestBackup => ({ ...backups, schedule })));
 
 const DISTRIBUTIONS = new Map([["debian", "Debian"], ["ubuntu", "Ubuntu"], ["fedora", "Fedora"], ["rocky", "Rocky Linux"], ["alpine", "Alpine"]]);
 
