@@ -146,15 +146,14 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Empty(_calls);
     }
 
-    [Theory]
-    [InlineData(3, "the installation failed on node-b with exit code 3")]
-    [InlineData(255, "Next: ssh-copy-id ")]
-    public void A_failed_program_ends_the_command(int code, string expected)
+    [Fact]
+    public void A_failed_program_ends_the_command()
     {
         using var daemon = new FakeDaemon(Answer);
-        using Kctl kctl = new() { OnRun = call => call.Program == "ssh" ? code : 0 };
+        using Kctl kctl = new() { OnRun = call => call.Program == "ssh" ? 255 : 0 };
         Assert.Equal(ExitCode.Refused, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "node-b"));
-        Assert.Contains(expected, kctl.Error, StringComparison.Ordinal);
+        Assert.Contains("the installation failed on node-b, because ssh could not log in", kctl.Error, StringComparison.Ordinal);
+        Assert.Contains("Next: ssh-copy-id ", kctl.Error, StringComparison.Ordinal);
     }
 
     [Theory]

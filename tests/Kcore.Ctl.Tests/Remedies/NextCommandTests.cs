@@ -29,7 +29,7 @@ public sealed partial class NextCommandTests
     [
         "7z", "apt-get", "bunzip2", "cat", "df", "docker", "findmnt", "firewall-cmd", "ip", "ip6tables", "iptables", "journalctl", "kcored", "ls", "lscpu",
         "ifup", "mkdir", "mount", "mv", "nft", "nmcli", "ps", "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar",
-        "modprobe", "timedatectl", "tofu", "ufw", "unzip",
+        "modprobe", "ssh-copy-id", "timedatectl", "tofu", "ufw", "unzip",
     ];
 
     /// <summary>Values for interpolations whose place in the command does not accept every word.</summary>
