@@ -1,6 +1,8 @@
 # shellcheck shell=bash
 # Nodes in a LAN change to the mesh, and all their programs then stop for a moment.
 
+declare work
+
 # is_whole NODES: every tenth node sees all others alive, and they answer on direct paths.
 is_whole() {
   local number filter="[.[] | select(.status == \"alive\" and .meshPath.kind == \"direct\" and .meshPath.answers)] | length == $1 - 1"

@@ -2,7 +2,6 @@ using System.Globalization;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Requests;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 
 namespace Kcore.Daemon.Operations.Usage;

@@ -88,8 +88,11 @@ internal sealed class VmSnapshots(
             string? consistency = await copy.TakeAsync(present, snapshot, report, ended);
             Commit(vm, local, snapshot, now);
             ImmutableArray<string> omitted = [.. present.Disks.Where(d => d.IsOmitted && !d.IsLeaving).Select(d => d.Name)];
-            return _snapshots.Describe(snapshot, self.Name)
-                with { OmittedDisks = omitted.IsEmpty ? null : omitted, Consistency = consistency };
+            return _snapshots.Describe(snapshot, self.Name) with
+            {
+                OmittedDisks = omitted.IsEmpty ? null : omitted,
+                Consistency = consistency,
+            };
         }, token);
     }
 
