@@ -13,8 +13,10 @@ namespace Kcore.RealTests.Vms;
 [Collection(OwnHosts.Name)]
 public sealed class FailoverTests(ITestOutputHelper output)
 {
-    private const string IsProtected = "kctl describe vm guarded | grep 'Protected: *yes' || { kctl describe vm guarded; false; }";
     private const string Journal = "journalctl --quiet --lines 60 --unit 'kcore*'";
+
+    /// <summary>On an emulated host, each command takes seconds of the CPU that the transfer of the replica needs.</summary>
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(20);
 
     private readonly long _begun = Stopwatch.GetTimestamp();
 
@@ -69,7 +71,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
         Say($"the guest writes: record {await FlushedAsync(observer)}");
 
         await owner.RunAsync($"kctl set vm guarded --copy-on {replica.Name}");
-        await owner.UntilAsync(IsProtected);
+        await ProtectedAsync(owner);
         Say($"the VM is protected: record {await FlushedAsync(observer)}");
         await owner.RunAsync($"kctl move vm guarded --to {replica.Name}");
         (owner, replica) = (replica, owner);
@@ -77,7 +79,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
         await WritesAsync(observer, 50);
         Assert.Equal(boot, (await ObserveAsync(observer, address))[0]);
         Say($"journal of {owner.Name} before its power cut\n{await owner.RunAsync(Journal)}");
-        await owner.UntilAsync(IsProtected);
+        await ProtectedAsync(owner);
 
         await owner.CutPowerAsync();
 
@@ -92,6 +94,20 @@ public sealed class FailoverTests(ITestOutputHelper output)
         await WritesAsync(observer, 10);
         Assert.InRange(await FlushedAsync(observer), flushed + 1, long.MaxValue);
     }
+
+    /// <summary>The output has each step of the transfer, so that a slow one can be told from one that hangs.</summary>
+    private Task ProtectedAsync(RealHost owner) => Until.SeenAsync(2 * RealHost.Timeout, "the VM is protected", async () =>
+    {
+        string line = await owner.RunAsync("kctl describe vm guarded | grep Protected: | tr -s ' '");
+        Say(line);
+        if (line.StartsWith("Protected: yes", StringComparison.Ordinal))
+        {
+            return null;
+        }
+
+        await Task.Delay(PollInterval);
+        return line;
+    });
 
     private void Say(string text) => output.WriteLine($"{Stopwatch.GetElapsedTime(_begun).TotalSeconds:0} s: {text}");
 }
