@@ -81,10 +81,8 @@ internal static class GroupCommands
         {
             CreateGroupRequest now = Find(session, parsed.Required(name)).Value.Spec;
             string[] joined = parsed.GetValue(members) ?? [], left = parsed.GetValue(gone) ?? [];
-            (bool lifts, bool liftsOutgoing) = (parsed.GetValue(lift), parsed.GetValue(liftOutgoing));
-            now = now with { Allow = lifts ? null : now.Allow, Outgoing = liftsOutgoing ? null : now.Outgoing };
-            if (!lifts && !liftsOutgoing
-                && new[] { members, gone, allow, disallow, outgoing, noOutgoing }.All(o => parsed.GetValue(o) is not { Length: > 0 }))
+            Option[] changes = [members, gone, allow, disallow, outgoing, noOutgoing, lift, liftOutgoing];
+            if (!changes.Any(option => parsed.GetResult(option) is { Implicit: false }))
             {
                 throw CommandFailure.Invalid("nothing to change was given", Remedy.Run("kctl help set group"));
             }
@@ -92,8 +90,8 @@ internal static class GroupCommands
             CreateGroupRequest wanted = now with
             {
                 Members = [.. Without(now.Members ?? [], left, now.Name, "member"), .. joined],
-                Allow = Changed(now.Allow, parsed.GetValue(allow) ?? [], parsed.GetValue(disallow) ?? [], now.Name, "rule"),
-                Outgoing = Changed(now.Outgoing, parsed.GetValue(outgoing) ?? [], parsed.GetValue(noOutgoing) ?? [], now.Name, "outgoing rule"),
+                Allow = Changed(now.Allow, parsed, new RuleOptions(allow, disallow, lift, "rule"), now.Name),
+                Outgoing = Changed(now.Outgoing, parsed, new RuleOptions(outgoing, noOutgoing, liftOutgoing, "outgoing rule"), now.Name),
             };
             return Send(session, wanted, update: true);
         });
@@ -161,8 +159,26 @@ internal static class GroupCommands
     private static Reply<GroupSummary> Find(Session session, string name) =>
         OneOf.Find(session.Client.ListGroups(), Replies.Json.GroupSummary, "group", List, name, g => [g.Name]);
 
-    private static ImmutableArray<string>? Changed(ImmutableArray<string>? present, string[] added, string[] removed, string group, string kind) =>
-        added.Length + removed.Length == 0 ? present : [.. Without(added.Any(IsNobody) ? [] : present ?? [], removed, group, kind), .. Rules(added)];
+    /// <returns>Null if the group does not limit this direction.</returns>
+    private static ImmutableArray<string>? Changed(ImmutableArray<string>? present, ParseResult parsed, RuleOptions options, string group)
+    {
+        string[] added = parsed.GetValue(options.Add) ?? [], removed = parsed.GetValue(options.Remove) ?? [];
+        bool lifts = parsed.GetValue(options.Lift);
+        if (added is [] && removed is [])
+        {
+            return lifts ? null : present;
+        }
+
+        if (lifts)
+        {
+            string other = added is [] ? options.Remove.Name : options.Add.Name;
+            throw CommandFailure.Invalid(
+                $"{options.Lift.Name} removes all rules, so it cannot be combined with {other}", Remedy.ShowGroup(group));
+        }
+
+        ImmutableArray<string> kept = added.Any(IsNobody) ? [] : present ?? [];
+        return [.. Without(kept, removed, group, options.Kind), .. Rules(added)];
+    }
 
     private static ImmutableArray<string> Rules(string[] given) => [.. given.Where(r => !IsNobody(r))];
 
@@ -172,4 +188,7 @@ internal static class GroupCommands
         Array.Find(removed, r => !present.Contains(r)) is { } unknown
             ? throw CommandFailure.Invalid($"firewall group '{group}' has no {kind} {unknown}", Remedy.ShowGroup(group), [.. present])
             : present.Except(removed);
+
+    /// <summary>The options for the rules of one direction.</summary>
+    private sealed record RuleOptions(Option<string[]> Add, Option<string[]> Remove, Option<bool> Lift, string Kind);
 }

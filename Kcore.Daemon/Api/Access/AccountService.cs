@@ -188,21 +188,30 @@ internal sealed class AccountService(LocalNode self, AccountStore store, Catalog
             events.Add(EventTypes.UserExpiryChanged, $"the access of user '{user.Name}' now {end}", self.Id.ToString());
         }
 
+        ImmutableArray<string> lockout = user.ExpiresAt != before.ExpiresAt && IsLastAdminToExpire(user)
+            ? ["no admin can log in after that time; root can still add one with kctl on a host"]
+            : [];
         if (keepsRights)
         {
-            return receipt;
+            return receipt with { Warnings = lockout.IsEmpty ? null : lockout };
         }
 
         events.Add(EventTypes.RoleChanged, $"user '{user.Name}' is now {user.Rights()}, and was {before.Rights()}", self.Id.ToString());
         Account[] tokens = [.. Stored.TokensOf(user.Name)];
         ImmutableArray<string> warnings =
         [
+            .. lockout,
             .. Listed("the tokens of this user have at most these rights", tokens),
             .. store.StillAccepting("the former role"),
             .. tokens is [] ? [] : Lacking(Feature.TokensOfUsers),
         ];
         return receipt with { Warnings = warnings.IsEmpty ? null : warnings };
     }
+
+    private bool IsLastAdminToExpire(Account user) =>
+        user is { Role: Role.Admin, ExpiresAt: not null }
+        && Stored.All.Where(other => other.Name != user.Name && other.Role == Role.Admin && KindOf(other) == AccountKind.User)
+            .All(other => other.ExpiresAt <= user.ExpiresAt);
 
     private IEnumerable<string> Lacking(Feature feature) =>
         catalog.Current.Current.Lacking(feature).Select(node => feature.LackOf(node.Value.Name, node.Value.Version));

@@ -6,6 +6,7 @@ using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms.Commands;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Microsoft.Extensions.Hosting;
@@ -46,9 +47,7 @@ internal sealed class SnapshotEndpoints(
     private TaskPlan RollbackOf(string vm, string snapshot, bool force) => new(
         "rollback",
         vm,
-        locals.Of(locals.Find(vm)).RestoredSnapshot == snapshot
-            ? $"put the restored disks of VM {vm} in place"
-            : $"roll VM {vm} back to snapshot {snapshot}",
+        SnapshotFiles.IsRestored(snapshot) ? $"put the restored disks of VM {vm} in place" : $"roll VM {vm} back to snapshot {snapshot}",
         async (task, token) =>
             task.Keep(new VmProgress { Vm = await snapshots.RollBackAsync(vm, snapshot, force, task.Report, token, daemon.ApplicationStopping) }))
     {

@@ -12,8 +12,15 @@ internal static class AccessChecks
 {
     private const int PortsMax = 5;
 
-    public static IEnumerable<VmCheck> Of(VmEvidence found) =>
-        [.. found.Nics.SelectMany(nic => Ipv6(found.Vm.Name, nic)), Ports(found), Groups(found)];
+    public static IEnumerable<VmCheck> Of(VmEvidence found)
+    {
+        // A guest that does not answer ARP accepts no connection, whether or not its ports are open.
+        bool isUnreachable = found.Nics.Any(answer =>
+            answer.Expected is not null && !answer.Expected.Equals(answer.Used)
+            && found.Ports.Any(trial => !trial.Accepts && trial.Port.Network == answer.Nic.Network));
+        VmCheck[] ports = isUnreachable ? [] : [Ports(found)];
+        return [.. found.Nics.SelectMany(nic => Ipv6(found.Vm.Name, nic)), .. ports, Groups(found)];
+    }
 
     private static IEnumerable<VmCheck> Ipv6(string vm, NicAnswer answer)
     {

@@ -159,7 +159,9 @@ internal static class VmCheckRules
     {
         double? part = found.Usage?.CpuWait / (found.Usage?.Processors ?? 1);
         string text = Text($"the vCPUs wait for a CPU of the host {part * 100:0} % of the time");
-        double? busy = found.Usage?.Cpu / (found.Usage?.Processors ?? 1);
+
+        // A vCPU that waits for the host has work too.
+        double? busy = (found.Usage?.Cpu / (found.Usage?.Processors ?? 1)) + (part ?? 0);
         return part switch
         {
             null or < CpuWaitMax when busy >= UsedUp =>

@@ -41,6 +41,8 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, Timeline
             catalog.Current.Current.Surveyed, path, ApiJson.Default.EventReport, _ => Task.FromResult(own), caller, token);
         IEnumerable<EventInfo> all = replies.SelectMany(r => r.Answer?.Events ?? []).Concat((await kept).Events.Where(query.Matches));
         EventInfo[] merged = [.. Merge(all.DistinctBy(TimelineEvents.IdOf))];
+        DateTimeOffset endOfPreviousVm = ReusedNames.EndOfPrevious(query.Vm, merged);
+        merged = [.. merged.Where(e => e.Time > endOfPreviousVm)];
         IEnumerable<EventInfo> shown = context.Flag("brief") ? WithoutSteps(merged) : merged;
         return new EventReport([.. shown.TakeLast(limit)], [.. replies.Select(r => r.Failure).OfType<string>()]);
     }

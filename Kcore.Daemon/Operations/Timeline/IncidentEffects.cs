@@ -39,7 +39,41 @@ internal static class IncidentEffects
     private static readonly string[] OfVms =
         [$"{FindingKinds.DiskFailing}", $"{FindingKinds.VmNotRunning}", $"{FindingKinds.BackupFailed}"];
 
-    public static bool Explains(RecordedIncident incident, EventInfo e)
+    /// <summary>The next start of a VM follows from the last of these.</summary>
+    private static readonly EventType[] OfPower =
+        [VmCreated, VmStarted, VmStopped, VmKilled, VmCrashed, VmFailed, VmFenced, VmTakenOver, VmRolledBack, VmRestored];
+
+    /// <summary>Pairs each event with the last one before it that has created, started or ended its VM.</summary>
+    /// <param name="events">Oldest first.</param>
+    public static IEnumerable<(EventInfo Event, EventInfo? Previous)> WithPrevious(IEnumerable<EventInfo> events)
+    {
+        Dictionary<string, EventInfo> last = [];
+        foreach (EventInfo e in events)
+        {
+            string vm = e.Detail("vm") ?? "";
+            yield return (e, last.GetValueOrDefault(vm));
+            if (OfPower.Any(type => type.Name == e.Type))
+            {
+                last[vm] = e;
+            }
+        }
+    }
+
+    /// <param name="previous">From <see cref="WithPrevious"/>.</param>
+    public static bool Explains(RecordedIncident incident, EventInfo e, EventInfo? previous)
+    {
+        if (e.Type != nameof(VmStarted) || incident.IsPlanned || previous is null || previous.Time < incident.Since)
+        {
+            return Covers(incident, e);
+        }
+
+        // The VM has run again since the incident began, or something else has ended it.
+        bool hasOtherCause = previous.Type == nameof(VmStarted) || !Covers(incident, previous);
+        return !hasOtherCause && Covers(incident, e);
+    }
+
+    /// <summary>Whether the incident can cause an event of this type, at this time and for its VM or node.</summary>
+    public static bool Covers(RecordedIncident incident, EventInfo e)
     {
         bool isDuring = e.Time >= incident.Since - Delay && !(e.Time > incident.Until + AftermathFor(e));
         bool isNear = incident.IsPlanned || e.Time <= incident.Since + Aftermath || e.Time >= incident.Until - Aftermath;

@@ -30,7 +30,7 @@ internal static class PowerCuts
             cut.Add(outage);
         }
 
-        return cuts.Where(cut => cut.Count > 1 || !recorded.Any(loss => IncidentEffects.Explains(loss, cut[0].Start))).Select(IncidentOf);
+        return cuts.Where(cut => cut.Count > 1 || !recorded.Any(loss => IncidentEffects.Covers(loss, cut[0].Start))).Select(IncidentOf);
     }
 
     private static IEnumerable<Outage> OutagesIn(IEnumerable<EventInfo> events) =>

@@ -17,11 +17,16 @@ internal static class TimelineFold
     {
         RecordedIncident[] recorded = [.. RecordedIncident.In(events)];
         List<RecordedIncident> incidents = Joined([.. recorded.Concat(PowerCuts.In(events, recorded)).OrderBy(one => one.Since)]);
-        ILookup<int, EventInfo> caused = events.Where(e => e.Detail(RecordedIncident.IdKey) is null && query.Matches(e))
-            .Select(WithNodeName).ToLookup(e => incidents.FindLastIndex(incident => IncidentEffects.Explains(incident, e)));
+        DateTimeOffset endOfPreviousVm = ReusedNames.EndOfPrevious(query.Vm, events);
+        ILookup<int, EventInfo> caused = IncidentEffects.WithPrevious(events)
+            .Where(step => step.Event.Detail(RecordedIncident.IdKey) is null && query.Matches(step.Event))
+            .Where(step => step.Event.Time > endOfPreviousVm)
+            .ToLookup(
+                step => incidents.FindLastIndex(incident => IncidentEffects.Explains(incident, step.Event, step.Previous)),
+                step => WithNodeName(step.Event));
         IEnumerable<TimelineEntry> folded =
             from item in incidents.Index()
-            where caused.Contains(item.Index) || query.Matches(item.Item)
+            where caused.Contains(item.Index) || (query.Matches(item.Item) && item.Item.Since > endOfPreviousVm)
             select EntryOf(item.Item, [.. caused[item.Index]]);
         return folded.Concat(caused[-1].Select(e => new TimelineEntry(e))).OrderBy(entry => entry.Event.Time);
     }

@@ -51,7 +51,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
 
         async Task<string?> ReceiveAsync(LocalVm local, CancellationToken ended)
         {
-            SnapshotFiles snapshot = SnapshotFiles.New(directories.Of(vm), "restored-", time.GetUtcNow());
+            SnapshotFiles snapshot = SnapshotFiles.New(directories.Of(vm), SnapshotFiles.Restored, time.GetUtcNow());
             ImmutableArray<Disk> files = keepAs is null ? CreateSnapshot(vm, snapshot, disks) : [CreateLoose(vm, disks[0])];
             DiskSpace.Check(files.Zip(disks, (file, disk) => (file.Folder, disk.DataBytes)), "the restored data", isForGuests: true);
             var transfer = new Transfer(disks.Zip(files).ToImmutableDictionary(p => p.First.Name, p => p.Second.Pending), result.Task, ended);
@@ -74,7 +74,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
 
             Unpack(uefiVariables, snapshot.Firmware.Variables);
             Unpack(transfer.Tpm.Task.IsCompleted ? await transfer.Tpm.Task : [], snapshot.Firmware.Tpm);
-            snapshots.Commit(vm, local, snapshot, time.GetUtcNow(), isRestored: true);
+            snapshots.Commit(vm, local, snapshot, time.GetUtcNow());
             return snapshot.Name;
         }
     }

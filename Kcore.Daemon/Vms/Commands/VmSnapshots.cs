@@ -97,13 +97,15 @@ internal sealed class VmSnapshots(
     }
 
     /// <summary>Gives the flushed files of a snapshot their final name. Call this within <see cref="AloneAsync"/>.</summary>
-    public void Commit(VmRecord vm, LocalVm local, SnapshotFiles snapshot, DateTimeOffset date, bool isRestored = false)
+    public void Commit(VmRecord vm, LocalVm local, SnapshotFiles snapshot, DateTimeOffset date)
     {
         SnapshotFiles.Date(snapshot.Unfinished, date);
         Change(vm, () => Host.Files.Move(snapshot.Unfinished, snapshot.Disk));
         Host.Files.FlushDirectory(snapshot.Vm.Directory);
-        local.RestoredSnapshot = isRestored ? snapshot.Name : local.RestoredSnapshot;
-        local.Event(EventTypes.VmSnapshotCreated, $" has a new snapshot {snapshot.Name}{(isRestored ? ", restored from a backup" : "")}");
+        if (!SnapshotFiles.IsRestored(snapshot.Name))
+        {
+            local.Event(EventTypes.VmSnapshotCreated, $" has a new snapshot {snapshot.Name}");
+        }
     }
 
     public async Task DeleteAsync(string name, string snapshot, CancellationToken token)
@@ -127,7 +129,12 @@ internal sealed class VmSnapshots(
             // With another name it is no snapshot any more, and the rest is deleted in any case.
             DiskRules.Demand(DiskWarrant.Named, label: null, wasStarted: true, found.Disk);
             Change(vm, () => Host.Files.Move(found.Disk, found.Unfinished));
-            local.Event(EventTypes.VmSnapshotDeleted, $" no longer has the snapshot {snapshot}");
+            bool endsRestore = SnapshotFiles.IsRestored(snapshot) && local.RollbackTarget == snapshot;
+            if (!endsRestore)
+            {
+                local.Event(EventTypes.VmSnapshotDeleted, $" no longer has the snapshot {snapshot}");
+            }
+
             return Task.FromResult(true);
         }, token);
     }
@@ -159,7 +166,8 @@ internal sealed class VmSnapshots(
                 : [$"disk '{VmDisk.Boot}' was lost, so it is empty in the snapshot of the previous state"];
             await nextStart.CheckAsync(present, getsOtherDisks: true, ended);
             await copy.PrepareRollbackAsync(wanted, disks.Next, report, ended);
-            SnapshotFiles kept = SnapshotFiles.New(files, "before-rollback-", time.GetUtcNow());
+            string prefix = SnapshotFiles.IsRestored(snapshot) ? SnapshotFiles.BeforeRestore : SnapshotFiles.BeforeRollback;
+            SnapshotFiles kept = SnapshotFiles.New(files, prefix, time.GetUtcNow());
             if (!dataDisks.IsEmpty)
             {
                 // A disk whose file is lost returns, too. A short one is kept with the size that it has.

@@ -13,6 +13,9 @@ namespace Kcore.Daemon.Vms.Files;
 /// </summary>
 internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
 {
+    /// <summary>Prefixes for <see cref="New"/>: the disks from a backup, and those that a restore or a rollback has replaced.</summary>
+    public const string Restored = "restored-", BeforeRestore = "before-restore-", BeforeRollback = "before-rollback-";
+
     private const int NameMax = 63;
 
     public string Disk => Path.Combine(Vm.Directory, $"snapshot-{Name}.raw");
@@ -37,6 +40,9 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
         string name = prefix + now.UtcDateTime.ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture);
         return Enumerable.Range(1, int.MaxValue).Select(i => new SnapshotFiles(vm, i == 1 ? name : $"{name}-{i}")).First(s => !Host.Files.Exists(s.Disk));
     }
+
+    /// <summary>Whether a restore has made a snapshot of this name. A rollback to it ends that restore.</summary>
+    public static bool IsRestored(string name) => RestoredName().IsMatch(name);
 
     /// <summary>Returns a snapshot of this name in other directories. From the second one on, the name ends with the number.</summary>
     public SnapshotFiles Numbered(VmFiles vm, int number)
@@ -73,4 +79,7 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
 
     [GeneratedRegex(@"^snapshot-(?<name>[0-9A-Za-z_-]{1,63})\z", RegexOptions.ExplicitCapture, Timeout.Infinite)]
     private static partial Regex DiskName();
+
+    [GeneratedRegex("^" + Restored + "[0-9]{8}T[0-9]{6}Z")]
+    private static partial Regex RestoredName();
 }

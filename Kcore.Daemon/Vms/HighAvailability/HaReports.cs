@@ -18,9 +18,19 @@ internal static class HaReports
         }
 
         ProtectionFact? row = now.View.Protections.GetValueOrDefault(vm.Fact.Id);
-        NodeId? peer = row is not { Ending: ReplicationEnd.None } ? null : row.Owner == vm.Node ? row.Copy : row.Owner;
+        NodeId? peer = null;
+        if (row is { Ending: ReplicationEnd.None })
+        {
+            peer = row.Owner == vm.Node ? row.Copy : row.Owner;
+        }
+
+        if (isHeard)
+        {
+            return Of(vm.Fact.HaState, vm.Fact.HaCause, peer, now);
+        }
+
         HaStatus silent = HaStates.OfSilent(vm.Node, row);
-        return isHeard ? Of(vm.Fact.HaState, vm.Fact.HaCause, peer, now) : Of(silent.State, silent.Cause?.Text, peer, now);
+        return Of(silent.State, silent.Cause?.Text, peer, now);
     }
 
     /// <param name="peer">The node of the replica. Null until Kcore has chosen one.</param>

@@ -45,8 +45,13 @@ internal static class UploadKinds
             return (format == DiskFormat.Raw ? Iso : Disk, format);
         }
 
-        // A raw disk may begin with any bytes, but it consists of sectors.
         DiskFormats.CheckNotText(head, name);
+        if (size < IsoFile.HeadBytes && name.EndsWith(".iso", StringComparison.OrdinalIgnoreCase))
+        {
+            throw DiskFormats.Damaged(name, $"the file has {size} bytes, and an ISO file has at least {IsoFile.HeadBytes}");
+        }
+
+        // A raw disk may begin with any bytes, but it consists of sectors.
         return size % Sector == 0 ? (Disk, format) : throw Errors.Invalid(
             $"{name} is no ISO file, disk image, OVA file or backup of Proxmox",
             $"the formats of disk images are {DiskFormats.Known}, also compressed with gzip, xz or zstd");

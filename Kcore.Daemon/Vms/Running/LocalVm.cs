@@ -56,9 +56,6 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
     /// <summary>The snapshot of the latest roll back, for its event. Null if the daemon has restarted since the request.</summary>
     public string? RollbackTarget { get; set; }
 
-    /// <summary>The last snapshot that was received from a backup. A roll back to it is a restore.</summary>
-    public string? RestoredSnapshot { get; set; }
-
     /// <summary>Notes the end of a hypervisor, which begins the next step at once.</summary>
     public ProcessEnds Ends { get; } = new();
 

@@ -51,7 +51,7 @@ internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRun
             }
             : v);
         string target = local.RollbackTarget is null ? "a snapshot" : $"snapshot {local.RollbackTarget}";
-        bool isRestore = local.RollbackTarget is not null && local.RollbackTarget == local.RestoredSnapshot;
+        bool isRestore = before.Name.StartsWith(SnapshotFiles.BeforeRestore, StringComparison.Ordinal);
         string[] facts =
         [
             isRestore ? " was restored from a backup" : $" was rolled back to {target}",

@@ -15,10 +15,13 @@ export const Command = ({ text }: { text: string }) => <span class="command"><co
 const Condition = ({ of }: { of: Action | undefined }) => of?.condition ? <p>If {of.condition} (cannot be undone):</p> : null;
 
 /** The button for an action. Without one, it shows the command. */
-export function RemedyButton({ action, isPrimary }: { action: Action | undefined; isPrimary?: boolean }) {
+interface RemedyProps { action: Action | undefined; isPrimary?: boolean; onDone?: () => void }
+
+export function RemedyButton({ action, isPrimary, onDone }: RemedyProps) {
   if (!action) return null;
   const remedy = remedyOf(action), kind = isPrimary && !action.condition ? "primary" : undefined;
-  const step = remedy ? <Button kind={kind} onClick={remedy.run}>{remedy.label}</Button> : <Command text={action.command} />;
+  const run = async () => { await remedy?.run(); onDone?.(); };
+  const step = remedy ? <Button kind={kind} onClick={run}>{remedy.label}</Button> : <Command text={action.command} />;
   return action.condition ? <div><Condition of={action} />{step}</div> : step;
 }
 

@@ -110,11 +110,13 @@ interface ListProps<Row> extends TableProps<Row> {
   placeholder?: string;
   /** Parts of the list with a button each, after "All". */
   segments?: { value: string; title: string; has: (row: Row) => boolean }[];
-  /** Further filters, each with a menu of its values. */
-  filters?: { name: string; title: string; valuesOf: (row: Row) => string[] }[];
+  /** Further filters, each with a menu of its values. The menu also has the `further` ones, which no row may have. */
+  filters?: { name: string; title: string; valuesOf: (row: Row) => string[]; further?: string[] }[];
   /** Lets the user select rows, and returns the actions for them. */
   bulk?: (chosen: Row[]) => Items;
 }
+
+const choicesOf = (values: string[]) => [...new Set(values)].filter(Boolean).sort(compare);
 
 /** A list of any length with filters, an order and a selection. The address of the view keeps filters and order. */
 export function List<Row>({ id, placeholder = "Filter", segments = [], filters = [], bulk, ...table }: ListProps<Row>) {
@@ -164,9 +166,9 @@ export function List<Row>({ id, placeholder = "Filter", segments = [], filters =
             options={[{ value: "", title: "All", count: rows.length }, ...segments.map(s => ({ ...s, count: rows.filter(s.has).length }))]} />
         )}
         <div class="buttons">
-          {wanted.map(({ name, title, value, valuesOf }) => (
+          {wanted.map(({ name, title, value, valuesOf, further = [] }) => (
             <select key={name} aria-label={title} value={value} onChange={event => setQuery(`${id}-${name}`, event.currentTarget.value)}>
-              <Options of={[{ value: "", label: title }, ...[...new Set([...rows.flatMap(valuesOf), value])].filter(Boolean).sort(compare)]} />
+              <Options of={[{ value: "", label: title }, ...choicesOf([...rows.flatMap(valuesOf), ...further, value])]} />
             </select>
           ))}
           <select class="phone" aria-label="Sort by" value={sorter?.title} onChange={event => setQuery(`${id}-by`, event.currentTarget.value)}>

@@ -5,9 +5,13 @@ const FIELDS: Record<string, string | undefined> = {
   "cpus": "cpu", "gateway-ip": "gateway", "internal-netmask": "gateway", "ssh-key": "keys", "sha256": "checksum", "vlan-id": "vlan",
   "target-node": "node", "iso": "image", "member": "members", "allow": "rules", "label": "labels", "vm": "vms", "expires": "days",
   "allow-spoofing": "spoofing", "shutdown-timeout": "shutdown", "password-file": "copySecret", "share-password-file": "sharePassword",
+  "gatewayIp": "gateway", "sshKeys": "keys",
 };
 
 const FLAG = /(?<![\w-])--([a-z][a-z\d-]*)/g;
+
+/** The checks of single values begin with the flag or the field of the API, as in "gateway-ip is not an IPv4 address". */
+const SUBJECT = /^([a-z][a-zA-Z\d-]*)(?= is | must |, line |: )/;
 
 function labelOf(form: HTMLFormElement, flag: string) {
   const names = [flag.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()), FIELDS[flag] ?? ""];
@@ -18,11 +22,13 @@ function labelOf(form: HTMLFormElement, flag: string) {
 }
 
 /** Replaces each flag by the label of its field. A text with a command stays as it is. */
-export const withLabels = (text: string, form: HTMLFormElement) => text.includes("kctl ") ? text
-  : text.replace(FLAG, (whole, flag: string) => {
+export function withLabels(text: string, form: HTMLFormElement) {
+  const labelled = (whole: string, flag: string) => {
     const label = labelOf(form, flag);
     return label ? `“${label}”` : whole;
-  });
+  };
+  return text.includes("kctl ") ? text : text.replace(SUBJECT, labelled).replace(FLAG, labelled);
+}
 
 /** True for advice about a flag that the form has no field for. */
 export const needsKctl = (text: string) => !text.includes("kctl ") && text.search(FLAG) >= 0;

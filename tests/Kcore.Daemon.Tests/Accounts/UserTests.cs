@@ -59,6 +59,17 @@ public sealed class UserTests
     }
 
     [Fact]
+    public async Task The_expiry_of_the_last_admin_has_a_warning()
+    {
+        await using VmBench bench = await StartAsync();
+        await bench.RunAsync("create user anna --role admin");
+        Assert.Contains("no admin can log in", (await bench.RunAsync("set user anna --expires 30d")).Stdout, StringComparison.Ordinal);
+
+        await bench.RunAsync("create user ben --role admin");
+        Assert.DoesNotContain("no admin", (await bench.RunAsync("set user anna --expires 20d")).Stdout, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task With_a_required_second_factor_a_user_without_one_can_only_set_it_up()
     {
         const string Vms = "GET /v1/vms", Settings = "POST /v1/cluster/settings";

@@ -32,6 +32,8 @@ public sealed class GroupEffectsTests
         }
 
         Assert.Equal("Payroll", (string?)(await root.SendAsync($"GET {Routes.Groups}?guest=payroll")).Json[0]!["memberAs"]![0]);
+        string refusal = (await bench.TryAsync("set group db --lift-allow --allow any:22")).Stderr;
+        Assert.Contains("cannot be combined with --allow", refusal, StringComparison.Ordinal);
         await bench.RunAsync("set group db --lift-allow");
         Assert.Null((await root.SendAsync($"GET {Routes.Groups}/db")).Json["spec"]!["allow"]);
     }

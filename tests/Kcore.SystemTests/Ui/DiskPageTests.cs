@@ -12,9 +12,9 @@ public sealed class DiskPageTests : PageTest
         await OpenAsync("vms/web-01/hardware");
         await Page.SeesAsync("virtio-data 1 of 100 GiB used On Attached", "#disks");
         await Page.PressAsync("Attach a disk");
-        await Page.FillAsync(("name", "more"), ("size", "1.5"), ("storage", "fast"));
+        await Page.FillAsync(("name", "more"), ("size", "1.5"), ("storage", "nas"));
         await Page.FinishAsync("Attach");
-        await Cluster.ChangedAsync($"POST {Disks}", """{"name":"more","sizeBytes":1610612736,"storageName":"fast"}""");
+        await Cluster.ChangedAsync($"POST {Disks}", """{"name":"more","sizeBytes":1610612736,"storageName":"nas"}""");
 
         // A detached disk has a size and a place already.
         await Page.PressAsync("Attach a disk");

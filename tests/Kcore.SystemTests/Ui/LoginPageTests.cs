@@ -55,6 +55,10 @@ public sealed class LoginPageTests(ITestOutputHelper output)
         await page.FillAsync(("totp", await app.NextAsync()));
         await page.PressAsync("Log in");
         await page.SeesAsync("Choose a password", "h1");
+
+        // A reload must not skip this step, because the login could then set a password without the old one.
+        await page.VisitAsync((string)page.Run("return location.href")!);
+        await page.SeesAsync("Choose a password", "h1");
     });
 
     [Trait("Category", "slow")]

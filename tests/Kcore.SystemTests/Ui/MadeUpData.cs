@@ -323,6 +323,8 @@ internal static class MadeUpData
             Missing = _none,
             Entries = (object[])[new { Event = EventOf(3, "node node-b is dead", new { }), Incident = incident }, new { Event = change }],
         });
+        object old = new { Event = EventOf(900, "VM git was created", new { Vm = "git" }) };
+        cluster.Answer($"{Routes.Timeline}?limit=500&vm=git", new { Missing = _none, Entries = (object[])[old] });
 
         static object EventOf(double hoursAgo, string message, object details) =>
             new { Sequence = 1, Time = Ago(hoursAgo), Type = "Any", Reporter = "node-a", Message = message, Details = details };

@@ -257,6 +257,10 @@ public sealed class PageTests : PageTest
         await Page.SeesAsync("Node node-b is dead Ended after 30 min 2 consequences", "tbody");
         Page.Run("document.querySelector('.timeline-incident summary').click()");
         await Page.SeesAsync("VM web-01 has failed over", "details[open]");
+
+        // The daemon finds entries of a VM that are older than the unfiltered ones.
+        await Page.GoAsync("timeline?timeline-vm=git");
+        await Page.SeesAsync("VM git was created", "tbody");
     }
 
     [Fact]

@@ -44,7 +44,7 @@ function columnsOf(events: Event[]): Column<Event>[] {
   }
 
   return [
-    { title: "Time", order: event => -Date.parse(event.time), cell: event => <Time of={event.time} /> },
+    { title: "Time", order: event => -Date.parse(event.time), cell: event => <Time of={event.time} isExact /> },
     { title: "Event", kind: "text", value: event => `${event.message} ${event.type}`, cell: message },
     { title: "Node", value: placeOf },
     { title: "User", value: actorOf },

@@ -13,7 +13,7 @@ import { SectionTitle } from "../sections";
 export const taskText = ({ text, step, state }: Task) => wordOf(text) + (step && state === "running" ? `: ${step}` : "");
 
 const COLUMNS: Column<Task>[] = [
-  { title: "Started", order: task => -Date.parse(task.startedAt), cell: task => <Time of={task.startedAt} /> },
+  { title: "Started", order: task => -Date.parse(task.startedAt), cell: task => <Time of={task.startedAt} isExact /> },
   {
     title: "Task", kind: "text", value: task => `${task.text} ${task.kind}`,
     cell: task => <>
@@ -25,7 +25,7 @@ const COLUMNS: Column<Task>[] = [
   { title: "State", value: task => task.state, cell: task => <State of={task.state} /> },
   { title: "Node", value: task => task.node, cell: task => <Link page="nodes" name={task.node} /> },
   { title: "User", value: task => task.user },
-  { title: "Ended", value: task => task.endedAt, cell: task => task.endedAt && <Time of={task.endedAt} /> },
+  { title: "Ended", value: task => task.endedAt, cell: task => task.endedAt && <Time of={task.endedAt} isExact /> },
 ];
 
 const SEGMENTS = ["running", "failed"].map(state => ({ value: state, title: wordOf(state), has: (task: Task) => task.state === state }));

@@ -1,9 +1,11 @@
 import { Activity, Wrench } from "lucide-preact";
+import { vms } from "../../api/cluster";
 import { useQuery } from "../../api/query";
 import type { Schema } from "../../api/types";
 import { Badge } from "../../kit/Badge";
 import { age, capitalized, count, duration, inOwnZone } from "../../kit/format";
 import { Empty, Incomplete, Loaded, Time } from "../../kit/Layout";
+import { query } from "../../kit/route";
 import { List, type Column } from "../../kit/Table";
 import { SectionTitle } from "../sections";
 import { actorOf } from "./Events";
@@ -51,19 +53,28 @@ const COLUMNS: Column<Entry>[] = [
   { title: "User", value: ({ event }) => actorOf(event) },
 ];
 
-const FILTERS = [
-  { name: "vm", title: "VM", valuesOf: vmsOf },
-  { name: "user", title: "User", valuesOf: ({ event: { details } }: Entry) => [details.login ?? details.user ?? []].flat() },
-];
+const usersOf = ({ event: { details } }: Entry) => [details.login ?? details.user ?? []].flat();
+
+const LIMIT = "500";
 
 export function Timeline() {
-  const answer = useQuery("getTimeline", { limit: "500" });
+  const vm = query.value.get("timeline-vm") || undefined, user = query.value.get("timeline-user") || undefined;
+  const answer = useQuery("getTimeline", { limit: LIMIT });
+
+  // The daemon filters before its limit. The other entries stay in the list, because they fill its menus.
+  const selected = useQuery("getTimeline", vm || user ? { limit: LIMIT, vm, user } : null).value?.entries;
+  const isSelected = (entry: Entry) => (!vm || vmsOf(entry).includes(vm)) && (!user || usersOf(entry).includes(user));
+  const rowsOf = (entries: Entry[]) => selected ? [...selected.filter(isSelected), ...entries.filter(one => !isSelected(one))] : entries;
+  const filters = [
+    { name: "vm", title: "VM", valuesOf: vmsOf, further: vms.value.map(({ name }) => name) },
+    { name: "user", title: "User", valuesOf: usersOf },
+  ];
   return (
     <>
       <SectionTitle />
       <Loaded answer={answer}>{({ entries, missing }) => <>
         <Incomplete missing={missing} />
-        <List id="timeline" label="Timeline" columns={COLUMNS} rows={entries} keyOf={entry => keyOf(entry.event)} filters={FILTERS}
+        <List id="timeline" label="Timeline" columns={COLUMNS} rows={rowsOf(entries)} keyOf={entry => keyOf(entry.event)} filters={filters}
           empty={<Empty icon={Activity} title="Nothing has happened yet" />} />
       </>}</Loaded>
     </>

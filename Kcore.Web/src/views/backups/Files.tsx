@@ -82,6 +82,7 @@ function Files({ schedule, vm, backup }: Props) {
   const options = value?.fileSystems.map(({ device, type }) => ({ value: device, label: `${device} (${type})` })) ?? [];
   const [failure, setFailure] = useState<Error>(), alert = useRef<HTMLDivElement>(null);
   useEffect(() => { if (failure) alert.current?.scrollIntoView({ block: "nearest" }); }, [failure]);
+  useEffect(() => setFailure(undefined), [path, filesystem]);
 
   // A download goes on after the dialog was closed.
   const fail = (cause: Error | undefined) => alert.current?.isConnected ? setFailure(cause) : notifyError(cause);

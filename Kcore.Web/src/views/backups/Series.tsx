@@ -30,8 +30,10 @@ const Reason = ({ what, of }: { what: string; of: Schema<"BackupFailure"> | unde
   </small>
 );
 
-export const Failures = ({ of }: { of: Series }) => <>
-  <Reason what="The backup" of={of.failure} /><Reason what="The offsite copy" of={of.copyFailure} />
+/** @param by The schedule, if the reader could not tell which one is meant. */
+export const Failures = ({ of, by }: { of: Series; by?: string }) => <>
+  <Reason what={by ? `The backup by “${by}”` : "The backup"} of={of.failure} />
+  <Reason what={by ? `The offsite copy of “${by}”` : "The offsite copy"} of={of.copyFailure} />
   {of.unreachable && <small class="backup-failure">No live node finds the backup of {momentInText(of.unreachable)}.</small>}
 </>;
 

@@ -107,7 +107,8 @@ export function LastBackup({ vm: { name, backup } }: { vm: Vm }) {
   const { schedules, failing, isRecent, latest, latestBy, next } = backup;
   const isAtRisk = !isRecent || failing.length > 0 || schedules.length === 0;
   const seriesBy = (schedule: string | undefined) => all.find(series => series.schedule.name === schedule);
-  const stored = seriesBy(latestBy), scheduled = seriesBy(schedules[0]), marked = stored ?? scheduled;
+  const toRun = schedules.find(schedule => failing.includes(schedule)) ?? schedules[0];
+  const stored = seriesBy(latestBy), scheduled = seriesBy(toRun), marked = stored ?? scheduled;
   const note = all.some(series => series.state === "Running") ? "Backing up now by" : "Backup schedule";
   return (
     <Card id="last-backup" title="Last backup" icon={Archive}
@@ -120,9 +121,10 @@ export function LastBackup({ vm: { name, backup } }: { vm: Vm }) {
         </div>
         {schedules.length === 0 ? <AddSchedule /> : scheduled && <BackUpButton schedule={scheduled.schedule.name} series={scheduled} />}
       </div>
-      {all.map(series => <Failures key={series.schedule.name} of={series} />)}
+      {all.map(series =>
+        <Failures key={series.schedule.name} of={series} by={all.length > 1 ? series.schedule.name : ""} />)}
       {marked && <Marks of={marked} />}
-      {next && <small>Next: {moment(next)}</small>}
+      {next && <div><small>Next: {moment(next)}</small></div>}
     </Card>
   );
 }

@@ -85,9 +85,9 @@ export function admit(account: Account) {
   addEventListener("unauthenticated", () => location.reload(), { once: true });
 }
 
-function proceed(account: Account | undefined, isFromLink = false) {
+function proceed(account: Account | undefined) {
   if (!account) step.value = { kind: "form", note: token() ? "Your login has expired or was revoked." : undefined };
-  else if (account.hasPassword === false || isFromLink) step.value = { kind: "password", account };
+  else if (account.hasPassword === false || account.mayResetPassword) step.value = { kind: "password", account };
   else admit(account);
 }
 
@@ -98,7 +98,7 @@ async function followLink(code: string, present?: Account) {
   const reply = await answerOf(() => call("logIn", {}, { code }), refusal => { refused = refusal; });
   if (reply) {
     keepToken(reply.token);
-    return proceed(await identify(), true);
+    return proceed(await identify());
   }
   if (needsTotp(refused)) {
     step.value = { kind: "totp", request: { code } };
@@ -137,7 +137,7 @@ export async function enter() {
 export async function logIn(request: Schema<"LoginRequest">) {
   try {
     keepToken((await call("logIn", {}, request)).token);
-    proceed(await identify(), request.code !== undefined);
+    proceed(await identify());
   } catch (error) {
     if (!needsTotp(error)) throw error;
     step.value = { kind: "totp", request };

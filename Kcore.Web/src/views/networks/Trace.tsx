@@ -43,11 +43,13 @@ const Steps = ({ of }: { of: Step[] }) => (
   </ol>
 );
 
-function Path({ steps, verdict }: Schema<"TraceReport">) {
+function Path({ steps, verdict, onRemedied }: Schema<"TraceReport"> & { onRemedied: () => void }) {
   const isName = (step: Step) => step.name === "name" || step.name === "forward";
   return (
     <Card id="path" title="Path" icon={Route} actions={<State of={verdict.result} />}>
-      <div class="trace-verdict"><strong>Verdict: {verdict.text}</strong><RemedyButton action={verdict.action} /></div>
+      <div class="trace-verdict">
+        <strong>Verdict: {verdict.text}</strong><RemedyButton action={verdict.action} onDone={onRemedied} />
+      </div>
       <Steps of={steps.filter(isName)} />
       <ol class="trace-places">
         {placesOf(steps.filter(step => !isName(step))).map((place, index) => (
@@ -84,7 +86,7 @@ export function Trace() {
           <button type="submit" class="button primary" aria-busy={isBusy}>Send probes</button>
         </form>
       </Card>
-      {answer && <Loaded answer={answer}>{report => <Path {...report} />}</Loaded>}
+      {answer && <Loaded answer={answer}>{report => <Path {...report} onRemedied={() => setAnswer(undefined)} />}</Loaded>}
     </>
   );
 }

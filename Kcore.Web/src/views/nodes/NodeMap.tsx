@@ -139,7 +139,8 @@ export function NodeMap() {
         </ul>
         <p id="map-summary">
           {down.size > 0 && `Not reachable: ${listOf([...down])}. `}{silent.length > 0 && `No report from ${listOf(silent)}. `}
-          {reported ? `The nodes report ${reported}.` : "No node reports a faulty path."}{meshSummary([...usages.values()])}
+          {reported ? `The nodes report ${reported}.` : `No node reports a faulty path${down.size > 0 ? " to the others" : ""}.`}
+          {meshSummary([...usages.values()])}
         </p>
       </Card>
       <LinkList nodes={all} />

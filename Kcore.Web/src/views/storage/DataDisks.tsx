@@ -12,6 +12,7 @@ import { command, parseSize, size, sizeOf, sizeText } from "../../kit/format";
 import { Card, Empty, Incomplete, Loaded } from "../../kit/Layout";
 import { notify, notifyError } from "../../kit/notices";
 import { Table } from "../../kit/Table";
+import { StorageSelect } from "./StorageSelect";
 
 export type Disk = Schema<"DiskInfo">;
 
@@ -48,7 +49,7 @@ function AttachDisk({ vm }: { vm: Vm }) {
       {!values.from && (
         <Row>
           <SizeField label="Size" required autofocus {...field("size")} />
-          <TextField label="Storage" placeholder="That of the VM" {...field("storage")} />
+          <StorageSelect node={vm.node} otherwise="That of the VM" {...field("storage")} />
         </Row>
       )}
     </Dialog>

@@ -43,6 +43,7 @@ public sealed class VmCheckRulesTests
     public void A_guest_that_has_used_up_its_vCPUs_or_its_memory_is_named()
     {
         Assert.Equal("the guest uses up its vCPUs: 100 %", VerdictOf(Well with { Usage = Idle with { Cpu = 2.1 } }));
+        Assert.Equal("the guest uses up its vCPUs: 100 %", VerdictOf(Well with { Usage = Idle with { Cpu = 1.64, CpuWait = 0.36 } }));
         Assert.Matches("^the guest has used up its memory", VerdictOf(Well with { Usage = Idle with { GuestMemoryBytes = 1 } }));
     }
 
@@ -55,6 +56,9 @@ public sealed class VmCheckRulesTests
         Assert.Matches(@"port 80 \(forwarded from 8080\)", VerdictOf(Well with { Ports = [new PortTrial(port, Accepts: false)] }));
         Assert.Matches("^no check", VerdictOf(Well with { Ports = [new PortTrial(port, Accepts: true)] }));
         Assert.Matches("^the guest does not answer at fd00::2", VerdictOf(Well with { Nics = [silent] }));
+
+        VmEvidence unreachable = Well with { Nics = [Well.Nics[0] with { Used = null }], Ports = [new PortTrial(port, Accepts: false)] };
+        Assert.DoesNotContain(VmCheckRules.Of(unreachable).Checks, check => check.Name == "ports");
     }
 
     [Fact]

@@ -113,6 +113,36 @@ public sealed class TimelineTests
     }
 
     [Fact]
+    public void A_dead_node_explains_the_start_after_its_return_but_no_start_with_another_cause()
+    {
+        Run(seconds: 30, B);
+        Add(EventTypes.VmStarted, "node-b", ("vm", "db"));
+        Run(seconds: 60);
+        Add(EventTypes.VmStarted, "node-b", ("vm", "db"));
+        Add(EventTypes.VmCreated, "node-b", ("vm", "new"));
+        Add(EventTypes.VmStarted, "node-b", ("vm", "new"));
+
+        Assert.Equal([1, null, null, null], Lines(All).Select(line => line.Incident?.Events.Length));
+    }
+
+    [Fact]
+    public void A_VM_inherits_neither_the_events_nor_the_incidents_of_an_earlier_one_with_its_name()
+    {
+        TimelineQuery ofDb = All with { Vm = "db" };
+        Add(EventTypes.VmCreated, "node-a", ("vm", "db"));
+        Run(seconds: 30, [], [Faults[3].Finding!]);
+        Run(seconds: 60);
+        Add(EventTypes.VmDeleted, "node-a", ("vm", "db"));
+        Assert.Equal(3, Lines(ofDb).Length);
+
+        Run(seconds: 5);
+        Add(EventTypes.VmCreated, "node-b", ("vm", "db"));
+
+        Assert.Equal("node-b", Assert.Single(Lines(ofDb)).Event.Reporter);
+        Assert.Equal(4, Lines(All).Length);
+    }
+
+    [Fact]
     public void A_power_cut_of_all_hosts_is_one_incident_from_the_last_sign_of_life_to_the_last_start()
     {
         _seconds = 600;

@@ -37,6 +37,20 @@ public sealed class HistoryCommandTests
     }
 
     [Fact]
+    public async Task A_restore_in_place_reads_neither_as_a_rollback_nor_as_a_deletion()
+    {
+        await using VmBench bench = await VmBench.StartAsync("node-a");
+        await bench.CreateAsync("db", "--stopped");
+        string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.RunAsync($"backup vm db --to {share} --new");
+
+        await bench.RunAsync($"restore vm db --from {share} --replace");
+
+        await HasEventsAsync(bench, @"VM db was restored from a backup; its previous state is snapshot before-restore-\w+");
+        Assert.DoesNotMatch("rolled back|new snapshot|no longer has", (await bench.RunAsync("events")).Stdout);
+    }
+
+    [Fact]
     public async Task An_export_has_its_user_and_a_lifted_limit_does_not_read_as_none()
     {
         await using VmBench bench = await VmBench.StartAsync("node-a");

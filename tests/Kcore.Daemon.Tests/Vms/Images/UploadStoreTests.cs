@@ -58,6 +58,7 @@ public sealed class UploadStoreTests
         [
             (RequestFor("a.iso", []), "is empty"),
             (RequestFor("a.iso", [.. "<html>\n"u8]), "a web page"),
+            (RequestFor("a.iso", new byte[20 * 1024]), "an ISO file has at least"),
             (RequestFor("a.jpg", Disk[..1001]), "is no ISO file"),
             (RequestFor("a.qcow2", overlay), "a backing file"),
             (RequestFor("a.raw", Disk) with { Head = "?" }, "Base64"),
