@@ -80,6 +80,6 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
     [GeneratedRegex(@"^snapshot-(?<name>[0-9A-Za-z_-]{1,63})\z", RegexOptions.ExplicitCapture, Timeout.Infinite)]
     private static partial Regex DiskName();
 
-    [GeneratedRegex("^" + Restored + "[0-9]{8}T[0-9]{6}Z")]
+    [GeneratedRegex("^" + Restored + "[0-9]{8}T[0-9]{6}Z", RegexOptions.None, Timeout.Infinite)]
     private static partial Regex RestoredName();
 }
