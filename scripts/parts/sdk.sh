@@ -7,6 +7,8 @@ export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_CLI_WORKLOAD_UPDATE_
 export DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1
 # Compilers and tests end before profile-guided optimization pays off.
 export DOTNET_TieredPGO=0
+# They also compile many methods just in time, and this protection costs system calls for each.
+export DOTNET_EnableWriteXorExecute=0
 export MSBUILDDISABLENODEREUSE=1 DOTNET_CLI_USE_MSBUILD_SERVER=0
 # All projects share one compiler process, because it takes long to start. With this name, no other build uses the process.
 export UseSharedCompilation=true SharedCompilationId=kcore-$$
