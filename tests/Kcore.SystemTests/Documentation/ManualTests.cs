@@ -51,7 +51,12 @@ public sealed partial class ManualTests
     }
 
     [Fact]
-    public void Every_link_leads_to_a_file_and_its_heading() => Assert.True(!BrokenLinks().Any(), string.Join('\n', BrokenLinks()));
+    public void Every_link_leads_to_a_file_and_its_heading()
+    {
+        string[] broken = [.. BrokenLinks(MarkdownPage.All.ToDictionary(page => page.Path, page => page.Anchors.ToArray()))];
+
+        Assert.True(broken.Length == 0, string.Join('\n', broken));
+    }
 
     [Fact]
     public void The_index_has_every_page_of_the_manual() => Assert.Empty(
@@ -84,13 +89,13 @@ public sealed partial class ManualTests
     public void A_search_for_a_word_of_the_field_finds_its_page(string page, params string[] terms) =>
         Assert.All(terms, term => Assert.Contains(term, MarkdownPage.At($"docs/guide/{page}.md").Text, StringComparison.Ordinal));
 
-    private static IEnumerable<string> BrokenLinks() =>
+    private static IEnumerable<string> BrokenLinks(Dictionary<string, string[]> anchors) =>
         from page in MarkdownPage.All
         from link in page.Links
         let parts = link.Split('#')
         let path = Path.GetFullPath(parts[0] is "" ? Path.GetFileName(page.Path) : parts[0], Path.GetDirectoryName(Path.Combine(Repository.Root, page.Path))!)
         let target = Path.GetRelativePath(Repository.Root, path)
-        where !Path.Exists(path) || (parts is [_, var anchor] && !MarkdownPage.At(target).Anchors.Contains(anchor, StringComparer.OrdinalIgnoreCase))
+        where !Path.Exists(path) || (parts is [_, var anchor] && !anchors[target].Contains(anchor, StringComparer.OrdinalIgnoreCase))
         select $"{page.Path}: {link}";
 
     /// <summary>Labels of the web UI, such as <c>**Nodes > Add node**</c>, or a warning, which ends with a period or a comma.</summary>
