@@ -20,10 +20,12 @@ public sealed class FailoverTests(ITestOutputHelper output)
 
     private readonly long _begun = Stopwatch.GetTimestamp();
 
+    /// <param name="isQuietAtFirst">Whether the guest begins to write only after its migration.</param>
     [Theory]
-    [InlineData("off")]
-    [InlineData("on")]
-    public async Task A_guest_that_writes_all_the_time_is_protected_migrates_and_has_its_flushed_records_after_the_failover(string mesh)
+    [InlineData("off", false)]
+    [InlineData("on", false)]
+    [InlineData("on", true)]
+    public async Task A_guest_is_protected_migrates_and_has_its_flushed_records_after_the_failover(string mesh, bool isQuietAtFirst)
     {
         Skip.For(RealCluster.WhyNot);
         string package = PackageFile.Find();
@@ -43,7 +45,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
             }
 
             Say($"the cluster is installed, and the mesh is {mesh}");
-            await FailOverAsync(hosts[0], hosts[1], hosts[2]);
+            await FailOverAsync(hosts[0], hosts[1], hosts[2], isQuietAtFirst);
         }
         finally
         {
@@ -62,22 +64,31 @@ public sealed class FailoverTests(ITestOutputHelper output)
         return long.Parse(report[0], CultureInfo.InvariantCulture);
     }
 
-    private async Task FailOverAsync(RealHost owner, RealHost replica, RealHost observer)
+    private static Task<string> BootOfAsync(RealHost observer, string address) => observer.UntilAsync(
+        "ip netns exec observer curl --silent --show-error --fail --connect-timeout 5 --max-time 120 "
+            + $"--data 'cat /proc/sys/kernel/random/boot_id' http://{address}/cgi-bin/run");
+
+    private async Task FailOverAsync(RealHost owner, RealHost replica, RealHost observer, bool isQuietAtFirst)
     {
         await ListenAsync(observer);
         string address = await CreateAsync(owner, "guarded");
-        string boot = (await ObserveAsync(observer, address))[0];
-        await WritesAsync(observer, 20);
-        Say($"the guest writes: record {await FlushedAsync(observer)}");
+        string boot = await BootOfAsync(observer, address);
+        if (!isQuietAtFirst)
+        {
+            await ObserveAsync(observer, address);
+            await WritesAsync(observer, 20);
+            Say($"the guest writes: record {await FlushedAsync(observer)}");
+        }
 
         await owner.RunAsync($"kctl set vm guarded --copy-on {replica.Name}");
         await ProtectedAsync(owner);
-        Say($"the VM is protected: record {await FlushedAsync(observer)}");
         await owner.RunAsync($"kctl move vm guarded --to {replica.Name}");
         (owner, replica) = (replica, owner);
-        Say($"the VM has migrated: record {await FlushedAsync(observer)}");
-        await WritesAsync(observer, 50);
+        Say("the VM has migrated");
+        await ProtectedAsync(owner);
         Assert.Equal(boot, (await ObserveAsync(observer, address))[0]);
+        await WritesAsync(observer, 50);
+        Say($"the guest writes: record {await FlushedAsync(observer)}");
         Say($"journal of {owner.Name} before its power cut\n{await owner.RunAsync(Journal)}");
         await ProtectedAsync(owner);
 
