@@ -125,7 +125,11 @@ internal sealed class FakeDaemon : IDisposable
             if (read == 0 || (end >= 0 && all.Length - end - 4 >= ContentLength(all[..end])))
             {
                 string line = all.Split("\r\n")[0].Replace(" HTTP/1.1", "", StringComparison.Ordinal);
-                Requests.Add(line);
+                lock (Requests)
+                {
+                    Requests.Add(line);
+                }
+
                 LastHead = end < 0 ? all : all[..end];
                 LastBody = end < 0 ? "" : Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(all[(end + 4)..]));
                 return line;

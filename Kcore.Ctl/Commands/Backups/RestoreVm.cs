@@ -167,7 +167,8 @@ internal static class RestoreVm
         using var restoration = new Restoration(LocalJob.ContextOf(session, report), job);
         if (!job.IsAll || !restoration.Vms.IsEmpty)
         {
-            return SeveralVms.Change(session, restoration.Vms, vm => Restore(session, report, restoration, vm));
+            var restores = new SeveralVms(session, vm => Restore(session, report, restoration, vm)) { IsOneAtATime = true };
+            return restores.Change(restoration.Vms);
         }
 
         if (session.Format is OutputFormat.Json or OutputFormat.Yaml)

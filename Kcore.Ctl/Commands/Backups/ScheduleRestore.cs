@@ -34,7 +34,9 @@ internal static class ScheduleRestore
         }
 
         request = request with { Network = networks?.FirstOrDefault()?.Trim() };
-        return SeveralVms.Change(session, names, vm => Run(session, schedule, request with { Vm = vm }).Member("vm", Replies.Json.VmReceipt));
+        return new SeveralVms(session, Restore) { IsOneAtATime = true }.Change(names);
+
+        Reply<VmReceipt> Restore(string vm) => Run(session, schedule, request with { Vm = vm }).Member("vm", Replies.Json.VmReceipt);
     }
 
     public static Reply<DiskInfo> Disk(Session session, string schedule, RestoreBackupRequest request) =>

@@ -16,10 +16,19 @@ internal static class AnswerWait
     private static readonly TimeSpan AddressMax = TimeSpan.FromSeconds(30);
 
     /// <returns>The address that has answered.</returns>
-    public static string? Run(Session session, string vm, TimeSpan timeout)
+    public static string? Run(Session session, string vm, TimeSpan timeout) =>
+        Run(session, vm, timeout, session.Surroundings.Time.GetTimestamp());
+
+    /// <summary>Returns a wait for VMs that boot together. The timeout runs from its first call. Each VM is pinged at least once.</summary>
+    public static Action<string> Sharing(Session session, TimeSpan timeout)
+    {
+        var start = new Lazy<long>(session.Surroundings.Time.GetTimestamp);
+        return vm => Run(session, vm, timeout, start.Value);
+    }
+
+    private static string? Run(Session session, string vm, TimeSpan timeout, long start)
     {
         Surroundings surroundings = session.Surroundings;
-        long start = surroundings.Time.GetTimestamp();
         using var progress = new ProgressText(surroundings);
         string waitingFor = "kcored";
         long? unaddressed = null;

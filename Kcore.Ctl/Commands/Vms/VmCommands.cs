@@ -27,11 +27,11 @@ internal static class VmCommands
         return command.Does(open, (parsed, session) =>
         {
             TimeSpan? limit = parsed.GetValue(wait) ? Durations.Parse(parsed.GetValue(timeout) ?? AnswerWait.DefaultTimeout) : null;
-            return SeveralVms.Change(
-                session,
-                parsed.GetValue(names),
-                vm => session.Client.Within(Grace).StartVm(vm),
-                limit is { } waitTimeout ? vm => AnswerWait.Run(session, vm, waitTimeout) : null);
+            var starts = new SeveralVms(session, session.Client.Within(Grace).StartVm)
+            {
+                Wait = limit is null ? null : AnswerWait.Sharing(session, limit.Value),
+            };
+            return starts.Change(parsed.GetValue(names));
         });
     }
 
@@ -160,7 +160,8 @@ internal static class VmCommands
         };
         return command.Does(open, (parsed, session) =>
         {
-            return SeveralVms.Change(session, parsed.GetValue(names), vm => session.Client.DeleteVm(vm, parsed.GetValue(force), parsed.GetValue(keep)));
+            (bool isForced, bool keepsDisk) = (parsed.GetValue(force), parsed.GetValue(keep));
+            return new SeveralVms(session, vm => session.Client.DeleteVm(vm, isForced, keepsDisk)).Change(parsed.GetValue(names));
         });
     }
 
@@ -257,16 +258,11 @@ internal static class VmCommands
         {
             TimeSpan? waitTimeout = parsed.GetValue(timeout) is { } text ? Durations.Parse(text, TimeSpan.FromHours(1)) : null;
             var request = new StopVmRequest { TimeoutSeconds = waitTimeout is { } p ? (int)Math.Ceiling(p.TotalSeconds) : null, Force = parsed.GetValue(force) ? true : null };
-            return SeveralVms.Change(session, parsed.GetValue(names), vm =>
+            var stops = new SeveralVms(session, vm => send(session.Client, vm, request))
             {
-                using var progress = new ProgressText(session.Surroundings);
-                if (session.Surroundings.IsErrorTerminal && !parsed.GetValue(force))
-                {
-                    progress.Show($"waiting for VM '{vm}' to shut down");
-                }
-
-                return send(session.Client, vm, request);
-            });
+                ProgressOf = parsed.GetValue(force) ? null : vm => $"waiting for VM '{vm}' to shut down",
+            };
+            return stops.Change(parsed.GetValue(names));
         });
     }
 
