@@ -43,11 +43,6 @@ internal abstract class HostFile : Stream
     /// <exception cref="IOException">Writes may be lost. A retry proves nothing, because Linux reports the error once.</exception>
     public abstract void Sync(bool isDataOnly = false);
 
-    /// <summary>A hint that <see cref="Sync"/> will follow soon. It promises nothing, and leaves all errors to that call.</summary>
-    public virtual void BeginSync()
-    {
-    }
-
     /// <summary>Begins to write what is not on the disk yet, and removes the rest of the file from the page cache.</summary>
     public abstract void Uncache();
 

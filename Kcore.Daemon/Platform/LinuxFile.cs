@@ -91,13 +91,6 @@ internal sealed class LinuxFile(SafeFileHandle file) : HostFile
         }
     }
 
-    public override void BeginSync()
-    {
-        // SYNC_FILE_RANGE_WRITE. The flags that wait would consume the error of a failed write (sync_file_range(2)).
-        const uint WithoutWaiting = 2;
-        _ = SyncRange(file, 0, 0, WithoutWaiting);
-    }
-
     public override void Uncache() => _ = Advise(file, 0, 0, DontNeed);
 
     protected override void Dispose(bool disposing)
@@ -115,9 +108,6 @@ internal sealed class LinuxFile(SafeFileHandle file) : HostFile
 
     [DllImport("libc", EntryPoint = "posix_fadvise")]
     private static extern int Advise(SafeFileHandle file, long at, long bytes, int advice);
-
-    [DllImport("libc", EntryPoint = "sync_file_range")]
-    private static extern int SyncRange(SafeFileHandle file, long at, long bytes, uint flags);
 
     [DllImport("libc", EntryPoint = "fallocate", SetLastError = true)]
     private static extern int Allocate(SafeFileHandle file, int mode, long at, long bytes);

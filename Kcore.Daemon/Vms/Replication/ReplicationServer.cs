@@ -27,14 +27,8 @@ internal sealed class ReplicationServer(HostFile disk, long bytes, bool isSound)
     /// <summary>The number of written bytes between two calls of <see cref="CheckSpace"/>.</summary>
     private const int UncheckedBytesMax = 512 * 1024;
 
-    /// <summary>A guest that flushes after at most this many requests is expected to do so again, as a database does.</summary>
-    private const int FewRequests = 4;
-
     /// <summary>NBD_CMD_FLAG_NO_HOLE.</summary>
     private const ushort KeepsSpace = 2;
-
-    /// <summary>After a flush that took less, the next one runs on the thread of the connection. A change of threads would cost more than it gains.</summary>
-    private static readonly TimeSpan FastFlush = TimeSpan.FromMilliseconds(2);
 
     private static readonly byte[] Zeros = new byte[RequestReader.PieceBytes];
 
@@ -45,7 +39,7 @@ internal sealed class ReplicationServer(HostFile disk, long bytes, bool isSound)
     private readonly ArrayBufferWriter<byte> _replies = new();
 
     private Task _flushing = Task.CompletedTask;
-    private TimeSpan _lastFlush = TimeSpan.MaxValue;
+    private Task _flushingEarly = Task.CompletedTask;
 
     /// <summary>Why the copy lacks something that was written. Null if it lacks nothing.</summary>
     private IOException? _failure;
@@ -54,8 +48,6 @@ internal sealed class ReplicationServer(HostFile disk, long bytes, bool isSound)
     private long? _unflushed;
 
     private long _unchecked;
-    private long _requestsSinceFlush;
-    private bool _isFlushExpected;
 
     /// <summary>For one block at a time. Null until the first comparison.</summary>
     private byte[]? _block;
@@ -80,6 +72,8 @@ internal sealed class ReplicationServer(HostFile disk, long bytes, bool isSound)
 
     /// <summary>Called between writes. An <see cref="IOException"/> counts as a failed write.</summary>
     public Action? CheckSpace { get; init; }
+
+    private CopyFlusher Flusher => field ??= new CopyFlusher(() => Use(() => disk.Sync(isDataOnly: true)));
 
     /// <summary>Returns the length of the reply to <see cref="CopyCommand.Sums"/>.</summary>
     public static int SumBytesOf(long length) => (int)((length + BlockSum.BlockBytes - 1) / BlockSum.BlockBytes) * BlockSum.Bytes;
@@ -111,7 +105,7 @@ internal sealed class ReplicationServer(HostFile disk, long bytes, bool isSound)
         finally
         {
             await end.CancelAsync();
-            await _flushing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(_flushing, _flushingEarly).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         if (_failure is not null)
@@ -144,23 +138,23 @@ internal sealed class ReplicationServer(HostFile disk, long bytes, bool isSound)
             {
                 // Writes that come later do not wait for a slow flush.
                 _unflushed = null;
-                (_isFlushExpected, _requestsSinceFlush) = (_requestsSinceFlush <= FewRequests, 0);
                 await SendRepliesAsync(client, end.Token);
                 await _flushing;
-                _flushing = FlushAsync(client, piece.Request, Encoding.UTF8.GetString(piece.Data.Span), end);
+                string state = Encoding.UTF8.GetString(piece.Data.Span);
+                _flushing = EndIfFailsAsync(AnswerFlushAsync(client, piece.Request, state, end.Token), end);
             }
             else
             {
                 Use(() => Perform(piece));
-                _requestsSinceFlush++;
+                Flusher.NoteRequest();
             }
         }
 
         await SendRepliesAsync(client, end.Token);
-        if (_isFlushExpected && _requestsSinceFlush is > 0 and <= FewRequests)
+        if (!IsReadOnly && Flusher.IsFlushExpected)
         {
-            // QEMU flushes the disk first and the replica afterwards. The data can reach the drive meanwhile.
-            disk.BeginSync();
+            await _flushingEarly;
+            _flushingEarly = EndIfFailsAsync(Flusher.FlushEarlyAsync(), end);
         }
 
         return received.Length - rest.Length;
@@ -343,39 +337,37 @@ internal sealed class ReplicationServer(HostFile disk, long bytes, bool isSound)
         }
     }
 
-    private async Task FlushAsync(Stream client, CopyRequest request, string state, CancellationTokenSource end)
+    private async Task AnswerFlushAsync(Stream client, CopyRequest request, string state, CancellationToken token)
+    {
+        bool isCheckpoint = request.Command == CopyCommand.Checkpoint;
+        await Flusher.FlushAsync(isOfGuest: !isCheckpoint);
+        if (isCheckpoint)
+        {
+            await Task.Factory.StartNew(() => Use(StoreState), token, TaskCreationOptions.DenyChildAttach, TaskScheduler.Default);
+        }
+
+        var reply = new ArrayBufferWriter<byte>(CopyReply.HeaderBytes);
+        new CopyReply(0, request.Cookie).Write(reply);
+        await SendAsync(client, reply.WrittenMemory, token);
+
+        void StoreState()
+        {
+            disk.Uncache();
+            AfterFlush?.Invoke(state);
+        }
+    }
+
+    /// <summary>A failed flush ends the connection at once, because only the caller can store that the copy lacks writes.</summary>
+    private static async Task EndIfFailsAsync(Task flush, CancellationTokenSource end)
     {
         try
         {
-            if (request.Command == CopyCommand.Flush && _lastFlush < FastFlush)
-            {
-                Use(Flush);
-            }
-            else
-            {
-                await Task.Factory.StartNew(() => Use(Flush), end.Token, TaskCreationOptions.DenyChildAttach, TaskScheduler.Default);
-            }
-
-            var reply = new ArrayBufferWriter<byte>(CopyReply.HeaderBytes);
-            new CopyReply(0, request.Cookie).Write(reply);
-            await SendAsync(client, reply.WrittenMemory, end.Token);
+            await flush;
         }
         catch (IOException)
         {
             await end.CancelAsync();
             throw;
-        }
-
-        void Flush()
-        {
-            TimeSpan begun = Host.Uptime;
-            disk.Sync(isDataOnly: true);
-            _lastFlush = Host.Uptime - begun;
-            if (request.Command == CopyCommand.Checkpoint)
-            {
-                disk.Uncache();
-                AfterFlush?.Invoke(state);
-            }
         }
     }
 
