@@ -29,7 +29,7 @@ internal sealed class ReplicaHost(LocalNode self, NodeProxy proxy) : IReplicaHos
     {
         using Turn turn = await TakeTurnAsync(node, token);
         byte[] request = JsonSerializer.SerializeToUtf8Bytes(
-            ReplicaRequest.Of(self.Id, vm, disk, isComparison), ReplicaJson.Default.ReplicaRequest);
+            ReplicaRequest.Of(self.Id, vm, disk, isComparison) with { CanPack = true }, ReplicaJson.Default.ReplicaRequest);
         NodeStream stream = await proxy.Streams.OpenReplicaAsync(node, request, token);
         return new PeerConnection(stream.Stream, stream);
     }

@@ -53,6 +53,7 @@ internal sealed class VmFacts(
             .Select(v => FactOf(v, read.Read(locals.Of(v).Status), HaStatusOf(v, read), FailoverCauseOf(v, read)) with
             {
                 NextReplica = v.Protection is null ? null : read.Read(vms.Of(v).Successor).Node,
+                ReleasedClaim = v.Protection is null ? 0 : read.Read(vms.Of(v).ReleasedClaim).Index,
             });
         CatalogView view = read.Read(catalog.Current, s => (s.View.Origins.Find(self.Id)?.Vms, s.View.Protections)).View;
         ImmutableArray<LocalWrite> writes = Difference(self.Id, view, wanted);

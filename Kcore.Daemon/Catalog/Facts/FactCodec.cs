@@ -268,6 +268,7 @@ internal static partial class FactCodec
             LacksMirror = f.OptionalFlag(25, v?.LacksMirror),
             NextReplica = f.OptionalId(26, v?.NextReplica?.Value) is { } next ? new NodeId(next) : null,
             HasNextAddress = f.OptionalFlag(27, v?.HasNextAddress),
+            ReleasedClaim = f.OptionalNumber(28, v?.ReleasedClaim),
         };
 
         // Validate the name, because nodes that the VM moves to use it in unit and file names.

@@ -81,6 +81,11 @@ internal sealed record VmFact(
     /// <summary>Whether the VM <see cref="SeeksFailover"/> while its guest waits for a silent replica.</summary>
     public bool LacksMirror { get; init; }
 
+    /// <summary>
+    /// The log index of a claim for which the owner has ended its lease, or 0. The guest does not run there while the row has this index.
+    /// </summary>
+    public ulong ReleasedClaim { get; init; }
+
     /// <summary>As <see cref="CreateVmRequest.Apart"/>.</summary>
     public string? Apart { get; init; }
 
@@ -100,7 +105,7 @@ internal sealed record VmFact(
         && (Description, Labels, Cover, StartedAt, After, Instance, SeeksFailover)
             == (other.Description, other.Labels, other.Cover, other.StartedAt, other.After, other.Instance, other.SeeksFailover)
         && (FailoverCause, LacksMirror, NextReplica) == (other.FailoverCause, other.LacksMirror, other.NextReplica)
-        && HasNextAddress == other.HasNextAddress
+        && (HasNextAddress, ReleasedClaim) == (other.HasNextAddress, other.ReleasedClaim)
         && (Apart, Destination, HaState, HaCause) == (other.Apart, other.Destination, other.HaState, other.HaCause)
         && Attachments.AsSpan().SequenceEqual(other.Attachments.AsSpan());
 

@@ -131,8 +131,11 @@ internal sealed record CatalogView
         || Protections.Values.Any(p => p.Copy == node && GuestPattern.IsNicOf(nic, p.Name) && p.Ending == ReplicationEnd.None);
 
     /// <summary>Returns the node to which the owner of a VM is moving its replica. Null if the replica stays.</summary>
-    public NodeId? NextReplicaOf(ProtectionFact row) =>
-        Origins.Find(row.Owner)?.Vms.FirstOrDefault(v => v.Fact.Id == row.Vm)?.Fact.NextReplica;
+    public NodeId? NextReplicaOf(ProtectionFact row) => FactOfOwner(row)?.NextReplica;
+
+    /// <summary>Returns a protected VM as its owner publishes it. Null without a row, or if the owner does not list the VM.</summary>
+    public VmFact? FactOfOwner(ProtectionFact? row) =>
+        row is null ? null : Origins.Find(row.Owner)?.Vms.FirstOrDefault(v => v.Fact.Id == row.Vm)?.Fact;
 
     /// <summary>NICs that the target node of a move publishes already, although the source node still owns them. Each attachment occurs once.</summary>
     public FrozenDictionary<AttachmentId, HostedNic> Arriving => NicTables.Arriving;

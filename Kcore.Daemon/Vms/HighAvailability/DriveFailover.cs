@@ -13,7 +13,7 @@ namespace Kcore.Daemon.Vms.HighAvailability;
 /// <summary>
 /// Both sides of a failover from a node that lives while a drive or a disk of the VM has failed. The owner may be unable to store or
 /// propose anything. So it only publishes <see cref="VmFact.SeeksFailover"/> with the cause, and leaves the claim of the other node
-/// alone. The lease fences it as usual.
+/// alone. It then ends its lease, or the lease fences it as usual.
 /// </summary>
 internal sealed class DriveFailover(
     LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmDirectories directories, DriveWatch drives, ProtectedVms vms,
@@ -38,8 +38,7 @@ internal sealed class DriveFailover(
     /// <summary>Returns the fault for which the owner of a VM seeks a failover. Null if it does not.</summary>
     public static string? CauseOf(VmRecord replica, CatalogSnapshot now)
     {
-        NodeId? owner = now.View.Protections.GetValueOrDefault(replica.Id)?.Owner;
-        VmFact? fact = now.View.Vms.FirstOrDefault(v => v.Node == owner && v.Fact.Id == replica.Id)?.Fact;
+        VmFact? fact = now.View.FactOfOwner(now.View.Protections.GetValueOrDefault(replica.Id));
         return fact is { SeeksFailover: true } ? fact.FailoverCause : null;
     }
 
@@ -50,10 +49,9 @@ internal sealed class DriveFailover(
     /// </summary>
     public static bool IsHeldByMark(VmRecord replica, CatalogSnapshot now)
     {
-        NodeId? owner = now.View.Protections.GetValueOrDefault(replica.Id)?.Owner;
-        VmFact? fact = now.View.Vms.FirstOrDefault(v => v.Node == owner && v.Fact.Id == replica.Id)?.Fact;
-        return fact is { SeeksFailover: true, State: VmState.Paused } or { LacksMirror: true }
-            && FailedDrives.FaultOf(owner!.Value, replica.ChosenStorages(), now) is null;
+        ProtectionFact? row = now.View.Protections.GetValueOrDefault(replica.Id);
+        return now.View.FactOfOwner(row) is { SeeksFailover: true, State: VmState.Paused } or { LacksMirror: true }
+            && FailedDrives.FaultOf(row!.Owner, replica.ChosenStorages(), now) is null;
     }
 
     /// <summary>On the owner: returns why the VM should fail over. Null also if the last dry run has failed.</summary>

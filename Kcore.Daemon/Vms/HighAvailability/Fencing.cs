@@ -22,7 +22,7 @@ internal sealed class Fencing(
     private static readonly TimeSpan WatchdogDelay = ProtectionRules.Kill - TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// Held while a watchdog is armed or a guest is continued, so that neither happens after <see cref="RevokeLeases"/>.
+    /// Held while a lease changes, a watchdog is armed or a guest is continued. None of these may overtake the end of a lease.
     /// </summary>
     private readonly Lock _arming = new();
     private TimeSpan? _renewedAt;
@@ -42,7 +42,11 @@ internal sealed class Fencing(
             ProtectionFact? row = answer.View.Protections.GetValueOrDefault(vm.Id);
             ProtectionFact? living = row is { IsDeleted: false } ? row : null;
             bool isRenewed = ProtectionRules.IsRenewed(living, self.Id);
-            known.Renew(asked, living, self.Id);
+            lock (_arming)
+            {
+                known.Renew(asked, living, self.Id);
+            }
+
             if (!RecoveryCheck.IsInDoubt(vm, row))
             {
                 recovery.Settle(vm, answer);
@@ -98,6 +102,18 @@ internal sealed class Fencing(
         }
 
         local.Wake();
+    }
+
+    /// <summary>Ends the lease for a claim, unless the guest has been continued since the step was chosen.</summary>
+    public void Release(VmRecord vm, ProtectionFact claimed)
+    {
+        lock (_arming)
+        {
+            if (NeedsLease(vm) && locals.Of(vm).Status.Current.Process is not { IsAlive: true, IsStopped: false })
+            {
+                vms.Of(vm).Release(claimed);
+            }
+        }
     }
 
     /// <summary>Lets the watchdog kill the guest if this daemon does not work any more when the lease ends.</summary>

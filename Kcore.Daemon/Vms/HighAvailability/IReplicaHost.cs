@@ -111,6 +111,9 @@ internal sealed record ReplicaRequest(UInt128 Vm, UInt128 Copy, string Disk, boo
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? FormerNode { get; init; }
 
+    /// <summary>Whether the sender knows <see cref="Cluster.Streams.PackedStream"/>.</summary>
+    public bool CanPack { get; init; }
+
     /// <param name="vm">The record of the sender.</param>
     public static ReplicaRequest Of(NodeId sender, VmRecord vm, string disk, bool isComparison) =>
         new(vm.Id, vm.Protection!.Copy, disk, isComparison) { FormerNode = vm.Phase == VmPhase.Standby ? sender.ToString() : null };

@@ -46,6 +46,12 @@ internal sealed record OwnerInputs(NodeId Self, ProtectionFact? Row, GuestPresen
     /// <summary>Whether this daemon or an earlier one has stopped the process of the hypervisor.</summary>
     public bool IsPaused { get; init; }
 
+    /// <summary>Whether the last guest that this daemon has run with a lease has ended. A later hypervisor starts paused.</summary>
+    public bool HasGuestEnded { get; init; }
+
+    /// <summary>As <see cref="VmFact.ReleasedClaim"/>.</summary>
+    public ulong ReleasedClaim { get; init; }
+
     public MirrorState Mirror { get; init; }
 
     /// <summary>Whether an earlier daemon has made the mirror. That daemon may have let writes complete without the replica.</summary>

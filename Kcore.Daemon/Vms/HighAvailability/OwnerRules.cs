@@ -10,6 +10,9 @@ internal enum OwnerStep
     Pause,
     Continue,
 
+    /// <summary>End the lease of a guest that does not run, and publish this. The node of the replica then need not wait for it.</summary>
+    ReleaseClaim,
+
     /// <summary>Ask the node of the replica whether it has a newer disk (<see cref="RecoveryCheck"/>).</summary>
     AskForNewerDisk,
 
@@ -46,6 +49,7 @@ internal static class OwnerRules
     {
         { Row: { } row } when row.Owner != s.Self || row.IsDeleted => AfterReplacement(s),
         { Failover: not null, IsRunning: true, IsDegraded: false } => new(OwnerStep.Pause, s.Failover),
+        { Failover: not null } when MayRelease(s) => new(OwnerStep.ReleaseClaim, s.Failover),
         { Failover: not null } => OwnerDecision.Rest,
         { RecoveryDoubt: { } doubt } => new(s.IsRunning ? OwnerStep.Pause : OwnerStep.AskForNewerDisk, doubt),
 
@@ -55,6 +59,11 @@ internal static class OwnerRules
         { Guest: GuestPresence.Present } => WithGuest(s),
         _ => WithoutGuest(s),
     };
+
+    /// <summary>A degraded guest needs no lease, and a guest that the daemon has not found yet may be running.</summary>
+    private static bool MayRelease(OwnerInputs s) =>
+        s is { IsDegraded: false, Row.IsClaimed: true } && s.ReleasedClaim != s.Row.ChangedIndex
+        && (s.Guest != GuestPresence.Unknown || s.HasGuestEnded);
 
     /// <summary>Returns why the replica of a VM must stop counting. Null if it may go on.</summary>
     private static HaCause? WhyDegrade(OwnerInputs s) => s switch

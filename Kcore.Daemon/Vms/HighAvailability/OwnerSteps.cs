@@ -23,6 +23,9 @@ internal sealed class OwnerSteps(
             case OwnerStep.Continue:
                 fencing.Continue(vm);
                 return Task.CompletedTask;
+            case OwnerStep.ReleaseClaim:
+                fencing.Release(vm, row!);
+                return Task.CompletedTask;
             case OwnerStep.AskForNewerDisk:
                 return recovery.AskAsync(vm, row!, token);
             case OwnerStep.GiveUp:

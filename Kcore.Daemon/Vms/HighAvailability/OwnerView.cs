@@ -29,7 +29,12 @@ internal sealed class OwnerView(
             return assumed;
         }
 
-        return assumed with { Guest = ReplicaSource.PresenceOf(status), IsPaused = status.Process is { IsStopped: true } };
+        return assumed with
+        {
+            Guest = ReplicaSource.PresenceOf(status),
+            IsPaused = status.Process is { IsStopped: true },
+            HasGuestEnded = vms.Of(vm).Watched is { IsAlive: false },
+        };
     }
 
     public HaStatus StatusOf(VmRecord vm)
@@ -65,6 +70,7 @@ internal sealed class OwnerView(
         {
             IsDegraded = vm.Protection.IsDegraded,
             HasLease = !vms.AreLeasesRevoked && Host.Uptime < known.LeaseEnd,
+            ReleasedClaim = known.ReleasedClaim.Current.Index,
             Mirror = mirror == MirrorState.InSync && known.Disk is { IsSilent: true } ? MirrorState.Silent : mirror,
             IsMirrorInherited = !known.HasTransferred,
             IsGuestInherited = locals.Of(vm).Status.Current.StartedAt < _daemonStartedAt,

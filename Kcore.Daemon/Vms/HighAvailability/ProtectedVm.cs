@@ -36,6 +36,10 @@ internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstac
 /// <param name="SeenAt">When the owner read it first (<see cref="Host.Uptime"/>).</param>
 internal sealed record ClaimSighting(ulong Index, TimeSpan SeenAt);
 
+/// <param name="Index">As <see cref="VmFact.ReleasedClaim"/>.</param>
+/// <param name="At">When the lease has ended (<see cref="Host.Uptime"/>).</param>
+internal sealed record ClaimRelease(ulong Index, TimeSpan At);
+
 /// <summary>
 /// What this node has learned about one of its protected VMs since the start of the daemon. Never stored. Times are as
 /// <see cref="Host.Uptime"/>. The lease, the mirror, the synchronization and the checks advance independently, on different threads.
@@ -89,6 +93,8 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     /// <summary>The claim in the last confirmed read of the log. Null if there was none.</summary>
     public ClaimSighting? Claim { get; private set; }
 
+    public Published<ClaimRelease> ReleasedClaim { get; } = new(new ClaimRelease(0, TimeSpan.MinValue));
+
     /// <summary>The hypervisor whose watchdog was armed last.</summary>
     public RunningProcess? Watched { get; private set; }
 
@@ -140,13 +146,32 @@ internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
     public bool MayRun(VmProtection protection, RunningProcess? hypervisor) =>
         protection.IsDegraded ? Host.Uptime >= _inDoubtUntil : MirrorOf(hypervisor) == MirrorState.InSync && Host.Uptime < LeaseEnd;
 
-    /// <summary>Only a confirmed read of the log changes the lease. See <see cref="ProtectionRules.LeaseAfter"/>.</summary>
+    /// <summary>Only a confirmed read of the log extends the lease. See <see cref="ProtectionRules.LeaseAfter"/>.</summary>
     public void Renew(TimeSpan asked, ProtectionFact? row, NodeId self)
     {
+        ClaimRelease release = ReleasedClaim.Current;
+        if (asked <= release.At)
+        {
+            // The answer may be older than the claim.
+            return;
+        }
+
+        if (release.Index != 0 && row?.ChangedIndex != release.Index)
+        {
+            ReleasedClaim.Replace(release with { Index = 0 });
+        }
+
         LeaseEnd = ProtectionRules.LeaseAfter(LeaseEnd, asked, row, self);
         Claim = row is not { IsClaimed: true } ? null
             : Claim?.Index == row.ChangedIndex ? Claim
             : new ClaimSighting(row.ChangedIndex, asked);
+    }
+
+    /// <summary>Ends the lease. Only a read that begins later gives a new one, and only if the row no longer has this claim.</summary>
+    public void Release(ProtectionFact claimed)
+    {
+        LeaseEnd = TimeSpan.Zero;
+        ReleasedClaim.Replace(new ClaimRelease(claimed.ChangedIndex, Host.Uptime));
     }
 
     /// <returns>Whether the VM was in doubt.</returns>

@@ -40,7 +40,8 @@ internal abstract record ProtectionStep
     public sealed record Act(VmRecord Vm, OwnerDecision Decision, ProtectionFact? Row) : ProtectionStep
     {
         /// <summary>A pause does not wait for a step that needs the log.</summary>
-        public override object Key => (Vm.Id, Decision.Step is OwnerStep.Pause or OwnerStep.Continue or OwnerStep.GiveUp);
+        public override object Key =>
+            (Vm.Id, Decision.Step is OwnerStep.Pause or OwnerStep.Continue or OwnerStep.ReleaseClaim or OwnerStep.GiveUp);
     }
 
     /// <summary>Records a change of the state of a VM.</summary>

@@ -27,6 +27,9 @@ internal sealed record ReplicaInputs(NodeId Self, ProtectionFact? Row, TimeSpan 
     /// <summary>The fault for which the owner seeks a failover, if this node accepts it.</summary>
     public string? OwnerFault { get; init; }
 
+    /// <summary>As <see cref="VmFact.ReleasedClaim"/> of the owner.</summary>
+    public ulong ReleasedClaim { get; init; }
+
     /// <summary>The row has another name than the files.</summary>
     public bool IsRenamed { get; init; }
 
@@ -107,13 +110,16 @@ internal static class ReplicaRules
         { IsComplete: false } when s.IsRenamed => ReplicaStep.Drop,
         { IsComplete: true, IsClaimed: false } when s.IsSound && WhyClaim(s) is not null =>
             MayBeRefuted(s) ? ReplicaStep.AwaitRefutation : ReplicaStep.Claim,
-        { IsComplete: true, IsClaimed: true } when s.IsSound && s.Now - s.Claim?.Since > ProtectionRules.FailoverDelay =>
+        { IsComplete: true, IsClaimed: true } row when s.IsSound && (s.ReleasedClaim == row.ChangedIndex || s.Now > DeadlineOf(s)) =>
             ReplicaStep.FailOver,
         { IsClaimed: true } row when row.Copy == s.Self => ReplicaStep.Prepare,
         _ when !s.IsOwnerAlive => ReplicaStep.Poll,
         _ when s.MayBeNewer => ReplicaStep.Review,
         _ => ReplicaStep.Rest,
     };
+
+    /// <summary>Returns when every lease of the owner has expired. Null without a claim.</summary>
+    public static TimeSpan? DeadlineOf(ReplicaInputs s) => s.Claim?.Since + ProtectionRules.FailoverDelay;
 
     /// <summary>Returns why the VM should leave its owner. Null if it should stay.</summary>
     public static HaCause? WhyClaim(ReplicaInputs s) => s switch

@@ -95,7 +95,9 @@ internal sealed class VmStandby(
     {
         CatalogSnapshot now = local.Watch.Read(
             catalog.Current,
-            s => (OwnerOf(vm, s), DriveFailover.CauseOf(vm, s), DriveFailover.IsHeldByMark(vm, s), IsNext(vm, s), IsAwaited(vm, s)));
+            s => (
+                OwnerOf(vm, s), ReleasedClaimOf(vm, s), DriveFailover.CauseOf(vm, s), DriveFailover.IsHeldByMark(vm, s), IsNext(vm, s),
+                IsAwaited(vm, s)));
         ReplicaInputs inputs = await InputsOfAsync(vm, now, token);
         ProtectionFact? row = inputs.Row;
         switch (ReplicaRules.Next(inputs))
@@ -113,7 +115,7 @@ internal sealed class VmStandby(
                 return PollInterval;
             case ReplicaStep.Prepare:
                 await PrepareEarlyAsync(vm, row!, token);
-                return PollInterval;
+                return inputs.IsSound ? WaitUntil(ReplicaRules.DeadlineOf(inputs)!.Value) : PollInterval;
             case ReplicaStep.FailOver:
                 await store.FenceAsync(vm, row!);
                 await ProposeAsync(ProtectionRules.Command(ReplicaStep.FailOver, row!, await PrepareNicsAsync(vm, row!, token)), token);
@@ -124,6 +126,10 @@ internal sealed class VmStandby(
                 return IdlePollInterval;
         }
     }
+
+    /// <summary>The NICs are prepared again meanwhile, because their networks may have been pending.</summary>
+    private static TimeSpan WaitUntil(TimeSpan deadline) =>
+        TimeSpan.FromMilliseconds(Math.Clamp((deadline - Host.Uptime).TotalMilliseconds + 1, 1, PollInterval.TotalMilliseconds));
 
     private async Task<ReplicaInputs> InputsOfAsync(VmRecord vm, CatalogSnapshot now, CancellationToken token)
     {
@@ -138,6 +144,7 @@ internal sealed class VmStandby(
             IsOwnerRemoved = row is not null && now.View.Removals.ContainsKey(row.Owner),
             IsOwnerAwaited = row is not null && stopping.Awaits(row.Owner, vm),
             OwnerFault = fault,
+            ReleasedClaim = ReleasedClaimOf(vm, now),
             IsNext = IsNext(vm, now),
             IsRenamed = row is not null && row.Name != vm.Name,
             MayBeNewer = isAlive && (!isListed || _labels.Of(vm)?.Role == DiskRole.Disk || IsAwaited(vm, now)),
@@ -152,6 +159,9 @@ internal sealed class VmStandby(
 
         return inputs;
     }
+
+    private static ulong ReleasedClaimOf(VmRecord vm, CatalogSnapshot now) =>
+        now.View.FactOfOwner(now.View.Protections.GetValueOrDefault(vm.Id))?.ReleasedClaim ?? 0;
 
     private bool IsNext(VmRecord vm, CatalogSnapshot now) =>
         now.View.Protections.GetValueOrDefault(vm.Id) is { } row && row.Name == vm.Name && now.View.NextReplicaOf(row) == self.Id;

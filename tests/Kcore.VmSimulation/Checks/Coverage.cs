@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Consensus.State;
 using Kcore.Daemon.Vms.Records;
 using Kcore.VmSimulation.Nodes;
@@ -105,6 +106,9 @@ internal enum Situation
 
     /// <summary>A replica moves to another node, and the old one counts until only the last changes are missing.</summary>
     ReplicaCountsWhileItMoves,
+
+    /// <summary>A failover does not wait for the lease, because the owner has released the claim.</summary>
+    FailoverFollowsRelease,
 }
 
 /// <summary>Counts the situations that a run has reached. It sees only stored records, requests between nodes, proposals and processes.</summary>
@@ -154,6 +158,8 @@ internal sealed class Coverage(SimulatedCluster cluster)
                 break;
             case ConsensusCommand.FailOver takeOver:
                 _takingOver.Add((node.Daemon, takeOver.Vm));
+                ProtectionFact? claimed = cluster.Log.Protections.GetValueOrDefault(takeOver.Vm);
+                Note(Situation.FailoverFollowsRelease, node.Daemon?.View.Current.Current.View.FactOfOwner(claimed)?.ReleasedClaim > 0);
                 break;
             case ConsensusCommand.PutProtection { Row: var row }:
                 Note(

@@ -8,7 +8,8 @@ namespace Kcore.Daemon.Tests.Vms.HighAvailability;
 public sealed class ProtectionRulesTests
 {
     private static readonly TimeSpan Now = TimeSpan.FromHours(1);
-    private static readonly ProtectionFact Row = new(7, "db", new NodeId(1), new NodeId(2), IsComplete: true, IsClaimed: false);
+    private static readonly ProtectionFact Row =
+        new(7, "db", new NodeId(1), new NodeId(2), IsComplete: true, IsClaimed: false) { ChangedIndex = 1 };
     private static readonly OwnerInputs Owner =
         new(Row.Owner, Row, GuestPresence.Present) { HasLease = true, Mirror = MirrorState.InSync };
     private static readonly ReplicaInputs Replica = new(Row.Copy, Row, Now) { IsSound = true };
@@ -60,6 +61,46 @@ public sealed class ProtectionRulesTests
 
         Assert.Equal(ReplicaStep.Prepare, ReplicaRules.Next(claimed with { Now = killed }));
         Assert.Equal(ReplicaStep.FailOver, ReplicaRules.Next(claimed with { Now = killed + TimeSpan.FromSeconds(1) }));
+    }
+
+    [Fact]
+    public void Only_the_release_of_this_claim_ends_the_wait()
+    {
+        ReplicaInputs claimed = Claiming with { Row = Claiming.Row! with { ChangedIndex = 20 } };
+        claimed = claimed with { Claim = ReplicaRules.Track(null, claimed) };
+
+        Assert.Equal(ReplicaStep.FailOver, ReplicaRules.Next(claimed with { ReleasedClaim = 20 }));
+        Assert.Equal(ReplicaStep.Prepare, ReplicaRules.Next(claimed with { ReleasedClaim = 18 }));
+        Assert.Equal(ReplicaStep.Prepare, ReplicaRules.Next(claimed with { ReleasedClaim = 20, IsSound = false }));
+    }
+
+    [Fact]
+    public void An_owner_releases_a_claim_once_and_only_if_its_guest_is_known_not_to_run()
+    {
+        OwnerInputs leaving = Owner with { Row = Row with { IsClaimed = true, ChangedIndex = 20 }, Failover = HaCause.FailoverRequested };
+        OwnerInputs paused = leaving with { IsPaused = true };
+        OwnerInputs unknown = leaving with { Guest = GuestPresence.Unknown };
+        OwnerInputs[] releasing = [paused, leaving with { Guest = GuestPresence.Off }, unknown with { HasGuestEnded = true }];
+        OwnerInputs[] resting =
+            [unknown, paused with { ReleasedClaim = 20 }, paused with { IsDegraded = true }, paused with { Row = Row }];
+
+        Assert.Equal(OwnerStep.Pause, OwnerRules.Next(leaving).Step);
+        Assert.All(releasing, inputs => Assert.Equal(OwnerStep.ReleaseClaim, OwnerRules.Next(inputs).Step));
+        Assert.All(resting, inputs => Assert.Equal(OwnerStep.Rest, OwnerRules.Next(inputs).Step));
+    }
+
+    [Fact]
+    public void A_read_that_began_before_a_release_gives_no_lease()
+    {
+        var known = new ProtectedVm();
+        TimeSpan asked = Daemon.Platform.Host.Uptime;
+        known.Release(Row with { IsClaimed = true, ChangedIndex = 20 });
+
+        known.Renew(asked, Row with { ChangedIndex = 19 }, Row.Owner);
+        Assert.Equal((TimeSpan.Zero, 20UL), (known.LeaseEnd, known.ReleasedClaim.Current.Index));
+
+        known.Renew(asked + Now, Row with { ChangedIndex = 21 }, Row.Owner);
+        Assert.Equal((asked + Now + ProtectionRules.Lease, 0UL), (known.LeaseEnd, known.ReleasedClaim.Current.Index));
     }
 
     [Fact]
