@@ -11,7 +11,7 @@ namespace Kcore.Daemon.Peers;
 /// Serves streams of the kind <see cref="StreamKind.Replica"/>. They bypass the HTTP server, whose buffers would delay each write of a guest, and they take
 /// no connection from forwarded requests.
 /// </summary>
-internal sealed class ReplicaStreams(ReplicaStore store)
+internal sealed class ReplicaStreams(ReplicaStore store, TimeProvider time)
 {
     private const int MaxStreams = 4096;
 
@@ -56,8 +56,9 @@ internal sealed class ReplicaStreams(ReplicaStore store)
 
         async Task<Stream> AnswerAsync(string? refusal)
         {
-            await StreamFrame.WriteAsync(stream, new StreamFrame(StreamKind.Replica, Last: true, new ForwardReply(refusal).Encode()), token);
-            return stream;
+            var reply = new ForwardReply(refusal, IsPacked: request.CanPack);
+            await StreamFrame.WriteAsync(stream, new StreamFrame(StreamKind.Replica, Last: true, reply.Encode()), token);
+            return reply.IsPacked ? new PackedStream(stream, time) : stream;
         }
     }
 }

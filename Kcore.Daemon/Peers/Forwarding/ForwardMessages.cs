@@ -8,6 +8,9 @@ namespace Kcore.Daemon.Peers.Forwarding;
 /// <param name="User">As in <see cref="Events.EventActor"/>, like the other texts. They are only for events, and grant nothing.</param>
 internal sealed record ForwardRequest(uint UserId, uint GroupId, string? User = null, string? Login = null, string? Via = null)
 {
+    /// <summary>Whether the sender knows <see cref="Cluster.Streams.PackedStream"/>.</summary>
+    public bool CanPack { get; init; }
+
     private const int NameBytes = 4 * SystemUser.NameLengthMax;
 
     public ReadOnlyMemory<byte> Encode() => MapFields.Write(this, Fields);
@@ -20,7 +23,10 @@ internal sealed record ForwardRequest(uint UserId, uint GroupId, string? User = 
         Id(f.NumberOrNull(2, v?.GroupId, uint.MaxValue)),
         f.OptionalText(3, v?.User, NameBytes),
         f.OptionalText(4, v?.Login, NameBytes),
-        f.OptionalText(5, v?.Via, NameBytes));
+        f.OptionalText(5, v?.Via, NameBytes))
+    {
+        CanPack = f.OptionalFlag(6, v?.CanPack),
+    };
 
     // User id 0 is root, so a missing field must not be read as 0.
     private static uint Id(ulong? number) => (uint?)number ?? throw new WireFormatException("a forwarded request names no user");
@@ -28,7 +34,9 @@ internal sealed record ForwardRequest(uint UserId, uint GroupId, string? User = 
 
 /// <summary>Answer to a <see cref="ForwardRequest"/>. HTTP/1.1 follows on the stream if the request is accepted.</summary>
 /// <param name="Refusal">Why the node cannot accept the request now; null if it accepts.</param>
-internal sealed record ForwardReply(string? Refusal)
+/// <param name="MayStay">Whether the node has room for a connection that stays open after its request.</param>
+/// <param name="IsPacked">Whether both directions continue as a <see cref="Cluster.Streams.PackedStream"/>.</param>
+internal sealed record ForwardReply(string? Refusal, bool MayStay = false, bool IsPacked = false)
 {
     private const int TextBytes = 1024;
 
@@ -37,5 +45,6 @@ internal sealed record ForwardReply(string? Refusal)
     /// <exception cref="WireFormatException">The bytes are not a valid answer.</exception>
     public static ForwardReply Decode(ReadOnlyMemory<byte> bytes) => MapFields.ReadMessage<ForwardReply>(bytes, Fields);
 
-    private static ForwardReply Fields(ref MapFields f, ForwardReply? v) => new(f.OptionalText(1, v?.Refusal, TextBytes));
+    private static ForwardReply Fields(ref MapFields f, ForwardReply? v) =>
+        new(f.OptionalText(1, v?.Refusal, TextBytes), f.OptionalFlag(2, v?.MayStay), f.OptionalFlag(3, v?.IsPacked));
 }

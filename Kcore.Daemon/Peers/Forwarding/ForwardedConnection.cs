@@ -18,16 +18,19 @@ internal sealed class ForwardedConnection : DefaultConnectionContext
         resumeWriterThreshold: 2 * LargeBlocks.BlockBytes, useSynchronizationContext: false);
 
     private readonly PeerStream _stream;
+    private readonly Stream _content;
     private readonly Pipe _incoming = new(Buffers);
     private readonly Pipe _outgoing = new(Buffers);
     private readonly CancellationTokenSource _closed = new();
 
     /// <param name="stream">The caller owns the stream and keeps it open until <see cref="RunAsync"/> has returned.</param>
     /// <param name="caller">The result of <see cref="ApiCaller.Of"/> for every request of this connection.</param>
-    public ForwardedConnection(PeerStream stream, ApiCaller caller)
+    /// <param name="content">The stream as it continues after the greeting.</param>
+    public ForwardedConnection(PeerStream stream, Stream content, ApiCaller caller)
         : base(Guid.NewGuid().ToString("n"))
     {
         _stream = stream;
+        _content = content;
         Transport = new Ends(_incoming.Reader, _outgoing.Writer);
         ConnectionClosed = _closed.Token;
         Features.Set(caller);
@@ -59,7 +62,7 @@ internal sealed class ForwardedConnection : DefaultConnectionContext
     {
         try
         {
-            while (await _stream.ReadAsync(_incoming.Writer.GetMemory(PieceBytes)) is > 0 and var read)
+            while (await _content.ReadAsync(_incoming.Writer.GetMemory(PieceBytes)) is > 0 and var read)
             {
                 _incoming.Writer.Advance(read);
                 if ((await _incoming.Writer.FlushAsync()).IsCompleted)
@@ -96,7 +99,7 @@ internal sealed class ForwardedConnection : DefaultConnectionContext
 
                 foreach (ReadOnlyMemory<byte> piece in result.Buffer)
                 {
-                    await _stream.WriteAsync(piece);
+                    await _content.WriteAsync(piece);
                 }
 
                 _outgoing.Reader.AdvanceTo(result.Buffer.End);

@@ -14,7 +14,8 @@ namespace Kcore.Daemon.Peers.Forwarding;
 /// because there every forwarded request would appear to come from this daemon, which is root.
 /// </summary>
 /// <param name="nameOf">Returns the name of a node, for the log and for <see cref="ApiCaller.ForwardedBy"/>.</param>
-internal sealed class ForwardedRequests(Func<NodeId, string> nameOf) : IConnectionListenerFactory, IConnectionListenerFactorySelector
+internal sealed class ForwardedRequests(Func<NodeId, string> nameOf, TimeProvider time)
+    : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     /// <summary>
     /// Limit on concurrent requests from one node. The port accepts 32 connections from it, and the Raft log needs some of them.
@@ -29,7 +30,7 @@ internal sealed class ForwardedRequests(Func<NodeId, string> nameOf) : IConnecti
     private readonly Channel<ConnectionContext> _arrived = Channel.CreateUnbounded<ConnectionContext>(new UnboundedChannelOptions { SingleReader = true });
     private readonly Places<NodeId> _places = new(MaxPerNode, MaxRequests);
 
-    /// <summary>Serves a stream of the kind <see cref="StreamKind.Api"/>. Returns when the request has ended.</summary>
+    /// <summary>Serves a stream of the kind <see cref="StreamKind.Api"/>. Returns when the stream has ended.</summary>
     public async Task ServeAsync(NodeId peer, ReadOnlyMemory<byte> first, PeerStream stream, CancellationToken token)
     {
         ForwardRequest request = ForwardRequest.Decode(first);
@@ -44,14 +45,16 @@ internal sealed class ForwardedRequests(Func<NodeId, string> nameOf) : IConnecti
             stream.LimitSilence(SilenceLimit);
             string node = nameOf(peer);
             EventActor? actor = request is { User: { } user, Via: { } via } ? new EventActor(user, request.Login, node, via) : null;
-            var connection = new ForwardedConnection(stream, new ApiCaller(request.UserId, request.GroupId) { ForwardedBy = node, Actor = actor });
+            var caller = new ApiCaller(request.UserId, request.GroupId) { ForwardedBy = node, Actor = actor };
+            var connection = new ForwardedConnection(stream, request.CanPack ? new PackedStream(stream, time) : stream, caller);
             if (!_arrived.Writer.TryWrite(connection))
             {
                 await RefuseAsync(stream, "its daemon is stopping", token);
                 return;
             }
 
-            await connection.RunAsync(FrameOf(new ForwardReply(Refusal: null)), token);
+            var reply = new ForwardReply(Refusal: null, MayStay: _places.IsHalfEmpty, IsPacked: request.CanPack);
+            await connection.RunAsync(FrameOf(reply), token);
         }
         finally
         {

@@ -1,65 +1,41 @@
 using System.Net;
-using Kcore.Client;
-using Kcore.Daemon.Catalog;
 
 namespace Kcore.Daemon.Peers.Forwarding;
 
 /// <summary>The answer of another node to one request. The body arrives while it is read. Disposing the object earlier ends the request on that node.</summary>
-internal sealed class NodeAnswer : IAsyncDisposable
+/// <param name="pool">As for <see cref="NodeConnection.SendAsync"/>.</param>
+internal sealed class NodeAnswer(NodeConnection connection, IdleConnections? pool, HttpResponseMessage response, Stream body)
+    : IAsyncDisposable
 {
-    private readonly NodeStream _stream;
-    private readonly HttpMessageInvoker _http;
+    private bool _isComplete;
+    private int _isDisposed;
 
-    private NodeAnswer(NodeStream stream, HttpMessageInvoker http, HttpResponseMessage response, Stream body)
-    {
-        _stream = stream;
-        _http = http;
-        Response = response;
-        Body = body;
-    }
-
-    public HttpResponseMessage Response { get; }
+    public HttpResponseMessage Response => response;
 
     /// <summary>The body of the answer. After <see cref="HttpStatusCode.SwitchingProtocols"/> it can also be written to.</summary>
-    public Stream Body { get; }
+    public Stream Body => body;
 
-    public RemoteNode Node => _stream.Node;
+    public RemoteNode Node => connection.Stream.Node;
 
-    /// <summary>Sends the request and waits for the headers of the answer.</summary>
-    /// <param name="stream">Disposed together with the answer, or by this method if it fails.</param>
-    /// <param name="request">Only the path of its address counts; the host is ignored.</param>
-    /// <param name="token">Also ends the request on the other node.</param>
-    /// <exception cref="RefusedException">Unavailable: the connection to the node was lost before it answered.</exception>
-    public static async Task<NodeAnswer> ReceiveAsync(NodeStream stream, HttpRequestMessage request, CancellationToken token)
+    /// <summary>Call this after the end of the body was read, so that another request can use the connection.</summary>
+    public void NoteComplete() => _isComplete = true;
+
+    public ValueTask DisposeAsync()
     {
-        var http = new HttpMessageInvoker(ApiHandler.On(stream.Stream));
-        try
+        if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
         {
-            HttpResponseMessage response = await http.SendAsync(request, token);
-            return new NodeAnswer(stream, http, response, await response.Content.ReadAsStreamAsync(token));
+            bool isReusable = _isComplete && response.Headers.ConnectionClose != true;
+            response.Dispose();
+            if (pool is not null && isReusable)
+            {
+                pool.Return(connection);
+            }
+            else
+            {
+                connection.Dispose();
+            }
         }
-        catch (Exception e)
-        {
-            http.Dispose();
-            await stream.DisposeAsync();
-            throw e is HttpRequestException or IOException ? Lost(stream.Node, request.Method, e) : e;
-        }
-    }
 
-    public async ValueTask DisposeAsync()
-    {
-        Response.Dispose();
-        _http.Dispose();
-        await _stream.DisposeAsync();
-    }
-
-    private static RefusedException Lost(RemoteNode node, HttpMethod method, Exception e)
-    {
-        string cause = (e.InnerException ?? e).Message;
-        return method == HttpMethod.Get
-            ? Errors.Unavailable($"node {node.Name} went away before it had answered", cause, "the command can be repeated")
-            : Errors.Unavailable(
-                $"node {node.Name} went away before it had answered: whether the change was made is not known",
-                cause, "the command can be repeated: nothing is done twice");
+        return ValueTask.CompletedTask;
     }
 }

@@ -86,22 +86,16 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
     /// <param name="token">Also ends the request on the other node.</param>
     /// <returns>The answer, whatever its status is. The caller disposes it.</returns>
     /// <exception cref="RefusedException">As for <see cref="ForwardAsync(HttpContext, NodeId, string)"/>.</exception>
-    public async Task<NodeAnswer> RequestAsync(NodeId target, HttpMethod method, string path, HttpContent? body, ApiCaller? caller, CancellationToken token)
-    {
-        using HttpRequestMessage request = RequestOf(method, path, body);
-        request.Headers.ConnectionClose = true;
-        return await NodeAnswer.ReceiveAsync(await streams.OpenAsync(target, caller, token), request, token);
-    }
+    public Task<NodeAnswer> RequestAsync(
+        NodeId target, HttpMethod method, string path, HttpContent? body, ApiCaller? caller, CancellationToken token) =>
+        streams.SendAsync(target, caller, () => RequestOf(method, path, body), token);
 
     /// <summary>Opens a connection that carries another protocol than HTTP.</summary>
     /// <returns>The body of the answer can be read and written.</returns>
     /// <exception cref="RefusedException">The node refuses the request, or as for <see cref="ForwardAsync(HttpContext, NodeId, string)"/>.</exception>
     public async Task<NodeAnswer> UpgradeAsync(NodeId target, string path, string protocol, CancellationToken token)
     {
-        using HttpRequestMessage request = RequestOf(HttpMethod.Get, path, null);
-        request.Headers.Connection.Add("Upgrade");
-        request.Headers.Upgrade.ParseAdd(protocol);
-        NodeAnswer answer = await NodeAnswer.ReceiveAsync(await streams.OpenAsync(target, null, token), request, token);
+        NodeAnswer answer = await streams.SendAsync(target, null, () => RequestOf(HttpMethod.Get, path, null, protocol), token);
         if (answer.Response.StatusCode == HttpStatusCode.SwitchingProtocols)
         {
             return answer;
@@ -147,6 +141,7 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
                 answer.Response.IsSuccessStatusCode
                     && await JsonSerializer.DeserializeAsync(answer.Body, Lenient(answerType), token) is { } value)
             {
+                answer.NoteComplete();
                 return value;
             }
 
@@ -182,19 +177,11 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         try
         {
-            using HttpRequestMessage request = RequestOf(new HttpMethod(context.Request.Method), TargetOf(context.Request), body);
+            var method = new HttpMethod(context.Request.Method);
             IHttpUpgradeFeature? upgrade = context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true } possible ? possible : null;
-            if (upgrade is null)
-            {
-                request.Headers.ConnectionClose = true;
-            }
-            else
-            {
-                request.Headers.Connection.Add("Upgrade");
-                request.Headers.TryAddWithoutValidation("Upgrade", (IEnumerable<string?>)context.Request.Headers.Upgrade);
-            }
-
-            await using NodeAnswer answer = await NodeAnswer.ReceiveAsync(await streams.OpenAsync(target, caller, ended.Token), request, ended.Token);
+            string? protocol = upgrade is null ? null : context.Request.Headers.Upgrade.ToString();
+            await using NodeAnswer answer = await streams.SendAsync(
+                target, caller, () => RequestOf(method, TargetOf(context.Request), body, protocol), ended.Token);
             if (mayRepeat && answer.Response.Headers.Contains(Misdirected))
             {
                 return false;
@@ -235,6 +222,7 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         try
         {
             await Splice.CopyAsync(answer.Body, response.Body, token);
+            answer.NoteComplete();
         }
         catch (IOException)
         {
@@ -243,14 +231,25 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         }
     }
 
-    private static HttpRequestMessage RequestOf(HttpMethod method, string path, HttpContent? body) =>
-        new(method, new Uri("http://kcored" + path, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true }))
+    /// <param name="protocol">The protocol to which the connection is upgraded. Null for an ordinary request.</param>
+    private static HttpRequestMessage RequestOf(HttpMethod method, string path, HttpContent? body, string? protocol = null)
+    {
+        var address = new Uri("http://kcored" + path, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
+        var request = new HttpRequestMessage(method, address)
         {
             Content = body,
 
             // Without this header, a node of 0.4.0 removes the reason and the retry from the problems in its answer.
             Headers = { { "Kcore-Lenient", "true" } },
         };
+        if (protocol is not null)
+        {
+            request.Headers.Connection.Add("Upgrade");
+            request.Headers.TryAddWithoutValidation("Upgrade", protocol);
+        }
+
+        return request;
+    }
 
     /// <summary>Returns path and query as the client sent them. Decoding and escaping them again would change some names.</summary>
     private static string TargetOf(HttpRequest request) =>

@@ -8,6 +8,8 @@ internal sealed class Places<TKey>(int maxPerKey, int max)
     private readonly Dictionary<TKey, int> _taken = [];
     private int _total;
 
+    public bool IsHalfEmpty => Volatile.Read(ref _total) <= max / 2;
+
     public bool TryEnter(TKey key)
     {
         lock (_turn)

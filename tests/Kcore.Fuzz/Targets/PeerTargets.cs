@@ -1,3 +1,4 @@
+using System.IO.Compression;
 using System.Net;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Discovery;
@@ -19,7 +20,7 @@ namespace Kcore.Fuzz.Targets;
 internal static class PeerTargets
 {
     public static readonly Func<FuzzTarget>[] All =
-        [Frame, Hello, Join, Joined, SeedList, AskKey, GiveKey, Propose, Proposed, Forward, Forwarded, Relay, Dns, Icmp];
+        [Frame, Packed, Hello, Join, Joined, SeedList, AskKey, GiveKey, Propose, Proposed, Forward, Forwarded, Relay, Dns, Icmp];
 
     private static readonly ClusterRef Home = new(UInt128.Parse("00112233445566778899aabbccddeeff", System.Globalization.NumberStyles.AllowHexSpecifier, System.Globalization.CultureInfo.InvariantCulture), 3);
 
@@ -60,6 +61,25 @@ internal static class PeerTargets
         using var stream = new MemoryStream();
         StreamFrame.WriteAsync(stream, frame, CancellationToken.None).AsTask().GetAwaiter().GetResult();
         return stream.ToArray();
+    }
+
+    private static FuzzTarget Packed()
+    {
+        byte[] frame = new byte[200];
+        _ = ZstandardEncoder.TryCompress(new byte[5000], frame, out int length);
+        byte[][] samples = [[0, 0, 0, 2, 7, 7], [0x80, 0, 0, (byte)length, .. frame[..length]]];
+        return new FuzzTarget("packed-stream", new ByteMutator(isBigEndian: true), [.. samples], Read)
+        {
+            IsRefusal = exception => exception is IOException,
+            AllocationBase = 3 * PackedStream.PieceBytesMax,
+        };
+
+        static object Read(byte[] bytes)
+        {
+            using var stream = new PackedStream(new MemoryStream(bytes), TimeProvider.System);
+            stream.CopyTo(Stream.Null);
+            return bytes;
+        }
     }
 
     private static FuzzTarget Hello() => Message(
@@ -131,7 +151,7 @@ internal static class PeerTargets
 
     private static FuzzTarget Forwarded() => Message(
         "forward-reply",
-        [new ForwardReply(null).Encode(), new ForwardReply("its daemon is stopping").Encode()],
+        [new ForwardReply(null, MayStay: true, IsPacked: true).Encode(), new ForwardReply("its daemon is stopping").Encode()],
         bytes => ForwardReply.Decode(bytes),
         value => ((ForwardReply)value).Encode());
 

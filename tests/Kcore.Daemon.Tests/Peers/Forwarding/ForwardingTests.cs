@@ -44,6 +44,51 @@ public sealed class ForwardingTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Only_reads_of_one_user_share_a_connection()
+    {
+        _nodes.Answer = context => context.Response.WriteAsJsonAsync(context.Connection.Id);
+        var other = new ApiCaller(1000, 1000);
+
+        string first = await ConnectionOfAsync(HttpMethod.Get, null);
+
+        Assert.Equal(first, await ConnectionOfAsync(HttpMethod.Get, null));
+        Assert.NotEqual(first, await ConnectionOfAsync(HttpMethod.Get, other));
+        Assert.NotEqual(first, await ConnectionOfAsync(HttpMethod.Post, null));
+    }
+
+    [Fact]
+    public async Task A_read_is_repeated_if_its_used_connection_breaks()
+    {
+        _nodes.Answer = context => context.Response.WriteAsJsonAsync(context.Connection.Id);
+        string first = await ConnectionOfAsync(HttpMethod.Get, null);
+        _nodes.Answer = context =>
+        {
+            if (first.Contains(context.Connection.Id, StringComparison.Ordinal))
+            {
+                context.Abort();
+            }
+
+            return context.Response.WriteAsJsonAsync(context.Connection.Id);
+        };
+
+        Assert.NotEqual(first, await ConnectionOfAsync(HttpMethod.Get, null));
+    }
+
+    [Fact]
+    public async Task A_slow_answer_on_a_used_connection_is_awaited()
+    {
+        _nodes.Answer = context => context.Response.WriteAsJsonAsync(context.Connection.Id);
+        string first = await ConnectionOfAsync(HttpMethod.Get, null);
+        _nodes.Answer = async context =>
+        {
+            await Task.Delay(TimeSpan.FromSeconds(2));
+            await context.Response.WriteAsJsonAsync(context.Connection.Id);
+        };
+
+        Assert.Equal(first, await ConnectionOfAsync(HttpMethod.Get, null));
+    }
+
+    [Fact]
     public async Task Lines_of_progress_arrive_one_by_one()
     {
         var next = new SemaphoreSlim(0);
@@ -309,5 +354,14 @@ public sealed class ForwardingTests : IAsyncLifetime
             ApiJson.Default.VersionInfo,
             caller: null,
             CancellationToken.None).WaitAsync(WaitTimeout);
+    }
+
+    private async Task<string> ConnectionOfAsync(HttpMethod method, ApiCaller? caller)
+    {
+        await using NodeAnswer answer = await _nodes.Proxy.RequestAsync(TwoNodes.B, method, "/v1/x", null, caller, CancellationToken.None);
+        using var body = new StreamReader(answer.Body, leaveOpen: true);
+        string id = await body.ReadToEndAsync().WaitAsync(WaitTimeout);
+        answer.NoteComplete();
+        return id;
     }
 }

@@ -30,7 +30,7 @@ internal sealed class TwoNodes : IAsyncDisposable
     private readonly CancellationTokenSource _stopOrigin = new();
     private readonly WebApplication _origin;
     private readonly WebApplication _target;
-    private readonly ForwardedRequests _forwarded = new(node => node == A ? "node-a" : "?");
+    private readonly ForwardedRequests _forwarded = new(node => node == A ? "node-a" : "?", TimeProvider.System);
     private IPEndPoint _endpoint = TestPorts.ReserveOnLoopback();
     private CancellationTokenSource _stopTarget = new();
     private Task _listening = Task.CompletedTask;
